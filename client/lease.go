@@ -109,3 +109,20 @@ func (c *Client) lease(s *session, count int) {
 	close(s.leasing)
 	s.leasing = nil
 }
+
+// spendVerbs use up a leased id, or with 0 a new one, so that no file ever gets it.
+func spendVerbs(id eggs.InodeID) []*wire.Verb {
+	return []*wire.Verb{
+		{Verb: &wire.Verb_Construct{Construct: &wire.Construct{Id: uint64(id)}}},
+		{Verb: &wire.Verb_Scrap{Scrap: &wire.Scrap{}}},
+	}
+}
+
+// spendID uses up an id in the background, since a session may have only so many unused ones.
+func (c *Client) spendID(s *session, id eggs.InodeID) {
+	c.spawn(func() {
+		if _, err := c.shardIn(c.ctx, id.Shard(), s, spendVerbs(id)...); err != nil {
+			c.log.Debug("an unused id is left to its session", "file", id, "err", err)
+		}
+	})
+}

@@ -64,7 +64,13 @@ func (c *Client) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies,
 	return f.p, fail("Policies", dir, "", err)
 }
 
-// effective walks up from a directory to the root, for its policies and for every quota on the way.
+// FreshPolicies is Policies without what is remembered of them. Later calls of Policies answer as this one.
+func (c *Client) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
+	f, err := c.inherit(ctx, dir, c.askTags)
+	return f.p, fail("Policies", dir, "", err)
+}
+
+// effective returns a directory's policies and quotas.
 func (c *Client) effective(ctx context.Context, dir eggs.InodeID) (effective, error) {
 	now := time.Now()
 	c.policy.mu.Lock()
@@ -73,13 +79,24 @@ func (c *Client) effective(ctx context.Context, dir eggs.InodeID) (effective, er
 	if ok && now.Before(f.until) {
 		return f, nil
 	}
-	f = effective{p: c.defaults(), until: now.Add(PolicyKeep)}
+	return c.inherit(ctx, dir, c.ownTags)
+}
+
+// inherit walks up from a directory to the root, for its policies and for every quota on the way.
+func (c *Client) inherit(
+	ctx context.Context, dir eggs.InodeID, tagsOf func(context.Context, eggs.InodeID, time.Time) (ownTags, error),
+) (effective, error) {
+	now := time.Now()
+	f := effective{p: c.defaults(), until: now.Add(PolicyKeep)}
 	missing := tagsAll
 	at := dir
 	for range policyDepth {
-		own, err := c.ownTags(ctx, at, now)
+		own, err := tagsOf(ctx, at, now)
 		if err != nil {
 			return effective{}, err
+		}
+		if own.until.Before(f.until) {
+			f.until = own.until
 		}
 		missing &^= applyTags(&f.p, own.tags, missing)
 		if own.quota != nil {
@@ -107,6 +124,11 @@ func (c *Client) ownTags(ctx context.Context, dir eggs.InodeID, now time.Time) (
 	if ok && now.Before(o.until) {
 		return o, nil
 	}
+	return c.askTags(ctx, dir, now)
+}
+
+// askTags is ownTags as the cluster has them now.
+func (c *Client) askTags(ctx context.Context, dir eggs.InodeID, now time.Time) (ownTags, error) {
 	a, err := c.Stat(ctx, dir) // most often leased
 	if err == nil && a.Policies.GetQuota() != nil {
 		a, err = c.stat(ctx, dir) // what is in use changes without a recall
@@ -117,7 +139,7 @@ func (c *Client) ownTags(ctx context.Context, dir eggs.InodeID, now time.Time) (
 	if !a.ID.IsDir() {
 		return ownTags{}, eggs.NotDir
 	}
-	o = ownTags{
+	o := ownTags{
 		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.update(&a), until: now.Add(PolicyKeep),
 	}
 	c.policy.keep(dir, o)

@@ -68,3 +68,23 @@ func TestChangeableWhileUpgrading(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestFreshPolicies: a mount need not refuse a change for seconds after somebody has allowed it.
+func TestFreshPolicies(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{})
+	c := w.Client()
+	dir := mkdir(t, c, eggs.Root, "a")
+	if p, err := c.Policies(bg, dir); err != nil || p.Files.Changeable {
+		t.Fatal(p, err)
+	}
+	allow := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
+	if err := w.Client().SetPolicy(bg, eggs.Root, allow, 0); err != nil {
+		t.Fatal(err)
+	}
+	if p, err := c.FreshPolicies(bg, dir); err != nil || !p.Files.Changeable {
+		t.Error("fresh:", p, err)
+	}
+	if p, err := c.Policies(bg, dir); err != nil || !p.Files.Changeable {
+		t.Error("afterwards:", p, err)
+	}
+}

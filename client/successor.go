@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -24,7 +25,25 @@ type Successor interface {
 	Succeed(s Succession)
 }
 
-var _ Successor = (*writer)(nil)
+// Pinner is a Writer whose id can be kept from other files. The writers of a Client are.
+type Pinner interface {
+	Writer
+	// Pin says that the id stays in use, as an inode number, even if this writer is given up or fails.
+	Pin()
+}
+
+// Tracker is an API that knows what became of a changeable file. A Client is.
+type Tracker interface {
+	// Moved reports whether the file with that first version has left a name for another one. It reports false of a
+	// file that was removed or replaced there.
+	Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error)
+}
+
+var (
+	_ Successor = (*writer)(nil)
+	_ Pinner    = (*writer)(nil)
+	_ Tracker   = (*Client)(nil)
+)
 
 const (
 	// firstXattr is the hidden attribute by which a version knows the first one.
@@ -41,6 +60,27 @@ func (w *writer) Succeed(s Succession) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.succession = s
+}
+
+// Pin keeps the id from other files.
+func (w *writer) Pin() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pinned = true
+}
+
+// Moved looks for the file in the past of the name. One of which nothing is left there may have been moved.
+func (c *Client) Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error) {
+	versions, err := c.Versions(ctx, dir, name)
+	if err != nil {
+		return true, ignoreNotExist(err)
+	}
+	for _, v := range slices.Backward(versions) {
+		if v.Attr != nil && !v.Unfinished() && cmp.Or(v.Attr.First, v.Target) == first {
+			return v.To == 0 || !v.Owned || v.changed, nil
+		}
+	}
+	return true, nil
 }
 
 // strict reports whether Close has to find a certain version, or none, behind the name.
@@ -82,26 +122,35 @@ func firstOf(a *wire.Attr) eggs.InodeID {
 	return first
 }
 
-// identity returns what gives a version an inode number of its own, when it gets another name than the file whose
-// version it is: a mount takes what has one number for one file. nil: it has one.
-func (c *Client) identity(ctx context.Context, dir eggs.InodeID, v Version) (*wire.Verb, error) {
-	if v.Target.Kind() != eggs.KindFile || v.Attr == nil {
+// identity returns what gives a version of a changeable file an inode number of its own, when it comes back under the
+// name as. A mount takes what has one number for one file, and that file may live on under any name. nil: the version
+// has its own, or takes the place of its file.
+func (c *Client) identity(ctx context.Context, dir eggs.InodeID, v Version, as string) (*wire.Verb, error) {
+	if v.Target.Kind() != eggs.KindFile || v.Attr == nil || !v.Owned {
+		return nil, nil
+	}
+	related := v.Attr.First != 0 || v.changed
+	if !related && as == v.Name {
 		return nil, nil
 	}
 	e, err := c.Lookup(ctx, dir, v.Name)
-	if err != nil || e.Attr == nil || cmp.Or(e.Attr.First, e.Target) != cmp.Or(v.Attr.First, v.Target) {
-		return nil, ignoreNotExist(err)
+	if ignoreNotExist(err) != nil {
+		return nil, err
 	}
-	s, err := c.session(ctx, v.Target.Shard().Group())
+	there := e.Attr != nil && cmp.Or(e.Attr.First, e.Target) == cmp.Or(v.Attr.First, v.Target)
+	if there && as == v.Name || !there && !related {
+		return nil, nil
+	}
+	reply, err := c.Shard(ctx, v.Target.Shard(), spendVerbs(0)...)
 	if err != nil {
 		return nil, err
 	}
-	number, err := c.takeID(ctx, s) // no file ever gets it
+	spent, err := resultOf[*wire.Result_Constructed](reply, 0)
 	if err != nil {
 		return nil, err
 	}
 	return &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
-		Id: uint64(v.Target), Name: firstXattr, Value: firstValueOf(v.Target, number),
+		Id: uint64(v.Target), Name: firstXattr, Value: firstValueOf(v.Target, eggs.InodeID(spent.Constructed.Id)),
 	}}}, nil
 }
 

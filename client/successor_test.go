@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -13,22 +14,8 @@ import (
 func TestOldVersionBeside(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
-	make := func(data string, s client.Succession) eggs.InodeID {
-		f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := f.Write([]byte(data)); err != nil {
-			t.Fatal(err)
-		}
-		f.(client.Successor).Succeed(s)
-		if _, err := f.Close(bg); err != nil {
-			t.Fatal(err)
-		}
-		return f.ID()
-	}
-	first := make("1", client.Succession{New: true})
-	make("2", client.Succession{First: first, Follows: first, Replaces: first})
+	first := version(t, c, eggs.Root, "1", client.Succession{New: true})
+	version(t, c, eggs.Root, "2", client.Succession{First: first, Follows: first, Replaces: first})
 	past, err := c.Versions(bg, eggs.Root, "f")
 	if err != nil || len(past) == 0 || past[0].Target != first {
 		t.Fatalf("%+v %v", past, err)
@@ -42,5 +29,79 @@ func TestOldVersionBeside(t *testing.T) {
 	}
 	if now, err := c.Lookup(bg, eggs.Root, "f"); err != nil || now.Attr.First != first {
 		t.Errorf("%+v %v", now.Attr, err)
+	}
+}
+
+// version makes a version of the file f.
+func version(t *testing.T, c *client.Client, dir eggs.InodeID, data string, s client.Succession) eggs.InodeID {
+	t.Helper()
+	f, err := c.Create(bg, dir, "f", client.CreateOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Write([]byte(data)); err != nil {
+		t.Fatal(err)
+	}
+	f.(client.Successor).Succeed(s)
+	if _, err := f.Close(bg); err != nil {
+		t.Fatal(err)
+	}
+	return f.ID()
+}
+
+// TestOldVersionOfRenamed: an old version comes back as a file of its own under its old name, too, when the file has
+// another name by now. This one was made in another directory.
+func TestOldVersionOfRenamed(t *testing.T) {
+	c := memcluster.New(t, memcluster.Config{}).Client()
+	dir := eggs.Root
+	for dir.Shard() == eggs.Root.Shard() {
+		dir = mkdir(t, c, dir, "d")
+	}
+	first := version(t, c, eggs.Root, "1", client.Succession{New: true})
+	if err := c.Rename(bg, eggs.Root, "f", dir, "f", false); err != nil {
+		t.Fatal(err)
+	}
+	version(t, c, dir, "2", client.Succession{First: first, Follows: first, Replaces: first})
+	if err := c.Rename(bg, dir, "f", dir, "g", false); err != nil {
+		t.Fatal(err)
+	}
+	past, err := c.Versions(bg, dir, "f")
+	if err == nil {
+		err = c.Undelete(bg, dir, past[0], "f", false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	old, err := c.Lookup(bg, dir, "f")
+	if err != nil || old.Target != first || old.Attr.First == 0 || old.Attr.First == first {
+		t.Errorf("%+v %v", old.Attr, err)
+	}
+}
+
+// TestPinnedID: no other file gets a pinned id. A mount goes on showing a file under the id of its first writer, and
+// showed two files as one when that id came round again.
+func TestPinnedID(t *testing.T) {
+	c := memcluster.New(t, memcluster.Config{}).Client()
+	seen := map[eggs.InodeID]bool{}
+	for range 200 {
+		f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if seen[f.ID()] {
+			t.Fatalf("%v is used again", f.ID())
+		}
+		seen[f.ID()] = true
+		f.(client.Pinner).Pin()
+		f.Abort()
+	}
+	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) { // the session is rid of them
+		files, now, _, err := c.ListTransient(bg, eggs.Root.Shard(), 0, 1000, false)
+		if len(files) == len(seen) && files[0].Deadline <= now {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%d of %d ids are used up: %v", len(files), len(seen), err)
+		}
 	}
 }

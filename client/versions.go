@@ -22,6 +22,8 @@ type Version struct {
 	Attr  *Attr     // nil: the collector has taken it
 	Until eggs.Time // a past version is kept until then
 	Last  bool      // it is kept longer, as one of the newest versions of the name
+
+	changed bool // a change of the file has replaced it
 }
 
 // Unfinished reports whether the version is a file whose program was killed before it had closed it, or whose mount
@@ -242,7 +244,9 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 		if e.Target == 0 {
 			continue // a deletion marker says when what came before it ended
 		}
-		v := Version{Name: e.Name, Target: eggs.InodeID(e.Target), From: eggs.Time(e.Time), Owned: e.Owned}
+		v := Version{
+			Name: e.Name, Target: eggs.InodeID(e.Target), From: eggs.Time(e.Time), Owned: e.Owned, changed: e.Thin,
+		}
 		if !e.Current && i+1 < len(edges) && edges[i+1].Name == e.Name {
 			v.To = eggs.Time(edges[i+1].Time)
 			v.Until, v.Last = p.Snapshot.Until(v.To), p.Snapshot.Counts(newer)
@@ -278,8 +282,12 @@ func (c *Client) Undelete(ctx context.Context, dir eggs.InodeID, v Version, as s
 		err = c.admit(ctx, dir, as, usageOf(v.Attr), nil)
 	}
 	var own *wire.Verb
-	if err == nil && as != v.Name {
-		own, err = c.identity(ctx, dir, v)
+	if err == nil {
+		own, err = c.identity(ctx, dir, v, as)
+	}
+	if own != nil && v.Target.Shard() != dir.Shard() { // it was made in another directory
+		_, err = c.Shard(ctx, v.Target.Shard(), own)
+		own = nil
 	}
 	if err == nil {
 		verbs := []*wire.Verb{{Verb: &wire.Verb_Undelete{Undelete: &wire.Undelete{

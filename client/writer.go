@@ -74,6 +74,7 @@ type writer struct {
 	holes       []Hole        // long runs of zeros, in order
 	succession  Succession    // of which file it is the next version
 	idMaybeUsed bool          // a request that uses id got no answer
+	pinned      bool          // no other file may get id
 	state       writerState
 	replacing   eggs.InodeID // leaving: the file that has the name until then
 	keptAlive   time.Time    // when keepAlive was called last

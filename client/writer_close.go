@@ -269,7 +269,11 @@ func (w *writer) scrapVerbs(scrap bool) (verbs []*wire.Verb) {
 			}})
 		}
 	}
-	if w.cookie == nil && !w.idMaybeUsed {
+	switch {
+	case w.cookie != nil || w.idMaybeUsed:
+	case w.pinned:
+		w.c.spendID(w.sess, w.id)
+	default:
 		w.sess.returnID(w.id)
 	}
 	if w.reserved {
