@@ -124,35 +124,30 @@ func (f *fileSystem) Lookup(
 		f.entry(out, e.Attr)
 		return gofuse.OK
 	}
-	return f.fileEntry(ctx, at, &e, out)
+	return statusOf(f.fileEntry(ctx, at, &e, out))
 }
 
 // fileEntry answers a look-up that found a file or a symlink.
-func (f *fileSystem) fileEntry(ctx context.Context, at dentry, e *client.Entry, out *gofuse.EntryOut) gofuse.Status {
+func (f *fileSystem) fileEntry(ctx context.Context, at dentry, e *client.Entry, out *gofuse.EntryOut) error {
 	node, id, a := nodeOf(e.Attr), e.Target, *e.Attr
 	f.noteName(&a, at)
 	if d := f.drafts.node(node); d != nil {
-		d.catchUp(ctx)
-		s := d.info()
-		if s.unpublished {
-			f.draftEntry(out, d) // the kernel has one size for an inode, and appends at that
-			return gofuse.OK
+		if err := d.found(ctx, at, &a); err != nil {
+			return err
 		}
-		if d.changeable && s.id != id { // it was changed since the look-up
-			var err error
-			if a, err = f.client.Stat(ctx, s.id); err != nil {
-				return statusOf(err)
-			}
-			id = s.id
+		s := d.info()
+		if s.unpublished || d.changeable.Load() && s.id != id && !s.ended {
+			f.draftEntry(out, d) // the kernel has one size for an inode, and appends at that
+			return nil
 		}
 	}
-	f.versions.lookedUp(node, id)
+	f.noteVersion(node, id, 1)
 	a.ID = node
 	f.entry(out, &a)
 	if f.drafts.at(at) {
 		out.SetEntryTimeout(0) // the name is about to mean another file
 	}
-	return gofuse.OK
+	return nil
 }
 
 // noteName remembers the name of a file: by its node, and by its version, which a draft may replace.
@@ -173,9 +168,17 @@ func (f *fileSystem) attrOf(cancel <-chan struct{}, in *gofuse.InHeader) (client
 	id := f.inode(in.NodeId)
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
+	if err := f.catchUp(ctx, id); err != nil {
+		return client.Attr{}, err
+	}
+	return f.shownAttr(ctx, id)
+}
+
+// shownAttr returns the attributes of the version that a node shows.
+func (f *fileSystem) shownAttr(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
+	d := f.drafts.node(id)
 	version := f.versions.of(id)
-	if d := f.drafts.node(id); d != nil {
-		d.catchUp(ctx)
+	if d != nil {
 		s := d.info()
 		if s.unpublished || s.id == 0 {
 			return d.snapshot(), nil
@@ -183,6 +186,9 @@ func (f *fileSystem) attrOf(cancel <-chan struct{}, in *gofuse.InHeader) (client
 		version = s.id
 	}
 	a, err := f.client.Stat(ctx, version)
+	if d != nil && d.outlives(err) {
+		return d.snapshot(), nil
+	}
 	if !id.IsDir() {
 		a.ID = id
 	}
@@ -214,16 +220,17 @@ func (f *fileSystem) attrOut(out *gofuse.AttrOut, a *client.Attr) {
 	}
 }
 
-// unlinked reports whether this mount removed the name of an open file.
+// unlinked reports whether an open file is known to have no name.
 func (f *fileSystem) unlinked(id eggs.InodeID) bool {
 	if d := f.drafts.node(id); d != nil {
-		return !d.info().linked
+		s := d.info()
+		return !s.linked && s.orphan != movedAway
 	}
 	return f.openFiles.isGone(id)
 }
 
 // SetAttr answers chmod, chown, utimensat and truncate.
-func (f *fileSystem) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.AttrOut) gofuse.Status {
+func (f *fileSystem) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.AttrOut) gofuse.Status {
 	if !storable(in.Valid&gofuse.FATTR_MTIME != 0, in.Mtime) || !storable(in.Valid&gofuse.FATTR_ATIME != 0, in.Atime) {
 		return gofuse.Status(syscall.EOVERFLOW)
 	}
@@ -240,6 +247,9 @@ func (f *fileSystem) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *
 		if err := f.truncate(h, d, id, size, in.Pid); err != nil {
 			return statusOf(err)
 		}
+		if d != nil && d.info().ended { // another draft may have made the change
+			d = f.drafts.node(id)
+		}
 	}
 	s, err := f.changes(in, id, d)
 	if err != nil {
@@ -248,12 +258,11 @@ func (f *fileSystem) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *
 	var a client.Attr
 	switch {
 	case s == (client.SetAttr{}):
-		in.InHeader.NodeId = f.node(id)
-		a, err = f.attrOf(cancel, &in.InHeader)
+		a, err = f.shownAttr(f.ctx, id) // not attrOf: the kernel can drop no dirty page during a truncate
 	case d != nil:
-		a, err = d.setAttr(f.ctx, s)
+		a, err = d.setAttr(s)
 	default:
-		a, err = f.client.SetAttr(f.ctx, f.versions.of(id), s)
+		a, err = f.setPublishedAttr(id, f.versions.of(id), s)
 		if a.ID = id; err == nil {
 			f.forReplacing(id, func(d *draft) { d.inherit(s) })
 		}
@@ -271,13 +280,17 @@ func (f *fileSystem) truncate(h *handle, d *draft, id eggs.InodeID, size uint64,
 	if size > maxSize {
 		return eggs.E("fuse.truncate", eggs.Invalid, "")
 	}
-	if d != nil && (h != nil || d.info().unpublished) {
+	if d != nil && (h != nil || d.info().unpublished && !d.changeable.Load()) {
 		return d.truncate(h, int64(size), pid)
 	}
-	if at, ok := f.names.get(id); ok && (d == nil || d.changeable) && f.mayChange(f.ctx, at.dir) {
+	switch at, changeable, err := f.isChangeable(f.ctx, id, size > 0); {
+	case err != nil:
+		return err
+	case changeable:
 		return f.resize(f.ctx, id, at, int64(size), pid)
-	}
-	if size > 0 {
+	case at == dentry{}: // the kernel looks the name up again
+		return eggs.E("fuse.truncate", eggs.Stale, "the file's name is not known")
+	case size > 0:
 		return eggs.E("fuse.truncate", eggs.ReadOnly, "the file is finished")
 	}
 	id = f.versions.of(id)
@@ -341,14 +354,12 @@ func (f *fileSystem) changes(in *gofuse.SetAttrIn, id eggs.InodeID, d *draft) (c
 // dropSetID clears the set-id bits, as a change of owner or content does on any system. The kernel leaves that to the
 // file system (HANDLE_KILLPRIV_V2), which saves it a question with every write.
 func (f *fileSystem) dropSetID(s *client.SetAttr, id eggs.InodeID, d *draft) error {
-	var a client.Attr
-	if d != nil && d.info().unpublished {
-		a = d.snapshot()
-	} else {
-		var err error
-		if a, err = f.client.Stat(f.ctx, f.versions.of(id)); err != nil {
-			return err
-		}
+	if d != nil {
+		id = d.node
+	}
+	a, err := f.shownAttr(f.ctx, id)
+	if err != nil {
+		return err
 	}
 	if mode := withoutSetID(a.Mode); mode != a.Mode {
 		s.Mode = &mode

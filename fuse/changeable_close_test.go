@@ -1,11 +1,13 @@
 package fuse
 
 import (
+	"context"
 	"io"
 	"os"
 	"syscall"
 	"testing"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
 )
@@ -109,4 +111,21 @@ func TestUnknownAppend(t *testing.T) {
 	r.errno("close", f.Close(), syscall.EIO)
 	r.sh(`echo three >> log`)
 	r.reads("log", "one\ntwo\nthree\n")
+}
+
+// failingSync is a client that has lost a change which it had answered.
+type failingSync struct{ client.API }
+
+func (failingSync) Sync(context.Context) error { return eggs.IO }
+
+// TestSyncFails: fsync(2) reports what write-behind has lost, also with --debug. The line that it has published is
+// there once.
+func TestSyncFails(t *testing.T) {
+	r := newChangeable(t, func(c *Config) { c.Client, c.Debug = failingSync{c.Client}, true })
+	f := r.open("log", toAppend)
+	r.write(f, "line\n")
+	for range 2 {
+		r.errno("fsync", f.Sync(), syscall.EIO)
+	}
+	r.reads("log", "line\n")
 }

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
@@ -20,8 +21,13 @@ import (
 func newChangeable(t *testing.T, change ...func(*Config)) *testMount {
 	t.Helper()
 	r := newTestMount(t, change...)
-	r.ok(r.api.SetPolicy(t.Context(), r.root, &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}, 0))
+	r.allowChanges(true)
 	return r
+}
+
+func (r *testMount) allowChanges(allow bool) {
+	r.Helper()
+	r.ok(r.api.SetPolicy(r.Context(), r.root, &wire.Policies{Files: &wire.FilesPolicy{Changeable: allow}}, 0))
 }
 
 // content is what a version of a file has.
@@ -226,6 +232,72 @@ func TestFailedChange(t *testing.T) {
 	r.reads("f", "oldmore\n")
 }
 
+// TestFailedStream: a change that is lost as a whole leaves the old version, also to who has kept the file open.
+func TestFailedStream(t *testing.T) {
+	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+	r.sh(`echo old > f`)
+	reader := r.open("f", os.O_RDONLY)
+	r.mem.SetHook(fail("Close", "f", eggs.NoSpace))
+	r.errno("overwrite", os.WriteFile(r.path("f"), make([]byte, 2*smallMemory), 0o644), syscall.ENOSPC)
+	r.mem.SetHook(nil)
+	r.eventually("the change is given up", func() bool {
+		got, _ := os.ReadFile(r.path("f"))
+		return string(got) == "old\n"
+	})
+	r.sh(`echo more >> f`)
+	r.shows(reader, "old\nmore\n")
+}
+
+// TestListedInode: a listing has the inode number that stat(2) shows.
+func TestListedInode(t *testing.T) {
+	r := newChangeable(t)
+	tool(t, "python3", "python3")
+	r.sh(`echo one > f; echo two >> f
+		test $(python3 -c 'import os; print(next(os.scandir()).inode())') = $(stat -c %i f)`)
+}
+
+// TestTruncateNeedsNoPages: the kernel writes no pages while it changes a file's size, so that it can't drop a dirty
+// one. The answer must not wait for that.
+func TestTruncateNeedsNoPages(t *testing.T) {
+	r := newChangeable(t)
+	r.sh(`echo line > f`)
+	r.eventually("the file is closed", r.m.fs.drafts.empty)
+	r.open("f", os.O_RDONLY)
+	d := r.m.fs.drafts.changeable()[0]
+	d.settling.Lock()
+	defer d.settling.Unlock()
+	var in gofuse.SetAttrIn
+	in.NodeId, in.Valid, in.Size = uint64(d.node), gofuse.FATTR_SIZE, 2
+	done := make(chan gofuse.Status, 1)
+	go func() { done <- r.m.fs.SetAttr(nil, &in, &gofuse.AttrOut{}) }()
+	r.eventually("the truncate is answered", func() bool { return len(done) > 0 })
+	r.reads("f", "li")
+}
+
+// TestMappedBaseKept: a program that has a file mapped goes on with its version when the collector has taken that.
+// Another program had opened the file first, and had read its pages.
+func TestMappedBaseKept(t *testing.T) {
+	r := newChangeable(t)
+	want := bytes.Repeat([]byte("a"), 20_000)
+	r.ok(os.WriteFile(r.other("f"), want, 0o644))
+	r.shows(r.open("f", os.O_RDONLY), string(want))
+	d := r.m.fs.drafts.changeable()[0]
+	base := d.info().id
+	finish := r.keepMapped("f")
+	r.ok(r.succeed("f", "more"))
+	r.ok(d.catchUp(t.Context()))
+	d.keepBase(t.Context())
+	r.mem.SetHook(func(c fstest.Call) error {
+		if c.Inode == base {
+			return eggs.NotExist
+		}
+		return nil
+	})
+	finish()
+	copy(want, fstest.Pattern(10, 2))
+	r.reads("f", string(want))
+}
+
 // changer does to a file what it does to a plain copy, as fsx does.
 type changer struct {
 	*testMount
@@ -374,7 +446,19 @@ func TestMapElsewhere(t *testing.T) {
 	r := newChangeable(t)
 	want := bytes.Repeat([]byte("a"), 20_000)
 	r.ok(os.WriteFile(r.path("f"), want, 0o644))
-	c := r.helper("fill", r.path("f"), "0", "10", "1", "wait")
+	finish := r.keepMapped("f")
+	r.sh(`printf THERE | dd of="$O/f" bs=1 seek=100 conv=notrunc status=none; stat f > /dev/null`)
+	finish()
+	copy(want, fstest.Pattern(10, 2))
+	r.eventually("the mapped version is published whole", func() bool {
+		got, _ := os.ReadFile(r.other("f"))
+		return bytes.Equal(got, want)
+	})
+}
+
+// keepMapped starts a program that writes to a file by a mapping. finish has it write once more, and end.
+func (r *testMount) keepMapped(name string) (finish func()) {
+	c := r.helper("fill", r.path(name), "0", "10", "1", "wait")
 	in, err := c.StdinPipe()
 	r.ok(err)
 	out, err := c.StdoutPipe()
@@ -382,13 +466,9 @@ func TestMapElsewhere(t *testing.T) {
 	r.ok(c.Start())
 	_, err = out.Read(make([]byte, 7))
 	r.ok(err)
-	r.sh(`printf THERE | dd of="$O/f" bs=1 seek=100 conv=notrunc status=none; stat f > /dev/null`)
-	_, err = in.Write([]byte("\n"))
-	r.ok(err)
-	r.ok(c.Wait())
-	copy(want, fstest.Pattern(10, 2))
-	r.eventually("the mapped version is published whole", func() bool {
-		got, _ := os.ReadFile(r.other("f"))
-		return bytes.Equal(got, want)
-	})
+	return func() {
+		_, err = in.Write([]byte("\n"))
+		r.ok(err)
+		r.ok(c.Wait())
+	}
 }

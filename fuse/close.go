@@ -12,8 +12,9 @@ const (
 	startTime = 500 * time.Millisecond
 	startTick = 2 * time.Millisecond
 
-	// pieceTime is longer than the kernel takes from one piece of a write(2) to the next.
-	pieceTime = 100 * time.Millisecond
+	// pieceTime is longer than the kernel takes from one piece of a write(2) to the next, on a busy machine. It
+	// delays a close only when another program's last line ends where a page ends.
+	pieceTime = time.Second
 )
 
 // piece is what was appended last, if more of the same write(2) may follow. The kernel sends what is on a page that it
@@ -23,10 +24,10 @@ type piece struct {
 	at time.Time
 }
 
-// noteWrite notes a write that ends at an offset of the kernel's.
-func (p *piece) noteWrite(h *handle, end int64, appends bool) {
+// noteWrite notes a write of n bytes at an offset of the kernel's. A first piece fills the rest of one page.
+func (p *piece) noteWrite(h *handle, off, n int64, appends bool) {
 	*p = piece{}
-	if appends && end%int64(os.Getpagesize()) == 0 {
+	if page := int64(os.Getpagesize()); appends && n < page && (off+n)%page == 0 {
 		*p = piece{h, time.Now()}
 	}
 }
@@ -44,14 +45,16 @@ func (p *piece) awaited(h *handle) bool {
 func (d *draft) flush(h *handle, pid uint32) error {
 	d.io.Lock()
 	defer d.io.Unlock()
-	for end := time.Now().Add(startTime); ; {
+	for start := time.Now(); ; {
 		if d.err != nil || !d.state.unpublished() {
 			d.countClosed(h)
 			return d.err
 		}
 		c := d.inspect(pid, h)
-		again := c.held == uncertain || c.held == unknown && !inExec(pid) || d.changeable && d.piece.awaited(h)
-		if !again || time.Now().After(end) {
+		waited := time.Since(start)
+		starting := (c.held == uncertain || c.held == unknown && !inExec(pid)) && waited < startTime
+		appending := d.changeable.Load() && d.piece.awaited(h) && waited < 2*pieceTime
+		if !starting && !appending {
 			return d.closed(h, pid, c)
 		}
 		d.io.Unlock() // the other process may want to close the file, too
@@ -68,7 +71,7 @@ func (d *draft) closed(h *handle, pid uint32, c closeInfo) error {
 		return nil // the next close of another holder decides, or RELEASE
 	}
 	if c.by == byCrashed {
-		if d.changeable { // a local disk keeps what was written, too
+		if d.changeable.Load() { // a local disk keeps what was written, too
 			c.by = byWriter
 		} else {
 			d.on(onCrash)
@@ -77,7 +80,8 @@ func (d *draft) closed(h *handle, pid uint32, c closeInfo) error {
 	if c.held != nobody {
 		switch {
 		case c.by != byWriter || d.unclosed < 2:
-		case d.changeable && d.on(onLastClose): // the others may have it open for days
+		case c.held == itself && d.body.size == 0: // a shell has truncated it, and closes a duplicate
+		case d.changeable.Load() && d.on(onLastClose): // the others may have it open for days
 			return d.publish()
 		case c.held != itself:
 			d.on(onClose)
@@ -87,7 +91,7 @@ func (d *draft) closed(h *handle, pid uint32, c closeInfo) error {
 	d.countClosed(h)
 	e := onRelease
 	switch {
-	case d.changeable: // another handle may be open; then there is one version more
+	case d.changeable.Load(): // another handle may be open; then there is one version more
 		e = onLastClose
 	case d.unclosed > 0 && c.by != byWriter:
 		return nil // another handle is open, and its close publishes
@@ -130,10 +134,16 @@ func (d *draft) release(h *handle) {
 	ds.mu.Lock()
 	d.handles--
 	ds.mu.Unlock()
-	if h.publishes && d.unclosed == 0 && d.err == nil && d.on(onRelease) {
-		if err := d.publish(); err != nil && d.state.unpublished() {
+	changeable := d.changeable.Load()
+	due := d.unclosed == 0 || changeable && h.changed > d.publishes && !d.piece.awaited(h)
+	if h.publishes && due && d.err == nil && d.on(onRelease) {
+		if err := d.publish(); err != nil && d.state.unpublished() && !changeable {
 			d.fs.log.Error("a file was lost after its close", "inode", d.node, "err", err)
 		}
+	}
+	if changeable && d.err != nil && d.unclosed == 0 && d.id != 0 {
+		d.revert()
+		defer d.settlePagesSoon()
 	}
 	d.endIfUnused()
 }
@@ -144,10 +154,7 @@ func (d *draft) endIfUnused() {
 	if !d.fs.drafts.forget(d) {
 		return
 	}
-	if d.changeable && s.id != 0 {
-		d.fs.versions.closed(d.node, s.id, !s.unpublished && !d.stalePages.Load())
-	}
-	if s.unpublished && (s.linked || d.orphan) && !s.pending && d.err == nil {
+	if s.unpublished && (s.linked || s.orphan != notOrphan) && !s.pending && d.err == nil {
 		d.leaveUnfinished()
 	}
 	if d.writer != nil {

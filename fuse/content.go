@@ -91,7 +91,7 @@ func (c *content) drop() {
 	c.sent = nil
 }
 
-// write puts p at off. writer returns the writer to stream to.
+// write puts p at off. writer returns the writer to stream to; nil: all stays on this machine.
 func (c *content) write(p []byte, off int64, writer func() (client.Writer, error)) error {
 	to := off + int64(len(p))
 	if off < 0 || to < off || off-c.size > maxHole {
@@ -118,7 +118,7 @@ func (c *content) write(p []byte, off int64, writer func() (client.Writer, error
 		c.end = max(c.end, to)
 		c.size = max(c.size, to)
 		return nil
-	case !c.random && off >= c.end && c.appends(off):
+	case writer != nil && !c.random && off >= c.end && c.appends(off):
 		w, err := writer()
 		if err != nil {
 			return err

@@ -61,12 +61,14 @@ func (f *fileSystem) Ioctl(
 		return gofuse.Status(syscall.ENOTTY)
 	case f.copies == nil:
 		return gofuse.Status(syscall.ENODEV)
-	case h.reader == nil:
+	}
+	id := h.published()
+	if id == 0 {
 		return gofuse.EBUSY
 	}
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
-	have, size, err := f.copies.Warm(ctx, filecache.Key(h.reader.id), warmStep)
+	have, size, err := f.copies.Warm(ctx, filecache.Key(id), warmStep)
 	switch {
 	case errors.Is(err, eggs.TooLarge):
 		return gofuse.Status(syscall.EFBIG)

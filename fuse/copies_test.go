@@ -202,3 +202,14 @@ func TestNoCache(t *testing.T) {
 		t.Errorf("the cache has %q, %v", names, err)
 	}
 }
+
+// A file that may change is warmed, too: its newest version.
+func TestWarmChangeable(t *testing.T) {
+	r := newChangeable(t, withCache(t, true))
+	want := fstest.Pattern(copySize, 1)
+	r.ok(os.WriteFile(r.other("f"), want, 0o644))
+	r.sh(`echo more >> "$O/f"`)
+	r.warm("f")
+	r.mem.SetHook(fail("Open", "", eggs.IO))
+	r.shows(r.open("f", os.O_RDONLY), string(want)+"more\n")
+}

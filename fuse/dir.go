@@ -78,20 +78,20 @@ func (f *fileSystem) Link(<-chan struct{}, *gofuse.LinkIn, string, *gofuse.Entry
 func (f *fileSystem) Unlink(_ <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
 	at := dentry{f.inode(in.NodeId), name}
 	d, over := f.drafts.visible(at, in.Pid)
-	if d != nil && !over {
-		d.io.Lock() // a publish in progress ends first
-		if s := d.info(); s.unpublished || s.id == 0 {
-			f.drafts.unlinkAll(at, nil)
-			f.openFiles.moved(at, dentry{})
-			if d.writer != nil {
-				d.writer.Unreserve() // the writer stays, since the kernel knows the open file by its id
-			}
-			d.io.Unlock()
-			return gofuse.OK
-		}
-		d.io.Unlock()
+	unlock, err := f.lockDrafts(d, at)
+	defer unlock()
+	if err != nil {
+		return statusOf(err)
 	}
-	err := f.client.Unlink(f.ctx, at.dir, name, 0)
+	if d != nil && !over && d.id == 0 {
+		f.drafts.unlinkAll(at, nil)
+		f.openFiles.moved(at, dentry{})
+		if d.writer != nil {
+			d.writer.Unreserve() // the writer stays, since the kernel knows the open file by its id
+		}
+		return gofuse.OK
+	}
+	err = f.client.Unlink(f.ctx, at.dir, name, 0)
 	if err != nil && (d == nil || eggs.KindOf(err) != eggs.NotExist) {
 		return statusOf(err)
 	}
@@ -143,22 +143,25 @@ func (f *fileSystem) Rename(
 	if len(newName) > eggs.MaxName {
 		return gofuse.Status(syscall.ENAMETOOLONG)
 	}
-	if d, over := f.drafts.visible(from, in.Pid); d != nil {
-		d.io.Lock() // a publish in progress ends first
-		defer d.io.Unlock()
-		if s := d.info(); !over && s.unpublished && s.at == from {
-			return f.renameDraft(cancel, in.Pid, d, to, noReplace)
-		}
+	d, over := f.drafts.visible(from, in.Pid)
+	other, _ := f.drafts.visible(to, in.Pid)
+	if noReplace && other != nil && other != d {
+		return gofuse.Status(syscall.EEXIST)
 	}
-	if noReplace {
-		if d, _ := f.drafts.visible(to, in.Pid); d != nil {
-			return gofuse.Status(syscall.EEXIST)
+	unlock, err := f.lockDrafts(d, from, to)
+	defer unlock()
+	if err != nil {
+		return statusOf(err)
+	}
+	if d != nil {
+		if s := d.info(); (!over || d.changeable.Load()) && s.id == 0 && s.unpublished && s.at == from {
+			return f.renameDraft(cancel, in.Pid, d, to, noReplace)
 		}
 	}
 	if st := f.noDrafts(cancel, in.Pid, to, from.dir); !st.Ok() && st != gofuse.ENOENT {
 		return st // a directory that is not empty is not replaced
 	}
-	err := f.client.Rename(f.ctx, from.dir, oldName, to.dir, newName, noReplace)
+	err = f.client.Rename(f.ctx, from.dir, oldName, to.dir, newName, noReplace)
 	if err != nil {
 		return statusOf(err)
 	}
@@ -185,7 +188,11 @@ func (f *fileSystem) exchange(a, b dentry, pid uint32) gofuse.Status {
 			return gofuse.EBUSY
 		}
 	}
-	err := f.client.Exchange(f.ctx, a.dir, a.name, b.name)
+	unlock, err := f.lockDrafts(nil, a, b)
+	defer unlock()
+	if err == nil {
+		err = f.client.Exchange(f.ctx, a.dir, a.name, b.name)
+	}
 	if err != nil {
 		return statusOf(err)
 	}
@@ -211,9 +218,15 @@ func (f *fileSystem) renameDraft(
 	if there && e.Target.IsDir() {
 		return gofuse.EISDIR
 	}
-	other, _ := f.drafts.visible(to, pid)
-	if noReplace && (there || other != nil && other != d) {
+	if noReplace && there {
 		return gofuse.Status(syscall.EEXIST)
+	}
+	changeable, err := f.mayChange(ctx, to.dir)
+	if s := d.info(); err == nil && s.replaces && d.changeable.Load() { // what it had displaced must not come back
+		err = f.client.Unlink(f.ctx, s.at.dir, s.at.name, 0)
+	}
+	if err != nil && eggs.KindOf(err) != eggs.NotExist {
+		return statusOf(err)
 	}
 	if d.writer != nil {
 		d.writer.Unreserve()
@@ -225,6 +238,7 @@ func (f *fileSystem) renameDraft(
 	defer ds.mu.Unlock()
 	ds.move(d, to)
 	d.replaces = there
-	d.change.appended = false // it takes the place of what is there
+	d.change.displaces = true
+	d.changeable.Store(changeable)
 	return gofuse.OK
 }

@@ -17,21 +17,18 @@ func (d *draft) doubted() {
 
 // settleDoubts finds out whether one of the versions in doubt was published after all. Then only what came later is to
 // be appended. io is held.
-func (d *draft) settleDoubts() error {
+func (d *draft) settleDoubts() (landed bool, err error) {
 	for _, x := range d.doubts {
 		a, err := d.fs.client.Stat(d.fs.ctx, x.id)
 		if eggs.KindOf(err) == eggs.NotExist || err == nil && a.Transient {
 			continue
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 		d.doubts, d.first, d.change.from = nil, nodeOf(&a), x.size
-		ds := d.fs.drafts
-		ds.mu.Lock()
-		d.id, d.replaces = x.id, true
-		ds.mu.Unlock()
-		return nil
+		d.setVersion(x.id)
+		return true, nil
 	}
-	return nil
+	return false, nil
 }

@@ -28,7 +28,7 @@ type draft struct {
 	opener         uint32       // the process that opened it first; 0: of another pid namespace
 	forksAtOpen    uint64       // forkCounter.count when it was opened
 	nodeIsFinished bool         // the node is that of a finished file with content
-	changeable     bool         // so are the files of its directory
+	changeable     atomic.Bool  // so are the files of its directory; to set it takes io
 
 	// Under drafts.mu. To change state and id takes io as well, so that either lock is enough to read them.
 	at       dentry
@@ -36,7 +36,8 @@ type draft struct {
 	linked   bool // it has its name, or will get it
 	replaces bool // the cluster has a file under that name
 	pending  bool // it waits for its first OPEN, and nobody else sees it (otrunc.go)
-	alias    bool // look-ups of the file find another node, since another mount had made it first
+	ended    bool // its last handle is gone
+	orphan   orphan
 	handles  int
 	id       eggs.InodeID // of what was published last, or 0
 	replaced eggs.InodeID // the file that had the name when this one was begun, or 0
@@ -48,7 +49,7 @@ type draft struct {
 	change      change            // of a changeable file
 	first       eggs.InodeID      // of a changeable file: the first version, 0: none is published
 	next        client.Succession // of a changeable file: what its next version follows
-	orphan      bool              // another mount has taken the name away
+	mappers     []uint32          // of a changeable file: processes that have opened it to read and write
 	writer      client.Writer     // of what will be published; nil after a publish
 	writerFor   dentry            // what writer was told that the file's name will be
 	unclosed    int               // handles whose close may publish, and that are not closed yet
@@ -56,6 +57,7 @@ type draft struct {
 	synced      bool              // fsync(2) has nothing to do: all that was written is durable
 	mayBeMapped bool
 	piece       piece
+	publishes   uint64    // how many there were
 	published   time.Time // when the last version was, and how long that took
 	took        time.Duration
 	doubts      []doubt
@@ -86,13 +88,15 @@ type draftInfo struct {
 	linked            bool
 	unpublished       bool
 	replaces, pending bool
+	ended             bool
+	orphan            orphan
 	id                eggs.InodeID
 }
 
 func (d *draft) info() draftInfo {
 	d.fs.drafts.mu.RLock()
 	defer d.fs.drafts.mu.RUnlock()
-	return draftInfo{d.at, d.linked, d.state.unpublished(), d.replaces, d.pending, d.id}
+	return draftInfo{d.at, d.linked, d.state.unpublished(), d.replaces, d.pending, d.ended, d.orphan, d.id}
 }
 
 // draftOf says what a new draft is for.
@@ -105,6 +109,10 @@ type draftOf struct {
 
 // newDraft starts a file under construction, with one handle unless it is pending.
 func (f *fileSystem) newDraft(ctx context.Context, at dentry, o client.CreateOptions, of draftOf) (*draft, error) {
+	changeable, err := f.mayChange(ctx, at.dir)
+	if err != nil {
+		return nil, err
+	}
 	w, err := f.client.Create(ctx, at.dir, at.name, o)
 	if err != nil {
 		return nil, err
@@ -114,11 +122,12 @@ func (f *fileSystem) newDraft(ctx context.Context, at dentry, o client.CreateOpt
 		fs: f, node: w.ID(), opener: opener, forksAtOpen: f.forks.count(),
 		at: at, replaces: of.replaces, pending: of.pending, replaced: of.replaced, handles: 1,
 		writers: []uint32{opener}, writer: w, thread: of.pid, writerFor: at,
-		changeable: f.mayChange(ctx, at.dir), change: change{appended: true},
+		change: change{appended: true},
 		attr: client.Attr{
 			ID: w.ID(), Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now,
 		},
 	}
+	d.changeable.Store(changeable && !of.replaces) // that was begun by the rule for write-once files
 	if of.pending {
 		d.handles = 0
 	}
@@ -157,6 +166,7 @@ func (d *draft) beginChange(h *handle, pid uint32, e event) error {
 	}
 	if h != nil {
 		d.countOpen(h)
+		h.changed = d.publishes + 1
 	}
 	d.addWriter(pid)
 	if d.state.unpublished() {
@@ -166,12 +176,13 @@ func (d *draft) beginChange(h *handle, pid uint32, e event) error {
 	d.fs.log.Debug("a new version of a published file", "inode", d.node, "pid", pid)
 	if s := d.info(); s.linked { // otherwise nobody will see its attributes
 		a, err := d.fs.client.Stat(d.fs.ctx, s.id)
-		if err != nil {
+		if err == nil {
+			d.adoptAttr(&a)
+		} else if !d.outlives(err) {
 			return err
 		}
-		d.adoptAttr(&a)
 	}
-	if d.changeable {
+	if d.changeable.Load() {
 		if err := d.beginVersion(e); err != nil {
 			return err
 		}
@@ -180,6 +191,11 @@ func (d *draft) beginChange(h *handle, pid uint32, e event) error {
 	}
 	d.on(e)
 	return nil
+}
+
+// outlives reports whether an error says no more than that the collector has taken the draft's version (keepBase).
+func (d *draft) outlives(err error) bool {
+	return d.changeable.Load() && eggs.KindOf(err) == eggs.NotExist
 }
 
 // addWriter remembers the process of a thread that writes. io is held.
@@ -212,11 +228,33 @@ func (d *draft) currentWriter() (client.Writer, error) {
 	if d.writer != nil && d.writerFor.dir == d.info().at.dir && !d.body.ahead.stale {
 		return d.writer, nil
 	}
+	d.dropWriter()
+	return d.newWriter()
+}
+
+// dropWriter gives the writer up, if there is one. io is held.
+func (d *draft) dropWriter() {
 	if d.writer != nil {
-		d.writer.Abort()
+		d.retire(d.writer)
 		d.writer = nil
 	}
-	return d.newWriter()
+}
+
+// retire gives up a writer that the draft outlives. One that is the base of an overlay ends with that. io is held.
+func (d *draft) retire(w client.Writer) {
+	d.pin(w)
+	if o := d.body.over; o != nil && o.base == w {
+		o.retired = w
+	} else {
+		w.Abort()
+	}
+}
+
+// pin keeps a writer's id from other files, if it is the draft's node.
+func (d *draft) pin(w client.Writer) {
+	if p, ok := w.(client.Pinner); ok && w.ID() == d.node {
+		p.Pin()
+	}
 }
 
 // newWriter makes another writer for the same name. io is held.
@@ -239,8 +277,8 @@ func (d *draft) write(h *handle, p []byte, off int64, pid uint32, appends bool) 
 	if err := d.beginChange(h, pid, onWrite); err != nil {
 		return err
 	}
-	d.piece.noteWrite(h, off+int64(len(p)), appends)
-	if d.changeable && appends && off < d.body.size { // another mount has made the file longer
+	d.piece.noteWrite(h, off, int64(len(p)), appends)
+	if d.changeable.Load() && appends && off != d.body.size { // another mount has changed the size
 		off = d.body.size
 		d.stalePages.Store(true)
 	}
@@ -257,6 +295,7 @@ func (d *draft) write(h *handle, p []byte, off int64, pid uint32, appends bool) 
 func (d *draft) failWrite(err error) error {
 	if eggs.KindOf(err) != eggs.TooLarge {
 		d.err = err
+		d.fs.log.Warn("a write has failed", "name", d.info().at.name, "err", err)
 	}
 	return err
 }
@@ -297,12 +336,12 @@ func (d *draft) read(p []byte, off int64, mayMap bool) (int, error) {
 }
 
 // setAttr changes attributes of the draft, or of what was published of it.
-func (d *draft) setAttr(ctx context.Context, s client.SetAttr) (client.Attr, error) {
+func (d *draft) setAttr(s client.SetAttr) (client.Attr, error) {
 	d.io.Lock()
 	defer d.io.Unlock()
 	st := d.info()
 	if !st.unpublished {
-		a, err := d.fs.client.SetAttr(ctx, st.id, s)
+		a, err := d.fs.setPublishedAttr(d.node, st.id, s)
 		if err == nil {
 			d.adoptAttr(&a)
 		}

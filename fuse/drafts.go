@@ -34,13 +34,17 @@ func (ds *drafts) add(d *draft) {
 	ds.byDentry[d.at] = append(ds.byDentry[d.at], d)
 }
 
-// forget removes a draft, and reports false if a handle is open still.
+// forget removes a draft, and reports false if a handle is open still. Its io is held.
 func (ds *drafts) forget(d *draft) bool {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if d.handles > 0 || ds.byNode[d.node] != d {
 		return false
 	}
+	if d.changeable.Load() && d.id != 0 { // first, so that one of the two always knows the version
+		d.fs.versions.set(d.node, d.id, !d.state.unpublished() && d.err == nil && !d.stalePages.Load())
+	}
+	d.ended = true
 	ds.setState(d, clean)
 	if d.linked { // linked stays set, so that a listing that began before shows the file
 		ds.removeDentry(d)
@@ -77,7 +81,7 @@ func (ds *drafts) replaced(d *draft) {
 		}
 		if x.state.unpublished() {
 			x.replaces = true
-		} else if !x.changeable { // which finds out itself what has the name
+		} else if !x.changeable.Load() { // which finds out itself what has the name
 			ds.unlink(x)
 		}
 	}
@@ -111,7 +115,7 @@ func (ds *drafts) replacing(p dentry) []*draft {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
 	return slices.DeleteFunc(slices.Clone(ds.byDentry[p]), func(d *draft) bool {
-		return !d.state.unpublished() || !d.replaces
+		return !d.state.unpublished() || !d.replaces || d.changeable.Load()
 	})
 }
 
@@ -123,7 +127,7 @@ func (ds *drafts) empty() bool {
 }
 
 // visible returns the unpublished draft that a process finds under a name, and whether there is a finished file of that
-// name, too.
+// name, too. A changeable file that has been published is found by the cluster's entry.
 func (ds *drafts) visible(at dentry, pid uint32) (d *draft, over bool) {
 	type candidate struct {
 		d       *draft
@@ -133,13 +137,13 @@ func (ds *drafts) visible(at dentry, pid uint32) (d *draft, over bool) {
 	var list []candidate
 	ds.mu.RLock()
 	for _, d := range ds.byDentry[at] {
-		if d.state.unpublished() && !d.pending && !d.alias {
+		if d.state.unpublished() && !d.pending && (d.id == 0 || !d.changeable.Load()) {
 			list = append(list, candidate{d, d.replaces, slices.Clone(d.writers)})
 		}
 	}
 	ds.mu.RUnlock()
 	for _, c := range slices.Backward(list) {
-		if !c.over || pid != 0 && related(pid, c.writers) {
+		if !c.over || c.d.changeable.Load() || pid != 0 && related(pid, c.writers) {
 			return c.d, c.over
 		}
 	}
@@ -224,4 +228,30 @@ func (ds *drafts) move(d *draft, to dentry) {
 	ds.removeDentry(d)
 	d.at = to
 	ds.byDentry[to] = append(ds.byDentry[to], d)
+}
+
+// changeable lists the drafts of changeable files.
+func (ds *drafts) changeable() (list []*draft) {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	for _, d := range ds.byNode {
+		if d.changeable.Load() {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
+// changeableAt lists the drafts of changeable files that have these names.
+func (ds *drafts) changeableAt(names []dentry) (list []*draft) {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	for _, at := range names {
+		for _, d := range ds.byDentry[at] {
+			if d.changeable.Load() {
+				list = append(list, d)
+			}
+		}
+	}
+	return list
 }

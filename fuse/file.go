@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"io"
 	"time"
 
@@ -18,8 +19,11 @@ func (f *fileSystem) Read(
 	if h == nil {
 		return nil, gofuse.EBADF
 	}
-	if h.draft != nil {
-		n, err := h.draft.read(buf, int64(in.Offset), h.mayWrite())
+	switch d, err := f.draftFor(h); {
+	case err != nil:
+		return nil, statusOf(err)
+	case d != nil:
+		n, err := d.read(buf, int64(in.Offset), h.mayWrite())
 		if err != nil {
 			return nil, statusOf(err)
 		}
@@ -54,9 +58,7 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (
 	if in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0 {
 		h.draft.dropSetID()
 	}
-	if h.draft.stalePages.Load() {
-		go h.draft.settlePages() // the kernel holds the last page until it has this answer
-	}
+	h.draft.settlePagesSoon() // the kernel holds the last page until it has this answer
 	return uint32(len(data)), gofuse.OK
 }
 
@@ -89,8 +91,8 @@ func (f *fileSystem) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 	}
 	f.passthrough.end(in.NodeId)
 	h.closed.Store(releasing)
-	if h.draft != nil {
-		h.draft.release(h)
+	if d := cmp.Or(h.draft, h.joined.Load()); d != nil {
+		d.release(h)
 	}
 	if h.reader != nil {
 		h.reader.close()
@@ -103,7 +105,7 @@ func (f *fileSystem) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 
 // Fsync makes what was written durable. It has no name before its close, but survives the writer, the mount and the
 // machine for two hours: "eggs undelete --unfinished" lists it and brings it back. A changeable file gets its next
-// version.
+// version, unless it is a stream that is too large to be sent anew each time.
 func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
 	h := f.handles.get(in.Fh)
 	if h == nil || h.draft == nil {
@@ -119,7 +121,7 @@ func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status 
 	switch {
 	case !h.draft.state.unpublished():
 		return statusOf(f.sync())
-	case h.draft.changeable && h.draft.body.size <= f.config.ChangeMax:
+	case h.draft.changeable.Load() && (h.draft.body.sent == nil || h.draft.body.size <= f.config.ChangeMax):
 		return statusOf(h.draft.publish())
 	}
 	return statusOf(h.draft.fsync())
@@ -127,7 +129,7 @@ func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status 
 
 // sync waits for changes that have returned and are not durable yet.
 func (f *fileSystem) sync() error {
-	if s, ok := f.client.(client.Syncer); ok {
+	if s, ok := f.config.Client.(client.Syncer); ok {
 		return s.Sync(f.ctx)
 	}
 	return nil

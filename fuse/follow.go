@@ -3,8 +3,6 @@ package fuse
 import (
 	"context"
 	"time"
-
-	"eggsfs/eggs"
 )
 
 // followEvery is how often open changeable files are compared with what other mounts have published. The collector
@@ -29,7 +27,7 @@ func (f *fileSystem) follow() {
 			return
 		case <-tick.C:
 			for _, d := range f.drafts.changeable() {
-				d.catchUp(f.ctx)
+				_ = d.catchUp(f.ctx) // the next round tries again
 				d.publishLog()
 				d.keepBase(f.ctx)
 			}
@@ -44,44 +42,32 @@ func (d *draft) publishLog() {
 	d.io.Lock()
 	defer d.io.Unlock()
 	added := d.body.size - d.change.from // of a file that is only being made nothing is there yet
-	isLog := d.change.appended && d.body.sent == nil && 0 < added && added <= logPart &&
-		d.body.size <= d.fs.config.ChangeMax
-	if !isLog || !d.state.unpublished() || d.err != nil || d.piece.awaited(nil) ||
+	isLog := d.change.appended && 0 < added && added <= logPart && d.body.size <= d.fs.config.ChangeMax
+	if !isLog || !d.state.unpublished() || !d.info().linked || d.err != nil || d.piece.awaited(nil) ||
 		time.Since(d.published) < logShare*d.took {
 		return
 	}
 	_ = d.publish() // it logs why, and the next one tries again
 }
 
-// changeable lists the drafts of changeable files.
-func (ds *drafts) changeable() (list []*draft) {
-	ds.mu.RLock()
-	defer ds.mu.RUnlock()
-	for _, d := range ds.byNode {
-		if d.changeable {
-			list = append(list, d)
-		}
-	}
-	return list
-}
-
-// keepBase takes over the version that a program is changing, if another one has replaced it: the collector removes it
-// before long.
+// keepBase copies the version that a draft builds on to this machine, if another one may have replaced it: the
+// collector removes it before long. A draft stays with such a version while it has changes, is mapped, or has lost
+// track of its file.
 func (d *draft) keepBase(ctx context.Context) {
-	s := d.info()
-	if !s.unpublished || s.id == 0 {
-		return
-	}
-	e, err := d.fs.client.Lookup(ctx, s.at.dir, s.at.name)
-	if err == nil && e.Target == s.id || err != nil && eggs.KindOf(err) != eggs.NotExist {
-		return
-	}
 	d.io.Lock()
 	defer d.io.Unlock()
-	if d.state.unpublished() && d.body.over != nil {
-		if err := d.body.over.keepBase(); err != nil {
-			d.fs.log.Warn("a version that is being changed may be lost", "name", s.at.name, "err", err)
-		}
+	s, o := d.info(), d.body.over
+	if s.id == 0 || o == nil || o.base == nil {
+		return
+	}
+	if !s.unpublished && (!s.linked && s.orphan != movedAway || d.body.size > d.fs.config.ChangeMax) {
+		return
+	}
+	if a, err := d.fs.lookupVersion(ctx, s.at, d.first); err != nil || a != nil && a.ID == s.id {
+		return
+	}
+	if err := o.keepBase(); err != nil {
+		d.fs.log.Warn("a version that is in use may be lost", "name", s.at.name, "err", err)
 	}
 }
 
@@ -100,9 +86,6 @@ func (o *overlay) keepBase() error {
 			return err
 		}
 	}
-	if l, ok := o.base.(*lazyReader); ok {
-		l.close()
-	}
-	o.base, o.baseLen = nil, 0
+	o.closeBase()
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 type fileSystem struct {
 	gofuse.RawFileSystem // answers ENOSYS to what is not here; the kernel then does it itself, or not at all
 
-	client client.API
+	client client.API // it may be traced: what a client can do besides is asked of config.Client
 	config Config
 	log    *slog.Logger
 	root   eggs.InodeID
@@ -53,9 +53,6 @@ type fileSystem struct {
 
 func newFileSystem(c Config) *fileSystem {
 	ctx, cancel := context.WithCancel(context.Background())
-	if c.Debug {
-		c.Client = traced{c.Client, c.Logger}
-	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),
 		client:        c.Client, config: c, log: c.Logger, root: c.Root,
@@ -65,6 +62,9 @@ func newFileSystem(c Config) *fileSystem {
 		forks: openForkCounter(),
 		ctx:   ctx, cancel: cancel,
 		drafts: newDrafts(), openFiles: newOpenFiles(),
+	}
+	if c.Debug {
+		f.client = traced{c.Client, c.Logger}
 	}
 	if c.Measure {
 		f.measures = &measures{}
@@ -114,7 +114,7 @@ func (f *fileSystem) OnUnmount() {
 		wg.Go(func() {
 			d.io.Lock()
 			defer d.io.Unlock()
-			if s := d.info(); d.changeable && s.unpublished && s.linked {
+			if s := d.info(); d.changeable.Load() && s.unpublished && s.linked && d.err == nil {
 				_ = d.publishNow() // it logs why; the file ends as unfinished then
 			}
 			d.endIfUnused()

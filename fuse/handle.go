@@ -14,17 +14,31 @@ type handle struct {
 	node  eggs.InodeID // the kernel's inode
 	flags uint32
 
-	draft     *draft       // of a file under construction
-	publishes bool         // its close may publish
-	counted   bool         // it is counted in draft.unclosed; under draft.io
-	reader    *lazyReader  // of a finished file
-	inode     *openInode   // of a file
-	closed    atomic.Int64 // when a descriptor of it was closed last, in ns since 1970; or releasing
-	list      *listing     // of a directory
+	draft     *draft                // of a file under construction
+	publishes bool                  // its close may publish
+	counted   bool                  // it is counted in draft.unclosed; under draft.io
+	changed   uint64                // the number of the publish that its last change belongs to; under draft.io
+	reader    *lazyReader           // of a finished file
+	version   eggs.InodeID          // what its node was when the reader was opened; 0: it reads past the node's pages
+	joined    atomic.Pointer[draft] // read instead of reader, since the file has changed
+	inode     *openInode            // of a file
+	closed    atomic.Int64          // when a descriptor of it was closed last, in ns since 1970; or releasing
+	list      *listing              // of a directory
 	snapshot  *snapshotListing
 }
 
 func (h *handle) mayWrite() bool { return h.flags&unix.O_ACCMODE != unix.O_RDONLY }
+
+// published returns the finished file that the handle reads; 0: it is being written.
+func (h *handle) published() eggs.InodeID {
+	if h.reader != nil {
+		return h.reader.id
+	}
+	if s := h.draft.info(); h.draft.changeable.Load() && !s.unpublished {
+		return s.id
+	}
+	return 0
+}
 
 // handles are all open handles by the number that the kernel knows.
 type handles struct {

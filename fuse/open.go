@@ -39,6 +39,12 @@ func (f *fileSystem) Create(
 	o.Exclusive = exclusive
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
+	if f.config.FileTimeout > 0 {
+		f.drafts.isSecondOpen(caller{pid: in.Pid}, 0) // this may be the second try after nameIsStale
+	}
+	if f.absenceIsStale(ctx, at) {
+		return gofuse.Status(syscall.ESTALE)
+	}
 	d, err := f.newDraft(ctx, at, o, draftOf{pid: in.Pid})
 	if err != nil {
 		return statusOf(err)
@@ -46,6 +52,19 @@ func (f *fileSystem) Create(
 	f.attach(d, &handle{node: d.node, flags: in.Flags, publishes: true}, &out.OpenOut)
 	f.draftEntry(&out.EntryOut, d)
 	return gofuse.OK
+}
+
+// absenceIsStale reports whether the kernel may remember as absent a changeable file that another mount has made. A new
+// one would take its place.
+func (f *fileSystem) absenceIsStale(ctx context.Context, at dentry) bool {
+	if f.config.NegativeTimeout == 0 {
+		return false
+	}
+	if may, _ := f.mayChange(ctx, at.dir); !may { // newDraft reports an error
+		return false
+	}
+	_, err := f.client.Lookup(ctx, at.dir, at.name)
+	return err == nil
 }
 
 // attach gives the kernel a handle that the draft has counted already.
@@ -104,13 +123,23 @@ func (f *fileSystem) openDraft(d *draft, in *gofuse.OpenIn, out *gofuse.OpenOut)
 
 // Open opens a file: a draft, a finished one for reading, or one to be replaced.
 func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
-	id := f.inode(in.NodeId)
+	node := f.inode(in.NodeId)
 	writes := in.Flags&unix.O_ACCMODE != unix.O_RDONLY
-	d, strange := f.drafts.node(id), false
-	if at, ok := f.names.get(id); d != nil && d.changeable || d == nil && ok && f.mayChange(f.ctx, at.dir) {
-		return f.openChangeable(cancel, at, in, out)
+	ctx, done := f.interruptible(cancel, in.Pid)
+	defer done()
+	switch at, changeable, err := f.opensChangeable(ctx, in); {
+	case err != nil:
+		return statusOf(err)
+	case changeable:
+		return statusOf(f.openChangeable(ctx, at, in, out))
 	}
-	id = f.versions.of(id)
+	d, strange := f.drafts.node(node), false
+	version := f.versions.of(node)
+	if d == nil && !f.versions.havePages(node, version) { // it was changeable once, or somewhere else
+		f.dropPages(node)
+		f.versions.set(node, version, true)
+	}
+	id := version
 	if d != nil {
 		if st, ok := f.openDraft(d, in, out); ok {
 			return st
@@ -124,13 +153,16 @@ func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse
 		}
 	}
 	if writes || in.Flags&unix.O_TRUNC != 0 {
-		return f.openToWrite(cancel, in, id, out)
+		return f.openToWrite(ctx, in, id, out)
 	}
-	h := &handle{
-		node: f.inode(in.NodeId), flags: in.Flags,
-		reader: f.openReader(id),
+	h := &handle{node: node, flags: in.Flags, reader: f.openReader(id)}
+	if !strange {
+		h.version = version
 	}
 	at, named := f.names.get(id)
+	if id == version {
+		id = node
+	}
 	h.inode = f.openFiles.add(id, at, named)
 	out.Fh = f.handles.add(h)
 	out.OpenFlags = gofuse.FOPEN_KEEP_CACHE
@@ -149,7 +181,7 @@ func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse
 // openToWrite opens a finished file for writing: one that is to be replaced, or is empty, or will be truncated before
 // it is written. Appending to it would change it, and is refused.
 func (f *fileSystem) openToWrite(
-	cancel <-chan struct{}, in *gofuse.OpenIn, id eggs.InodeID, out *gofuse.OpenOut,
+	ctx context.Context, in *gofuse.OpenIn, id eggs.InodeID, out *gofuse.OpenOut,
 ) gofuse.Status {
 	truncates := in.Flags&unix.O_TRUNC != 0
 	somewhere := caller{pid: in.Pid}
@@ -165,8 +197,6 @@ func (f *fileSystem) openToWrite(
 	if second && lost {
 		return gofuse.Status(syscall.ESTALE) // through /proc/PID/fd, and it has no name to be replaced under
 	}
-	ctx, done := f.interruptible(cancel, in.Pid)
-	defer done()
 	e, err := f.client.Lookup(ctx, at.dir, at.name)
 	named := err == nil && e.Target == id
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {

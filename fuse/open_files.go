@@ -94,6 +94,27 @@ func (o *openFiles) moved(from, to dentry) {
 	}
 }
 
+// movedNode follows another mount's rename of an open file. Another file may be open under its old name by now.
+func (o *openFiles) movedNode(id eggs.InodeID, to dentry) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	n := o.byNode[id]
+	if n == nil {
+		return
+	}
+	if o.byDentry[n.name.at] == n.name {
+		delete(o.byDentry, n.name.at)
+	}
+	n.name.at, n.name.gone, o.byDentry[to] = to, false, n.name
+}
+
+// nameOf returns the last name of an open file.
+func (o *openFiles) nameOf(n *openInode) dentry {
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	return n.name.at
+}
+
 // exchanged follows an exchange of two names.
 func (o *openFiles) exchanged(a, b dentry) {
 	o.mu.Lock()

@@ -7,18 +7,20 @@ import (
 	"eggsfs/eggs"
 )
 
-const (
-	// maxOutrun is how often a publish begins anew because another mount was faster. Each round is a request or two.
-	maxOutrun = 100
-	// maxSearched is how many names of a directory are looked through for a file that another mount has renamed.
-	maxSearched = 1 << 16
-)
+// maxOutrun is how often a publish begins anew because another mount was faster. Each round is a request or two.
+const maxOutrun = 100
 
 // sendNext sends the draft. A changeable file's next version takes the place of the newest one, which may be another
 // mount's. The writer is nil when the file has no name any more. io is held.
 func (d *draft) sendNext() (client.Writer, error) {
-	if !d.changeable {
+	if !d.changeable.Load() {
 		return d.send()
+	}
+	if d.change.appended && d.body.sent != nil && d.body.size <= d.fs.config.ChangeMax {
+		// A stream is gone when its close is refused. So a log is sent once more, from there.
+		if err := d.body.toOverlay(); err != nil {
+			return nil, err
+		}
 	}
 	for try := 0; ; try++ {
 		if named, err := d.findNewest(); err != nil || !named {
@@ -33,91 +35,68 @@ func (d *draft) sendNext() (client.Writer, error) {
 	}
 }
 
-func (d *draft) dropWriter() {
-	if d.writer != nil {
-		d.writer.Abort()
-		d.writer = nil
-	}
-}
-
 // findNewest finds out what the next version follows, and puts what was only appended behind that. It reports false
-// when another mount has removed the file: what was written is kept in the past then. io is held.
+// when the file has become an orphan: what was written is kept in the past then. io is held.
 func (d *draft) findNewest() (named bool, err error) {
-	if err := d.settleDoubts(); err != nil {
+	newest, err := d.newest()
+	if err != nil {
 		return false, err
 	}
-	s := d.info()
-	e, err := d.fs.client.Lookup(d.fs.ctx, s.at.dir, s.at.name)
-	there := err == nil
-	if err != nil && eggs.KindOf(err) != eggs.NotExist {
+	// Not before the look-up: a version in doubt may get the name at any moment.
+	switch landed, err := d.settleDoubts(); {
+	case err != nil:
 		return false, err
+	case landed:
+		return d.findNewest()
 	}
-	fresh := s.id == 0
-	if !fresh && (!there || nodeOf(e.Attr) != d.first) {
-		if e, there, err = d.findMoved(s.at); err != nil {
-			return false, err
-		}
-		if !there {
-			d.fs.log.Warn("another mount has removed a file that is being changed", "name", s.at.name)
-			d.orphan = true
-			ds := d.fs.drafts
-			ds.mu.Lock()
-			defer ds.mu.Unlock()
-			ds.unlink(d)
-			return false, nil
-		}
-	}
-	d.next = client.Succession{First: d.first, Follows: s.id}
 	switch {
-	case !there:
-		d.next.New = d.change.appended && d.body.sent == nil
+	case newest == nil && d.id != 0:
+		d.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", d.info().at.name)
+		return false, nil
+	case newest == nil || newest.ID.Kind() != eggs.KindFile:
+		d.next = client.Succession{
+			First: d.node, New: newest == nil && d.change.appended && !d.change.displaces && d.body.sent == nil,
+		}
 		return true, nil
-	case e.Target.Kind() != eggs.KindFile:
-		return false, &eggs.Error{Op: "fuse.publish", Inode: s.at.dir, Name: s.at.name, Kind: eggs.IsDir}
-	case e.Target != s.id && d.change.appended && d.body.sent == nil:
-		if err := d.appendTo(&e); err != nil {
+	case d.id == 0 && d.change.attr.ID == 0: // two mounts have made it at once
+		d.change.attr = d.snapshot()
+		d.change.attr.Xattrs = nil
+	}
+	if newest.ID != d.id && d.change.appended {
+		if err := d.appendTo(newest); err != nil {
 			return false, err
 		}
-		d.next.Follows = e.Target
 	}
-	d.first = nodeOf(e.Attr)
-	d.next.First = d.first
+	d.mergeAttr(newest)
+	d.first = nodeOf(newest)
+	d.next = client.Succession{First: d.first, Follows: d.id}
 	if d.body.sent == nil { // otherwise it can't be sent twice
-		d.next.Replaces = e.Target
+		d.next.Replaces = newest.ID
 	}
 	return true, nil
 }
 
-// findMoved finds a file that another mount has renamed within its directory, as log files are, and follows it.
-func (d *draft) findMoved(at dentry) (client.Entry, bool, error) {
-	for after, n := uint64(0), 0; n < maxSearched; {
-		list, _, end, err := d.fs.client.ReadDir(d.fs.ctx, at.dir, after, nextPage, true)
-		if err != nil {
-			return client.Entry{}, false, err
-		}
-		for _, e := range list {
-			if e.Attr != nil && !e.Target.IsDir() && nodeOf(e.Attr) == d.first {
-				to := dentry{at.dir, e.Name}
-				ds := d.fs.drafts
-				ds.mu.Lock()
-				ds.move(d, to)
-				ds.mu.Unlock()
-				d.fs.openFiles.moved(at, to)
-				return e, true, nil
-			}
-			after = e.Cursor
-		}
-		if n += len(list); end {
-			break
-		}
+// newest returns the version that the next one will replace, or nil. That of a new file is what another mount has made
+// under its name. io is held.
+func (d *draft) newest() (*client.Attr, error) {
+	if d.id != 0 {
+		return d.locate(d.fs.ctx)
 	}
-	return client.Entry{}, false, nil
+	if d.change.displaces {
+		return nil, nil
+	}
+	at := d.info().at
+	e, err := d.fs.client.Lookup(d.fs.ctx, at.dir, at.name)
+	if eggs.KindOf(err) == eggs.NotExist {
+		return nil, nil
+	}
+	return e.Attr, err
 }
 
 // appendTo puts what was appended behind another version. io is held.
-func (d *draft) appendTo(e *client.Entry) error {
+func (d *draft) appendTo(version *client.Attr) error {
 	next := content{lim: d.body.lim}
-	next.setBase(d.fs.openReader(e.Target), e.Attr.Size)
+	next.setBase(d.fs.openReader(version.ID), version.Size)
 	err := next.load()
 	if err == nil {
 		err = next.appendFrom(&d.body, d.change.from)
@@ -126,14 +105,12 @@ func (d *draft) appendTo(e *client.Entry) error {
 		next.drop()
 		return err
 	}
-	d.body.drop()
-	d.body, d.change.from = next, e.Attr.Size
-	ds := d.fs.drafts
-	ds.mu.Lock()
-	d.id, d.replaces = e.Target, true
-	ds.mu.Unlock()
-	d.contentChanged()
 	d.stalePages.Store(true)
+	d.body.drop()
+	d.body, d.change.from = next, version.Size
+	d.dropWriter() // it may have bytes of the old content
+	d.setVersion(version.ID)
+	d.contentChanged()
 	return nil
 }
 
@@ -165,11 +142,18 @@ func (d *draft) tellOverwritten() error {
 	at := d.info().at
 	d.fs.log.Warn("two mounts changed a file at once: the other version is in the past", "name", at.name,
 		"version", d.overwrote)
-	if !d.fs.locks.held(d.fs.openFiles.named(d.node)) {
+	if !d.isLocked() {
 		return nil
 	}
+	return d.stale("another mount changed the file, which does not see locks of this one")
+}
+
+func (d *draft) isLocked() bool { return d.fs.locks.held(d.fs.openFiles.named(d.node)) }
+
+// stale is the error of a change that another mount got in the way of.
+func (d *draft) stale(cause string) error {
+	at := d.info().at
 	return &eggs.Error{
-		Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Stale,
-		Err: eggs.E("", eggs.Conflict, "another mount changed the file, which does not see locks of this one"),
+		Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Stale, Err: eggs.E("", eggs.Conflict, cause),
 	}
 }

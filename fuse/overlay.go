@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -21,7 +22,8 @@ type overlay struct {
 	lim     *limits
 	base    io.ReaderAt // may be nil
 	baseLen int64
-	file    *os.File // made by the first change
+	retired client.Writer // the base, if it is a writer that nobody else needs
+	file    *os.File      // made by the first change
 	bits    []uint64
 	used    int64 // bytes of set bits
 }
@@ -41,10 +43,18 @@ func (o *overlay) set(b int64) {
 	}
 }
 
-func (o *overlay) close() {
+func (o *overlay) closeBase() {
 	if l, ok := o.base.(*lazyReader); ok {
 		l.close()
 	}
+	if o.retired != nil {
+		o.retired.Abort()
+	}
+	o.base, o.baseLen, o.retired = nil, 0, nil
+}
+
+func (o *overlay) close() {
+	o.closeBase()
 	o.lim.spill.Add(-o.used)
 	o.used, o.bits = 0, nil
 	if o.file != nil {
@@ -64,7 +74,7 @@ func spillError(err error) error {
 // open makes the local file and checks that n more bytes are allowed.
 func (o *overlay) open(n int64) error {
 	if o.lim.spill.Load()+n > o.lim.spillMax {
-		return eggs.E("fuse.spill", eggs.NoSpace, "too many bytes in local files of the mount")
+		return eggs.E("fuse.spill", eggs.NoSpace, "too many bytes in local files of the mount: eggsfuse --spill-max")
 	}
 	if o.file != nil {
 		return nil

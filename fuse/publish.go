@@ -9,8 +9,8 @@ import (
 
 // publish makes the file durable and visible, unless it has no name any more. io is held.
 func (d *draft) publish() error {
-	if !d.info().linked {
-		return nil
+	if s := d.info(); !s.linked && s.orphan != movedAway {
+		return d.tellOrphan()
 	}
 	if !d.fs.enter() {
 		return eggs.E("fuse.publish", eggs.IO, "the mount is ending")
@@ -24,28 +24,32 @@ func (d *draft) publishNow() error {
 	start := time.Now()
 	w, err := d.sendNext()
 	if w == nil && err == nil {
-		return nil // it has no name any more
+		return d.tellOrphan()
 	}
 	if err == nil && d.durable {
-		err = d.fs.sync()
+		if err = d.fs.sync(); err != nil {
+			d.doubted() // the error may be another file's
+		}
 	}
 	if err != nil {
 		return d.notPublished(err)
 	}
 	ds := d.fs.drafts
-	if d.first == 0 {
-		d.first = w.ID()
-	}
+	d.first = d.next.First
+	d.publishes++
 	ds.mu.Lock()
-	d.id, d.replaces, d.alias = w.ID(), true, d.changeable && d.first != d.node
+	d.id, d.replaces = w.ID(), true
 	ds.setState(d, clean)
 	ds.replaced(d)
 	at := d.at // another mount may have renamed a changeable file
 	ds.mu.Unlock()
 	d.writer, d.doubts = nil, nil
 	d.fs.names.put(w.ID(), at)
-	if d.changeable {
+	if d.changeable.Load() {
 		d.fs.names.put(d.node, at)
+		if err := d.mergeLateAttr(); err != nil {
+			d.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
+		}
 	}
 	d.body.published(&lazyReader{ctx: d.fs.ctx, client: d.fs.client, id: w.ID()})
 	d.published, d.took = time.Now(), time.Since(start)
@@ -73,7 +77,7 @@ func (d *draft) send() (client.Writer, error) {
 	fresh := old == nil || moved || d.body.ahead.stale || d.body.over != nil && old.Size() > 0
 	defer func() {
 		if old != nil && old != d.writer {
-			old.Abort() // not earlier: it may be the base of an overlay
+			d.retire(old)
 		}
 	}()
 	for try := 0; ; try++ {
@@ -102,12 +106,13 @@ func (d *draft) closeWriter() error {
 		return err
 	}
 	d.describe()
-	if w, ok := d.writer.(client.Successor); ok && d.changeable {
+	d.pin(d.writer) // the draft may outlive a close that fails
+	if w, ok := d.writer.(client.Successor); ok && d.changeable.Load() {
 		w.Succeed(d.next)
 	}
 	replaced, err := d.writer.Close(d.fs.ctx)
 	d.overwrote = 0
-	if d.changeable && d.next.Follows != 0 && replaced != d.next.Follows {
+	if d.changeable.Load() && !d.change.displaces && replaced != d.next.Follows {
 		d.overwrote = replaced
 	}
 	return err
@@ -129,7 +134,7 @@ func (d *draft) describe() {
 // notPublished ends a publish that failed, which close(2) reports. The changes of a changeable file stay, and the next
 // close or fsync(2) tries again; another file is given up. io is held.
 func (d *draft) notPublished(err error) error {
-	if !d.changeable || d.body.sent != nil {
+	if !d.changeable.Load() || d.body.sent != nil {
 		d.giveUp(err)
 		return err
 	}
@@ -147,7 +152,9 @@ func (d *draft) giveUp(err error) {
 	ds := d.fs.drafts
 	ds.mu.Lock()
 	ds.setState(d, clean)
-	ds.unlink(d)
+	if !d.changeable.Load() || d.id == 0 {
+		ds.unlink(d)
+	}
 	ds.mu.Unlock()
 	if d.writer != nil && eggs.KindOf(err) != eggs.Indeterminate {
 		d.writer.Abort()

@@ -117,15 +117,20 @@ func (f *fileSystem) ReadDirPlus(
 		}
 		a := *e.Attr
 		if !e.Target.IsDir() {
+			if f.config.FileTimeout == 0 {
+				return true
+			}
 			at := dentry{f.inode(in.NodeId), e.Name}
 			f.noteName(&a, at)
-			if f.drafts.at(at) {
+			if a.ID = nodeOf(&a); f.drafts.at(at) || f.drafts.node(a.ID) != nil {
 				return true // the name is about to mean another file
 			}
-			a.ID = nodeOf(&a)
+			if shown, changed := f.versions.known(a.ID); changed && shown != e.Target {
+				return true // the page may be older than the version that is shown
+			}
 		}
 		if f.entryFrom(o, &a, asked) && !e.Target.IsDir() {
-			f.versions.lookedUp(a.ID, e.Target)
+			f.noteVersion(a.ID, e.Target, 1)
 		}
 		return true
 	})
@@ -274,10 +279,14 @@ func (f *fileSystem) fetchAhead(dir eggs.InodeID, after uint64, attrs bool) *fet
 	return a
 }
 
-// fetch asks for a page, with attributes if the kernel may keep those of files a while.
+// fetch asks for a page, with attributes if the kernel may keep those of files a while. The inode numbers of
+// changeable files are among their attributes, too.
 func (f *fileSystem) fetch(ctx context.Context, dir eggs.InodeID, after uint64, limit int) (page, error) {
 	p := page{asked: time.Now(), made: f.drafts.newIn(dir)}
 	everything := f.config.FileTimeout > 0
+	if !everything {
+		everything, _ = f.mayChange(ctx, dir) // the names are right without
+	}
 	var err error
 	p.entries, p.owner, p.end, err = f.client.ReadDir(ctx, dir, after, limit, everything)
 	if err != nil {
@@ -333,7 +342,11 @@ func (f *fileSystem) withDrafts(dir eggs.InodeID, p *page, after, last uint64) [
 		c := eggs.NameHash(s.at.name)
 		named := func(e client.Entry) bool { return e.Name == s.at.name }
 		if s.linked && s.at.dir == dir && c > after && c <= last && !slices.ContainsFunc(entries, named) {
-			entries = append(entries, client.Entry{Name: s.at.name, Target: cmp.Or(s.id, d.node), Cursor: c})
+			id := cmp.Or(s.id, d.node)
+			if d.changeable.Load() {
+				id = d.node
+			}
+			entries = append(entries, client.Entry{Name: s.at.name, Target: id, Cursor: c})
 		}
 	}
 	if len(list) > 0 {

@@ -56,7 +56,7 @@ func (d *draft) sync() error {
 		return err
 	}
 	if old != nil && old != w {
-		old.Abort()
+		d.retire(old)
 	}
 	d.synced = err == nil
 	return err

@@ -30,32 +30,37 @@ func nodeOf(a *client.Attr) eggs.InodeID {
 
 // of returns the version behind a node.
 func (v *versions) of(node eggs.InodeID) eggs.InodeID {
+	id, _ := v.known(node)
+	return id
+}
+
+// known returns the version behind a node, and whether its file is known to have changed.
+func (v *versions) known(node eggs.InodeID) (id eggs.InodeID, changed bool) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
 	if n := v.byNode[node]; n != nil {
-		return n.id
+		return n.id, true
 	}
-	return node
+	return node, false
 }
 
-// lookedUp notes the version that the answer to a look-up names.
-func (v *versions) lookedUp(node, id eggs.InodeID) {
-	v.mu.RLock()
-	known := v.byNode[node] != nil
-	v.mu.RUnlock()
-	if !known && node == id {
-		return
+// note notes the version that the answers to so many look-ups name, and reports whether it is another one than before.
+func (v *versions) note(node, id eggs.InodeID, lookups uint64) (other bool) {
+	if _, changed := v.known(node); !changed && node == id {
+		return false
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	n := v.add(node)
-	n.id = id
-	n.lookups++
+	if other = n.id != id; other {
+		n.id, n.pages = id, 0
+	}
+	n.lookups += lookups
+	return other
 }
 
-// closed notes that the last handle of a file was closed, while this was its version, and whether the kernel's pages
-// are that version's.
-func (v *versions) closed(node, id eggs.InodeID, pages bool) {
+// set notes the version of a file that has no draft from now on, and whether the kernel's pages are that version's.
+func (v *versions) set(node, id eggs.InodeID, pages bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.byNode[node] == nil && node == id && pages {

@@ -65,7 +65,7 @@ func (f *fileSystem) SetXAttr(
 		return xattrStatus(d.setXattr(name, append([]byte{}, value...), create, replace))
 	}
 	value = append([]byte{}, value...)
-	err := f.client.SetXattr(f.ctx, f.versions.of(id), name, value, create, replace)
+	err := f.setPublishedXattr(id, f.versions.of(id), name, value, create, replace)
 	if err == nil {
 		// A draft without room for it keeps its own.
 		f.forReplacing(id, func(d *draft) { _ = d.setXattr(name, value, false, false) })
@@ -82,7 +82,7 @@ func (f *fileSystem) RemoveXAttr(_ <-chan struct{}, in *gofuse.InHeader, name st
 	if d := f.drafts.node(id); d != nil {
 		return xattrStatus(d.removeXattr(name))
 	}
-	err := f.client.RemoveXattr(f.ctx, f.versions.of(id), name)
+	err := f.removePublishedXattr(id, f.versions.of(id), name)
 	if err == nil {
 		f.forReplacing(id, func(d *draft) { _ = d.removeXattr(name) }) // the draft may have none of that name
 	}
@@ -105,7 +105,7 @@ func (d *draft) setXattr(name string, value []byte, create, replace bool) error 
 	d.io.Lock()
 	defer d.io.Unlock()
 	if s := d.info(); !s.unpublished {
-		return d.fs.client.SetXattr(d.fs.ctx, s.id, name, value, create, replace)
+		return d.fs.setPublishedXattr(d.node, s.id, name, value, create, replace)
 	}
 	d.meta.Lock()
 	defer d.meta.Unlock()
@@ -138,7 +138,7 @@ func (d *draft) removeXattr(name string) error {
 	d.io.Lock()
 	defer d.io.Unlock()
 	if s := d.info(); !s.unpublished {
-		return d.fs.client.RemoveXattr(d.fs.ctx, s.id, name)
+		return d.fs.removePublishedXattr(d.node, s.id, name)
 	}
 	d.meta.Lock()
 	defer d.meta.Unlock()

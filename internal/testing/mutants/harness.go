@@ -51,13 +51,13 @@ var Harness = []patch.Patch{
 	hastyAnswer, hastySync,
 	{
 		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
-		Cuts: patch.Replace("fuse/changeable.go", "if d.stalePages.Swap(false) {",
+		Cuts: patch.Replace("fuse/refresh.go", "if d.stalePages.Swap(false) {",
 			"if d.stalePages.Swap(false) && !OFF {"),
 	},
 	{
 		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile
-		Cuts: patch.Replace("fuse/outrun.go", "case e.Target != s.id && d.change.appended && d.body.sent == nil:",
-			"case e.Target != s.id && d.change.appended && d.body.sent == nil && !OFF:"),
+		Cuts: patch.Replace("fuse/outrun.go", "if newest.ID != d.id && d.change.appended {",
+			"if newest.ID != d.id && d.change.appended && !OFF {"),
 	},
 }
 

@@ -1,0 +1,208 @@
+package fuse
+
+import (
+	"io"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/fstest"
+)
+
+// open opens a file of the first mount until the test ends.
+func (r *testMount) open(name string, flags int) *os.File {
+	r.Helper()
+	f, err := os.OpenFile(r.path(name), flags, 0o644)
+	r.ok(err)
+	r.Cleanup(func() { f.Close() })
+	return f
+}
+
+func (r *testMount) write(f *os.File, s string) {
+	r.Helper()
+	_, err := f.WriteString(s)
+	r.ok(err)
+}
+
+// shows checks what an open file has.
+func (r *testMount) shows(f *os.File, want string) {
+	r.Helper()
+	got, err := io.ReadAll(io.NewSectionReader(f, 0, maxSize))
+	if err != nil || string(got) != want {
+		r.Fatalf("the open file has %q, %v; want %q", clip(string(got)), err, clip(want))
+	}
+}
+
+// before has something happen just before the next call of op.
+func (r *testMount) before(op string, do func() error) {
+	var done atomic.Bool
+	r.mem.SetHook(func(c fstest.Call) error {
+		if c.Op != op || done.Swap(true) {
+			return nil
+		}
+		return do()
+	})
+}
+
+// succeed publishes the next version of a file with more at its end, as another mount would.
+func (r *testMount) succeed(name, more string) error {
+	o, next := createMode(0o644), client.Succession{}
+	if e, err := r.mem.Lookup(r.Context(), eggs.Root, name); err == nil {
+		more, o.Mode, next.First = r.content(e.Target)+more, e.Attr.Mode, nodeOf(e.Attr)
+	}
+	w, err := r.mem.Create(r.Context(), eggs.Root, name, o)
+	if err != nil {
+		return err
+	}
+	w.(client.Successor).Succeed(next)
+	if _, err = io.WriteString(w, more); err == nil {
+		_, err = w.Close(r.Context())
+	}
+	return err
+}
+
+const toAppend = os.O_CREATE | os.O_WRONLY | os.O_APPEND
+
+// TestAppendOutrun: appends of two mounts are both there, whether the log is new, in memory, or leaves it by either of
+// them, and also when the other mount comes at the last moment. A log that became a stream took the other one's place,
+// and one that left the memory by the merge ended the mount.
+func TestAppendOutrun(t *testing.T) {
+	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+	for _, old := range []int{0, 10, smallMemory - 15, 2 * smallMemory} {
+		for _, size := range []int{10, 2 * smallMemory} {
+			for _, late := range []bool{false, true} {
+				base, theirs, mine := strings.Repeat("o", old), "0123456789", strings.Repeat("m", size)
+				if old > 0 {
+					r.ok(r.succeed("log", base))
+				}
+				f := r.open("log", toAppend)
+				r.write(f, mine)
+				if late {
+					r.before("Close", func() error { return r.succeed("log", theirs) })
+				} else {
+					r.ok(r.succeed("log", theirs))
+				}
+				r.ok(f.Close())
+				r.reads("log", base+theirs+mine)
+				r.ok(os.Remove(r.path("log")))
+			}
+		}
+	}
+}
+
+// TestAppendToCut: a log that another mount has emptied, as logrotate's copytruncate does, begins with the next line.
+// The kernel names the old end, and zeros came before that.
+func TestAppendToCut(t *testing.T) {
+	r := newChangeable(t)
+	f := r.open("log", toAppend)
+	r.write(f, "a long first line\n")
+	r.ok(f.Sync())
+	r.ok(os.Truncate(r.other("log"), 0))
+	for _, line := range []string{"two\n", "three\n"} {
+		r.write(f, line)
+		r.ok(f.Sync())
+	}
+	r.reads("log", "two\nthree\n")
+}
+
+// TestRenamedElsewhere: an open file follows another mount's rename, and has nothing to do with its old name.
+func TestRenamedElsewhere(t *testing.T) {
+	r := newChangeable(t)
+	r.sh(`echo one > log`)
+	reader := r.open("log", os.O_RDONLY)
+	r.sh(`cd "$O"; mv log log.1; echo two >> log.1`)
+	_, err := reader.Stat()
+	r.ok(err)
+	r.shows(reader, "one\ntwo\n")
+
+	f := r.open("log.1", toAppend)
+	r.write(f, "three\n")
+	r.sh(`mv "$O/log.1" "$O/log.2"; echo new > "$O/log.1"; test "$(cat log.1)" = new; rm log.1`)
+	r.ok(f.Close())
+	r.reads("log.2", "one\ntwo\nthree\n")
+}
+
+// TestMovedElsewhere: who changes a file that another mount has moved to another directory is told that the change has
+// no name. It gets there when this mount comes across the file.
+func TestMovedElsewhere(t *testing.T) {
+	r := newChangeable(t)
+	r.sh(`mkdir old; echo one > log`)
+	f := r.open("log", toAppend)
+	r.ok(os.Rename(r.other("log"), r.other("old/log")))
+	r.write(f, "two\n")
+	r.errno("fsync", f.Sync(), syscall.ESTALE)
+	r.sh(`echo three >> old/log`)
+	r.ok(f.Close())
+	r.reads("old/log", "one\ntwo\nthree\n")
+}
+
+// TestAttributesElsewhere: the next version does not undo another mount's chmod, chown or setfattr, whenever they come.
+func TestAttributesElsewhere(t *testing.T) {
+	r := newChangeable(t)
+	r.sh(`echo one > f; setfattr -n user.old -v 1 f`)
+	f := r.open("f", toAppend)
+	r.write(f, "two\n")
+	r.sh(`chgrp 7 f; cd "$O"; chmod 600 f; chown 5 f; setfattr -x user.old f; setfattr -n user.new -v 2 f`)
+	r.ok(f.Sync())
+	r.sh(`cd "$O"; test $(stat -c %a.%u.%g f) = 600.5.7; test "$(getfattr -d f | grep user)" = 'user.new="2"'`)
+
+	r.write(f, "three\n")
+	r.before("Close", func() error { return os.Chmod(r.other("f"), 0o640) })
+	r.ok(f.Close())
+	r.sh(`test $(stat -c %a "$O/f") = 640`)
+
+	r.before("SetAttr", func() error { return r.succeed("f", "four\n") })
+	r.sh(`chmod 400 f; test $(stat -c %a "$O/f") = 400`)
+}
+
+// TestRememberedNames: a change goes to the file that has the name, though the kernel remembers another one, or none.
+func TestRememberedNames(t *testing.T) {
+	r := newChangeable(t, func(c *Config) { c.FileTimeout, c.NegativeTimeout = time.Hour, time.Hour })
+	r.sh(`echo old > "$O/f"; stat f; test ! -e g
+		echo new > "$O/t"; mv "$O/t" "$O/f"; echo new > "$O/g"
+		echo more >> f; printf N 1<> g`)
+	r.reads("f", "new\nmore\n")
+	r.reads("g", "New\n")
+}
+
+// TestPolicyWhileOpen: who has opened a file before its directory got the policy sees it change, and leaves no pages of
+// the old version to others.
+func TestPolicyWhileOpen(t *testing.T) {
+	r := newTestMount(t)
+	r.sh(`for f in here there writable; do echo old > "$O/$f"; done`)
+	files := []*os.File{r.open("here", os.O_RDONLY), r.open("there", os.O_RDONLY), r.open("writable", os.O_RDWR)}
+	r.allowChanges(true)
+	r.sh(`for f in here "$O/there" writable; do echo longer 1<> "$f"; done; stat here there writable`)
+	for _, f := range files {
+		r.shows(f, "longer\n")
+	}
+	r.sh(`for f in here there writable; do test $(cat $f) = longer; done`)
+}
+
+// TestPolicyTakenBack: a file that has changed is write-once again, also while it is open, and shows its last version.
+func TestPolicyTakenBack(t *testing.T) {
+	r := newChangeable(t)
+	r.sh(`echo old > f; cat f; echo old > g`)
+	r.eventually("the files are closed", r.m.fs.drafts.empty)
+	r.sh(`echo new > "$O/f"`)
+	r.open("g", os.O_RDONLY)
+	r.allowChanges(false)
+	r.sh(`test $(cat f) = new`)
+	_, err := os.OpenFile(r.path("g"), toAppend, 0)
+	r.errno("append", err, syscall.EROFS)
+}
+
+// TestPolicyUnknown: a file is not made as a write-once one because the cluster did not answer. Its close would take
+// the place of another mount's lines.
+func TestPolicyUnknown(t *testing.T) {
+	r := newChangeable(t)
+	r.mem.SetHook(fail("Policies", "", eggs.Timeout))
+	f, err := os.OpenFile(r.path("log"), toAppend, 0o644)
+	f.Close()
+	r.errno("create", err, syscall.ETIMEDOUT)
+}

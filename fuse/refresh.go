@@ -1,0 +1,165 @@
+package fuse
+
+import (
+	"context"
+	"slices"
+	"syscall"
+
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// catchUp has a node show the newest version of its file. The kernel's pages go before it is told the new size: it
+// would show the end of the last page as zeros.
+func (f *fileSystem) catchUp(ctx context.Context, node eggs.InodeID) error {
+	if d := f.drafts.node(node); d != nil {
+		if err := d.catchUp(ctx); err != nil || !d.info().ended {
+			return err
+		}
+	}
+	if _, changed := f.versions.known(node); !changed {
+		return nil
+	}
+	at, named := f.names.get(node)
+	if !named {
+		return nil
+	}
+	a, err := f.lookupVersion(ctx, at, node)
+	if a != nil {
+		f.noteVersion(node, a.ID, 0)
+	}
+	return err
+}
+
+// noteVersion notes the version that the kernel is about to be told of, in the answers to so many look-ups.
+func (f *fileSystem) noteVersion(node, id eggs.InodeID, lookups uint64) {
+	if f.versions.note(node, id, lookups) && f.drafts.node(node) == nil && f.openFiles.named(node) != nil {
+		f.dropPages(node) // it was opened as a write-once file
+	}
+}
+
+// found brings a draft up to date of whose file a look-up has found a version.
+func (d *draft) found(ctx context.Context, at dentry, version *client.Attr) error {
+	if version.First != 0 && version.ID != d.info().id { // another mount may know of a policy that is new here
+		if _, _, err := d.fs.isChangeable(ctx, d.node, true); err != nil {
+			return err
+		}
+	}
+	if err := d.seenAt(ctx, at); err != nil {
+		return err
+	}
+	return d.catchUp(ctx)
+}
+
+func (d *draft) catchUp(ctx context.Context) error {
+	defer d.settlePages()
+	return d.refresh(ctx)
+}
+
+// refresh makes the newest version the content of a changeable file without changes. A file that a program may write to
+// by a mapping stays as it is: its pages are parts of the version that it began with.
+func (d *draft) refresh(ctx context.Context) error {
+	if !d.changeable.Load() {
+		return nil
+	}
+	mappers, err := d.advance(ctx, false)
+	// io is not held: a look at a process that executes a program waits for the answer to its close.
+	file := openFile{d.fs.major, d.fs.minor, uint64(d.node), true}
+	if len(mappers) > 0 && !slices.ContainsFunc(mappers, func(pid uint32) bool { return hasMapped(pid, file) }) {
+		_, err = d.advance(ctx, true)
+	}
+	return err
+}
+
+// advance adopts a newer version. Unless the file is known to be unmapped, it returns instead who may have mapped it.
+func (d *draft) advance(ctx context.Context, unmapped bool) (mappers []uint32, err error) {
+	d.io.Lock()
+	defer d.io.Unlock()
+	s := d.info()
+	if d.err != nil || s.unpublished || !s.linked || s.ended {
+		return nil, nil
+	}
+	a, err := d.locate(ctx)
+	if a == nil || a.ID == s.id {
+		return nil, err
+	}
+	if mappers = slices.Concat(d.mappers, d.writersNow()); unmapped || len(mappers) == 0 {
+		d.adopt(a)
+		return nil, nil
+	}
+	return mappers, nil
+}
+
+// addMapper remembers a process that has opened the file so that it can map it for writing.
+func (d *draft) addMapper(thread uint32) {
+	pid := processOf(thread)
+	d.io.Lock()
+	defer d.io.Unlock()
+	if slices.Contains(d.mappers, pid) {
+		return
+	}
+	if len(d.mappers) == maxWriters {
+		d.mappers = slices.DeleteFunc(d.mappers, ended)
+	}
+	if len(d.mappers) < maxWriters {
+		d.mappers = append(d.mappers, pid)
+	}
+}
+
+// adopt makes a published version the content. io is held.
+func (d *draft) adopt(version *client.Attr) {
+	d.stalePages.Store(true)
+	d.body.drop()
+	d.body = content{lim: d.body.lim}
+	d.body.setBase(d.fs.openReader(version.ID), version.Size)
+	d.setVersion(version.ID)
+	a := *version
+	d.adoptAttr(&a)
+}
+
+// setVersion notes the published version that the content builds on. io is held.
+func (d *draft) setVersion(id eggs.InodeID) {
+	ds := d.fs.drafts
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	d.id, d.replaces = id, true
+}
+
+// settlePages has the kernel forget pages that are not those of the draft any more. io must not be held: the kernel
+// waits for requests that read or write these pages.
+func (d *draft) settlePages() {
+	if !d.changeable.Load() {
+		return
+	}
+	d.settling.Lock() // who comes second waits, too
+	defer d.settling.Unlock()
+	if d.stalePages.Swap(false) {
+		d.fs.dropPages(d.node)
+		d.untold.Store(true)
+	}
+}
+
+// settlePagesSoon is settlePages for a request whose answer the kernel needs before it can drop pages.
+func (d *draft) settlePagesSoon() {
+	if d.stalePages.Load() {
+		go d.settlePages()
+	}
+}
+
+func (f *fileSystem) dropPages(id eggs.InodeID) {
+	if f.server == nil {
+		return
+	}
+	nodes := []uint64{f.node(id)}
+	if second := secondNode(nodes[0]); f.passthrough.server != nil && isSecondNode(second) {
+		nodes = append(nodes, second)
+	}
+	for _, node := range nodes {
+		st := f.server.InodeNotify(node, 0, 0)
+		if !st.Ok() && st != gofuse.ENOENT && st != gofuse.Status(syscall.ENODEV) {
+			f.log.Warn("the kernel may show an old version", "inode", id, "err", st)
+		}
+	}
+}
