@@ -74,6 +74,9 @@ race: needs ## run the tests under the race detector (minutes)
 
 lint: vet staticcheck ## vet, staticcheck, gofumpt
 
+# Compilers and linters spend much of their time collecting garbage. Tests keep the default: some bound memory.
+vet staticcheck: export GOGC = 400
+
 vet:
 	@$(GO) vet -tags e2e,grow,guards,measure,mutants,programs,upgrade ./...
 	@# The planted bugs must compile.
