@@ -203,7 +203,10 @@ func (s *session) append(written *uint64) {
 			ev.Lines = append(ev.Lines, uint64(s.p+1)<<32|*written)
 		}
 		last := i == rounds-1
-		err := s.e.record(ev, func(context.Context, *history.Event) error {
+		err := s.e.record(ev, func(_ context.Context, ev *history.Event) error {
+			if i == 0 { // a log that the open has made is this mount's own from then on, and empty
+				ev.Begin = s.begun
+			}
 			if _, err := s.ask(request{Op: "append", Lines: ev.Lines}); err != nil {
 				return err
 			}
