@@ -131,12 +131,12 @@ func (f *fileSystem) Lookup(
 func (f *fileSystem) fileEntry(ctx context.Context, at dentry, e *client.Entry, out *gofuse.EntryOut) error {
 	node, id, a := nodeOf(e.Attr), e.Target, *e.Attr
 	f.noteName(&a, at)
-	if d := f.drafts.node(node); d != nil {
+	if d := f.drafts.ofFile(node, at); d != nil {
 		if err := d.found(ctx, at, &a); err != nil {
 			return err
 		}
 		s := d.info()
-		if s.unpublished || d.changeable.Load() && s.id != id && !s.ended {
+		if s.unpublished || d.changeable.Load() && (s.id != id || d.node != node) && !s.ended {
 			f.draftEntry(out, d) // the kernel has one size for an inode, and appends at that
 			return nil
 		}
@@ -204,9 +204,16 @@ func (f *fileSystem) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *
 		f.attrOut(out, &a)
 		return gofuse.OK
 	}
+	var drops uint64
+	if d != nil {
+		drops = d.drops.Load()
+	}
 	a, err := f.attrOf(cancel, &in.InHeader)
 	if err != nil {
 		return statusOf(err)
+	}
+	if d != nil && d.drops.Load() != drops {
+		d.tellSize(a.Size)
 	}
 	f.attrOut(out, &a)
 	return gofuse.OK

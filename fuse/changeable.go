@@ -84,14 +84,12 @@ func (f *fileSystem) share(ctx context.Context, h *handle, at dentry, pid uint32
 	return d, nil
 }
 
-// nameIsStale reports whether the kernel may have found a file by a name that it remembers, and that another mount has
-// taken away. It reports false at a caller's second try, after which the kernel gives up.
+// nameIsStale reports whether the kernel has found a file by a name that it has lost: the file was moved to another
+// directory, or the kernel remembers names. It reports false at a caller's second try, after which the kernel gives up.
 func (f *fileSystem) nameIsStale(d *draft, at dentry, pid uint32) bool {
-	if f.config.FileTimeout == 0 {
-		return false
-	}
-	second, _ := f.drafts.isSecondOpen(caller{pid: pid}, d.node)
-	if s := d.info(); second || s.orphan == notOrphan && s.at == at {
+	s := d.info()
+	stale := s.orphan == movedAway || f.config.FileTimeout > 0 && (s.orphan == removed || s.at != at)
+	if second, _ := f.drafts.isSecondOpen(caller{pid: pid}, d.node); second || !stale {
 		return false
 	}
 	f.drafts.addPendingOpen(caller{pid: pid}, &pendingOpen{})
@@ -200,7 +198,7 @@ func (f *fileSystem) resize(ctx context.Context, node eggs.InodeID, at dentry, s
 	return d.publish()
 }
 
-// revert goes back to the published version when a change is lost, and all its writers were told. Otherwise the file
+// revert goes back to the published version when a change is lost, and all its writers are gone. Otherwise the file
 // would be of no use on this mount as long as a reader has it open. io is held.
 func (d *draft) revert() {
 	a, err := d.fs.client.Stat(d.fs.ctx, d.id)

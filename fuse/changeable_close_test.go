@@ -2,10 +2,14 @@ package fuse
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"syscall"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -52,7 +56,7 @@ func TestOpenLog(t *testing.T) {
 // sends such a line in two pieces when it does not have the page. Another program's close published the first piece
 // alone, and the other mount's line came between the two.
 func TestLongLines(t *testing.T) {
-	r := newChangeable(t)
+	r := newChangeable(t, func(c *Config) { c.followEvery = 10 * time.Millisecond })
 	r.sh(`for m in "$D" "$O"; do for p in 1 2 3; do
 		( for i in $(seq 60); do printf '%0700d\n' $p >> "$m/log" || exit 1; done ) & done; done
 		for j in $(jobs -p); do wait $j; done
@@ -128,4 +132,73 @@ func TestSyncFails(t *testing.T) {
 		r.errno("fsync", f.Sync(), syscall.EIO)
 	}
 	r.reads("log", "line\n")
+}
+
+// TestRenameInDoubt: a new file is renamed in the cluster, too, when an fsync(2) that failed has published it.
+func TestRenameInDoubt(t *testing.T) {
+	r := newChangeable(t)
+	f := r.open("tmp", os.O_CREATE|os.O_WRONLY)
+	r.write(f, "new")
+	r.before("Closed", func() error { return eggs.Indeterminate })
+	r.errno("fsync", f.Sync(), syscall.EIO)
+	r.ok(os.Rename(r.path("tmp"), r.path("f")))
+	r.ok(f.Close())
+	r.reads("f", "new")
+	r.absent("tmp")
+}
+
+// TestLostChangeStaysLost: a writer whose change is lost can't go on in the old version, whoever closes the file.
+func TestLostChangeStaysLost(t *testing.T) {
+	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+	r.ok(r.succeed("f", "old"))
+	f := r.open("f", os.O_WRONLY|os.O_TRUNC)
+	r.write(f, string(make([]byte, 2*smallMemory)))
+	r.before("Close", func() error { return eggs.NoSpace })
+	r.errno("fsync", f.Sync(), syscall.ENOSPC)
+	r.sh(`true`) // a child closes the descriptor
+	d := r.m.fs.drafts.changeable()[0]
+	r.m.fs.joinShared(d.node).release(&handle{}) // a reader comes and goes
+	_, err := f.WriteString("tail")
+	r.errno("write", err, syscall.ENOSPC)
+	f.Close()
+	r.reads("f", "old")
+}
+
+// afterRename is a client that has something happen between a rename and its answer.
+type afterRename struct {
+	client.API
+	do func()
+}
+
+func (c afterRename) Rename(ctx context.Context, a eggs.InodeID, from string, b eggs.InodeID, to string, _ bool) error {
+	defer c.do()
+	return c.API.Rename(ctx, a, from, b, to, false)
+}
+
+// TestOpenDuringRename: a file that is opened while this mount renames it is not taken for the one that it replaces.
+func TestOpenDuringRename(t *testing.T) {
+	path, opened := make(chan string, 1), make(chan *os.File, 1)
+	r := newChangeable(t, func(c *Config) {
+		c.Client = afterRename{c.Client, func() {
+			f, _ := os.OpenFile(<-path, os.O_WRONLY|os.O_APPEND, 0)
+			opened <- f
+		}}
+	})
+	r.ok(r.succeed("log", "one\n"))
+	path <- fmt.Sprint("/proc/self/fd/", r.open("log", unix.O_PATH).Fd())
+	r.ok(os.Rename(r.path("log"), r.path("log.1")))
+	f := <-opened
+	r.write(f, "two\n")
+	r.ok(f.Close())
+	r.reads("log.1", "one\ntwo\n")
+}
+
+// TestOpenDuringMove: who opens a file that has left the directory since the look-up gets what has the name now.
+func TestOpenDuringMove(t *testing.T) {
+	r := newChangeable(t)
+	r.sh(`cd "$O"; mkdir old; echo one > log`)
+	r.before("Policies", func() error { return os.Rename(r.other("log"), r.other("old/log")) })
+	r.sh(`echo two >> log`)
+	r.reads("old/log", "one\n")
+	r.reads("log", "two\n")
 }

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"errors"
 	"io"
 	"os"
 	"strings"
@@ -8,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -116,8 +119,9 @@ func TestRenamedElsewhere(t *testing.T) {
 	r.sh(`echo one > log`)
 	reader := r.open("log", os.O_RDONLY)
 	r.sh(`cd "$O"; mv log log.1; echo two >> log.1`)
-	_, err := reader.Stat()
-	r.ok(err)
+	// The attributes of the look-up are good for a tick, which may not be over.
+	const ask = unix.AT_EMPTY_PATH | unix.AT_STATX_FORCE_SYNC
+	r.ok(unix.Statx(int(reader.Fd()), "", ask, unix.STATX_SIZE, &unix.Statx_t{}))
 	r.shows(reader, "one\ntwo\n")
 
 	f := r.open("log.1", toAppend)
@@ -195,6 +199,8 @@ func TestPolicyTakenBack(t *testing.T) {
 	r.sh(`test $(cat f) = new`)
 	_, err := os.OpenFile(r.path("g"), toAppend, 0)
 	r.errno("append", err, syscall.EROFS)
+	_, _ = r.try("exec 3>g; echo half >&3; kill -9 $$")
+	r.reads("g", "old\n")
 }
 
 // TestPolicyUnknown: a file is not made as a write-once one because the cluster did not answer. Its close would take
@@ -205,4 +211,47 @@ func TestPolicyUnknown(t *testing.T) {
 	f, err := os.OpenFile(r.path("log"), toAppend, 0o644)
 	f.Close()
 	r.errno("create", err, syscall.ETIMEDOUT)
+}
+
+// TestMapWhatStatSays: a program can map so many bytes as fstat(2) says, when another mount has made the file longer.
+func TestMapWhatStatSays(t *testing.T) {
+	r := newChangeable(t)
+	tool(t, "python3", "python3")
+	r.sh(`echo old > f; python3 - <<'E'
+import mmap, os
+fd = os.open('f', os.O_RDONLY)
+os.read(fd, 4)
+with open(os.environ['O'] + '/f', 'ab') as f:
+    f.write(b'n' * 9000)
+assert mmap.mmap(fd, 0, prot=mmap.PROT_READ)[:] == b'old\n' + b'n' * 9000
+E`)
+}
+
+// TestMadeAtOnce: a file that two mounts have made at once is one file on the slower one, too.
+func TestMadeAtOnce(t *testing.T) {
+	r := newChangeable(t)
+	f := r.open("f", os.O_CREATE|os.O_RDWR)
+	r.ok(r.succeed("f", ""))
+	r.write(f, "aaa")
+	r.ok(f.Sync())
+	g := r.open("f", os.O_RDWR)
+	r.write(f, "F")
+	r.write(g, "G")
+	r.ok(errors.Join(f.Close(), g.Close()))
+	r.reads("f", "GaaF")
+}
+
+// TestStreamKept: what was streamed does not come back after the mount has copied it, and the program has cut it off.
+func TestStreamKept(t *testing.T) {
+	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+	r.ok(r.succeed("f", "old"))
+	f := r.open("f", os.O_RDWR|os.O_TRUNC)
+	r.write(f, strings.Repeat("s", 2*smallMemory))
+	_, err := f.WriteAt([]byte("x"), 0)
+	r.ok(errors.Join(err, r.succeed("f", "more")))
+	r.m.fs.drafts.changeable()[0].keepBase(t.Context())
+	r.ok(f.Truncate(0))
+	_, err = f.WriteAt([]byte("new"), 0)
+	r.ok(errors.Join(err, f.Close()))
+	r.reads("f", "new")
 }

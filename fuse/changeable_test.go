@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -20,7 +21,7 @@ import (
 // newChangeable mounts a file system twice whose files may change.
 func newChangeable(t *testing.T, change ...func(*Config)) *testMount {
 	t.Helper()
-	r := newTestMount(t, change...)
+	r := newTestMount(t, append([]func(*Config){func(c *Config) { c.followEvery = time.Hour }}, change...)...)
 	r.allowChanges(true)
 	return r
 }

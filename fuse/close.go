@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"os"
+	"slices"
 	"time"
 )
 
@@ -123,6 +124,9 @@ func (d *draft) countOpen(h *handle) {
 		h.counted = true
 		d.unclosed++
 	}
+	if h.publishes && !slices.Contains(d.writable, h) {
+		d.writable = append(d.writable, h)
+	}
 }
 
 // release is the end of a handle. The end of the last one ends the draft.
@@ -130,6 +134,7 @@ func (d *draft) release(h *handle) {
 	d.io.Lock()
 	defer d.io.Unlock()
 	d.countClosed(h)
+	d.writable = slices.DeleteFunc(d.writable, func(x *handle) bool { return x == h })
 	ds := d.fs.drafts
 	ds.mu.Lock()
 	d.handles--
@@ -141,7 +146,7 @@ func (d *draft) release(h *handle) {
 			d.fs.log.Error("a file was lost after its close", "inode", d.node, "err", err)
 		}
 	}
-	if changeable && d.err != nil && d.unclosed == 0 && d.id != 0 {
+	if changeable && d.err != nil && len(d.writable) == 0 && d.id != 0 {
 		d.revert()
 		defer d.settlePagesSoon()
 	}

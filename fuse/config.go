@@ -53,8 +53,9 @@ type Config struct {
 	CacheSize int64          // bytes of all copies; default 16 GiB
 	Cluster   eggs.ClusterID // whose files they are: several clusters may share the folder
 
-	noPassthrough bool // for tests: the kernel reads no copies by itself, as if the user was not root
-	blind         bool // for tests: find out nothing about processes, as if they might not be looked at
+	noPassthrough bool          // for tests: the kernel reads no copies by itself, as if the user was not root
+	followEvery   time.Duration // for tests that decide themselves when a log is published
+	blind         bool          // for tests: find out nothing about processes, as if they might not be looked at
 }
 
 const (

@@ -78,17 +78,14 @@ func (f *fileSystem) Link(<-chan struct{}, *gofuse.LinkIn, string, *gofuse.Entry
 func (f *fileSystem) Unlink(_ <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
 	at := dentry{f.inode(in.NodeId), name}
 	d, over := f.drafts.visible(at, in.Pid)
-	unlock, err := f.lockDrafts(d, at)
-	defer unlock()
+	locked, err := f.lockDrafts([]dentry{at}, d)
+	defer locked.unlock()
 	if err != nil {
 		return statusOf(err)
 	}
 	if d != nil && !over && d.id == 0 {
 		f.drafts.unlinkAll(at, nil)
 		f.openFiles.moved(at, dentry{})
-		if d.writer != nil {
-			d.writer.Unreserve() // the writer stays, since the kernel knows the open file by its id
-		}
 		return gofuse.OK
 	}
 	err = f.client.Unlink(f.ctx, at.dir, name, 0)
@@ -148,8 +145,8 @@ func (f *fileSystem) Rename(
 	if noReplace && other != nil && other != d {
 		return gofuse.Status(syscall.EEXIST)
 	}
-	unlock, err := f.lockDrafts(d, from, to)
-	defer unlock()
+	locked, err := f.lockDrafts([]dentry{from, to}, d, other)
+	defer locked.unlock()
 	if err != nil {
 		return statusOf(err)
 	}
@@ -171,7 +168,7 @@ func (f *fileSystem) Rename(
 		}
 	}
 	if from != to {
-		f.drafts.moved(from, to)
+		f.drafts.moved(from, to, locked)
 		f.openFiles.moved(from, to)
 	}
 	return gofuse.OK
@@ -188,8 +185,8 @@ func (f *fileSystem) exchange(a, b dentry, pid uint32) gofuse.Status {
 			return gofuse.EBUSY
 		}
 	}
-	unlock, err := f.lockDrafts(nil, a, b)
-	defer unlock()
+	locked, err := f.lockDrafts([]dentry{a, b})
+	defer locked.unlock()
 	if err == nil {
 		err = f.client.Exchange(f.ctx, a.dir, a.name, b.name)
 	}
@@ -228,9 +225,7 @@ func (f *fileSystem) renameDraft(
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return statusOf(err)
 	}
-	if d.writer != nil {
-		d.writer.Unreserve()
-	}
+	d.unreserve()
 	f.drafts.unlinkAll(to, d)
 	f.openFiles.moved(d.info().at, to)
 	ds := f.drafts

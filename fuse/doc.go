@@ -93,8 +93,16 @@
 // log that stays open is published every few seconds.
 //
 // A draft without changes follows what other mounts publish: when the kernel asks for attributes or opens the file, and
-// every few seconds (follow.go). The kernel's pages go first. Otherwise it would show the end of its last page as zeros
-// once the file is longer. A program that has the file mapped for writing keeps the version that it began with.
+// every few seconds (refresh.go, follow.go). The kernel's pages go first (pages.go). Otherwise it would show the end of
+// its last page as zeros once the file is longer. A program that has the file mapped for writing keeps the version that
+// it began with.
+//
+// A draft knows its file by the first version. Its name is checked whenever it matters (locate.go). A file that another
+// mount has removed, or moved to a directory in which this one has not found it, is an orphan: its changes end in the
+// past of the old name. Another mount's changes of attributes are merged (attr_merge.go).
+//
+// The policy may come or go while a file is open (policy.go). Drafts and readers of a write-once file become those of a
+// changeable one when it changes.
 //
 // A change may be outrun by another mount's (outrun.go). What was only appended is put behind the newer content. Other
 // changes take the name, whole, and the other mount's version is in the past. A program that holds a lock then gets
@@ -151,6 +159,7 @@
 //
 // # The order of mutexes
 //
-// draft.io (content and publishing; held across the network), then drafts.mu (names and states; held for moments), then
-// draft.meta (attributes; held for moments).
+// draft.settling (held while the kernel drops pages), then draft.io (content and publishing; held across the network;
+// of several drafts in the order of their nodes), then drafts.mu (names and states; held for moments), then draft.meta
+// (attributes; held for moments).
 package fuse

@@ -26,7 +26,8 @@ func (d *draft) settleDoubts() (landed bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		d.doubts, d.first, d.change.from = nil, nodeOf(&a), x.size
+		d.doubts, d.change.from = nil, x.size
+		d.setFirst(nodeOf(&a))
 		d.setVersion(x.id)
 		return true, nil
 	}

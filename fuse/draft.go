@@ -30,7 +30,7 @@ type draft struct {
 	nodeIsFinished bool         // the node is that of a finished file with content
 	changeable     atomic.Bool  // so are the files of its directory; to set it takes io
 
-	// Under drafts.mu. To change state and id takes io as well, so that either lock is enough to read them.
+	// Under drafts.mu. To change state, id and first takes io as well, so that either lock is enough to read them.
 	at       dentry
 	state    state
 	linked   bool // it has its name, or will get it
@@ -40,6 +40,7 @@ type draft struct {
 	orphan   orphan
 	handles  int
 	id       eggs.InodeID // of what was published last, or 0
+	first    eggs.InodeID // of a changeable file: the first version, 0: none is published
 	replaced eggs.InodeID // the file that had the name when this one was begun, or 0
 	writers  []uint32     // processes that wrote, the opener first
 	holders  []uint32     // processes that were found to hold it open
@@ -47,12 +48,12 @@ type draft struct {
 	io          sync.RWMutex
 	body        content
 	change      change            // of a changeable file
-	first       eggs.InodeID      // of a changeable file: the first version, 0: none is published
 	next        client.Succession // of a changeable file: what its next version follows
 	mappers     []uint32          // of a changeable file: processes that have opened it to read and write
 	writer      client.Writer     // of what will be published; nil after a publish
 	writerFor   dentry            // what writer was told that the file's name will be
 	unclosed    int               // handles whose close may publish, and that are not closed yet
+	writable    []*handle         // the same, until their RELEASE
 	durable     bool              // a program has called fsync(2): its close waits until the file is durable
 	synced      bool              // fsync(2) has nothing to do: all that was written is durable
 	mayBeMapped bool
@@ -65,9 +66,10 @@ type draft struct {
 	overwrote   eggs.InodeID // another mount's version that the last one took the place of unseen
 	err         error        // why the content is lost
 
-	stalePages atomic.Bool // of a changeable file: the kernel may have pages of another version
-	settling   sync.Mutex  // held while it forgets them
-	untold     atomic.Bool // it has forgotten them, and ignores answers to questions from before, so also the new size
+	stalePages atomic.Bool   // of a changeable file: the kernel may have pages of another version
+	settling   sync.Mutex    // held while it forgets them
+	drops      atomic.Uint64 // how often it has
+	untold     atomic.Bool   // it ignores answers to questions from before that, so also the new size
 
 	meta   sync.Mutex
 	attr   client.Attr // its ID is node
@@ -222,54 +224,6 @@ func (d *draft) addWriter(thread uint32) {
 	d.writers = append(d.writers, pid)
 }
 
-// currentWriter returns the writer. It makes one when the last was published, or was made for another directory and has
-// no bytes yet. io is held.
-func (d *draft) currentWriter() (client.Writer, error) {
-	if d.writer != nil && d.writerFor.dir == d.info().at.dir && !d.body.ahead.stale {
-		return d.writer, nil
-	}
-	d.dropWriter()
-	return d.newWriter()
-}
-
-// dropWriter gives the writer up, if there is one. io is held.
-func (d *draft) dropWriter() {
-	if d.writer != nil {
-		d.retire(d.writer)
-		d.writer = nil
-	}
-}
-
-// retire gives up a writer that the draft outlives. One that is the base of an overlay ends with that. io is held.
-func (d *draft) retire(w client.Writer) {
-	d.pin(w)
-	if o := d.body.over; o != nil && o.base == w {
-		o.retired = w
-	} else {
-		w.Abort()
-	}
-}
-
-// pin keeps a writer's id from other files, if it is the draft's node.
-func (d *draft) pin(w client.Writer) {
-	if p, ok := w.(client.Pinner); ok && w.ID() == d.node {
-		p.Pin()
-	}
-}
-
-// newWriter makes another writer for the same name. io is held.
-func (d *draft) newWriter() (client.Writer, error) {
-	s := d.info()
-	a := d.snapshot()
-	w, err := d.fs.client.Create(d.fs.ctx, s.at.dir, s.at.name, client.CreateOptions{
-		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime,
-	})
-	if err == nil {
-		d.writer, d.writerFor, d.body.ahead.stale = w, s.at, false
-	}
-	return w, err
-}
-
 // write writes for a process. appends: by a descriptor that writes to the end, wherever that is.
 func (d *draft) write(h *handle, p []byte, off int64, pid uint32, appends bool) error {
 	d.io.Lock()
@@ -332,6 +286,9 @@ func (d *draft) read(p []byte, off int64, mayMap bool) (int, error) {
 	}
 	d.io.RLock()
 	defer d.io.RUnlock()
+	if d.ended {
+		return 0, nil
+	}
 	return d.body.read(p, off)
 }
 

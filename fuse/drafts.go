@@ -103,6 +103,22 @@ func (ds *drafts) node(node eggs.InodeID) *draft {
 	return ds.byNode[node]
 }
 
+// ofFile returns the draft of the file that has a name and began with first. Its node is another one when two mounts
+// have made the file at once, and the other one was faster.
+func (ds *drafts) ofFile(first eggs.InodeID, at dentry) *draft {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	if d := ds.byNode[first]; d != nil {
+		return d
+	}
+	for _, d := range ds.byDentry[at] {
+		if d.first == first {
+			return d
+		}
+	}
+	return nil
+}
+
 // at reports whether a file is being made for a dentry.
 func (ds *drafts) at(p dentry) bool {
 	ds.mu.RLock()
@@ -196,11 +212,12 @@ func (ds *drafts) unlinkAll(at dentry, keep *draft) {
 }
 
 // moved follows a rename of a finished file. A draft that would replace the file still does, under the new name.
-func (ds *drafts) moved(from, to dentry) {
+// A changeable one that began during the rename may be the renamed file itself, and finds out later.
+func (ds *drafts) moved(from, to dentry, before lockedDrafts) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	for _, d := range slices.Clone(ds.byDentry[to]) {
-		if !d.pending {
+		if !d.pending && (!d.changeable.Load() || slices.Contains(before, d)) {
 			ds.unlink(d)
 		}
 	}

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -19,7 +20,7 @@ const (
 // follow has open changeable files show what other mounts publish, also to programs that only wait, and publishes logs
 // that programs keep open, until the mount ends.
 func (f *fileSystem) follow() {
-	tick := time.NewTicker(followEvery)
+	tick := time.NewTicker(cmp.Or(f.config.followEvery, followEvery))
 	defer tick.Stop()
 	for {
 		select {
@@ -66,6 +67,7 @@ func (d *draft) keepBase(ctx context.Context) {
 	if a, err := d.fs.lookupVersion(ctx, s.at, d.first); err != nil || a != nil && a.ID == s.id {
 		return
 	}
+	d.dropWriter() // it may be the base
 	if err := o.keepBase(); err != nil {
 		d.fs.log.Warn("a version that is in use may be lost", "name", s.at.name, "err", err)
 	}

@@ -115,24 +115,33 @@ func (d *draft) link(at dentry) {
 
 // lockDrafts keeps drafts from being published while this mount changes their names: the changeable ones of these
 // names, and also, which may be nil. Those that another mount has renamed get out of the way. unlock must be called.
-func (f *fileSystem) lockDrafts(also *draft, names ...dentry) (unlock func(), err error) {
-	list := f.drafts.changeableAt(names)
-	if also != nil {
-		list = append(list, also)
-	}
+func (f *fileSystem) lockDrafts(names []dentry, also ...*draft) (list lockedDrafts, err error) {
+	list = slices.DeleteFunc(append(f.drafts.changeableAt(names), also...), func(d *draft) bool { return d == nil })
 	slices.SortFunc(list, func(a, b *draft) int { return cmp.Compare(a.node, b.node) })
 	list = slices.Compact(list)
 	for _, d := range list {
 		d.io.Lock()
+		if err == nil {
+			_, err = d.settleDoubts()
+		}
 		if s := d.info(); err == nil && d.changeable.Load() && s.id != 0 && s.linked && !s.ended {
 			_, err = d.locate(f.ctx)
 		}
 	}
-	return func() {
-		for _, d := range list {
-			d.io.Unlock()
+	return list, err
+}
+
+// lockedDrafts are drafts whose io is held.
+type lockedDrafts []*draft
+
+// unlock ends a change of names. Drafts that have lost theirs reserve them no longer.
+func (list lockedDrafts) unlock() {
+	for _, d := range list {
+		if !d.info().linked {
+			d.unreserve()
 		}
-	}, err
+		d.io.Unlock()
+	}
 }
 
 // tellOrphan returns the error of a close(2) or fsync(2) that had no name to publish under. Who writes to a removed

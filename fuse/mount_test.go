@@ -580,6 +580,16 @@ func TestRenameBeforeClose(t *testing.T) {
 func TestTruncateThroughProc(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("echo old > f; exec 3< f; echo new > /proc/self/fd/3; [ $(cat $O/f) = new ]; [ $(cat f) = new ]; [ $(cat <&3) = old ]")
+	// The draft of the old file may still be there: its RELEASE comes late, or a reader keeps it.
+	r.sh("exec 4> g; echo old >&4; exec 3< g 4>&-; echo new > /proc/self/fd/3; [ $(cat $O/g) = new ]; [ $(cat g) = new ]")
+}
+
+// A name that O_EXCL has reserved is free again when another file has taken it and left it.
+func TestReservedNameReplaced(t *testing.T) {
+	r := newTestMount(t)
+	r.open("f", os.O_CREATE|os.O_EXCL|os.O_WRONLY)
+	r.sh("echo new > g; mv g f; rm f; set -C; echo again > f")
+	r.reads("f", "again\n")
 }
 
 // The names that stay in a large directory are listed once each, while others come and go.

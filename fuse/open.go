@@ -39,15 +39,15 @@ func (f *fileSystem) Create(
 	o.Exclusive = exclusive
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
-	if f.config.FileTimeout > 0 {
-		f.drafts.isSecondOpen(caller{pid: in.Pid}, 0) // this may be the second try after nameIsStale
-	}
 	if f.absenceIsStale(ctx, at) {
 		return gofuse.Status(syscall.ESTALE)
 	}
 	d, err := f.newDraft(ctx, at, o, draftOf{pid: in.Pid})
 	if err != nil {
 		return statusOf(err)
+	}
+	if d.changeable.Load() {
+		f.drafts.isSecondOpen(caller{pid: in.Pid}, 0) // this may be the second try after nameIsStale
 	}
 	f.attach(d, &handle{node: d.node, flags: in.Flags, publishes: true}, &out.OpenOut)
 	f.draftEntry(&out.EntryOut, d)
@@ -115,10 +115,10 @@ func (f *fileSystem) openDraft(d *draft, in *gofuse.OpenIn, out *gofuse.OpenOut)
 	if pending && !truncates || d.nodeIsFinished && reads && !d.shownTo(in.Pid) {
 		return 0, false // this caller reads the old file
 	}
-	if truncates {
+	if st, ok = f.join(d, in.Flags, in.Pid, out); ok && truncates {
 		f.drafts.returned(caller{at, in.Pid})
 	}
-	return f.join(d, in.Flags, in.Pid, out)
+	return st, ok
 }
 
 // Open opens a file: a draft, a finished one for reading, or one to be replaced.

@@ -68,7 +68,7 @@ func (d *draft) findNewest() (named bool, err error) {
 		}
 	}
 	d.mergeAttr(newest)
-	d.first = nodeOf(newest)
+	d.setFirst(nodeOf(newest))
 	d.next = client.Succession{First: d.first, Follows: d.id}
 	if d.body.sent == nil { // otherwise it can't be sent twice
 		d.next.Replaces = newest.ID

@@ -63,6 +63,9 @@ func (f *fileSystem) isChangeable(ctx context.Context, node eggs.InodeID, change
 func (f *fileSystem) opensChangeable(ctx context.Context, in *gofuse.OpenIn) (dentry, bool, error) {
 	writes, truncates := in.Flags&unix.O_ACCMODE != unix.O_RDONLY, in.Flags&unix.O_TRUNC != 0
 	at, is, err := f.isChangeable(ctx, f.inode(in.NodeId), writes && !truncates)
+	if is && truncates { // its draft may be older than the policy, or than a move
+		is, err = f.mayChange(ctx, at.dir)
+	}
 	if !writes && !truncates {
 		err = nil
 	}
@@ -83,7 +86,8 @@ func (d *draft) becomeChangeable(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		d.first, d.change = nodeOf(&a), change{attr: a}
+		d.change = change{attr: a}
+		d.setFirst(nodeOf(&a))
 	}
 	if d.state == finished {
 		d.setState(clean)

@@ -35,10 +35,9 @@ func (d *draft) publishNow() error {
 		return d.notPublished(err)
 	}
 	ds := d.fs.drafts
-	d.first = d.next.First
 	d.publishes++
 	ds.mu.Lock()
-	d.id, d.replaces = w.ID(), true
+	d.id, d.first, d.replaces = w.ID(), d.next.First, true
 	ds.setState(d, clean)
 	ds.replaced(d)
 	at := d.at // another mount may have renamed a changeable file

@@ -3,9 +3,6 @@ package fuse
 import (
 	"context"
 	"slices"
-	"syscall"
-
-	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -127,39 +124,10 @@ func (d *draft) setVersion(id eggs.InodeID) {
 	d.id, d.replaces = id, true
 }
 
-// settlePages has the kernel forget pages that are not those of the draft any more. io must not be held: the kernel
-// waits for requests that read or write these pages.
-func (d *draft) settlePages() {
-	if !d.changeable.Load() {
-		return
-	}
-	d.settling.Lock() // who comes second waits, too
-	defer d.settling.Unlock()
-	if d.stalePages.Swap(false) {
-		d.fs.dropPages(d.node)
-		d.untold.Store(true)
-	}
-}
-
-// settlePagesSoon is settlePages for a request whose answer the kernel needs before it can drop pages.
-func (d *draft) settlePagesSoon() {
-	if d.stalePages.Load() {
-		go d.settlePages()
-	}
-}
-
-func (f *fileSystem) dropPages(id eggs.InodeID) {
-	if f.server == nil {
-		return
-	}
-	nodes := []uint64{f.node(id)}
-	if second := secondNode(nodes[0]); f.passthrough.server != nil && isSecondNode(second) {
-		nodes = append(nodes, second)
-	}
-	for _, node := range nodes {
-		st := f.server.InodeNotify(node, 0, 0)
-		if !st.Ok() && st != gofuse.ENOENT && st != gofuse.Status(syscall.ENODEV) {
-			f.log.Warn("the kernel may show an old version", "inode", id, "err", st)
-		}
-	}
+// setFirst notes of which file the content is a version. io is held.
+func (d *draft) setFirst(first eggs.InodeID) {
+	ds := d.fs.drafts
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	d.first = first
 }

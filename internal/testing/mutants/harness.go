@@ -51,7 +51,7 @@ var Harness = []patch.Patch{
 	hastyAnswer, hastySync,
 	{
 		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
-		Cuts: patch.Replace("fuse/refresh.go", "if d.stalePages.Swap(false) {",
+		Cuts: patch.Replace("fuse/pages.go", "if d.stalePages.Swap(false) {",
 			"if d.stalePages.Swap(false) && !OFF {"),
 	},
 	{
