@@ -42,8 +42,9 @@ removed, and what had its name before.
   current     what the name is now
   replaced    another file took the name; 'eggs undelete' brings it back
   deleted     the same, and nothing has the name since
-  unfinished  its program was killed before it had closed it: the name never led to it,
-              and 'eggs undelete' brings back what was written
+  unfinished  its program was killed before it had closed it, or another mount took the
+              file away meanwhile: the name never led to it, and 'eggs undelete' brings
+              back what was written
   elsewhere   it was renamed, or brought back: its content went to another name
 
 How long things are kept is the snapshot policy of their directory ('eggs policy').
