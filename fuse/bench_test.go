@@ -81,8 +81,8 @@ func BenchmarkMount(b *testing.B) {
 				m, dir := benchMount(b)
 				defer m.Unmount()
 				if op == "stats" {
-					if err := helpCreate([]string{dir, strconv.Itoa(b.N), "1"}); err != nil {
-						b.Fatal(err)
+					if out, err := benchHelper(b, "create", dir, strconv.Itoa(b.N), "1").CombinedOutput(); err != nil {
+						b.Fatalf("%v %s", err, out)
 					}
 				}
 				b.ResetTimer()

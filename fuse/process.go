@@ -252,28 +252,6 @@ func crashes(pid uint32) bool {
 	return ok && st.signal() != 0 && !orderly(st.signal())
 }
 
-// processOf returns the process of a thread that waits for an answer. What is remembered of a thread has to be that: a
-// thread may be gone when its process closes its files, and /proc knows only those that are there.
-func processOf(thread uint32) uint32 {
-	if thread == 0 {
-		return 0
-	}
-	if fd, err := unix.PidfdOpen(int(thread), 0); err == nil { // which fails for all but the first thread
-		unix.Close(fd)
-		return thread
-	}
-	text, err := os.ReadFile(procPath(thread, "/status"))
-	if err != nil {
-		return thread
-	}
-	_, rest, _ := bytes.Cut(text, []byte("\nTgid:"))
-	line, _, _ := bytes.Cut(rest, []byte("\n"))
-	if n, err := strconv.ParseUint(string(bytes.TrimSpace(line)), 10, 32); err == nil {
-		return uint32(n)
-	}
-	return thread
-}
-
 // ended reports whether a process is no more.
 func ended(pid uint32) bool {
 	var st unix.Stat_t

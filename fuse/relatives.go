@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"strconv"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -56,9 +57,40 @@ func ancestors(pid, last uint32) []uint32 {
 	return list
 }
 
+// lastProcess has the process that a thread was found in, by the thread's id. It is a guess, which costs less to check
+// than /proc costs to read.
+var lastProcess [256]atomic.Uint32
+
+// processOf returns the process of a thread that waits for an answer. What is remembered of a thread has to be that: a
+// thread may be gone when its process closes its files, and /proc knows only those that are there.
+func processOf(thread uint32) uint32 {
+	if thread == 0 || hasThread(thread, thread) {
+		return thread
+	}
+	last := &lastProcess[thread%uint32(len(lastProcess))]
+	if pid := last.Load(); hasThread(pid, thread) {
+		return pid
+	}
+	text, err := os.ReadFile(procPath(thread, "/status"))
+	if err != nil {
+		return thread
+	}
+	_, rest, _ := bytes.Cut(text, []byte("\nTgid:"))
+	line, _, _ := bytes.Cut(rest, []byte("\n"))
+	pid, err := strconv.ParseUint(string(bytes.TrimSpace(line)), 10, 32)
+	if err != nil {
+		return thread
+	}
+	last.Store(uint32(pid))
+	return uint32(pid)
+}
+
+// hasThread reports whether a thread is known to be of a process. Signal 0 is not sent.
+func hasThread(pid, thread uint32) bool { return unix.Tgkill(int(pid), int(thread), 0) == nil }
+
 // sameProcess reports whether two threads are of one process.
 func sameProcess(a, b uint32) bool {
-	if a == b {
+	if a == b || hasThread(a, b) {
 		return true
 	}
 	if a == 0 || b == 0 {
