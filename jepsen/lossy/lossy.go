@@ -60,7 +60,8 @@ func (m *FS) mount() error {
 		AttrTimeout: &hour, EntryTimeout: &hour,
 		RootStableAttr: &fs.StableAttr{Ino: m.t.root.id, Mode: syscall.S_IFDIR},
 		MountOptions: fuse.MountOptions{
-			FsName: m.name, Name: "lossy", DirectMount: true, AllowOther: true,
+			DisableSplice: true, // a pipe is too small for the largest reads, and the library logs each
+			FsName:        m.name, Name: "lossy", DirectMount: true, AllowOther: true,
 			MaxWrite: maxWrite, MaxBackground: 64,
 		},
 	})
