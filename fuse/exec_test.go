@@ -22,7 +22,7 @@ func TestExecWhileWriting(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		for range 3 {
-			if err := exec.Command("true").Run(); err != nil {
+			if err := keepOffMount(exec.Command("true")).Run(); err != nil {
 				ended <- err
 				return
 			}
@@ -63,7 +63,7 @@ func TestThereAfterCloseWhileForking(t *testing.T) {
 					return
 				default:
 				}
-				if err := exec.Command("true").Run(); err != nil {
+				if err := keepOffMount(exec.Command("true")).Run(); err != nil {
 					t.Error(err)
 					return
 				}

@@ -164,6 +164,23 @@ func (r *testMount) mount(mem client.API, change ...func(*Config)) (*Mounted, st
 func (r *testMount) enter(c *exec.Cmd) {
 	c.Args = append([]string{"sh", "-c", `cd "$0" && exec "$@"`, r.dir, c.Path}, c.Args[1:]...)
 	c.Path = "/bin/sh"
+	keepOffMount(c)
+}
+
+// highFile has a descriptor above all that tests open.
+var highFile = sync.OnceValue(func() *os.File {
+	fd, err := unix.FcntlInt(os.Stdin.Fd(), unix.F_DUPFD_CLOEXEC, 1000)
+	if err != nil {
+		panic(err)
+	}
+	return os.NewFile(uintptr(fd), "high")
+})
+
+// keepOffMount keeps a new process from closing a file of the mount before it runs its program, for the same reason.
+// Go's child may move a pipe to the descriptor after the highest one that it is given, which closes what is there.
+func keepOffMount(c *exec.Cmd) *exec.Cmd {
+	c.ExtraFiles = append(c.ExtraFiles, highFile())
+	return c
 }
 
 // try runs a script in the first mount, with $D and $O the two mounts.
