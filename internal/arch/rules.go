@@ -15,10 +15,12 @@ var Rules = []Rule{
 	{"internal/arch", []string{"internal/testing/patch"}, "knows the source as text only"},
 	{"internal/procs", nil, "starts programs; it knows nothing inside them"},
 	{"internal/testing/patch", nil, "knows the source as text only"},
+	{"internal/testing/seed", nil, "randomness for the tests of every package"},
+	{"internal/testing/wait", nil, "polling for the tests of every package"},
 	{"internal/testing/mutants/...", []string{"internal/testing/mutants", "internal/testing/patch"}, "planted bugs"},
 	{"internal/testing/whole", []string{"*"}, "a whole cluster on a false clock, for tests"},
 	{"internal/testing/sim", []string{"*"}, "the metadata's real code, on a false clock"},
-	{"internal/testing/fstest", []string{"eggs", "client", "wire"}, "a file system in memory, for tests"},
+	{"internal/testing/fstest", []string{"eggs", "client", "wire", "internal/testing/wait"}, "a file system in memory, for tests"},
 	{
 		"internal/testing/released",
 		[]string{"client", "eggs", "wire", "internal/auth"},
