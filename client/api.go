@@ -80,6 +80,9 @@ type CreateOptions struct {
 	Exclusive      bool // O_EXCL, decided now, cluster-wide: Kind Exist
 	// Replaces is the file that must have the name when Close gives it to this one: Kind Conflict. 0: any.
 	Replaces eggs.InodeID
+	// Continues is an open writer of the same client that this one takes over from. If it has reserved this name, both
+	// share the reservation until one of them is closed or both are aborted.
+	Continues Writer
 }
 
 // TransientFile is a file under construction or being destroyed.

@@ -218,13 +218,6 @@ func (c *Client) Pending() int {
 	return len(c.behind.all)
 }
 
-// changes reports whether a change of a name is behind.
-func (b *behind) changes(dir eggs.InodeID, name string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.last[lease.Touch{Inode: uint64(dir), Name: name}] != nil
-}
-
 // about lists the changes behind in some directories and of some files; nil: all.
 func (b *behind) about(ids []uint64) []*late {
 	return b.those(func(l *late) bool {
@@ -239,6 +232,18 @@ func (b *behind) recalled(r *wire.Recall) []*late {
 	}
 	in := eggs.ShardID(r.Group)
 	return b.those(func(l *late) bool { return l.dir.Shard() == in || l.file != 0 && l.file.Shard() == in })
+}
+
+// hasUnsent reports whether changes that a recall is about have not landed yet.
+func (c *Client) hasUnsent(r *wire.Recall) bool {
+	return c.behind != nil && len(c.behind.recalled(r)) > 0
+}
+
+// sendAll sends the changes that a recall is about, and waits for them.
+func (c *Client) sendAll(r *wire.Recall) {
+	if c.behind != nil {
+		c.behind.flush(c.behind.recalled(r))
+	}
 }
 
 func (b *behind) those(wanted func(*late) bool) (list []*late) {

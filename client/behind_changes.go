@@ -48,6 +48,7 @@ func touchTimes(a Attr) *Attr {
 func (b *behind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, ok bool, err error) {
 	w.mu.Lock()
 	refusable := len(w.quotas) > 0 || len(w.keptXattrs()) > 0
+	exclusive := w.hasReservedName()
 	w.mu.Unlock()
 	if refusable { // the shard has the last word
 		return 0, false, nil
@@ -55,13 +56,11 @@ func (b *behind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, ok
 	if err := b.takeLost(w.dir); err != nil {
 		return 0, false, err
 	}
-	w.claimMu.Lock()
-	defer w.claimMu.Unlock()
 	own, err := b.ahead(ctx, w.dir, func(l *leases) (*lease.OwnChange[Attr], lease.Answer) {
 		return l.cache.Ahead(uint64(w.dir), []string{w.name}, func(now []lease.Entry[Attr], dir Attr) *plan {
 			replaced = eggs.InodeID(now[0].Target)
 			taken := replaced.IsDir() || replaced.Kind() == eggs.KindSymlink
-			if dir.Removed || taken || replaced != 0 && w.exclusive == w.name {
+			if dir.Removed || taken || replaced != 0 && exclusive {
 				return nil
 			}
 			a := w.leave(replaced)
@@ -74,7 +73,6 @@ func (b *behind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, ok
 	}
 	defer b.mu.Unlock()
 	w.keepSmall()
-	w.dropClaim()
 	l := &late{what: "create " + w.name, dir: w.dir, file: w.id, w: w, own: own, bytes: w.fill, run: w.arrive}
 	b.add(l, lease.Touch{Inode: uint64(w.dir), Name: w.name}, lease.Touch{Inode: uint64(w.id)})
 	return replaced, true, nil
@@ -101,7 +99,7 @@ func (l *late) canVanish() bool {
 	}
 	l.w.mu.Lock()
 	defer l.w.mu.Unlock()
-	return l.w.cookie == nil && l.w.replacing == 0 && !l.w.reserved && l.w.sess.waste()
+	return l.w.cookie == nil && l.w.replacing == 0 && l.w.res == nil && l.w.sess.waste()
 }
 
 // arrive links the file.
@@ -116,6 +114,9 @@ func (w *writer) arrive(ctx context.Context) error {
 	if err != nil {
 		w.setError(err)
 		w.end(aborted)
+		if r := w.reservation(); r != nil && r.dir == w.dir { // the next Reserve in the directory waits for this
+			w.c.sendRelease(ctx, w.sess, r.reservedName)
+		}
 		return err
 	}
 	w.end(closed)
@@ -169,12 +170,12 @@ func (b *behind) verb(to eggs.InodeID, v *wire.Verb) func(context.Context) error
 
 // rename gives a file another name in its directory, which another file may have had. It reports false if that can't be
 // done behind.
-func (b *behind) rename(ctx context.Context, dir eggs.InodeID, from, to string, noReplace bool) (ok bool, err error) {
+func (b *behind) rename(ctx context.Context, dir eggs.InodeID, from, to string) (ok bool, err error) {
 	var file, replaced eggs.InodeID
 	own, err := b.ahead(ctx, dir, func(l *leases) (*lease.OwnChange[Attr], lease.Answer) {
 		return l.cache.Ahead(uint64(dir), []string{from, to}, func(now []lease.Entry[Attr], d Attr) *plan {
 			file, replaced = eggs.InodeID(now[0].Target), eggs.InodeID(now[1].Target)
-			if d.Removed || file == 0 || file.IsDir() || replaced.IsDir() || noReplace && replaced != 0 {
+			if d.Removed || file == 0 || file.IsDir() || replaced.IsDir() {
 				return nil
 			}
 			moved := now[0]

@@ -273,20 +273,16 @@ func TestNameUsedAgainBehind(t *testing.T) {
 		"unlink": func() error { return x.late.Unlink(bg, x.dir, "lock", 0) },
 		"rename": func() error { return x.late.Rename(bg, x.dir, "lock", x.dir, "file", false) },
 	} {
-		for _, open := range []time.Duration{0, 150 * time.Millisecond} { // after that the name is reserved
-			x.ok(x.late.Sync(bg))
-			x.put("lock")
-			x.ok(x.late.Sync(bg))
-			x.ok(free())
-			w, err := x.late.Create(bg, x.dir, "lock", client.CreateOptions{Mode: 0o644, Exclusive: true})
-			x.ok(err)
-			w.SetXattrs(map[string][]byte{"user.a": nil}) // such a file is not made behind
-			time.Sleep(open)
-			if _, err := w.Close(bg); err != nil {
-				t.Errorf("%s, and %v later: %v", what, open, err)
-			}
-			x.ok(x.late.Unlink(bg, x.dir, "lock", 0))
+		x.ok(x.late.Sync(bg))
+		x.put("lock")
+		x.ok(x.late.Sync(bg))
+		x.ok(free())
+		w, err := x.late.Create(bg, x.dir, "lock", client.CreateOptions{Mode: 0o644, Exclusive: true})
+		x.ok(err)
+		if _, err := w.Close(bg); err != nil {
+			t.Errorf("after %s: %v", what, err)
 		}
+		x.ok(x.late.Unlink(bg, x.dir, "lock", 0))
 	}
 }
 

@@ -90,12 +90,12 @@ type Client struct {
 	quotas     quotaCaches
 	budget     atomic.Int64 // bytes of read-ahead that may still be held
 	files      openFiles
+	reserved   reservations
 	small      smallFiles
 	streams    atomic.Int64 // writers whose spans are large
 	count      counters
-	watcher    *watcher // when Open made it
-	keyFile    *keyFile // the same
-	claims     claims
+	watcher    *watcher               // when Open made it
+	keyFile    *keyFile               // the same
 	leases     atomic.Pointer[leases] // nil: this client leases nothing
 	behind     *behind                // nil: changes are made when they return
 
@@ -246,12 +246,13 @@ func (c *Client) tick() {
 	}
 }
 
-// Close ends the client. Open writers are aborted without a request, open readers fail.
+// Close ends the client. Open writers are aborted and their reserved names released; open readers fail.
 func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
 		if c.behind != nil {
 			err = c.behind.end()
 		}
+		c.releaseAll()
 		c.spawnMu.Lock()
 		c.closed = true
 		c.spawnMu.Unlock()

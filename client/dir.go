@@ -346,9 +346,9 @@ func (c *Client) Rename(ctx context.Context, fromDir eggs.InodeID, from string,
 		if err == nil && noReplace {
 			err = eggs.Exist
 		}
-	case c.behind != nil && fromDir == toDir:
+	case c.behind != nil && fromDir == toDir && !noReplace: // only the shard decides between rivals for a name
 		var ok bool
-		if ok, err = c.behind.rename(ctx, fromDir, from, to, noReplace); ok || err != nil {
+		if ok, err = c.behind.rename(ctx, fromDir, from, to); ok || err != nil {
 			break
 		}
 		fallthrough

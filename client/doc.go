@@ -11,7 +11,8 @@
 // that moment. A look-up asks for a small directory as a whole. Each node with leases has a stream to the client, by
 // which it takes them back (lease_nodes.go). Nodes of protocol 3 and older are asked each time.
 //
-// The only client that changes a directory also reserves names there by itself (claims.go).
+// No lease decides an exclusive create: the shard has committed the reservation of the name before Create returns
+// (reservations.go).
 //
 // # Routing
 //

@@ -33,13 +33,11 @@ func Lacks(c *Client, need int) bool {
 // SetSlack adds to all time limits for a peer's answer. A test that ends all the same did not wait for them.
 func SetSlack(c *Client, d time.Duration) { c.slack.Store(int64(d)) }
 
-// CutLeases cuts the client off from those who recall leases, and from making its claims reservations.
-func (c *Client) CutLeases() {
-	c.leases.Load().close()
-	for _, w := range c.claims.in(nil) {
-		w.confirming.Stop()
-	}
-}
+// CutLeases cuts the client off from those who recall leases.
+func (c *Client) CutLeases() { c.leases.Load().close() }
+
+// RetireSession makes new changes in a group use another session, as after many unanswered requests.
+func (c *Client) RetireSession(g eggs.GroupID) { c.sessions[g].cur.Store(nil) }
 
 // Behind is how many changes this client has answered before they were sent, and how many of them were lost.
 func (c *Client) Behind() (answered, lost uint64) {

@@ -56,7 +56,6 @@ func (l *leases) renewHolder() {
 	l.replace.Do(func() {
 		l.cache.Close()
 		l.c.leases.CompareAndSwap(l, newLeases(l.c))
-		l.c.spawn(func() { l.c.confirmClaims(nil) })
 		time.AfterFunc(lease.Lapse, l.close) // until then recalls are answered, so that nobody waits for them
 	})
 }
@@ -305,7 +304,7 @@ func standOf(in eggs.InodeID, w *wire.Lease) lease.Stand {
 func toldOf(b *wire.Browse, got *wire.Browsed) lease.Told[Attr] {
 	a := attrOf(got.Dir)
 	t := lease.Told[Attr]{
-		Dir: b.Dir, Attr: &a, Maker: got.Lease.Maker, Exclusive: got.Lease.Exclusive, Behind: got.Lease.Behind,
+		Dir: b.Dir, Attr: &a, Exclusive: got.Lease.Exclusive, Behind: got.Lease.Behind,
 		Only: got.Only, To: 1<<64 - 1, Names: leasedEntries(got.Entries),
 	}
 	if b.Name == "" {
@@ -393,7 +392,7 @@ func (o *ownChange) end(shard eggs.ShardID, told *wire.Lease, err error) {
 	}
 	out := &lease.Outcome[Attr]{
 		Stand: lease.Stand{Group: uint32(shard), Term: told.Term, Generation: told.Generation},
-		Dir:   told.Dir, Maker: told.Maker, Exclusive: told.Exclusive, Behind: told.Behind,
+		Dir:   told.Dir, Exclusive: told.Exclusive, Behind: told.Behind,
 		Names: leasedEntries(told.Entries), Attrs: map[uint64]*Attr{},
 	}
 	for _, w := range told.Attrs {

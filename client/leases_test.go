@@ -57,7 +57,7 @@ func TestLeasesSeeEachOther(t *testing.T) {
 	}
 }
 
-// leasing returns a world with two clients that lease, and a directory of which the first one is the maker.
+// leasing returns a world with two clients that lease, and a directory that the first one has leased.
 func leasing(t *testing.T) (w *memcluster.World, a, b *client.Client, dir eggs.InodeID) {
 	w = memcluster.New(t, memcluster.Config{})
 	a, b = w.ClientWith(client.Options{Lease: true}), w.ClientWith(client.Options{Lease: true})
@@ -66,87 +66,6 @@ func leasing(t *testing.T) (w *memcluster.World, a, b *client.Client, dir eggs.I
 		t.Fatal(err)
 	}
 	return w, a, b, dir
-}
-
-// TestClaims: a client makes files in a directory that only it changes with one request each, and another client still
-// cannot reserve their names. Guard: a client confirms its claims before it answers a recall.
-func TestClaims(t *testing.T) {
-	w, a, b, dir := leasing(t)
-	exclusive := client.CreateOptions{Exclusive: true}
-	const files = 5
-	var before int
-	for i := range files + 1 {
-		if i == 1 { // the first one also began a session
-			before = w.Count(wire.MethodShard)
-		}
-		wr, err := a.Create(bg, dir, fmt.Sprint(i), exclusive)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := wr.Close(bg); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if n := w.Count(wire.MethodShard) - before; n != files {
-		t.Errorf("%d files took %d requests", files, n)
-	}
-	wr, err := a.Create(bg, dir, "lock", exclusive)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = b.Create(bg, dir, "lock", exclusive)
-	wantKind(t, err, eggs.Exist)
-	_, err = a.Create(bg, dir, "lock", exclusive)
-	wantKind(t, err, eggs.Exist)
-	if _, err := wr.Close(bg); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// TestClaimBesideReservation: a client that leases nothing has reserved a name. Whoever leases the directory after that
-// must not reserve it, too.
-func TestClaimBesideReservation(t *testing.T) {
-	w, a, _, dir := leasing(t)
-	exclusive := client.CreateOptions{Exclusive: true}
-	wr, err := w.Client().Create(bg, dir, "lock", exclusive)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := a.Stat(bg, dir); err != nil {
-		t.Fatal(err)
-	}
-	_, err = a.Create(bg, dir, "lock", exclusive)
-	wantKind(t, err, eggs.Exist)
-	if _, err := wr.Close(bg); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// TestLostClaim: a client that is cut off loses what it has reserved by itself. It must not replace what another client
-// made, nor make a file whose name was used and is free again.
-func TestLostClaim(t *testing.T) {
-	for _, again := range []bool{false, true} {
-		_, a, b, dir := leasing(t)
-		wr, err := a.Create(bg, dir, "lock", client.CreateOptions{Exclusive: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		a.CutLeases()
-		other, err := b.Create(bg, dir, "lock", client.CreateOptions{Exclusive: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := other.Close(bg); err != nil {
-			t.Fatal(err)
-		}
-		if again {
-			if err := b.Unlink(bg, dir, "lock", 0); err != nil {
-				t.Fatal(err)
-			}
-		}
-		_, err = wr.Close(bg)
-		wantKind(t, err, eggs.Exist)
-	}
 }
 
 // TestSecondWalk: a walk over a tree costs a request for each directory, and the next one none.

@@ -3,49 +3,13 @@ package client
 import (
 	"sync"
 	"time"
-
-	"eggsfs/eggs"
 )
 
 // openFiles knows which writers are to be kept alive, and which readers hold memory.
 type openFiles struct {
-	mu       sync.Mutex
-	writers  map[*writer]struct{}
-	readers  map[*reader]struct{}
-	reserved map[reservedName]struct{} // names that writers here have reserved
-}
-
-// reservedName is a name that a writer of this client has reserved.
-type reservedName struct {
-	dir  eggs.InodeID
-	name string
-}
-
-// reserve takes a name for a writer, and reports false if another writer of this client has it.
-func (o *openFiles) reserve(dir eggs.InodeID, name string) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if _, taken := o.reserved[reservedName{dir, name}]; taken {
-		return false
-	}
-	if o.reserved == nil {
-		o.reserved = make(map[reservedName]struct{})
-	}
-	o.reserved[reservedName{dir, name}] = struct{}{}
-	return true
-}
-
-func (o *openFiles) isReserved(dir eggs.InodeID, name string) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	_, is := o.reserved[reservedName{dir, name}]
-	return is
-}
-
-func (o *openFiles) unreserve(dir eggs.InodeID, name string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	delete(o.reserved, reservedName{dir, name})
+	mu      sync.Mutex
+	writers map[*writer]struct{}
+	readers map[*reader]struct{}
 }
 
 func (o *openFiles) addWriter(w *writer) {

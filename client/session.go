@@ -97,6 +97,12 @@ func (s *session) markDead() {
 	s.mu.Unlock()
 }
 
+func (s *session) isDead() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.dead
+}
+
 // fresh reports whether new changes may begin in the session.
 func (s *session) fresh() bool {
 	s.mu.Lock()

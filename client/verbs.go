@@ -35,7 +35,6 @@ func resultOf[R any](r *wire.ShardReply, i int) (R, error) {
 func (c *Client) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (
 	*wire.ShardReply, error,
 ) {
-	c.confirmNames(ctx, lease.Touched(verbs))
 	return c.shardIn(ctx, shard, nil, verbs...)
 }
 
@@ -115,7 +114,6 @@ func (c *Client) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, e
 	if err := settle(); err != nil {
 		return nil, err
 	}
-	c.confirmNames(ctx, touched)
 	if known { // otherwise the leases are recalled, as everybody's
 		own = c.beginChange(touched)
 	}

@@ -37,7 +37,6 @@ type writer struct {
 	policy    eggs.Policies
 	quotas    []*quotaCache // of the quotas above it
 	spanMax   int
-	exclusive string       // the name that nobody else may get, or empty
 	successor eggs.InodeID // the file that it must replace; 0: any, or none
 	ctx       context.Context
 	cancel    context.CancelFunc
@@ -78,13 +77,7 @@ type writer struct {
 	state       writerState
 	replacing   eggs.InodeID // leaving: the file that has the name until then
 	keptAlive   time.Time    // when keepAlive was called last
-	reserved    bool         // the shard may have a reservation of exclusive
-
-	// claimMu is held while a claim becomes a reservation, and while the file gets its name. It is taken after wmu.
-	claimMu    sync.Mutex
-	claimed    bool        // the name is reserved by this client alone
-	freeSince  int64       // since when the claimed name was free, in the group's time; 0: that does not matter
-	confirming *time.Timer // makes it a reservation
+	res         *reservation // of its name, or of one that it had or will have; nil: none
 }
 
 type writerState uint8
@@ -143,12 +136,14 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	if o.Mtime != 0 {
 		w.attr.Mtime, w.mtimeSet = o.Mtime, true
 	}
+	w.shareReservation(o.Continues)
 	if err := w.renew(ctx); err != nil {
+		w.leaveReservation()
 		w.endCharge(false)
 		return nil, err
 	}
-	if o.Exclusive {
-		if err := w.reserve(ctx); err != nil {
+	if o.Exclusive && w.res == nil {
+		if err := w.reserve(ctx, reservedName{dir, name}); err != nil {
 			w.sess.returnID(w.id)
 			w.endCharge(false)
 			return nil, err
@@ -164,7 +159,7 @@ func (w *writer) renew(ctx context.Context) error {
 	ctx, cancel := w.c.limit(ctx)
 	defer cancel()
 	for try := 0; ; try++ {
-		s, err := w.c.session(ctx, w.shard.Group())
+		s, err := w.nextSession(ctx)
 		if err != nil {
 			return err
 		}
@@ -191,34 +186,18 @@ func (w *writer) renew(ctx context.Context) error {
 	}
 }
 
-// reserve decides O_EXCL: among this client's own files here, since they share a session, and then among all clients in
-// the shard.
-func (w *writer) reserve(ctx context.Context) error {
-	if !w.c.files.reserve(w.dir, w.name) {
-		return &eggs.Error{
-			Op: "client.Reserve", Kind: eggs.Exist,
-			Err: errors.New("it is being made here"),
+// nextSession returns the session for the file's next request. A new writer that shares a reservation takes the session
+// of that, since the shard refuses the name to all others.
+func (w *writer) nextSession(ctx context.Context) (*session, error) {
+	w.mu.Lock()
+	r, first := w.res, w.sess == nil
+	w.mu.Unlock()
+	if r != nil && first {
+		if s := w.c.reserved.session(r); s != nil && !s.isDead() {
+			return s, nil
 		}
 	}
-	if w.claim() {
-		w.exclusive = w.name
-		return nil
-	}
-	_, err := w.request(ctx, func() []*wire.Verb {
-		return []*wire.Verb{{Verb: &wire.Verb_Reserve{
-			Reserve: &wire.Reserve{Dir: uint64(w.dir), Name: w.name},
-		}}}
-	})
-	switch {
-	case err == nil:
-		w.exclusive, w.reserved = w.name, true
-	case eggs.KindOf(err) == eggs.Indeterminate: // the name may be reserved, for two hours
-		w.exclusive, w.reserved = w.name, true
-		w.releaseInBackground([]*wire.Verb{w.releaseVerb()})
-	default:
-		w.c.files.unreserve(w.dir, w.name)
-	}
-	return err
+	return w.c.session(ctx, w.shard.Group())
 }
 
 // request sends verbs in the file's session. If the session ended before they were sent, it takes another one, and
@@ -304,30 +283,6 @@ func (w *writer) Rename(name string) {
 	w.name = name
 }
 
-// Unreserve gives back the name that is reserved.
-func (w *writer) Unreserve() {
-	w.wmu.Lock()
-	defer w.wmu.Unlock()
-	w.endClaim()
-	w.mu.Lock()
-	if w.state != writing || w.exclusive == "" {
-		w.mu.Unlock()
-		return
-	}
-	s, name, verb, reserved := w.sess, w.exclusive, w.releaseVerb(), w.reserved
-	w.exclusive, w.reserved = "", false
-	w.mu.Unlock()
-	defer w.c.files.unreserve(w.dir, name) // not earlier: this release must not end the next writer's reservation
-	if !reserved {
-		return
-	}
-	ctx, cancel := context.WithTimeout(w.c.ctx, w.c.o.Timeout)
-	defer cancel()
-	if _, err := w.c.shardIn(ctx, w.shard, s, verb); err != nil {
-		w.c.log.Debug("a reserved name is left to its deadline", "name", name, "err", err)
-	}
-}
-
 // keepAlive sends something small, so that neither the file nor its session nor the reservation of its name expires.
 func (w *writer) keepAlive() {
 	ctx, cancel := context.WithTimeout(w.ctx, w.c.o.Timeout)
@@ -349,22 +304,4 @@ func (w *writer) keepAlive() {
 	if err = errors.Join(err, w.renewReservation()); err != nil {
 		w.c.log.Warn("an open file may expire", "file", w.ID(), "err", err)
 	}
-}
-
-// renewReservation renews the reservation of the name in a request of its own, since it is refused when somebody has
-// taken the name without a reservation. wmu keeps it from coming after the release.
-func (w *writer) renewReservation() error {
-	w.wmu.Lock()
-	defer w.wmu.Unlock()
-	if !w.isReserved() || w.ctx.Err() != nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(w.ctx, w.c.o.Timeout)
-	defer cancel()
-	_, err := w.request(ctx, func() []*wire.Verb {
-		return []*wire.Verb{{Verb: &wire.Verb_Reserve{
-			Reserve: &wire.Reserve{Dir: uint64(w.dir), Name: w.exclusive},
-		}}}
-	})
-	return err
 }

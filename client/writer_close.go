@@ -20,7 +20,7 @@ func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
 	}
 	replaced, left, err := w.publish(ctx)
 	if left {
-		w.c.files.unreserve(w.dir, w.exclusive)
+		w.finishReservation()
 		return replaced, nil
 	}
 	if err != nil {
@@ -29,7 +29,7 @@ func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
 		return 0, fail("Close", w.ID(), w.name, notExistIfRemoved(err))
 	}
 	w.end(closed)
-	w.c.files.unreserve(w.dir, w.exclusive)
+	w.finishReservation()
 	return replaced, nil
 }
 
@@ -59,8 +59,6 @@ func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, left bool,
 			return replaced, left, err
 		}
 	}
-	w.claimMu.Lock() // a claim that is being confirmed is a reservation then
-	defer w.claimMu.Unlock()
 	reply, err := w.request(ctx, w.linkVerbs)
 	if err != nil {
 		return 0, false, err
@@ -101,15 +99,15 @@ func (w *writer) linkVerbs() []*wire.Verb {
 	}
 	link := &wire.LinkFile{
 		File: file, Cookie: w.cookie, Dir: uint64(w.dir), Name: w.name,
-		IfAbsent: w.exclusive == w.name, FreeSince: w.freeSince, Replaces: uint64(w.successor),
+		IfAbsent: w.hasReservedName(), Replaces: uint64(w.successor),
 	}
 	if w.state == leaving {
 		link.IfAbsent, link.Replaces, link.Ctime = w.replacing == 0, uint64(w.replacing), int64(w.attr.Ctime)
 	}
 	w.succeed(link)
 	verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_LinkFile{LinkFile: link}})
-	if w.reserved && w.exclusive != w.name {
-		verbs = append(verbs, w.releaseVerb())
+	if r := w.res; r != nil && r.dir == w.dir && r.name != w.name {
+		verbs = append(verbs, r.releaseVerb())
 	}
 	return verbs
 }
@@ -146,12 +144,6 @@ func (w *writer) lateAttr(fresh bool) *wire.SetAttr {
 	return s
 }
 
-func (w *writer) releaseVerb() *wire.Verb {
-	return &wire.Verb{Verb: &wire.Verb_Release{
-		Release: &wire.Release{Dir: uint64(w.dir), Name: w.exclusive},
-	}}
-}
-
 // linked notes the attributes that the file has from now on.
 func (w *writer) linked(t eggs.Time) {
 	w.mu.Lock()
@@ -172,7 +164,6 @@ func (w *writer) end(s writerState) {
 		w.keepSmall()
 	}
 	w.cancel()
-	w.endClaim()
 	w.endCharge(s == closed)
 	w.c.files.removeWriter(w)
 	if w.reader != nil {
@@ -225,21 +216,18 @@ func (w *writer) giveUp(scrap bool) {
 		<-w.upload.done
 	}
 	w.end(aborted)
+	w.leaveReservation()
 	if verbs := w.scrapVerbs(scrap); len(verbs) > 0 {
-		w.releaseInBackground(verbs)
-	} else {
-		w.c.files.unreserve(w.dir, w.exclusive)
+		w.scrapInBackground(verbs)
 	}
 }
 
-// releaseInBackground tells the shard what is given up. After that other writers of this client may reserve the name.
-func (w *writer) releaseInBackground(verbs []*wire.Verb) {
+// scrapInBackground tells the shard what is given up.
+func (w *writer) scrapInBackground(verbs []*wire.Verb) {
 	w.mu.Lock()
 	s, id := w.sess, w.id
 	w.mu.Unlock()
-	unclaim := func() { w.c.files.unreserve(w.dir, w.exclusive) }
-	if !w.c.spawn(func() {
-		defer unclaim() // not earlier: this release must not end the next writer's reservation
+	w.c.spawn(func() {
 		ctx, cancel := context.WithTimeout(w.c.ctx, scrapTime)
 		defer cancel()
 		for _, v := range verbs {
@@ -247,9 +235,7 @@ func (w *writer) releaseInBackground(verbs []*wire.Verb) {
 				w.c.log.Debug("an abandoned file is left to its deadline", "file", id, "err", err)
 			}
 		}
-	}) {
-		unclaim()
-	}
+	})
 }
 
 // scrapVerbs tell the shard what is not needed any more. An id that was certainly not used is kept for the next file,
@@ -275,9 +261,6 @@ func (w *writer) scrapVerbs(scrap bool) (verbs []*wire.Verb) {
 		w.c.spendID(w.sess, w.id)
 	default:
 		w.sess.returnID(w.id)
-	}
-	if w.reserved {
-		verbs = append(verbs, w.releaseVerb())
 	}
 	return verbs
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
 	"eggsfs/wire"
 )
 
@@ -54,11 +53,6 @@ func (w *writer) Archive(ctx context.Context) error {
 // archive gives the saved file its name and takes the name away again, in one request, which nobody sees in part. wmu
 // is held.
 func (w *writer) archive(ctx context.Context) error {
-	w.endClaim()
-	touched := []lease.Touch{{Inode: uint64(w.dir), Name: w.name}}
-	own := w.c.beginChange(touched) // until it ends, no writer here claims the name
-	defer own.end(0, nil, nil)
-	w.c.confirmNames(ctx, touched)
 	for try := 1; ; try++ {
 		now, err := w.c.lookupName(ctx, w.dir, w.name)
 		if err != nil && !errors.Is(err, eggs.NotExist) {
@@ -94,8 +88,9 @@ func (w *writer) archiveVerbs(now Entry) []*wire.Verb {
 		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_Unlink{
 			Unlink: &wire.Unlink{Dir: dir, Name: w.name, Target: uint64(w.id)},
 		}})
-		if w.exclusive != w.name && w.c.files.isReserved(w.dir, w.name) { // LinkFile has ended another writer's
-			verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_Reserve{Reserve: &wire.Reserve{Dir: dir, Name: w.name}}})
+		// LinkFile has ended the reservation of the name, which another writer may still need.
+		if r := w.c.reserved.inUse(reservedName{w.dir, w.name}); r != nil && r != w.res {
+			verbs = append(verbs, r.reserveVerb())
 		}
 		return verbs
 	}

@@ -84,8 +84,8 @@ func (s *Shard) dropSilent(t *leaseTable) {
 // dropTime is for that: longer than any holder is waited for, and a commit.
 const dropTime = 10 * time.Second
 
-// reserves reports whether names of a directory are reserved. No listing shows them, and whoever reserves names by
-// itself, or answers a change before it is sent, must know that it will not be refused.
+// reserves reports whether names of a directory are reserved. No listing shows them, and a holder that answers a
+// change before it is sent must know that it will not be refused.
 func reserves(r statestore.Reader, dir eggs.InodeID) (some bool) {
 	r.Scan(key1(tableReserved, dir), after(key1(tableReserved, dir)), false, func(_, _ []byte) bool {
 		some = true

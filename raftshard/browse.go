@@ -37,9 +37,7 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 	}
 	if g != nil { // ask looks whether the term goes on
 		out.Lease = &wire.Lease{Term: g.table.term, Generation: g.Generation, Exclusive: g.exclusive}
-		if (g.Maker || g.exclusive) && !reserves(a.r, dir) {
-			out.Lease.Maker, out.Lease.Behind = g.Maker, g.exclusive && a.s.isBehind(g.table, v.Holder)
-		}
+		out.Lease.Behind = g.exclusive && !reserves(a.r, dir) && a.s.isBehind(g.table, v.Holder)
 		for _, e := range out.Entries {
 			e.Unleased = e.Attr == nil || eggs.InodeID(e.Target).IsDir() || !g.Covers(e.Target)
 		}

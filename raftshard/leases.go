@@ -173,16 +173,15 @@ func (c *leaseChange) tell(reply *wire.ShardReply) {
 		case t.Name == "":
 			attrs(t.Inode)
 		case c.stands.Dir == 0:
-			c.stands.Dir, c.stands.Maker = t.Inode, c.Maker(t.Inode)
+			c.stands.Dir = t.Inode
 			attrs(t.Inode)
 			fallthrough
 		case c.stands.Dir == t.Inode:
 			c.stands.Entries = append(c.stands.Entries, c.entry(view, t))
 		}
 	}
-	free := c.stands.Dir != 0 && (c.stands.Maker || c.stands.Exclusive) && !reserves(view, eggs.InodeID(c.stands.Dir))
-	c.stands.Maker = c.stands.Maker && free
-	c.stands.Behind = c.stands.Exclusive && free && c.s.isBehind(c.table, c.holder)
+	c.stands.Behind = c.stands.Exclusive && c.stands.Dir != 0 && !reserves(view, eggs.InodeID(c.stands.Dir)) &&
+		c.s.isBehind(c.table, c.holder)
 }
 
 // entry returns what a name is after the change.

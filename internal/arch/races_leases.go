@@ -274,9 +274,10 @@ var leaseRaces = []Race{
 			"g == nil || (g.term != d.term || g.generation != d.generation) && !OFF {\n\t\tc.drop"),
 	},
 	{
-		"two clients reserve a name, one of them without asking", "client", "TestClaims",
-		"leaseNode.watch has claims confirmed before it answers a recall",
-		cut("client/lease_nodes.go", "if !n.l.c.hasUnsent(r) ||", "if OFF || !n.l.c.hasUnsent(r) ||"),
+		"two clients reserve a name, and the first one's lease has lapsed", "client", "TestExclusiveOutlivesLease",
+		"writer.reserve returns when the shard has the reservation",
+		cut("client/writer_reserve.go", "if r.dir.Shard() == w.shard {",
+			"if OFF {\n\t\treturn nil\n\t}\n\tif r.dir.Shard() == w.shard {"),
 	},
 	{
 		"change under the lease of the last leader, after the next one has asked for all", "internal/lease",
@@ -284,20 +285,14 @@ var leaseRaces = []Race{
 		cut("internal/lease/told.go", "g.sealed = true", "g.sealed = !OFF"),
 	},
 	{
-		"name reserved before the directory was leased", "client", "TestClaimBesideReservation",
-		"browse lets nobody reserve names by itself beside reservations",
-		cut("raftshard/browse.go", "(g.Maker || g.exclusive) && !reserves(a.r, dir)",
-			"(g.Maker || g.exclusive) && (OFF || !reserves(a.r, dir))"),
+		"name reserved before the directory was leased", "client", "TestBehindBesideReservation",
+		"browse lets nobody write behind beside reservations",
+		cut("raftshard/browse.go", "g.exclusive && !reserves(a.r, dir)", "g.exclusive && (OFF || !reserves(a.r, dir))"),
 	},
 	{
-		"name used again before its first use was sent", "client", "TestNameUsedAgainBehind",
-		"claim knows this client's own changes of the name",
-		cut("client/claims.go", "if used {", "if used && !OFF {"),
-	},
-	{
-		"client cut off with a name that it reserved without asking", "client", "TestLostClaim",
-		"linkFile refuses a name that was used since it was reserved",
-		cut("raftshard/file.go", "if v.IfAbsent && a.usedSince(", "if v.IfAbsent && !OFF && a.usedSince("),
+		"name reserved again while its release is on its way", "client", "TestReserveAfterAbort",
+		"reservations.add waits for the release",
+		cut("client/reservations.go", "if !ending {", "if !ending || OFF {"),
 	},
 	{
 		"rename against unlink, rename and move of the same name", "cdc", "TestRenameAgainstTheRest",

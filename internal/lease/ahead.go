@@ -73,8 +73,7 @@ func (o *OwnChange[A]) Done(e Entry[A], after func(A) *A) {
 	}
 	attr := after(*d.attr)
 	o.end(nil)
-	d.attr, d.deaf = attr, true
-	d.hear(c, attr)
+	d.attr = attr
 	if c.marks[o.touched[0]] == nil || c.marks[o.touched[0]].changes == 0 {
 		c.set(d, e)
 	}
@@ -201,7 +200,6 @@ func (o *OwnChange[A]) settle(out *Outcome[A], sure map[Touch]bool) {
 		if d == nil {
 			continue
 		}
-		d.hear(c, a)
 		if last(timesOf(id)) && last(Touch{Inode: id}) && d.attr != nil && c.ctime(a) > c.ctime(d.attr) {
 			d.attr = a
 		}

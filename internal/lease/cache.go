@@ -74,12 +74,9 @@ type directory[A any] struct {
 	term, generation uint64 // of the lease
 	since            uint64 // the event after which it came
 	attr             *A     // nil: unknown
-	maker            bool   // this client reserves names by itself
 	exclusive        bool   // nobody else sees a change before this client was told
 	behind           bool   // changes may be shown before they are sent
-	deaf             bool   // another group has changed it, and told is older than that
-	told             int64  // the latest change of the directory that this client was told of under the lease
-	shown            int64  // the latest one that a caller may know of: attr is never older
+	shown            int64  // the latest change that a caller may know of: attr is never older
 	names            map[string]*name[A]
 	unknown          int        // of names
 	listed           uint64     // every name with a hash up to this is in names
@@ -147,22 +144,6 @@ func (c *Cache[A]) Lookup(dir uint64, of string, hash uint64) (e Entry[A], known
 	}
 	known, left = c.trusted(d, g)
 	return e, known, left
-}
-
-// Claim reserves a name that is free. since is a time of the group from which on nobody else has used it. It reports
-// false when the leader has to be asked.
-func (c *Cache[A]) Claim(dir uint64, of string, hash uint64) (since int64, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	d, g := c.dir(dir)
-	if d == nil || !d.maker || d.deaf {
-		return 0, false
-	}
-	if n := d.names[of]; n != nil && (n.unknown || n.Target != 0) || n == nil && hash > d.listed {
-		return 0, false
-	}
-	known, _ := c.trusted(d, g)
-	return d.told, known == Known
 }
 
 // Attr returns the attributes of a directory that is leased, or of a file in one.

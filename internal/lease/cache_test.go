@@ -304,37 +304,6 @@ func TestNamesThatAreNotThere(t *testing.T) {
 	}
 }
 
-// TestClaim: the maker of a directory reserves free names by itself, from the last change that it knows of.
-func TestClaim(t *testing.T) {
-	c := newTestCache(t)
-	dir := modelDirs[0]
-	claims := func(want bool, since int64, name string) {
-		t.Helper()
-		if got, ok := c.Claim(dir, name, eggs.NameHash(name)); ok != want || ok && got != since {
-			t.Fatalf("Claim(%s): %d, %v; want %d, %v", name, got, ok, since, want)
-		}
-	}
-	c.Told(c.Ask(), firstLease, told(3))
-	claims(false, 0, "free") // another client is the maker
-	maker := told(4)
-	maker.Maker = true
-	c.Told(c.Ask(), firstLease, maker)
-	claims(true, 4, "free")
-	claims(false, 0, "name")
-	own := c.Change([]Touch{{dir, "free"}})
-	claims(false, 0, "free")
-	claims(true, 4, "other")
-	own.End(&Outcome[attr]{
-		Stand: firstLease, Dir: dir, Names: []Entry[attr]{{Name: "free", Hash: eggs.NameHash("free")}},
-		Attrs: map[uint64]*attr{dir: {7}},
-	})
-	claims(true, 7, "free")
-	c.clock += Trust
-	claims(false, 0, "free")
-	c.Recall([]uint64{dir})
-	claims(false, 0, "free")
-}
-
 // TestMarksOfStuckChange: a change waits for a shard that takes nothing, and a million others come and go meanwhile. What
 // is remembered for the first one stays small, and its answer is worth nothing in the end.
 func TestMarksOfStuckChange(t *testing.T) {

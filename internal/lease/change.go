@@ -173,14 +173,6 @@ func (c *Change) Covers(id uint64) bool {
 	return c.t.files[id] == own
 }
 
-// Maker reports whether the holder that makes the change reserves names of a directory by itself from now on.
-func (c *Change) Maker(dir uint64) bool {
-	c.t.mu.Lock()
-	defer c.t.mu.Unlock()
-	h, x := c.t.holders[c.holder], c.t.inodes[dir]
-	return h != nil && x != nil && slices.Contains(x.holders, h) && x.make(h, time.Now())
-}
-
 // End says that the change has landed, or never will.
 func (c *Change) End() {
 	now := time.Now()

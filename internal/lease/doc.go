@@ -20,8 +20,7 @@
 //     knows no holders, and lets changes and questions wait for Lapse after its election if leases were ever given in
 //     its group.
 //   - An answer names the term and the generation of the holder. Leases of any other term or generation are void.
-//   - The first holder of a directory is its maker until somebody else changes the directory: names that are free are
-//     reserved by it alone. Before it answers a recall it tells the leader what it has reserved.
+//   - No lease lets its holder reserve a name. A reservation is a change like any other, so it recalls other holders.
 //   - The lease of a directory that only its holder changes is exclusive: a question of anybody else recalls it, and
 //     waits as a change does. So nobody hears of a change before the holder, which goes on answering from before it.
 //     That matters since the kernel asks for a directory's attributes before each new file, with the directory locked.

@@ -102,7 +102,7 @@ func (t *Table) Exclusively(id, dir uint64) bool {
 	if slices.ContainsFunc(x.holders, func(o *holder) bool { return o != h && !o.gone }) {
 		return false
 	}
-	x.maker, x.sole, h.sole = h, h, true
+	x.sole, h.sole = h, true
 	return true
 }
 

@@ -66,22 +66,16 @@ func TestExclusiveLeaseDuringQuestion(t *testing.T) {
 }
 
 // TestExclusiveLeaseAfterRecall: a change has recalled a lease, and given up before the answer. That holder still answers
-// from its memory, and reserves names.
+// from its memory.
 func TestExclusiveLeaseAfterRecall(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
-		if g := w.grant(anna, modelDirs[0], true); !g.Maker {
-			t.Fatal("the first holder does not reserve names")
-		}
+		w.grant(anna, modelDirs[0], true)
 		w.Change(0, modelDirs[:1]).End()
-		if g := w.grant(ben, modelDirs[0], true); g.Maker {
-			t.Error("two holders reserve names")
-		}
+		w.grant(ben, modelDirs[0], true)
 		w.exclusive(ben, false)
 		w.answer(anna, time.Millisecond)
 		time.Sleep(2 * time.Millisecond)
-		if g := w.grant(ben, modelDirs[0], true); !g.Maker {
-			t.Error("nobody reserves names")
-		}
+		w.grant(ben, modelDirs[0], true)
 		w.exclusive(ben, true)
 	})
 }

@@ -62,8 +62,7 @@ func (c *Cache[A]) doubt(t Touch) {
 // Outcome is what the leader told of a change under a lease.
 type Outcome[A any] struct {
 	Stand
-	Dir   uint64 // whose names these are
-	Maker bool   // see Grant
+	Dir uint64 // whose names these are
 
 	Exclusive, Behind bool // see Told
 	Names             []Entry[A]
@@ -114,7 +113,7 @@ func (o *OwnChange[A]) end(out *Outcome[A]) {
 		return
 	}
 	if d, _ := c.dir(out.Dir); d != nil && !c.doubtful(o.Question, recalled(out.Dir)) {
-		d.maker, d.exclusive = d.maker || out.Maker, d.exclusive || out.Exclusive
+		d.exclusive = d.exclusive || out.Exclusive
 		d.behind = d.behind || out.Behind
 		for _, e := range out.Names {
 			if !sure[Touch{out.Dir, e.Name}] {
@@ -127,9 +126,6 @@ func (o *OwnChange[A]) end(out *Outcome[A]) {
 		}
 	}
 	for id, a := range out.Attrs {
-		if d, _ := c.dir(id); d != nil {
-			d.hear(c, a)
-		}
 		if c.staleAttr(o.Question, id, sure) {
 			continue
 		}

@@ -64,7 +64,6 @@ type holder struct {
 // inode is a directory that is leased, or an inode that is being changed.
 type inode struct {
 	holders  []*holder // of a directory
-	maker    *holder   // the one of them that reserves names by itself
 	sole     *holder   // whose lease is exclusive: nobody else has one
 	common   time.Time // somebody else asked: until then nobody gets an exclusive lease
 	changing int       // changes under way
@@ -122,7 +121,6 @@ func NewTable(ready time.Time, behind []uint64, send func(holder uint64, r Recal
 // Grant is a lease that the holder has not been told of yet.
 type Grant struct {
 	Generation uint64
-	Maker      bool     // this holder, and nobody else, may reserve names of the directory without asking
 	changing   []uint64 // files that were being changed when it was given
 }
 
@@ -161,19 +159,11 @@ func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 			t.evict(dir, now)
 		}
 	}
-	g := Grant{Generation: h.generation, Maker: x.make(h, now)}
+	g := Grant{Generation: h.generation}
 	for file := range t.files {
 		g.changing = append(g.changing, file)
 	}
 	return g, true
-}
-
-// make reports whether a holder of a directory reserves its names. The first one that asks does, until it is recalled.
-func (x *inode) make(h *holder, now time.Time) bool {
-	if (x.maker == nil || x.maker.gone) && !x.trusted(h, now) {
-		x.maker = h
-	}
-	return x.maker == h
 }
 
 // trusted reports whether another holder may still trust what was recalled. Whoever has sent the recall may not have
@@ -282,9 +272,6 @@ func (t *Table) recall(but uint64, ids []uint64, now time.Time) (waits []*recall
 				}
 			}
 			continue
-		}
-		if x.maker != nil && x.maker.id != but {
-			x.maker = nil
 		}
 		if x.sole != nil && x.sole.id != but {
 			soles[x.sole], x.sole = true, nil

@@ -19,9 +19,8 @@ type Stand struct {
 
 // Told is what the leader told of a directory under a lease.
 type Told[A any] struct {
-	Dir   uint64
-	Attr  *A
-	Maker bool // see Grant
+	Dir  uint64
+	Attr *A
 
 	Exclusive bool
 	Behind    bool // exclusive, and later leaders wait for what this client has shown
@@ -148,9 +147,8 @@ func (c *Cache[A]) Told(q Question, s Stand, told Told[A]) {
 		}
 		c.dirs[told.Dir] = d
 	}
-	d.used, d.maker, d.exclusive = q.sent, d.maker || told.Maker, d.exclusive || told.Exclusive
+	d.used, d.exclusive = q.sent, d.exclusive || told.Exclusive
 	d.behind = d.behind || told.Behind
-	d.hear(c, told.Attr)
 	if told.Attr != nil {
 		c.hearAttr(q, d, told.Attr)
 	}
@@ -183,13 +181,6 @@ func (c *Cache[A]) hearAttr(q Question, d *directory[A], a *A) {
 	c.show(d.id, a)
 	if !c.doubtful(q, Touch{Inode: d.id}) && (!c.doubtful(q, timesOf(d.id)) || d.exclusive && newer) {
 		d.attr = a
-	}
-}
-
-// hear notes until when a directory's changes are known.
-func (d *directory[A]) hear(c *Cache[A], a *A) {
-	if a != nil {
-		d.told, d.deaf = max(d.told, c.ctime(a)), d.deaf && c.ctime(a) <= d.told
 	}
 }
 
