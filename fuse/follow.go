@@ -79,14 +79,17 @@ func (o *overlay) keepBase() error {
 		return nil
 	}
 	buf := make([]byte, min(o.baseLen, mib))
-	for off := int64(0); off < o.baseLen; off += int64(len(buf)) {
+	for off := o.gapEnd(0, o.baseLen); off < o.baseLen; off = o.gapEnd(off, o.baseLen) {
 		p := buf[:min(o.baseLen-off, int64(len(buf)))]
 		if err := o.read(p, off); err != nil {
 			return err
 		}
-		if err := o.write(p, off); err != nil {
-			return err
+		if !allZeros(p) {
+			if err := o.write(p, off); err != nil {
+				return err
+			}
 		}
+		off += int64(len(p))
 	}
 	o.closeBase()
 	return nil

@@ -84,23 +84,13 @@ func (o *overlay) send(w client.Writer, size int64) error {
 	return skip(w, gap)
 }
 
-// gapEnd returns where the unwritten range ends that off lies in, or off itself when something was written there.
+// gapEnd returns where the unwritten or punched range ends that off lies in, or off itself when there is data.
 func (o *overlay) gapEnd(off, size int64) int64 {
+	b, to := off/block, blocksIn(size)
 	if off < o.baseLen {
-		return off
+		to = min(to, o.punched.end(b))
 	}
-	b := off / block
-	for b*block < size && !o.has(b) {
-		switch word := b >> 6; {
-		case word >= int64(len(o.bits)):
-			return size
-		case o.bits[word] == 0:
-			b = (word + 1) << 6
-		default:
-			b++
-		}
-	}
-	return max(off, min(b*block, size))
+	return max(off, min(o.nextLocal(b, to)*block, size))
 }
 
 // blocks is st_blocks, in which holes do not count.

@@ -3,6 +3,7 @@ package fuse
 import (
 	"errors"
 	"io"
+	"math/bits"
 	"os"
 	"syscall"
 
@@ -16,8 +17,8 @@ import (
 const block = 4096
 
 // overlay is changes over a base. A block whose bit is set lies in file, at its own offset. Another block lies in base
-// up to baseLen, and is zeros beyond. The local file is unlinked as soon as it is made, so a crash leaves nothing
-// behind.
+// up to baseLen, unless it was punched, and is zeros beyond. The local file is unlinked as soon as it is made, so a
+// crash leaves nothing behind.
 type overlay struct {
 	lim     *limits
 	base    io.ReaderAt // may be nil
@@ -25,7 +26,8 @@ type overlay struct {
 	retired client.Writer // the base, if it is a writer that nobody else needs
 	file    *os.File      // made by the first change
 	bits    []uint64
-	used    int64 // bytes of set bits
+	used    int64       // bytes of set bits
+	punched blockRanges // of the base
 }
 
 func (o *overlay) has(b int64) bool {
@@ -43,6 +45,28 @@ func (o *overlay) set(b int64) {
 	}
 }
 
+// unset clears the bits of the blocks [from, to).
+func (o *overlay) unset(from, to int64) {
+	for b := o.nextLocal(from, to); b < to; b = o.nextLocal(b+1, to) {
+		o.bits[b>>6] &^= 1 << (b & 63)
+		o.used -= block
+		o.lim.spill.Add(-block)
+	}
+}
+
+// nextLocal returns the first block of [from, to) that lies in the local file, or to.
+func (o *overlay) nextLocal(from, to int64) int64 {
+	for b := from; b < to && b>>6 < int64(len(o.bits)); b = (b | 63) + 1 {
+		if rest := o.bits[b>>6] >> (b & 63); rest != 0 {
+			return min(b+int64(bits.TrailingZeros64(rest)), to)
+		}
+	}
+	return to
+}
+
+// blocksIn returns how many blocks size bytes occupy.
+func blocksIn(size int64) int64 { return size/block + min(size%block, 1) }
+
 func (o *overlay) closeBase() {
 	if l, ok := o.base.(*lazyReader); ok {
 		l.close()
@@ -50,7 +74,7 @@ func (o *overlay) closeBase() {
 	if o.retired != nil {
 		o.retired.Abort()
 	}
-	o.base, o.baseLen, o.retired = nil, 0, nil
+	o.base, o.baseLen, o.retired, o.punched = nil, 0, nil, nil
 }
 
 func (o *overlay) close() {
@@ -101,7 +125,7 @@ func (o *overlay) copyUp(b int64) error {
 	if o.has(b) {
 		return nil
 	}
-	if n := min(o.baseLen-b*block, block); o.base != nil && n > 0 {
+	if n := min(o.baseLen-b*block, block); o.base != nil && n > 0 && !o.punched.has(b) {
 		var p [block]byte
 		if err := readFull(o.base, p[:n], b*block); err != nil {
 			return err
@@ -148,24 +172,41 @@ func (o *overlay) write(p []byte, off int64) error {
 
 const punch = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
 
-// zero makes a range zeros.
+// zero makes a range zeros. Only the partial blocks at its edges take space in the local file.
 func (o *overlay) zero(off, n int64) error {
-	to := off + n
-	if err := o.prepare(off, to); err != nil {
-		return err
+	end := off + n
+	from, to := blocksIn(off), end/block
+	if from >= to {
+		return o.write(zeros[:n], off)
 	}
-	if err := unix.Fallocate(int(o.file.Fd()), punch, off, n); err != nil {
-		for at := off; at < to; {
-			m, err := o.file.WriteAt(zeros[:min(to-at, int64(len(zeros)))], at)
-			if err != nil {
-				return spillError(err)
-			}
-			at += int64(m)
+	for _, edge := range [][2]int64{{off, from * block}, {to * block, end}} {
+		if edge[0] == edge[1] {
+			continue
+		}
+		if err := o.write(zeros[:edge[1]-edge[0]], edge[0]); err != nil {
+			return err
 		}
 	}
-	for b := off / block; b*block < to; b++ {
-		o.set(b)
+	if err := o.discard(from, to); err != nil {
+		return err
 	}
+	if from*block < o.baseLen {
+		o.punched = o.punched.with(blockRange{from, to})
+	}
+	return nil
+}
+
+// discard removes the blocks [from, to) from the local file. They must read as zeros there, since copyUp does not
+// clear them.
+func (o *overlay) discard(from, to int64) error {
+	if o.file != nil && unix.Fallocate(int(o.file.Fd()), punch, from*block, (to-from)*block) != nil {
+		for b := o.nextLocal(from, to); b < to; b = o.nextLocal(b+1, to) { // the local file system has no holes
+			if _, err := o.file.WriteAt(zeros[:block], b*block); err != nil {
+				return spillError(err)
+			}
+		}
+	}
+	o.unset(from, to)
 	return nil
 }
 
@@ -181,6 +222,7 @@ func (o *overlay) truncate(size int64) error {
 	if err != nil {
 		return spillError(err)
 	}
+	o.unset(blocksIn(size), int64(len(o.bits))<<6)
 	return nil
 }
 
@@ -188,13 +230,13 @@ func (o *overlay) truncate(size int64) error {
 func (o *overlay) read(p []byte, off int64) error {
 	for len(p) > 0 {
 		b := off / block
-		local := o.has(b)
+		source := o.sourceOf(b)
 		to := (b + 1) * block
-		for to-off < int64(len(p)) && o.has(to/block) == local {
+		for to-off < int64(len(p)) && o.sourceOf(to/block) == source {
 			to += block
 		}
 		part := p[:min(int64(len(p)), to-off)]
-		if err := o.readPart(part, off, local); err != nil {
+		if err := o.readPart(part, off, source); err != nil {
 			return err
 		}
 		p, off = p[len(part):], off+int64(len(part))
@@ -202,8 +244,27 @@ func (o *overlay) read(p []byte, off int64) error {
 	return nil
 }
 
-func (o *overlay) readPart(p []byte, off int64, local bool) error {
-	if local {
+// blockSource is where the bytes of a block are.
+type blockSource uint8
+
+const (
+	inBase blockSource = iota
+	inLocalFile
+	inHole
+)
+
+func (o *overlay) sourceOf(b int64) blockSource {
+	switch {
+	case o.has(b):
+		return inLocalFile
+	case o.base == nil || o.punched.has(b):
+		return inHole
+	}
+	return inBase
+}
+
+func (o *overlay) readPart(p []byte, off int64, source blockSource) error {
+	if source == inLocalFile {
 		n, err := o.file.ReadAt(p, off)
 		if err != nil && err != io.EOF {
 			return spillError(err)
@@ -213,7 +274,7 @@ func (o *overlay) readPart(p []byte, off int64, local bool) error {
 	}
 	n := max(0, min(int64(len(p)), o.baseLen-off))
 	clear(p[n:])
-	if o.base == nil || n == 0 {
+	if source == inHole || n == 0 {
 		clear(p)
 		return nil
 	}

@@ -1,0 +1,53 @@
+package fuse
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+)
+
+// ones is a file of any size whose bytes are all 1.
+type ones struct{}
+
+func (ones) ReadAt(p []byte, _ int64) (int, error) {
+	copy(p, bytes.Repeat([]byte{1}, len(p)))
+	return len(p), nil
+}
+
+// TestPunchTakesNoSpace: a punched hole does not count against the limit of local files, frees the blocks in it, and is
+// sent as a hole. Discarding most of a disk image failed with ENOSPC, and the image was lost.
+func TestPunchTakesNoSpace(t *testing.T) {
+	const size = 70 << 30
+	lim := testLimits(t, 16<<10)
+	c := &content{lim: lim}
+	defer c.drop()
+	c.setBase(ones{}, size)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(c.write(bytes.Repeat([]byte{2}, mib), 8*mib, nil))
+	must(c.zero(40<<30, size-40<<30-10))
+	must(c.zero(10, 40<<30-10))
+	if got := lim.spill.Load(); got != 2*block {
+		t.Errorf("%d bytes in local files, want the two blocks at the edges", got)
+	}
+	must(c.write([]byte{3}, 8*mib+1, nil))
+	for off, want := range map[int64][]byte{9: {1, 0, 0}, 8 * mib: {0, 3, 0}, 40<<30 - 1: {0, 0}, size - 11: {0, 1}} {
+		got := make([]byte, len(want))
+		if _, err := c.read(got, off); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("at %d: %v, %v; want %v", off, got, err, want)
+		}
+	}
+	w := &runLog{}
+	must(c.send(w))
+	if want := []int64{mib, -7 * mib, mib, 9*mib + block - size, block}; !slices.Equal(w.all, want) {
+		t.Errorf("sent runs %v, want %v", w.all, want)
+	}
+	must(c.truncate(block))
+	if got := lim.spill.Load(); got != block {
+		t.Errorf("%d bytes in local files after truncation to one block", got)
+	}
+}
