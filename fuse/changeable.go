@@ -48,7 +48,7 @@ func (f *fileSystem) openChangeable(ctx context.Context, at dentry, in *gofuse.O
 		d.release(h)
 		return err
 	}
-	if in.Flags&unix.O_ACCMODE == unix.O_RDWR {
+	if h.mayMap() {
 		d.addMapper(in.Pid)
 	}
 	f.attach(d, h, out)

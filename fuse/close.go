@@ -126,6 +126,7 @@ func (d *draft) countOpen(h *handle) {
 	}
 	if h.publishes && !slices.Contains(d.writable, h) {
 		d.writable = append(d.writable, h)
+		d.mappable.Store(d.mappable.Load() || h.mayMap())
 	}
 }
 
@@ -135,6 +136,7 @@ func (d *draft) release(h *handle) {
 	defer d.io.Unlock()
 	d.countClosed(h)
 	d.writable = slices.DeleteFunc(d.writable, func(x *handle) bool { return x == h })
+	d.mappable.Store(slices.ContainsFunc(d.writable, (*handle).mayMap))
 	ds := d.fs.drafts
 	ds.mu.Lock()
 	d.handles--

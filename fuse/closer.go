@@ -1,19 +1,10 @@
 package fuse
 
-import (
-	"bytes"
-	"os"
-	"runtime"
-	"slices"
-	"strconv"
-	"time"
+import "slices"
 
-	"golang.org/x/sys/unix"
-)
-
-// stuckTick is how often the search for a file's holders is checked. The close that execve(2) makes of a close-on-exec
-// descriptor takes two ticks; other searches take microseconds.
-const stuckTick = 20 * time.Millisecond
+// closePatience is how long the search for a file's holders may be blocked. It delays the close that execve(2) makes of
+// a close-on-exec descriptor.
+const closePatience = 2 * blockedTick
 
 // closer is who closes a descriptor.
 type closer uint8
@@ -44,8 +35,7 @@ type closeInfo struct {
 // inspect asks /proc who closes the draft, and who holds it still.
 //
 // The kernel closes close-on-exec descriptors with the process's /proc entry locked. A search that looks at such a
-// process waits for the answer to that very close. So the search runs in a goroutine of its own, which is left behind
-// when it gets stuck, and ends when the close is answered.
+// process waits for the answer to that very close, and is abandoned.
 func (d *draft) inspect(pid uint32, h *handle) closeInfo {
 	if c, ok := d.inspectFast(pid, h); ok {
 		return c
@@ -53,12 +43,8 @@ func (d *draft) inspect(pid uint32, h *handle) closeInfo {
 	if inExec(pid) {
 		return closeInfo{held: unknown}
 	}
-	found, thread := make(chan closeInfo, 1), make(chan int, 1)
 	q := d.search(pid, h)
-	go func() {
-		runtime.LockOSThread()
-		defer runtime.UnlockOSThread()
-		thread <- unix.Gettid()
+	c, ok := queryProc(closePatience, func() closeInfo {
 		wrote := d.isWriter(pid)
 		c := closeInfo{held: q.run()}
 		switch {
@@ -69,24 +55,12 @@ func (d *draft) inspect(pid uint32, h *handle) closeInfo {
 		case wrote:
 			c.by = byWriter
 		}
-		found <- c
-	}()
-	tick := time.NewTicker(stuckTick)
-	defer tick.Stop()
-	tid, asleep := 0, 0
-	for {
-		select {
-		case c := <-found:
-			return c
-		case tid = <-thread:
-		case <-tick.C:
-			if !waitsInKernel(tid) {
-				asleep = 0
-			} else if asleep++; asleep == 2 {
-				return closeInfo{held: unknown}
-			}
-		}
+		return c
+	})
+	if !ok {
+		return closeInfo{held: unknown}
 	}
+	return c
 }
 
 // inspectFast is inspect for the most common close: the process that made the file closes it, and nobody else has
@@ -113,15 +87,4 @@ func (d *draft) isWriter(pid uint32) bool {
 // hasOtherWriter reports whether another process than pid wrote.
 func (d *draft) hasOtherWriter(pid uint32) bool {
 	return slices.ContainsFunc(d.writersNow(), func(p uint32) bool { return !sameProcess(p, pid) })
-}
-
-// waitsInKernel reports whether a thread of this process waits for a lock in the kernel. One that only has no processor
-// does not.
-func waitsInKernel(tid int) bool {
-	text, err := os.ReadFile("/proc/self/task/" + strconv.Itoa(tid) + "/stat")
-	if err != nil {
-		return false
-	}
-	_, rest, ok := bytes.Cut(text, []byte(") "))
-	return ok && len(rest) > 0 && rest[0] == 'D'
 }

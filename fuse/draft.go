@@ -66,6 +66,10 @@ type draft struct {
 	overwrote   eggs.InodeID // another mount's version that the last one took the place of unseen
 	err         error        // why the content is lost
 
+	// One of writable is open for reading and writing. Otherwise no shared writable mapping exists, since a mapping
+	// keeps its handle open. To set it takes io.
+	mappable atomic.Bool
+
 	stalePages atomic.Bool   // of a changeable file: the kernel may have pages of another version
 	settling   sync.Mutex    // held while it forgets them
 	drops      atomic.Uint64 // how often it has

@@ -160,8 +160,7 @@ func hex2(n uint32) string {
 
 // stat is what is read of /proc/PID/stat.
 type stat struct {
-	state   byte // Z and X: it has ended
-	ppid    uint32
+	state   byte   // Z and X: it has ended
 	pending uint64 // signals of the thread, bit n-1 for signal n
 	code    int    // as wait(2) reports it; also while a fatal signal is being handled
 }
@@ -190,7 +189,7 @@ func readStat(pid uint32) (stat, bool) {
 		n, _ := strconv.ParseUint(string(w[field-3]), 10, 64)
 		return n
 	}
-	return stat{state: w[0][0], ppid: uint32(num(4)), pending: num(31), code: int(num(52))}, true
+	return stat{state: w[0][0], pending: num(31), code: int(num(52))}, true
 }
 
 // signal is what a process is ending by, or 0.

@@ -3,6 +3,9 @@ package fuse
 import (
 	"context"
 	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -62,12 +65,24 @@ func (d *draft) refresh(ctx context.Context) error {
 		return nil
 	}
 	mappers, err := d.advance(ctx, false)
-	// io is not held: a look at a process that executes a program waits for the answer to its close.
-	file := openFile{d.fs.major, d.fs.minor, uint64(d.node), true}
-	if len(mappers) > 0 && !slices.ContainsFunc(mappers, func(pid uint32) bool { return hasMapped(pid, file) }) {
+	if len(mappers) > 0 && !d.mappedBy(mappers) {
 		_, err = d.advance(ctx, true)
 	}
 	return err
+}
+
+// mapsPatience is how long the search for mappings may be blocked. It is longer than a process holds its memory lock on
+// a busy machine, since a file that wrongly counts as mapped keeps an old version.
+const mapsPatience = 500 * time.Millisecond
+
+// mappedBy reports whether one of the processes has the file mapped for writing, or cannot be examined now. io must not
+// be held: such a process may be waiting for it.
+func (d *draft) mappedBy(pids []uint32) bool {
+	file := openFile{d.fs.major, d.fs.minor, uint64(d.node), true}
+	mapped, ok := queryProc(mapsPatience, func() bool {
+		return slices.ContainsFunc(pids, func(pid uint32) bool { return hasMapped(pid, file) })
+	})
+	return mapped || !ok
 }
 
 // advance adopts a newer version. Unless the file is known to be unmapped, it returns instead who may have mapped it.
@@ -82,12 +97,15 @@ func (d *draft) advance(ctx context.Context, unmapped bool) (mappers []uint32, e
 	if a == nil || a.ID == s.id {
 		return nil, err
 	}
-	if mappers = slices.Concat(d.mappers, d.writersNow()); unmapped || len(mappers) == 0 {
+	if mappers = slices.Concat(d.mappers, d.writersNow()); unmapped || len(mappers) == 0 || !d.mappable.Load() {
 		d.adopt(a)
 		return nil, nil
 	}
 	return mappers, nil
 }
+
+// mayMap reports whether the file can be mapped for writing through the handle.
+func (h *handle) mayMap() bool { return h.flags&unix.O_ACCMODE == unix.O_RDWR }
 
 // addMapper remembers a process that has opened the file so that it can map it for writing.
 func (d *draft) addMapper(thread uint32) {

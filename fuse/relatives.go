@@ -44,11 +44,9 @@ func descendants(pid uint32) []uint32 {
 func ancestors(pid, last uint32) []uint32 {
 	var list []uint32
 	for range maxAncestors {
-		st, ok := readStat(pid)
-		if !ok || st.ppid == 0 {
+		if pid = statusID(pid, "PPid"); pid == 0 {
 			break
 		}
-		pid = st.ppid
 		list = append(list, pid)
 		if last != 0 && sameProcess(last, pid) {
 			break
@@ -71,18 +69,28 @@ func processOf(thread uint32) uint32 {
 	if pid := last.Load(); hasThread(pid, thread) {
 		return pid
 	}
-	text, err := os.ReadFile(procPath(thread, "/status"))
-	if err != nil {
+	pid := statusID(thread, "Tgid")
+	if pid == 0 {
 		return thread
 	}
-	_, rest, _ := bytes.Cut(text, []byte("\nTgid:"))
+	last.Store(pid)
+	return pid
+}
+
+// statusID returns a process id from /proc/PID/status, or 0. Unlike /proc/PID/stat, that file can be read while the
+// process is in execve(2), where it may be waiting for the mount.
+func statusID(pid uint32, field string) uint32 {
+	text, err := os.ReadFile(procPath(pid, "/status"))
+	if err != nil {
+		return 0
+	}
+	_, rest, _ := bytes.Cut(text, []byte("\n"+field+":"))
 	line, _, _ := bytes.Cut(rest, []byte("\n"))
-	pid, err := strconv.ParseUint(string(bytes.TrimSpace(line)), 10, 32)
+	id, err := strconv.ParseUint(string(bytes.TrimSpace(line)), 10, 32)
 	if err != nil {
-		return thread
+		return 0
 	}
-	last.Store(uint32(pid))
-	return uint32(pid)
+	return uint32(id)
 }
 
 // hasThread reports whether a thread is known to be of a process. Signal 0 is not sent.
@@ -108,11 +116,9 @@ func related(pid uint32, processes []uint32) bool {
 				return true
 			}
 		}
-		st, ok := readStat(pid)
-		if !ok || st.ppid == 0 {
+		if pid = statusID(pid, "PPid"); pid == 0 {
 			return false
 		}
-		pid = st.ppid
 	}
 	return false
 }
