@@ -251,7 +251,8 @@ func (f *fileSystem) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofus
 		d = h.draft
 	}
 	if size, ok := in.GetSize(); ok {
-		if err := f.truncate(h, d, id, size, in.Pid); err != nil {
+		by := origin{h, in.Pid, in.Valid&gofuse.FATTR_KILL_SUIDGID != 0}
+		if err := f.truncate(by, d, id, size); err != nil {
 			return statusOf(err)
 		}
 		if d != nil && d.info().ended { // another draft may have made the change
@@ -283,18 +284,18 @@ func (f *fileSystem) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofus
 
 // truncate changes the size of a draft, or of a changeable file. Another finished file can only become empty, which
 // makes a new version.
-func (f *fileSystem) truncate(h *handle, d *draft, id eggs.InodeID, size uint64, pid uint32) error {
+func (f *fileSystem) truncate(by origin, d *draft, id eggs.InodeID, size uint64) error {
 	if size > maxSize {
 		return eggs.E("fuse.truncate", eggs.Invalid, "")
 	}
-	if d != nil && (h != nil || d.info().unpublished && !d.changeable.Load()) {
-		return d.truncate(h, int64(size), pid)
+	if d != nil && (by.h != nil || d.info().unpublished && !d.changeable.Load()) {
+		return d.truncate(by, int64(size))
 	}
 	switch at, changeable, err := f.isChangeable(f.ctx, id, size > 0); {
 	case err != nil:
 		return err
 	case changeable:
-		return f.resize(f.ctx, id, at, int64(size), pid)
+		return f.resize(f.ctx, id, at, int64(size), by)
 	case at == dentry{}: // the kernel looks the name up again
 		return eggs.E("fuse.truncate", eggs.Stale, "the file's name is not known")
 	case size > 0:
@@ -304,7 +305,7 @@ func (f *fileSystem) truncate(h *handle, d *draft, id eggs.InodeID, size uint64,
 	if d != nil {
 		id = d.info().id
 	}
-	return f.emptyNow(f.ctx, id, pid)
+	return f.emptyNow(f.ctx, id, by.pid)
 }
 
 // forReplacing calls change for each draft that will replace a finished file. Who changes that file's attributes means

@@ -42,7 +42,7 @@ func (f *fileSystem) openChangeable(ctx context.Context, at dentry, in *gofuse.O
 	}
 	d.settlePages()
 	if err = d.mayOpen(ctx, h, truncates); err == nil && truncates {
-		err = d.empty(h, in.Pid)
+		err = d.empty(origin{h, in.Pid, in.Mode&gofuse.OPEN_KILL_SUIDGID != 0})
 	}
 	if err != nil {
 		d.release(h)
@@ -157,22 +157,29 @@ func (d *draft) mayOpen(ctx context.Context, h *handle, truncates bool) error {
 }
 
 // empty truncates a file to nothing. One that is empty gets another time only.
-func (d *draft) empty(h *handle, pid uint32) error {
+func (d *draft) empty(by origin) error {
 	d.io.Lock()
 	nothing := d.body.size == 0 && !d.state.unpublished()
 	d.io.Unlock()
 	if !nothing {
-		return d.truncate(h, 0, pid)
+		return d.truncate(by, 0)
 	}
-	_, err := d.setAttr(client.SetAttr{MtimeNow: true})
+	s := client.SetAttr{MtimeNow: true}
+	if by.clearsSetID {
+		if err := d.fs.dropSetID(&s, d.node, d); err != nil {
+			return err
+		}
+	}
+	_, err := d.setAttr(s)
 	return err
 }
 
 // resize changes the size of a file that the caller has not opened. It publishes that at once, since there is no close
 // to wait for, unless another handle's will.
-func (f *fileSystem) resize(ctx context.Context, node eggs.InodeID, at dentry, size int64, pid uint32) error {
+func (f *fileSystem) resize(ctx context.Context, node eggs.InodeID, at dentry, size int64, by origin) error {
 	h := &handle{node: node, flags: unix.O_WRONLY, publishes: true}
-	d, err := f.share(ctx, h, at, pid)
+	by.h = h
+	d, err := f.share(ctx, h, at, by.pid)
 	if err != nil {
 		return err
 	}
@@ -182,9 +189,9 @@ func (f *fileSystem) resize(ctx context.Context, node eggs.InodeID, at dentry, s
 		return err
 	}
 	if size == 0 {
-		err = d.empty(h, pid)
+		err = d.empty(by)
 	} else {
-		err = d.truncate(h, size, pid)
+		err = d.truncate(by, size)
 	}
 	if err != nil {
 		return err

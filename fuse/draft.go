@@ -161,25 +161,44 @@ func (d *draft) contentChanged() {
 	d.meta.Unlock()
 }
 
+// origin is who changes the content of a draft.
+type origin struct {
+	h           *handle // may be nil
+	pid         uint32
+	clearsSetID bool // the caller lacks the privilege to keep the set-id bits
+}
+
 // beginChange must be called before the content changes. It refuses if the content is lost or read-only, and starts a
 // new version if the last one is published. io is held.
-func (d *draft) beginChange(h *handle, pid uint32, e event) error {
+func (d *draft) beginChange(by origin, e event) error {
 	if d.err != nil {
 		return d.err
 	}
 	if transitions[d.state][e] == erofs {
 		return eggs.E("fuse.write", eggs.ReadOnly, "the file is finished; truncated to nothing it can be written")
 	}
-	if h != nil {
-		d.countOpen(h)
-		h.changed = d.publishes + 1
+	if by.h != nil {
+		d.countOpen(by.h)
+		by.h.changed = d.publishes + 1
 	}
-	d.addWriter(pid)
-	if d.state.unpublished() {
-		d.on(e)
-		return nil
+	d.addWriter(by.pid)
+	if !d.state.unpublished() {
+		d.fs.log.Debug("a new version of a published file", "inode", d.node, "pid", by.pid)
+		if err := d.leavePublished(e); err != nil {
+			return err
+		}
 	}
-	d.fs.log.Debug("a new version of a published file", "inode", d.node, "pid", pid)
+	d.on(e)
+	if by.clearsSetID {
+		d.meta.Lock()
+		d.attr.Mode = withoutSetID(d.attr.Mode)
+		d.meta.Unlock()
+	}
+	return nil
+}
+
+// leavePublished prepares attributes and content for the first change since the last publish. io is held.
+func (d *draft) leavePublished(e event) error {
 	if s := d.info(); s.linked { // otherwise nobody will see its attributes
 		a, err := d.fs.client.Stat(d.fs.ctx, s.id)
 		if err == nil {
@@ -189,13 +208,9 @@ func (d *draft) beginChange(h *handle, pid uint32, e event) error {
 		}
 	}
 	if d.changeable.Load() {
-		if err := d.beginVersion(e); err != nil {
-			return err
-		}
-	} else {
-		d.fs.stalePages.Store(d.node, true)
+		return d.beginVersion(e)
 	}
-	d.on(e)
+	d.fs.stalePages.Store(d.node, true)
 	return nil
 }
 
@@ -229,13 +244,13 @@ func (d *draft) addWriter(thread uint32) {
 }
 
 // write writes for a process. appends: by a descriptor that writes to the end, wherever that is.
-func (d *draft) write(h *handle, p []byte, off int64, pid uint32, appends bool) error {
+func (d *draft) write(by origin, p []byte, off int64, appends bool) error {
 	d.io.Lock()
 	defer d.io.Unlock()
-	if err := d.beginChange(h, pid, onWrite); err != nil {
+	if err := d.beginChange(by, onWrite); err != nil {
 		return err
 	}
-	d.piece.noteWrite(h, off, int64(len(p)), appends)
+	d.piece.noteWrite(by.h, off, int64(len(p)), appends)
 	if d.changeable.Load() && appends && off != d.body.size { // another mount has changed the size
 		off = d.body.size
 		d.stalePages.Store(true)
@@ -258,14 +273,14 @@ func (d *draft) failWrite(err error) error {
 	return err
 }
 
-func (d *draft) truncate(h *handle, size int64, pid uint32) error {
+func (d *draft) truncate(by origin, size int64) error {
 	d.io.Lock()
 	defer d.io.Unlock()
 	e, was := onWrite, d.state
 	if size == 0 {
 		e = onTruncate
 	}
-	if err := d.beginChange(h, pid, e); err != nil {
+	if err := d.beginChange(by, e); err != nil {
 		return err
 	}
 	if was == finished { // nothing of the finished file is part of its next version

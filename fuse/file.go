@@ -52,20 +52,12 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (
 		return 0, gofuse.EBADF
 	}
 	appends := in.Flags&unix.O_APPEND != 0 && in.WriteFlags&gofuse.WRITE_CACHE == 0
-	if err := h.draft.write(h, data, int64(in.Offset), in.Pid, appends); err != nil {
+	by := origin{h, in.Pid, in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0}
+	if err := h.draft.write(by, data, int64(in.Offset), appends); err != nil {
 		return 0, statusOf(err)
-	}
-	if in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0 {
-		h.draft.dropSetID()
 	}
 	h.draft.settlePagesSoon() // the kernel holds the last page until it has this answer
 	return uint32(len(data)), gofuse.OK
-}
-
-func (d *draft) dropSetID() {
-	d.meta.Lock()
-	defer d.meta.Unlock()
-	d.attr.Mode = withoutSetID(d.attr.Mode)
 }
 
 // Flush is a close(2) of one descriptor.
@@ -149,8 +141,9 @@ func (f *fileSystem) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse
 }
 
 func (d *draft) allocate(h *handle, in *gofuse.FallocateIn) error {
+	by := origin{h, in.Pid, in.Uid != 0} // this request has no flag for the caller's privilege
 	if in.Mode&(unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_ZERO_RANGE) != 0 {
-		if err := d.zero(h, int64(in.Offset), int64(in.Length), in.Pid); err != nil {
+		if err := d.zero(by, int64(in.Offset), int64(in.Length)); err != nil {
 			return err
 		}
 	}
@@ -159,15 +152,15 @@ func (d *draft) allocate(h *handle, in *gofuse.FallocateIn) error {
 	size := d.body.size
 	d.io.Unlock()
 	if in.Mode&unix.FALLOC_FL_KEEP_SIZE == 0 && end > size {
-		return d.truncate(h, end, in.Pid)
+		return d.truncate(by, end)
 	}
 	return nil
 }
 
-func (d *draft) zero(h *handle, off, n int64, pid uint32) error {
+func (d *draft) zero(by origin, off, n int64) error {
 	d.io.Lock()
 	defer d.io.Unlock()
-	if err := d.beginChange(h, pid, onWrite); err != nil {
+	if err := d.beginChange(by, onWrite); err != nil {
 		return err
 	}
 	d.change.appended = false

@@ -92,7 +92,7 @@ func (f *fileSystem) join(d *draft, flags, pid uint32, out *gofuse.OpenOut) (st 
 	d.handles++
 	ds.mu.Unlock()
 	if flags&unix.O_TRUNC != 0 {
-		if err := d.truncate(h, 0, pid); err != nil {
+		if err := d.truncate(origin{h: h, pid: pid, clearsSetID: true}, 0); err != nil {
 			d.release(h)
 			return statusOf(err), true
 		}

@@ -221,7 +221,7 @@ func (f *fileSystem) reopen(
 	ds.mu.Unlock()
 	h := &handle{node: node, flags: in.Flags, publishes: true}
 	if in.Flags&unix.O_TRUNC != 0 && a.Size > 0 {
-		if err := d.truncate(h, 0, in.Pid); err != nil {
+		if err := d.truncate(origin{h: h, pid: in.Pid, clearsSetID: true}, 0); err != nil {
 			d.release(h)
 			return statusOf(err)
 		}
