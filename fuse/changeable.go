@@ -22,6 +22,7 @@ type change struct {
 // beginVersion prepares the content of a changeable file for the first change since its last version. io is held.
 func (d *draft) beginVersion(e event) error {
 	d.change = change{from: d.body.size, appended: true, attr: d.snapshot()}
+	d.activity = logActivity{}
 	if e == onTruncate { // nothing of the last version is part of the next one
 		d.body.drop()
 		d.body = content{lim: d.body.lim}

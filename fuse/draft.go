@@ -48,6 +48,7 @@ type draft struct {
 	io          sync.RWMutex
 	body        content
 	change      change            // of a changeable file
+	activity    logActivity       // of a changeable file
 	next        client.Succession // of a changeable file: what its next version follows
 	mappers     []uint32          // of a changeable file: processes that have opened it to read and write
 	writer      client.Writer     // of what will be published; nil after a publish
@@ -256,6 +257,7 @@ func (d *draft) write(by origin, p []byte, off int64, appends bool) error {
 		d.stalePages.Store(true)
 	}
 	d.change.appended = d.change.appended && appends
+	d.activity.noteWrite(int64(len(p)), appends)
 	if err := d.body.write(p, off, d.currentWriter); err != nil {
 		return d.failWrite(err)
 	}
@@ -288,6 +290,9 @@ func (d *draft) truncate(by origin, size int64) error {
 		d.body = content{lim: d.body.lim}
 	}
 	d.change.appended = false
+	if size == 0 {
+		d.activity = logActivity{}
+	}
 	d.mayBeMapped = d.mayBeMapped || size > d.body.size
 	if err := d.body.truncate(size); err != nil {
 		return d.failWrite(err)

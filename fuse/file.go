@@ -163,7 +163,7 @@ func (d *draft) zero(by origin, off, n int64) error {
 	if err := d.beginChange(by, onWrite); err != nil {
 		return err
 	}
-	d.change.appended = false
+	d.change.appended, d.activity.inPlace = false, true
 	if err := d.body.zero(off, n); err != nil {
 		return d.failWrite(err)
 	}

@@ -13,7 +13,8 @@ const followEvery = 5 * time.Second
 const (
 	// logShare bounds the time that publishing an open log takes: one part of so many.
 	logShare = 20
-	// logPart is how many bytes a log gets in followEvery. What gets more is a stream, which is sent once.
+	// logPart is how many bytes a log gets in followEvery. A file that gets more is not published until it slows down, so
+	// that a stream is sent once.
 	logPart = mib
 )
 
@@ -36,14 +37,31 @@ func (f *fileSystem) follow() {
 	}
 }
 
+// logActivity tells a log from other files by the changes since the last version. draft.io guards it.
+type logActivity struct {
+	appended bool  // something was written by a descriptor that appends (O_APPEND)
+	inPlace  bool  // something else was written, and the file was not emptied afterwards
+	recent   int64 // bytes appended since the last round of follow
+}
+
+func (l *logActivity) noteWrite(n int64, appends bool) {
+	if appends {
+		l.appended, l.recent = true, l.recent+n
+	} else {
+		l.inPlace = true
+	}
+}
+
+func (l *logActivity) isLog() bool { return l.appended && !l.inPlace }
+
 // publishLog publishes what programs have appended to a file that they keep open. A log is read from the front, so
 // that each part of it is whole.
 func (d *draft) publishLog() {
 	defer d.settlePages()
 	d.io.Lock()
 	defer d.io.Unlock()
-	added := d.body.size - d.change.from // of a file that is only being made nothing is there yet
-	isLog := d.change.appended && 0 < added && added <= logPart && d.body.size <= d.fs.config.ChangeMax
+	isLog := d.activity.isLog() && d.activity.recent <= logPart && d.body.size <= d.fs.config.ChangeMax
+	d.activity.recent = 0
 	if !isLog || !d.state.unpublished() || !d.info().linked || d.err != nil || d.piece.awaited(nil) ||
 		time.Since(d.published) < logShare*d.took {
 		return

@@ -16,7 +16,7 @@ func (d *draft) sendNext() (client.Writer, error) {
 	if !d.changeable.Load() {
 		return d.send()
 	}
-	if d.change.appended && d.body.sent != nil && d.body.size <= d.fs.config.ChangeMax {
+	if (d.change.appended || d.activity.isLog()) && d.body.sent != nil && d.body.size <= d.fs.config.ChangeMax {
 		// A stream is gone when its close is refused. So a log is sent once more, from there.
 		if err := d.body.toOverlay(); err != nil {
 			return nil, err
