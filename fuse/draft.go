@@ -251,8 +251,12 @@ func (d *draft) write(by origin, p []byte, off int64, appends bool) error {
 	if err := d.beginChange(by, onWrite); err != nil {
 		return err
 	}
+	misplaced := d.changeable.Load() && appends && off != d.body.size
+	if misplaced && overridesAppend(by.pid) {
+		appends, misplaced = false, false
+	}
 	d.piece.noteWrite(by.h, off, int64(len(p)), appends)
-	if d.changeable.Load() && appends && off != d.body.size { // another mount has changed the size
+	if misplaced { // another mount has changed the size
 		off = d.body.size
 		d.stalePages.Store(true)
 	}

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -294,20 +296,38 @@ func opens(pid uint32) bool {
 
 // callOf returns the number of the system call in which a thread waits, or -1.
 func callOf(pid uint32) int {
-	fd, err := unix.Open(procPath(pid, "/syscall"), unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return -1
-	}
-	var buf [256]byte
-	n, err := unix.Read(fd, buf[:])
-	unix.Close(fd)
-	if err != nil || n <= 0 {
-		return -1
-	}
-	number, _, _ := bytes.Cut(buf[:n], []byte(" "))
-	call, err := strconv.Atoi(string(number))
+	number, _, _ := strings.Cut(readCall(pid), " ")
+	call, err := strconv.Atoi(number)
 	if err != nil {
 		return -1 // "running"
 	}
 	return call
+}
+
+// readCall returns /proc/PID/syscall: the number and arguments of the call in which a thread waits, or "running". It
+// returns "" when the thread may not be examined.
+func readCall(pid uint32) string {
+	text, _ := os.ReadFile(procPath(pid, "/syscall"))
+	return strings.TrimSpace(string(text))
+}
+
+// A thread that has sent a request goes to sleep as soon as it gets a processor.
+const (
+	sleepTimeout = 5 * time.Second // for that, on an overloaded machine
+	sleepTick    = 100 * time.Microsecond
+)
+
+// overridesAppend reports whether a thread that waits for a WRITE is in pwritev2(2) with RWF_NOAPPEND. The request has
+// only the flags of the descriptor. The read cannot block on execve(2), which ends all other threads first.
+func overridesAppend(thread uint32) bool {
+	call := readCall(thread)
+	for start := time.Now(); call == "running" && time.Since(start) < sleepTimeout; call = readCall(thread) {
+		time.Sleep(sleepTick)
+	}
+	w := strings.Fields(call) // number, fd, iov, iovcnt, two halves of the offset, flags
+	if len(w) < 7 || w[0] != strconv.Itoa(unix.SYS_PWRITEV2) {
+		return false
+	}
+	flags, err := strconv.ParseUint(w[6], 0, 64)
+	return err == nil && flags&unix.RWF_NOAPPEND != 0
 }
