@@ -33,6 +33,9 @@ func typeBits(id eggs.InodeID) uint32 {
 func (f *fileSystem) fill(out *gofuse.Attr, a *client.Attr) {
 	f.setgid.update(a)
 	f.fillAttr(out, a)
+	if out.Blocks == 0 && out.Size > 0 && f.mayHaveDirtyPages(a.ID) {
+		out.Blocks = 1 // "tar -S" does not read a file without blocks
+	}
 }
 
 // fillAttr is fill for attributes that are not those of now.
@@ -262,6 +265,9 @@ func (f *fileSystem) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofus
 	s, err := f.changes(in, id, d)
 	if err != nil {
 		return statusOf(err)
+	}
+	if s.Mtime != nil && in.Valid&gofuse.FATTR_SIZE == 0 && f.mayHaveDirtyPages(id) {
+		f.dropPages(id) // this writes them back, which would otherwise replace the time later
 	}
 	var a client.Attr
 	switch {

@@ -67,7 +67,7 @@ func (d *draft) inspect(pid uint32, h *handle) closeInfo {
 // written. While that process runs its program, a look at it does not wait, and it is not ending. An empty file may be
 // meant for a child to fill, unless no process was born since it was opened. ok is false when inspect has to find out.
 func (d *draft) inspectFast(pid uint32, h *handle) (c closeInfo, ok bool) {
-	if pid == 0 || d.fs.blind || d.mayBeMapped || d.state == torn || !sameProcess(d.opener, pid) ||
+	if pid == 0 || d.fs.blind || d.waitsForMappings() || d.state == torn || !sameProcess(d.opener, pid) ||
 		d.body.size == 0 && (d.forksAtOpen == 0 || d.fs.forks.count() != d.forksAtOpen) ||
 		d.hasOtherWriter(pid) {
 		return closeInfo{}, false

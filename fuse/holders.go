@@ -9,14 +9,18 @@ type holderSearch struct {
 	opener uint32
 	pid    uint32 // the process that closes
 	file   openFile
-	mapped bool // the file may be mapped
+	mapped bool // a mapping may hold the file
 	empty  bool // nobody has written yet
 }
 
 func (d *draft) search(pid uint32, h *handle) holderSearch {
 	file := openFile{d.fs.major, d.fs.minor, uint64(h.node), h.mayWrite()}
-	return holderSearch{d, d.opener, pid, file, d.mayBeMapped, d.body.size == 0}
+	return holderSearch{d, d.opener, pid, file, d.waitsForMappings(), d.body.size == 0}
 }
+
+// waitsForMappings reports whether a mapping may delay the publish. That of a changeable file does not: each close
+// publishes what was written, and the end of the mapping publishes the rest. io is held.
+func (d *draft) waitsForMappings() bool { return d.mayBeMapped && !d.changeable.Load() }
 
 // run returns who holds the file. The package comment says whom it looks at. When nothing can be known, nobody does.
 func (q holderSearch) run() holder {

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 // zerosWriter is a client.Writer that takes zeros by their number: long runs of them are not sent, and take no room.
@@ -96,13 +97,20 @@ func (o *overlay) gapEnd(off, size int64) int64 {
 // blocks is st_blocks, in which holes do not count.
 func blocks(a *client.Attr) uint64 { return uint64(a.Room()+511) / 512 }
 
+// mayHaveDirtyPages reports whether the kernel may hold data that a program wrote through a mapping, even in a hole.
+func (f *fileSystem) mayHaveDirtyPages(node eggs.InodeID) bool {
+	d := f.drafts.node(node)
+	return d != nil && d.mappable.Load()
+}
+
 // Lseek answers SEEK_DATA and SEEK_HOLE.
 func (f *fileSystem) Lseek(cancel <-chan struct{}, in *gofuse.LseekIn, out *gofuse.LseekOut) gofuse.Status {
+	mapped := f.mayHaveDirtyPages(f.inode(in.NodeId))
 	a, err := f.attrOf(cancel, &in.InHeader)
 	if err != nil {
 		return statusOf(err)
 	}
-	if d := f.drafts.node(f.inode(in.NodeId)); d != nil && d.info().unpublished {
+	if d := f.drafts.node(f.inode(in.NodeId)); mapped || d != nil && d.info().unpublished {
 		a.Holes = nil // it may be written to anywhere
 	}
 	to, ok := seek(a.Size, a.Holes, int64(in.Offset), in.Whence == unix.SEEK_DATA)

@@ -2,12 +2,16 @@ package fuse
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"os"
 	"os/exec"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 // mapPrelude gives a Python program mmap(2) without the duplicate descriptor that its own module keeps, and pause.
@@ -94,4 +98,78 @@ mmap(g, 4, at)`)
 	go func() { done <- os.Truncate(r.path("f"), 2) }()
 	r.eventually("truncate(2) returns", func() bool { return len(done) > 0 })
 	r.ok(<-done)
+}
+
+// TestCloseWhileMapped: close(2) publishes a changeable file that the program still has mapped, and the end of the
+// mapping publishes what was written later.
+func TestCloseWhileMapped(t *testing.T) {
+	r := newChangeable(t)
+	r.ok(r.succeed("f", "...."))
+	p := r.runToPause(`
+fd = os.open('f', os.O_RDWR)
+at = mmap(fd, 4)
+ctypes.memmove(at, b'm', 1)
+os.pwrite(fd, b'w', 1)
+os.close(fd)
+pause()
+ctypes.memmove(at + 2, b'l', 1)`)
+	r.reads("f", "mw..")
+	p.resume()
+	r.eventually("the later write is published", func() bool {
+		got, _ := os.ReadFile(r.other("f"))
+		return string(got) == "mwl."
+	})
+}
+
+// TestTimeSetWhileMapped: a time set by futimens(3) survives the writeback of pages that were changed before it.
+// Pages that are changed after it update the time.
+func TestTimeSetWhileMapped(t *testing.T) {
+	for _, r := range []*testMount{newTestMount(t), newChangeable(t)} {
+		r.runToPause(`
+for name in 'before', 'after':
+    fd = os.open(name, os.O_RDWR | os.O_CREAT)
+    os.write(fd, b'....')
+    at = mmap(fd, 4)
+    ctypes.memmove(at, b'b', 1)
+    os.utime(fd, (1000, 1000))
+    if name == 'after':
+        ctypes.memmove(at + 1, b'a', 1)
+    libc.munmap(ctypes.c_void_p(at), 4)
+    os.close(fd)
+    assert (os.stat(name).st_mtime == 1000) == (name == 'before'), name
+pause()`)
+		r.reads("before", "b...")
+		r.reads("after", "ba..")
+		r.hasAttr("before", "%Y", "1000")
+	}
+}
+
+// allHoles is a client whose files consist of one hole.
+type allHoles struct{ client.API }
+
+func (c allHoles) Stat(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
+	a, err := c.API.Stat(ctx, id)
+	a.Holes = []client.Hole{{Size: a.Size}}
+	return a, err
+}
+
+// TestMappedHoleIsData: SEEK_DATA and st_blocks do not hide what a mapping has written into a hole while the pages are
+// still in the kernel. cp and tar copied zeros.
+func TestMappedHoleIsData(t *testing.T) {
+	r := newChangeable(t, func(c *Config) { c.Client = allHoles{c.Client} })
+	r.ok(r.succeed("f", string(make([]byte, 2*block))))
+	fd := int(r.open("f", os.O_RDONLY).Fd())
+	_, err := unix.Seek(fd, 0, unix.SEEK_DATA)
+	r.errno("SEEK_DATA in a hole", err, unix.ENXIO)
+	r.runToPause(`
+ctypes.memmove(mmap(os.open('f', os.O_RDWR), 4), b'm', 1)
+pause()`)
+	if off, err := unix.Seek(fd, 0, unix.SEEK_DATA); off != 0 || err != nil {
+		t.Errorf("SEEK_DATA: %d, %v; want 0", off, err)
+	}
+	var st unix.Statx_t
+	r.ok(unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_BLOCKS, &st))
+	if st.Blocks == 0 {
+		t.Error("st_blocks is 0")
+	}
 }
