@@ -274,7 +274,7 @@ func (f *fileSystem) SetAttr(_ <-chan struct{}, in *gofuse.SetAttrIn, out *gofus
 	case s == (client.SetAttr{}):
 		a, err = f.shownAttr(f.ctx, id) // not attrOf: the kernel can drop no dirty page during a truncate
 	case d != nil:
-		a, err = d.setAttr(s)
+		a, err = d.setAttr(s, in.Pid)
 	default:
 		a, err = f.setPublishedAttr(id, f.versions.of(id), s)
 		if a.ID = id; err == nil {
@@ -329,11 +329,19 @@ func (f *fileSystem) forReplacing(id eggs.InodeID, change func(*draft)) {
 
 // inherit takes mode and owner over from the file that will be replaced.
 func (d *draft) inherit(s client.SetAttr) {
+	d.io.Lock()
+	defer d.io.Unlock()
 	d.meta.Lock()
 	defer d.meta.Unlock()
-	set(&d.attr.Mode, s.Mode)
-	set(&d.attr.UID, s.UID)
-	set(&d.attr.GID, s.GID)
+	setAccess(&d.attr, s)
+	setAccess(&d.change.attr, s)
+}
+
+// setAccess applies a change of mode and owner.
+func setAccess(a *client.Attr, s client.SetAttr) {
+	set(&a.Mode, s.Mode)
+	set(&a.UID, s.UID)
+	set(&a.GID, s.GID)
 }
 
 // changes reads what a request wants changed, apart from the size.

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // hasAttr checks what stat(1) prints of a file on the other mount.
@@ -33,4 +34,55 @@ func TestChangeClearsSetID(t *testing.T) {
 		r.hasAttr(name, "%a", "777")
 		r.hasAttr("root-"+name, "%a", "6777")
 	}
+}
+
+// TestAttrDuringChange: other mounts see a change of attributes at once, though the file has unpublished content.
+// The next version keeps it, and does not undo a later change by another mount.
+func TestAttrDuringChange(t *testing.T) {
+	for _, r := range []*testMount{newTestMount(t), newChangeable(t)} {
+		r.sh(`echo old > f; setfattr -n user.old -v 1 f`)
+		f := r.open("f", os.O_WRONLY)
+		r.ok(f.Truncate(0))
+		r.write(f, "new")
+		r.sh(`chmod 600 f; chown 5:7 f; touch -h -d @1000 f
+			setfattr -x user.old f; setfattr -n user.a -v 2 f; setfattr -n user.b -v 3 f`)
+		r.reads("f", "old\n")
+		r.hasAttr("f", "%a %u:%g %X %Y", "600 5:7 1000 1000")
+		r.sh(`cd "$O"; test "$(getfattr -d f | grep user | xargs)" = 'user.a=2 user.b=3'
+			chmod 640 f; setfattr -x user.b f`)
+		r.ok(f.Close())
+		r.reads("f", "new")
+		r.hasAttr("f", "%a %u:%g %X %Y", "640 5:7 1000 1000")
+		r.sh(`test "$(getfattr -d "$O/f" | grep user | xargs)" = user.a=2`)
+	}
+}
+
+// TestAttrOfNewContent: set-id bits and the writer's modification time are published with the content, as "cp -p" sets
+// them. The old content must not become privileged, or pass for up to date.
+func TestAttrOfNewContent(t *testing.T) {
+	r := newChangeable(t)
+	r.sh(`echo old > f; touch -d @1000 f`)
+	f := r.open("f", os.O_WRONLY|os.O_TRUNC)
+	r.write(f, "new")
+	r.ok(f.Chmod(0o750 | os.ModeSetuid))
+	r.ok(os.Chtimes(r.path("f"), time.Time{}, time.Unix(2000, 0)))
+	r.hasAttr("f", "%a %Y", "750 1000")
+	r.ok(f.Close())
+	r.hasAttr("f", "%a %Y", "4750 2000")
+}
+
+// TestAttrOfReplacedFile: in a write-once directory the close of a replacement does not undo what another mount has
+// changed of the old file's attributes.
+func TestAttrOfReplacedFile(t *testing.T) {
+	r := newTestMount(t)
+	r.sh(`echo old > f; setfattr -n user.old -v 1 f`)
+	f := r.create("f")
+	defer f.Close()
+	r.write(f, "new")
+	r.sh(`cd "$O"; chmod 600 f; setfattr -x user.old f; setfattr -n user.new -v 2 f`)
+	r.ok(os.Chown(r.other("f"), 5, 7))
+	r.ok(f.Close())
+	r.reads("f", "new")
+	r.hasAttr("f", "%a %u:%g", "600 5:7")
+	r.sh(`test "$(getfattr -d "$O/f" | grep user | xargs)" = user.new=2`)
 }

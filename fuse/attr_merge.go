@@ -9,7 +9,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// Each version of a changeable file has its own mode, owner and extended attributes. A change of them must not be
+// Each version of a file has its own mode, owner and extended attributes. A change of them must not be
 // undone by a version that another mount publishes meanwhile. So the publisher looks at the last version before and
 // after it replaces it, and who has changed attributes looks for a newer version.
 
@@ -19,7 +19,7 @@ func (d *draft) mergeAttr(theirs *client.Attr) {
 	d.meta.Lock()
 	defer d.meta.Unlock()
 	base, mine := &d.change.attr, &d.attr
-	if mine.Mode == base.Mode && theirs.Mode != base.Mode {
+	if withoutSetID(mine.Mode) == withoutSetID(base.Mode) && theirs.Mode != base.Mode {
 		mine.Mode = withoutSetID(theirs.Mode) // these bits were meant for other content
 	}
 	if mine.UID == base.UID && theirs.UID != base.UID {
@@ -37,6 +37,75 @@ func (d *draft) mergeAttr(theirs *client.Attr) {
 		delete(d.xattrs, name)
 	}
 	*base = *theirs
+	base.Xattrs = maps.Clone(theirs.Xattrs)
+}
+
+// mergeReplacedAttr is mergeAttr for a write-once draft, with the file that it is about to replace. A failed look-up
+// must not cost the content, and is left to mergeLateAttr. io is held.
+func (d *draft) mergeReplacedAttr() {
+	if d.change.attr.ID == 0 {
+		return
+	}
+	at := d.info().at
+	switch e, err := d.fs.client.Lookup(d.fs.ctx, at.dir, at.name); {
+	case err == nil && e.Attr != nil && e.Target.Kind() == eggs.KindFile:
+		d.mergeAttr(e.Attr)
+	case err == nil || eggs.KindOf(err) == eggs.NotExist:
+		d.change.attr = client.Attr{}
+	}
+}
+
+// visibleVersion returns the version that other mounts see of a file with unpublished changes, or 0, and merges its
+// attributes. io is held.
+func (d *draft) visibleVersion() (eggs.InodeID, error) {
+	s := d.info()
+	if s.id == 0 || !s.linked {
+		return 0, nil
+	}
+	var a *client.Attr
+	var err error
+	if d.changeable.Load() {
+		a, err = d.locate(d.fs.ctx)
+	} else if a, err = d.fs.lookupVersion(d.fs.ctx, s.at, nodeOf(&d.change.attr)); a != nil && a.ID != s.id {
+		a = nil
+	}
+	if a == nil {
+		return 0, err
+	}
+	d.mergeAttr(a)
+	return a.ID, nil
+}
+
+// setVisibleAttr applies a change of attributes to the visible version, so that it does not wait for the next publish.
+// Two things describe the unpublished content and do wait: set-id bits, and a modification time set by a process that
+// wrote. With that time the old content would pass for up to date. io is held.
+func (d *draft) setVisibleAttr(s client.SetAttr, thread uint32) error {
+	if d.id == 0 {
+		return nil
+	}
+	if s.Mode != nil {
+		mode := withoutSetID(*s.Mode)
+		s.Mode = &mode
+	}
+	if d.isWriter(thread) {
+		s.Mtime, s.MtimeNow = nil, false
+	}
+	if s == (client.SetAttr{}) {
+		return nil
+	}
+	id, err := d.visibleVersion()
+	if id == 0 {
+		return err
+	}
+	if s.Mode == nil && (s.UID != nil || s.GID != nil) { // it may have bits that the draft has lost already
+		mode := withoutSetID(d.change.attr.Mode)
+		s.Mode = &mode
+	}
+	if _, err := d.fs.setPublishedAttr(d.node, id, s); err != nil {
+		return err
+	}
+	setAccess(&d.change.attr, s)
+	return nil
 }
 
 func diffXattrs(from, to map[string][]byte) (changed map[string][]byte, gone []string) {
@@ -62,6 +131,9 @@ func (d *draft) mergeLateAttr() error {
 		return nil
 	}
 	last, err := f.client.Stat(f.ctx, d.change.attr.ID)
+	if eggs.KindOf(err) == eggs.NotExist { // the snapshot policy keeps no replaced files
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -171,7 +171,7 @@ func (d *draft) empty(by origin) error {
 			return err
 		}
 	}
-	_, err := d.setAttr(s)
+	_, err := d.setAttr(s, by.pid)
 	return err
 }
 

@@ -47,7 +47,7 @@ type draft struct {
 
 	io          sync.RWMutex
 	body        content
-	change      change            // of a changeable file
+	change      change            // of a write-once file only attr is used
 	activity    logActivity       // of a changeable file
 	next        client.Succession // of a changeable file: what its next version follows
 	mappers     []uint32          // of a changeable file: processes that have opened it to read and write
@@ -211,6 +211,8 @@ func (d *draft) leavePublished(e event) error {
 	if d.changeable.Load() {
 		return d.beginVersion(e)
 	}
+	d.change.attr = d.snapshot()
+	d.change.attr.ID = d.id // and not the node
 	d.fs.stalePages.Store(d.node, true)
 	return nil
 }
@@ -320,8 +322,8 @@ func (d *draft) read(p []byte, off int64, mayMap bool) (int, error) {
 	return d.body.read(p, off)
 }
 
-// setAttr changes attributes of the draft, or of what was published of it.
-func (d *draft) setAttr(s client.SetAttr) (client.Attr, error) {
+// setAttr changes attributes of the draft, and of what was published of it, for a thread.
+func (d *draft) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
 	d.io.Lock()
 	defer d.io.Unlock()
 	st := d.info()
@@ -332,14 +334,15 @@ func (d *draft) setAttr(s client.SetAttr) (client.Attr, error) {
 		}
 		return a, err
 	}
+	if err := d.setVisibleAttr(s, thread); err != nil {
+		return client.Attr{}, err
+	}
 	now := eggs.TimeOf(time.Now())
 	d.meta.Lock()
 	defer d.meta.Unlock()
 	a := &d.attr
 	a.Ctime = now
-	set(&a.Mode, s.Mode)
-	set(&a.UID, s.UID)
-	set(&a.GID, s.GID)
+	setAccess(a, s)
 	set(&a.Mtime, s.Mtime)
 	set(&a.Atime, s.Atime)
 	if s.MtimeNow {

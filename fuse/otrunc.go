@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"maps"
 	"syscall"
 	"time"
 
@@ -142,8 +143,11 @@ func (f *fileSystem) replace(at dentry, a *client.Attr, in *gofuse.OpenIn, w pen
 	if err != nil {
 		return statusOf(err)
 	}
+	d.io.Lock()
+	d.change.attr = *a
+	d.io.Unlock()
 	d.meta.Lock()
-	d.xattrs = a.Xattrs
+	d.xattrs = maps.Clone(a.Xattrs)
 	d.attr.Size, d.attr.Mtime = a.Size, a.Mtime // those of the old file, until the draft is opened
 	d.meta.Unlock()
 	w.d, w.stale = d, f.inode(in.NodeId)

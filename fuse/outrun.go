@@ -14,6 +14,7 @@ const maxOutrun = 100
 // mount's. The writer is nil when the file has no name any more. io is held.
 func (d *draft) sendNext() (client.Writer, error) {
 	if !d.changeable.Load() {
+		d.mergeReplacedAttr()
 		return d.send()
 	}
 	if (d.change.appended || d.activity.isLog()) && d.body.sent != nil && d.body.size <= d.fs.config.ChangeMax {

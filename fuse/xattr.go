@@ -100,18 +100,21 @@ func xattrStatus(err error) gofuse.Status {
 	return statusOf(err)
 }
 
-// setXattr keeps an attribute until the file is published, or sets it then.
+// setXattr sets an attribute of the draft, and of what was published of it.
 func (d *draft) setXattr(name string, value []byte, create, replace bool) error {
 	d.io.Lock()
 	defer d.io.Unlock()
 	if s := d.info(); !s.unpublished {
 		return d.fs.setPublishedXattr(d.node, s.id, name, value, create, replace)
 	}
-	d.meta.Lock()
-	defer d.meta.Unlock()
-	_, there := d.xattrs[name]
+	visible, err := d.visibleVersion()
+	if err != nil {
+		return err
+	}
+	xattrs := d.snapshot().Xattrs
+	_, there := xattrs[name]
 	size := len(name) + len(value)
-	for k, v := range d.xattrs {
+	for k, v := range xattrs {
 		if k != name {
 			size += len(k) + len(v)
 		}
@@ -127,11 +130,24 @@ func (d *draft) setXattr(name string, value []byte, create, replace bool) error 
 	case size > eggs.MaxXattrBytes:
 		return fail(eggs.TooLarge)
 	}
-	if d.xattrs == nil {
-		d.xattrs = map[string][]byte{}
+	if visible != 0 {
+		if err := d.fs.setPublishedXattr(d.node, visible, name, value, create, replace); err != nil {
+			return err
+		}
+		d.change.attr.Xattrs = withXattr(d.change.attr.Xattrs, name, value)
 	}
-	d.xattrs[name] = value
+	d.meta.Lock()
+	defer d.meta.Unlock()
+	d.xattrs = withXattr(d.xattrs, name, value)
 	return nil
+}
+
+func withXattr(xattrs map[string][]byte, name string, value []byte) map[string][]byte {
+	if xattrs == nil {
+		xattrs = map[string][]byte{}
+	}
+	xattrs[name] = value
+	return xattrs
 }
 
 func (d *draft) removeXattr(name string) error {
@@ -139,6 +155,16 @@ func (d *draft) removeXattr(name string) error {
 	defer d.io.Unlock()
 	if s := d.info(); !s.unpublished {
 		return d.fs.removePublishedXattr(d.node, s.id, name)
+	}
+	visible, err := d.visibleVersion()
+	if err != nil {
+		return err
+	}
+	if _, there := d.change.attr.Xattrs[name]; there && visible != 0 {
+		if err := d.fs.removePublishedXattr(d.node, visible, name); err != nil {
+			return err
+		}
+		delete(d.change.attr.Xattrs, name)
 	}
 	d.meta.Lock()
 	defer d.meta.Unlock()
