@@ -18,7 +18,7 @@ PREFIX    ?= /usr/local
 RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
-.PHONY: help build cluster test test-main test-s3 s3 e2e race lint vet staticcheck guards golden fuzz grow grow-figures upgrade
+.PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow grow-figures upgrade
 .PHONY: jepsen jepsen-short soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs lease-figures sim sim-mutants sim-whole bench bench-large bench-peers bench-s3 mutants proto needs clean
@@ -35,14 +35,23 @@ build: ## build the binaries into bin/
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
 	$(GO) build -C $(S3) -ldflags '$(LDFLAGS)' -o $(abspath $(BIN))/ .
 
-cluster: build ## start three nodes on loopback under run/, mount at run/mnt, stop on Ctrl-C
+cluster: ## start three nodes on loopback under run/, mount at run/mnt, stop on Ctrl-C
+	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse
 	@tools/needs.sh fusermount3
 	@$(BIN)/eggs dev --nodes 3 --data run --mount run/mnt
 
 test: needs vet ## run every test that gates a change, and jepsen-short; a skipped test fails when root
+	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@# Many tests wait, so others and the linter run beside them. PKG=… asks for the main module's only.
 	@$(MAKE) --no-print-directory -j3 test-main staticcheck $(if $(filter file,$(origin PKG)),test-s3)
 	@$(MAKE) --no-print-directory jepsen-short
+
+explore: ## run the tests ROUNDS (10) times, each with a new seed and in a new order, until one fails (an hour)
+	@for round in $$(seq $(or $(ROUNDS),10)); do \
+	  seed=$$(( $$(od -An -N3 -tu4 /dev/urandom) + 2 )); flags="$(TESTFLAGS) -shuffle=$$seed"; \
+	  $(MAKE) --no-print-directory test EGGS_SEED=$$seed TESTFLAGS="$$flags" || \
+	    { echo "To repeat: make test EGGS_SEED=$$seed TESTFLAGS='$$flags'"; exit 1; }; \
+	done
 
 # -vet=off: lint did it.
 test-main:
