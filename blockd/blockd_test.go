@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -103,7 +104,7 @@ func TestBlockFileIsFrozen(t *testing.T) {
 
 // The checksum of a block is combined from its pages: it must be the one of its bytes.
 func TestCombine(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seed.Check(t, func(t *rapid.T) {
 		data := pattern(eggs.BlockID(rapid.Uint64().Draw(t, "seed")), pageSize*rapid.IntRange(0, 9).Draw(t, "pages"))
 		if combine(sumsOf(data)) != crc32.Checksum(data, castagnoli) {
 			t.Fatal("combine differs")

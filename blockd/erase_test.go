@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // A write that comes after the erase must not bring the block back: neither one that the disk
@@ -280,7 +281,7 @@ func TestDiskModel(t *testing.T) {
 	p := r.dial()
 	d := r.disk(0).id
 	run := uint64(0)
-	rapid.Check(t, func(t *rapid.T) {
+	seed.Check(t, func(t *rapid.T) {
 		run++ // its blocks are above all that earlier runs erased
 		there, erased, mark := map[uint64]bool{}, map[uint64]bool{}, uint64(0)
 		id := func(n uint64) eggs.BlockID { return eggs.MakeBlockID(eggs.ShardID(run), run<<8+n) }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -425,7 +426,7 @@ func (g *randomTest) lead(t *rapid.T) {
 // fall. The answers and the contents afterwards must be those of the reference, which does one whole operation after
 // the other, in some order. This finds scenarios that nobody thought of. rapid shrinks a failing run.
 func TestRandom(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	seed.Check(t, func(rt *rapid.T) {
 		onFalseTime(t, rt, func(t *testing.T) {
 			w := newWorld(t, newRealShards(t))
 			w.t = rt

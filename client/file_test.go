@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -39,6 +40,7 @@ func smallSpans(t testing.TB, cfg memcluster.Config) (*memcluster.World, *client
 // TestSizes writes and reads files of every shape that the policy tells apart:
 // none, inline, mirrored, with parity, several spans, and their edges.
 func TestSizes(t *testing.T) {
+	rnd := seed.Rand(t, 0)
 	_, c := smallSpans(t, memcluster.Config{})
 	const span = 256 << 10
 	for i, n := range []int{
@@ -58,8 +60,8 @@ func TestSizes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 20 { // a fresh reader's random reads
-			off := rand.Int63n(int64(n + 1))
-			p := make([]byte, rand.Intn(20_000)+1)
+			off := rnd.Int64N(int64(n + 1))
+			p := make([]byte, rnd.IntN(20_000)+1)
 			k, err := r.ReadAt(p, off)
 			if k < len(p) && err != io.EOF || !bytes.Equal(p[:k], want[off:off+int64(k)]) {
 				t.Fatalf("%d bytes: %d at %d: %v", n, k, off, err)
@@ -332,7 +334,7 @@ func TestParallelReaders(t *testing.T) {
 	var wg sync.WaitGroup
 	for g := range 8 {
 		wg.Go(func() {
-			rnd := rand.New(rand.NewSource(int64(g)))
+			rnd := rand.New(rand.NewSource(seed.Rand(t, uint64(g)).Int64()))
 			p := make([]byte, 64<<10)
 			for i := range 60 {
 				off := int64(i) * int64(len(p))

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 )
 
 // late is when disks are late in these tests: healthy ones in memory hardly ever are.
@@ -132,7 +133,7 @@ func TestBusyCluster(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range callers {
 		wg.Go(func() {
-			rnd := rand.New(rand.NewSource(int64(i)))
+			rnd := rand.New(rand.NewSource(seed.Rand(t, uint64(i)).Int64()))
 			p := make([]byte, 100)
 			for range reads / callers {
 				r, err := c.Open(bg, id) // a new one, as others' reads look like a run

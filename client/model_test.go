@@ -17,6 +17,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -325,7 +326,7 @@ func testModel(t *testing.T, o client.Options) {
 	}
 	begin, run, count := time.Now(), 0, &tally{}
 	bounded := flag.Lookup("rapid.checks").Value.String() == "100"
-	rapid.Check(t, func(t *rapid.T) {
+	seed.Check(t, func(t *rapid.T) {
 		if bounded && time.Since(begin) > modelTime {
 			return // a slow machine looks at fewer
 		}

@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 )
 
 // TestViews: what a view shows is the file, wherever it lies, and stays so until it is released, whatever is read
@@ -26,7 +26,7 @@ func TestViews(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rng := rand.New(rand.NewPCG(1, 1))
+	rng := seed.Rand(t, 0)
 	type shown struct {
 		*client.View
 		want []byte

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -99,7 +99,7 @@ func TestArchiveAgainstOthers(t *testing.T) {
 	var mu sync.Mutex
 	finished := map[eggs.InodeID]bool{}
 	for worker := range 4 {
-		c, rng := w.ClientWith(client.Options{Lease: worker%2 == 0}), rand.New(rand.NewPCG(1, uint64(worker)))
+		c, rng := w.ClientWith(client.Options{Lease: worker%2 == 0}), seed.Rand(t, uint64(worker))
 		all.Go(func() {
 			for range 40 {
 				switch rng.IntN(4) {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/seed"
 )
 
 var randomRuns = flag.Int("runs", 20, "seeds of TestRandomFiles")
@@ -103,7 +104,7 @@ func (f *randomFolder) finish(dir string) (s string) {
 func TestRandomFiles(t *testing.T) {
 	r := newChangeable(t, func(c *Config) { c.FileMemory, c.Logger = smallMemory, nil })
 	local := t.TempDir()
-	for seed := range uint64(*randomRuns) {
+	for seed := range seed.Runs(t, *randomRuns) {
 		name := fmt.Sprint(seed)
 		dirs := []string{r.path(name), r.other(name)}
 		plain := &randomFolder{dir: filepath.Join(local, name), rand: rand.New(rand.NewPCG(seed, 0))}

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -399,7 +400,7 @@ func helpFill(args []string) error {
 // TestRandomChanges changes a file at random through two mounts in turns, while both have it open, and compares it with
 // a plain copy. It finds bytes that nobody wrote, such as pages of another version.
 func TestRandomChanges(t *testing.T) {
-	for _, seed := range []uint64{1, 2, 3} {
+	for seed := range seed.Runs(t, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
 			c := &changer{testMount: r, rand: rand.New(rand.NewPCG(seed, 0))}

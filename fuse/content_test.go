@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/seed"
 )
 
 func testLimits(t *testing.T, file int64) *limits {
@@ -20,7 +21,7 @@ func testLimits(t *testing.T, file int64) *limits {
 // every way from one place to another.
 func TestContentIsAnArray(t *testing.T) {
 	m := fstest.NewMemory()
-	for seed := range uint64(24) {
+	for seed := range seed.Runs(t, 24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			lim := testLimits(t, 16<<10)

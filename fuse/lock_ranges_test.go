@@ -3,10 +3,11 @@ package fuse
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/seed"
 )
 
 // show writes locks as owner, R or W, and the range.
@@ -54,7 +55,7 @@ func TestRanges(t *testing.T) {
 // Whatever two owners do to a few bytes, each byte is locked as in a table of single bytes.
 func TestRangesByByte(t *testing.T) {
 	const size = 12
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := seed.Rand(t, 0)
 	var r lockRanges
 	var model [2][size]int // 0, or 1 + writes
 	for step := range 5000 {

@@ -4,8 +4,8 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/rand"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -101,7 +101,7 @@ func secondCluster(t *testing.T) *cluster.Cluster {
 func garbage(t *testing.T, addr string) {
 	t.Helper()
 	random := make([]byte, 1<<20)
-	_, _ = rand.Read(random)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(random)
 	for _, x := range []struct{ bytes, words string }{
 		{"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "this port speaks TLS"},
 		{"\x00" + string(random), "this port speaks TLS"},

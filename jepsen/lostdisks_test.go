@@ -18,6 +18,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
@@ -36,9 +37,8 @@ const (
 )
 
 func newLargeFiles(count int) *largeFiles {
-	seed := [32]byte{1: byte(rand.Uint32()), 2: byte(rand.Uint32())}
 	x := &largeFiles{count: count, random: make([]byte, cutSize+count*(cutGrow+cutShift))}
-	_, _ = rand.NewChaCha8(seed).Read(x.random)
+	_, _ = rand.NewChaCha8([32]byte{byte(count)}).Read(x.random)
 	return x
 }
 
@@ -217,6 +217,7 @@ func spansOfFile(t *testing.T, l *client.Client, id eggs.InodeID) (spans [][]*wi
 // flipOneBlockOfEach flips a random bit in one random block of each span. mend flips the bits back.
 func flipOneBlockOfEach(t *testing.T, c *cluster.Cluster, spans [][]*wire.Block) (mend func()) {
 	t.Helper()
+	rnd := seed.Rand(t, 0)
 	files := map[string]string{}
 	for _, n := range c.Nodes() {
 		must(t, filepath.WalkDir(n.Data+"/blocks", func(path string, d os.DirEntry, err error) error {
@@ -233,11 +234,11 @@ func flipOneBlockOfEach(t *testing.T, c *cluster.Cluster, spans [][]*wire.Block)
 	}
 	var all []flipped
 	for _, blocks := range spans {
-		b := blocks[rand.IntN(len(blocks))]
+		b := blocks[rnd.IntN(len(blocks))]
 		path := files[eggs.BlockID(b.Id).String()]
 		st, err := os.Stat(path)
 		must(t, err)
-		f := flipped{path, rand.Int64N(st.Size()), byte(1) << rand.IntN(8)}
+		f := flipped{path, rnd.Int64N(st.Size()), byte(1) << rnd.IntN(8)}
 		must(t, flip(f.path, f.at, f.mask))
 		all = append(all, f)
 	}

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -24,7 +25,7 @@ func TestRandom(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rapid.Check(t, func(rt *rapid.T) {
+	seed.Check(t, func(rt *rapid.T) {
 		w := newRandomShard(rt, key)
 		defer w.g.mem.Close()
 		steps := rapid.IntRange(20, 120).Draw(rt, "steps")

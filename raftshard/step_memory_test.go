@@ -2,15 +2,16 @@ package raftshard
 
 import (
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"eggsfs/internal/testing/seed"
 )
 
 // While a transaction can't end, shards remember the steps of all later ones. A map of them took half a gigabyte in
 // each node. A sorted list takes 8 bytes a step, and the steps to be forgotten are the first.
 func TestStepMemory(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := seed.Rand(t, 0)
 	m, model := stepMemory{}, map[stepKey]bool{}
 	due := func(before uint64) (all []stepKey) {
 		for k := range maps.Keys(model) {

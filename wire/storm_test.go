@@ -2,7 +2,6 @@ package wire
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // Every goroutine must end with what it serves: a node lives for months.
@@ -25,7 +25,7 @@ func TestStorm(t *testing.T) {
 			return nil, err
 		}
 		if q.Sequence%7 == 0 {
-			time.Sleep(time.Duration(rand.IntN(2000)) * time.Microsecond)
+			time.Sleep(time.Duration(q.Session*7919%2000) * time.Microsecond)
 		}
 		if q.Sequence%11 == 0 {
 			return nil, &eggs.Error{Op: "storm", Inode: eggs.InodeID(q.Session), Kind: eggs.Conflict}
@@ -37,11 +37,12 @@ func TestStorm(t *testing.T) {
 	c := r.dial()
 	var all sync.WaitGroup
 	for caller := range 32 {
+		rnd := seed.Rand(t, uint64(caller))
 		all.Go(func() {
 			for n := range 150 {
 				ctx, cancel := context.WithCancel(context.Background())
-				if rand.IntN(4) == 0 {
-					time.AfterFunc(time.Duration(rand.IntN(1500))*time.Microsecond, cancel)
+				if rnd.IntN(4) == 0 {
+					time.AfterFunc(time.Duration(rnd.IntN(1500))*time.Microsecond, cancel)
 				}
 				id := uint64(caller)<<32 | uint64(n) + 1
 				var reply ShardReply

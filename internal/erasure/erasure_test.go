@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 func random(seed uint64, n int) []byte {
@@ -141,7 +142,7 @@ func TestRefusals(t *testing.T) {
 
 // Every checksum that is combined must be the one that a plain pass over the bytes gives.
 func TestCRC(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seed.Check(t, func(t *rapid.T) {
 		a := rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "a")
 		b := rapid.SliceOfN(rapid.Byte(), 0, 9000).Draw(t, "b")
 		ab := append(append([]byte(nil), a...), b...)
@@ -169,7 +170,7 @@ func TestCRC(t *testing.T) {
 // The whole contract of Encode, for any shape: cells tile the span, the padding is zeros,
 // data is not copied, and every checksum is that of the bytes it says.
 func TestEncodeAnyShape(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seed.Check(t, func(t *rapid.T) {
 		p := eggs.Parity{
 			D: uint8(rapid.IntRange(1, 16).Draw(t, "D")), P: uint8(rapid.IntRange(0, 6).Draw(t, "P")),
 		}
@@ -266,7 +267,7 @@ func checkEncoded(t *rapid.T, e *Encoded, data []byte, roomy bool) {
 
 // A reader that locates every byte must get the span, and Extents must tile any range.
 func TestLocate(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seed.Check(t, func(t *rapid.T) {
 		p := eggs.Parity{D: uint8(rapid.IntRange(1, 5).Draw(t, "D"))}
 		size := rapid.IntRange(1, 100_000).Draw(t, "size")
 		l, err := Plan(int64(size), p, 8192)

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -121,9 +122,9 @@ func (x *changes) groupTime() eggs.Time {
 // one that the file was at the full minute, whenever and however often the collector looks. A version that somebody
 // may miss stays.
 func TestThin(t *testing.T) {
-	for seed := range int64(6) {
+	for seed := range seed.Runs(t, 6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			rnd := rand.New(rand.NewSource(seed))
+			rnd := rand.New(rand.NewSource(int64(seed)))
 			w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(100*time.Hour, 0))
 			x := &changes{t: t, c: c, dir: eggs.Root, name: "db"}
 			g := gc.NewCollector(gc.Config{Client: c})

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 var (
@@ -477,12 +479,15 @@ func (m *model) run() {
 
 // TestModel plays random runs. What a client answers by itself must be as true as what the leader says.
 func TestModel(t *testing.T) {
-	first, last := uint64(1), uint64(*seeds)
+	runs := slices.Collect(seed.Runs(t, *seeds))
 	if *only != 0 {
-		first, last = *only, *only
+		runs = []uint64{*only}
 	}
 	reads, hits := 0, 0
-	for seed := first; seed <= last && !t.Failed(); seed++ {
+	for _, seed := range runs {
+		if t.Failed() {
+			return
+		}
 		synctest.Test(t, func(t *testing.T) {
 			m := &model{
 				t: t, rng: rand.New(rand.NewPCG(seed, 1)), begin: time.Now(), last: 100,

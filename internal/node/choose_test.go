@@ -1,18 +1,19 @@
 package node
 
 import (
-	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/raftshard"
 )
 
 // TestChooseEven: three leaders choose disks for 20 GiB, without new gossip. In the end all disks are equally full to
 // within 10 %, although they share a file system, so that their free space says nothing, and files prefer their disks.
 func TestChooseEven(t *testing.T) {
+	rnd := seed.Rand(t, 0)
 	for _, blocks := range []uint32{1 << 20, 16 << 20} {
 		var leaders []*router
 		for range 3 {
@@ -25,7 +26,7 @@ func TestChooseEven(t *testing.T) {
 		used := map[eggs.DiskID]uint64{}
 		prefer := make([][]eggs.DiskID, 40)
 		for n := uint64(0); n < 20<<30; n += 4 * uint64(blocks) {
-			f := rand.IntN(len(prefer))
+			f := rnd.IntN(len(prefer))
 			disks, err := leaders[f%3].Choose(raftshard.BlockChoice{
 				Parity: eggs.Parity{D: 4, P: 2}, BlockSize: blocks, Prefer: prefer[f],
 			})
@@ -106,18 +107,19 @@ func TestChooseFill(t *testing.T) {
 // TestChooseAsSpreadWants: the blocks of a new span are spread as repair wants them. Otherwise it would move every
 // new file.
 func TestChooseAsSpreadWants(t *testing.T) {
+	rnd := seed.Rand(t, 0)
 	for range 300 {
-		r := &router{routes: fakeRoutes(1+rand.IntN(7), 1+rand.IntN(5))}
+		r := &router{routes: fakeRoutes(1+rnd.IntN(7), 1+rnd.IntN(5))}
 		room := map[string]int{}
 		domain := map[eggs.DiskID]string{}
 		for _, d := range r.routes.Disks {
-			d.Writable = rand.IntN(4) > 0
+			d.Writable = rnd.IntN(4) > 0
 			domain[eggs.DiskID(d.Id)] = d.Domain
 			if d.Writable {
 				room[d.Domain]++
 			}
 		}
-		p := eggs.Parity{D: uint8(1 + rand.IntN(6)), P: uint8(rand.IntN(4))}
+		p := eggs.Parity{D: uint8(1 + rnd.IntN(6)), P: uint8(rnd.IntN(4))}
 		disks, err := r.Choose(raftshard.BlockChoice{Parity: p, BlockSize: 4096})
 		if err != nil {
 			if eggs.KindOf(err) != eggs.NoSpace {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // Whatever happens to nodes and links, a read shows at least what was
@@ -20,8 +21,6 @@ import (
 func TestReadsAndWritesUnderFaults(t *testing.T) {
 	secs, _ := strconv.Atoi(os.Getenv("EGGS_CHAOS_SECONDS"))
 	secs = max(secs, 4)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
 	c := newTestCluster(t, 3, 6, func(cfg *Config) {
 		cfg.Timers.Settle = 300 * time.Millisecond
 		cfg.Truncate = TruncateLimits{Limit: 256 << 10, Tail: 32 << 10}
@@ -36,10 +35,10 @@ func TestReadsAndWritesUnderFaults(t *testing.T) {
 	}
 	var all sync.WaitGroup
 	for i := range x.keys {
-		all.Go(func() { x.write(&x.keys[i], rand.New(rand.NewPCG(seed, uint64(i)))) })
-		all.Go(func() { x.read(&x.keys[i], rand.New(rand.NewPCG(seed, 100+uint64(i)))) })
+		all.Go(func() { x.write(&x.keys[i], seed.Rand(t, uint64(i))) })
+		all.Go(func() { x.read(&x.keys[i], seed.Rand(t, 100+uint64(i))) })
 	}
-	x.trouble(rand.New(rand.NewPCG(seed, 1000)), time.Duration(secs)*time.Second)
+	x.trouble(seed.Rand(t, 1000), time.Duration(secs)*time.Second)
 	close(x.over)
 	all.Wait()
 	c.writable(10 * time.Second)

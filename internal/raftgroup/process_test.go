@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -23,6 +22,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/seed"
 )
 
 // Some things only real processes can show: a SIGKILL that loses what was not
@@ -251,7 +251,7 @@ type processes struct {
 
 func newProcesses(t *testing.T, n, groups int) *processes {
 	t.Helper()
-	port := 6000 + rand.IntN(3000) // below those that the kernel gives to others while a child is down
+	port := 6000 + os.Getpid()%300*10 // below those that the kernel gives to others while a child is down
 	free := func() string {
 		for ; ; port++ {
 			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
@@ -403,7 +403,7 @@ func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
 	var all sync.WaitGroup
 	for w := range 32 {
 		all.Go(func() {
-			r := rand.New(rand.NewPCG(7, uint64(w)))
+			r := seed.Rand(t, uint64(w))
 			for i := 0; ; i++ {
 				select {
 				case <-stop:

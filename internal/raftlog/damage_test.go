@@ -3,7 +3,6 @@ package raftlog
 import (
 	"encoding/binary"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // smallLog makes a log with records of all kinds, pages that overflow and pages that are free, and
@@ -19,7 +19,7 @@ import (
 func smallLog(t *testing.T, path string) ([]*modelGroup, []byte) {
 	t.Helper()
 	l := openTestLog(t, path, Options{NoSync: true})
-	r := rand.New(rand.NewPCG(11, 12))
+	r := seed.Rand(t, 0)
 	ms := make([]*modelGroup, 4)
 	for i := range ms {
 		ms[i] = &modelGroup{data: map[uint64]string{}}
@@ -62,7 +62,7 @@ func TestLogAnyByteDamaged(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "raft.log")
 	ms, good := smallLog(t, path)
-	r := rand.New(rand.NewPCG(1, 1))
+	r := seed.Rand(t, 0)
 	found, harmless := 0, 0
 	page := os.Getpagesize()
 	for n := range 400 {
@@ -187,7 +187,7 @@ func TestLogPowerFailsDuringMove(t *testing.T) {
 		return err
 	}})
 	defer l.Close()
-	r := rand.New(rand.NewPCG(8, 8))
+	r := seed.Rand(t, 0)
 	m := &modelGroup{data: map[uint64]string{}}
 	g := l.Group(2)
 	for n := range 60 {

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // stepFS calls before whenever the journal is about to change something.
@@ -67,7 +67,7 @@ func TestJournalPowerFailsAnywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	syncTo(t, mem, dir)
-	r, chance := rand.New(rand.NewPCG(21, 4)), rand.New(rand.NewPCG(1, 4))
+	r, chance := seed.Rand(t, 0), seed.Rand(t, 1)
 	var acked atomic.Uint64
 	var mu sync.Mutex // the log file does not change while an image is taken
 	var images []image
@@ -227,7 +227,7 @@ func TestJournalAnyByteDamaged(t *testing.T) {
 		}
 	}
 	bolt := usedPages(t, path)
-	r := rand.New(rand.NewPCG(9, 1))
+	r := seed.Rand(t, 0)
 	found, harmless, torn := 0, 0, 0
 	for n := range 200 {
 		name := names[r.IntN(len(names))]

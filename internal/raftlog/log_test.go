@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 func openTestLog(t testing.TB, path string, o Options) *Log {
@@ -158,7 +159,7 @@ func TestLogAgainstModel(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.log")
 	o := Options{NoSync: true, segment: 128 << 10, moveStart: 100 << 10, shrinkFrom: 1}
 	l := openTestLog(t, path, o)
-	r := rand.New(rand.NewPCG(3, 5))
+	r := seed.Rand(t, 0)
 	ms := make([]*modelGroup, 9)
 	for i := range ms {
 		ms[i] = &modelGroup{data: map[uint64]string{}}

@@ -2,13 +2,13 @@ package statestore
 
 import (
 	"errors"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // Why: a wrong byte below the state machine must end the node with the store's name, and never
@@ -31,7 +31,7 @@ func TestStateDamaged(t *testing.T) {
 	if err != nil || len(tables) == 0 {
 		t.Fatal(tables, err)
 	}
-	r := rand.New(rand.NewPCG(4, 4))
+	r := seed.Rand(t, 0)
 	for _, table := range tables {
 		b, err := os.ReadFile(table)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // putMachine sets and deletes keys that depend on an entry's number and index, and counts
@@ -181,7 +182,7 @@ func TestSnapshotDamaged(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 	}
-	rnd := rand.New(rand.NewPCG(1, 2))
+	rnd := seed.Rand(t, 0)
 	for range 200 {
 		bad := bytes.Clone(whole)
 		at := rnd.IntN(len(bad))
@@ -221,7 +222,7 @@ func TestSnapshotCrashAtEachArrow(t *testing.T) {
 		fs    *vfs.MemFS
 	}
 	var crashes []crash
-	rnd := rand.New(rand.NewPCG(7, 7))
+	rnd := seed.Rand(t, 0)
 	s.step = func(_ eggs.GroupID, arrow string) {
 		for _, percent := range []int{0, 50, 100} {
 			crashes = append(crashes, crash{arrow, mem.CrashClone(vfs.CrashCloneCfg{

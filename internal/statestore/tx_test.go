@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/seed"
 )
 
 // scriptMachine applies a list of operations that the test put aside, so that Apply can be
@@ -48,7 +49,7 @@ func modelScan(m map[string]string, lo, hi string, bounded, reverse bool) []stri
 // Why: a machine's every decision goes through Tx, and a scan that merges three layers wrongly
 // shows up as replicas that differ. So random entries run against a map.
 func TestTxAgainstMap(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	seed.Check(t, func(t *rapid.T) {
 		m := &scriptMachine{}
 		ms := NewMemory(7, m)
 		defer ms.Close()

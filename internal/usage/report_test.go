@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/usage"
 	"eggsfs/wire"
 )
@@ -75,7 +76,7 @@ func TestUsage(t *testing.T) {
 		dirs = append(dirs, memcluster.Mkdir(t, c, dirs[i/2], fmt.Sprint("d", i)))
 	}
 	for user := range 4 {
-		c, rnd := w.Client(), rand.New(rand.NewSource(int64(user)))
+		c, rnd := w.Client(), rand.New(rand.NewSource(seed.Rand(t, uint64(user)).Int64()))
 		users.Go(func() { play(t, w, c, dirs, rnd) })
 	}
 	users.Wait()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/seed"
 	"eggsfs/jepsen/history"
 )
 
@@ -120,7 +121,7 @@ func TestLinearizable(t *testing.T) {
 // with lost answers: the checker must decide them within its time, and must see one
 // wrong answer among them.
 func TestLinearizableAtSize(t *testing.T) {
-	rng := rand.New(rand.NewPCG(3, 3))
+	rng := seed.Rand(t, 0)
 	for round := range 4 {
 		events := simulate(rng, 400, 6)
 		if v := Linearizable("names", events, 10*time.Second, ""); !Passed(v) {

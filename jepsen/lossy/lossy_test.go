@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/testing/seed"
 )
 
 // mount mounts an empty file system that goes with the test.
@@ -200,7 +201,7 @@ func TestRandomWrites(t *testing.T) {
 	path := dir + "/f"
 	put(t, path, "", true)
 	syncDir(t, dir)
-	rng := rand.New(rand.NewPCG(7, 7))
+	rng := seed.Rand(t, 0)
 	var now, disk []byte
 	for round := range 6 {
 		f, err := os.OpenFile(path, os.O_RDWR, 0)

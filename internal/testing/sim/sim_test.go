@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"eggsfs/internal/testing/seed"
 )
 
 var (
@@ -52,7 +54,8 @@ func TestReplay(t *testing.T) {
 
 // TestSeeds finds faults that nobody wrote a scenario for.
 func TestSeeds(t *testing.T) {
-	first, n := *firstFlag, *seedsFlag
+	n := *seedsFlag
+	first := *firstFlag + (seed.Get(t)-1)*uint64(n)
 	if *seedFlag > 0 {
 		first, n = *seedFlag, 1
 	}
