@@ -125,7 +125,8 @@ func (failingSync) Sync(context.Context) error { return eggs.IO }
 // TestSyncFails: fsync(2) reports what write-behind has lost, also with --debug. The line that it has published is
 // there once.
 func TestSyncFails(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.Client, c.Debug = failingSync{c.Client}, true })
+	r := newChangeable(t)
+	r.failingMount(Config{Client: failingSync{r.mem}, Debug: true})
 	f := r.open("log", toAppend)
 	r.write(f, "line\n")
 	for range 2 {

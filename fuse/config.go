@@ -55,6 +55,7 @@ type Config struct {
 
 	noPassthrough bool          // for tests: the kernel reads no copies by itself, as if the user was not root
 	followEvery   time.Duration // for tests that decide themselves when a log is published
+	shutdownLimit time.Duration // for tests of a cluster that does not answer
 	blind         bool          // for tests: find out nothing about processes, as if they might not be looked at
 }
 

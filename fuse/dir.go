@@ -24,6 +24,7 @@ func (f *fileSystem) Mkdir(
 		return statusOf(err)
 	}
 	f.client.Prepare(a.ID)
+	f.names.put(a.ID, dentry{dir, name})
 	f.entry(out, &a)
 	return gofuse.OK
 }

@@ -53,15 +53,31 @@ func (ds *drafts) forget(d *draft) bool {
 	return true
 }
 
-// dropHandles takes all handles from all drafts, and lists the drafts.
-func (ds *drafts) dropHandles() []*draft {
+// all lists the drafts.
+func (ds *drafts) all() []*draft {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	return slices.Collect(maps.Values(ds.byNode))
+}
+
+// unpublishedSet returns the drafts that have content to publish under a name.
+func (ds *drafts) unpublishedSet() map[*draft]bool {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	set := map[*draft]bool{}
+	for _, d := range ds.byNode {
+		if d.state.unpublished() && d.linked {
+			set[d] = true
+		}
+	}
+	return set
+}
+
+// dropHandles takes all handles from a draft.
+func (ds *drafts) dropHandles(d *draft) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	list := slices.Collect(maps.Values(ds.byNode))
-	for _, d := range list {
-		d.handles = 0
-	}
-	return list
+	d.handles = 0
 }
 
 // unlink removes a draft's name, so that it will not be published. mu is held.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
@@ -46,9 +44,9 @@ type fileSystem struct {
 	stalePages     sync.Map  // eggs.InodeID → true: the kernel may have pages of a later version under this id
 	versions       versions
 
-	ending     atomic.Bool
-	publishing sync.WaitGroup
-	enterMu    sync.Mutex
+	gate     gate
+	shutdown func() error // saveAll, run once
+	outcome  outcome
 }
 
 func newFileSystem(c Config) *fileSystem {
@@ -62,7 +60,9 @@ func newFileSystem(c Config) *fileSystem {
 		forks: openForkCounter(),
 		ctx:   ctx, cancel: cancel,
 		drafts: newDrafts(), openFiles: newOpenFiles(),
+		outcome: outcome{unsaved: map[*draft]bool{}, losses: map[*draft]error{}},
 	}
+	f.shutdown = sync.OnceValue(f.saveAll)
 	if c.Debug {
 		f.client = traced{c.Client, c.Logger}
 	}
@@ -73,57 +73,6 @@ func newFileSystem(c Config) *fileSystem {
 }
 
 func (f *fileSystem) String() string { return "eggsfs" }
-
-// enter begins a publish, and reports false if the mount is ending.
-func (f *fileSystem) enter() bool {
-	f.enterMu.Lock()
-	defer f.enterMu.Unlock()
-	if f.ending.Load() {
-		return false
-	}
-	f.publishing.Add(1)
-	return true
-}
-
-func (f *fileSystem) leave() { f.publishing.Done() }
-
-// end lets no more publishes begin, and waits for those that have, at most that long.
-func (f *fileSystem) end(wait time.Duration) {
-	f.enterMu.Lock()
-	f.ending.Store(true)
-	f.enterMu.Unlock()
-	done := make(chan struct{})
-	go func() {
-		f.publishing.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-	case <-time.After(wait):
-	}
-}
-
-// OnUnmount is called after the last request. A mount that was detached while files were open ends without their
-// RELEASE. What was written to them is kept as unfinished files, and what was changed is published.
-func (f *fileSystem) OnUnmount() {
-	f.end(0)
-	late := time.AfterFunc(endWait, f.cancel)
-	defer late.Stop()
-	var wg sync.WaitGroup
-	for _, d := range f.drafts.dropHandles() {
-		wg.Go(func() {
-			d.io.Lock()
-			defer d.io.Unlock()
-			if s := d.info(); d.changeable.Load() && s.unpublished && s.linked && d.err == nil {
-				_ = d.publishNow() // it logs why; the file ends as unfinished then
-			}
-			d.endIfUnused()
-		})
-	}
-	wg.Wait()
-	f.cancel()
-	f.closeCopies()
-}
 
 // inode is the id of a node of the kernel.
 func (f *fileSystem) inode(node uint64) eggs.InodeID {

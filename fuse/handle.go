@@ -1,6 +1,8 @@
 package fuse
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -75,4 +77,15 @@ func (t *handles) remove(fh uint64) *handle {
 	h := s.m[fh]
 	delete(s.m, fh)
 	return h
+}
+
+// all lists the open handles.
+func (t *handles) all() (list []*handle) {
+	for i := range t.shards {
+		s := &t.shards[i]
+		s.mu.RLock()
+		list = slices.AppendSeq(list, maps.Values(s.m))
+		s.mu.RUnlock()
+	}
+	return list
 }

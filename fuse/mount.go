@@ -25,8 +25,8 @@ import (
 // FSType is the type in /proc/mounts.
 const FSType = "fuse.eggsfs"
 
-// endWait is how long Unmount waits for files that are being published. A failover takes less.
-const endWait = 10 * time.Second
+// disconnectLimit is how long Unmount waits for requests to return after it has aborted the connection.
+const disconnectLimit = 5 * time.Second
 
 // Mounted is a mount that answers.
 type Mounted struct {
@@ -37,7 +37,9 @@ type Mounted struct {
 	end    sync.Once
 	endErr error
 
-	cacheErr error
+	cacheErr  error
+	abortFile *os.File // aborts the connection; nil if abortErr says why not
+	abortErr  error
 }
 
 // Mount mounts, and returns when the mount answers.
@@ -74,6 +76,7 @@ func Mount(c Config) (*Mounted, error) {
 		f.blind = true
 		c.Logger.Warn("the mount's device is not known: files are published at every close", "err", err)
 	}
+	m.abortFile, m.abortErr = m.openAbortFile()
 	f.setReadAhead(c.ReadAhead)
 	go f.cancelDying()
 	go f.follow()
@@ -131,7 +134,7 @@ func newServer(f *fileSystem, path string, o *gofuse.MountOptions) (*gofuse.Serv
 	newServerMu.Lock()
 	defer newServerMu.Unlock()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(readers))
-	return gofuse.NewServer(f.handler(), path, o)
+	return gofuse.NewServer(gated{f.handler(), f}, path, o)
 }
 
 func options(c *Config) gofuse.MountOptions {
@@ -185,7 +188,8 @@ func clearDead(path string, log *slog.Logger) error {
 		return &eggs.Error{Op: "fuse.Mount", Name: path, Kind: k, Err: errors.New(text)}
 	}
 	for range 8 { // daemons that died on top of each other
-		ours := fsType(path) == FSType
+		top := topMount(path)
+		ours := top != nil && top.FSType == FSType
 		fi, err := os.Stat(path)
 		if err == nil && ours {
 			// The kernel answers for the root of a dead mount from its cache. For this name it asks the daemon, which
@@ -219,15 +223,15 @@ func clearDead(path string, log *slog.Logger) error {
 // probe is a name that the FUSE library answers by itself.
 const probe = ".go-fuse-epoll-hack"
 
-// fsType is the type of what is mounted at a path on top of all else, or "".
-func fsType(path string) string {
+// topMount returns what is mounted at a path on top of all else, or nil.
+func topMount(path string) *mountinfo.Info {
 	list, err := mountinfo.GetMounts(func(i *mountinfo.Info) (skip, stop bool) {
 		return i.Mountpoint != path, false
 	})
 	if err != nil || len(list) == 0 {
-		return ""
+		return nil
 	}
-	return list[len(list)-1].FSType
+	return list[len(list)-1]
 }
 
 // detach takes a mount out of the tree at once. What is open stays open.
@@ -274,23 +278,44 @@ func (m *Mounted) Wait() { <-m.served }
 // Done is closed when the mount has ended.
 func (m *Mounted) Done() <-chan struct{} { return m.served }
 
-// Unmount ends the mount. It waits for files that are being published. Files that are open for writing are not
-// published. When a program still uses the mount, the mount is taken out of the tree, and ends with the last user or
-// with this process.
+// Unmount detaches the mount, saves open files (shutdown.go) and aborts the connection to the kernel. It does not wait
+// for programs that still use the mount, here or through a bind mount: they get ENOTCONN.
+//
+// The error names each file that lost data. Unmount returns it also after umount(8) has ended the mount.
 func (m *Mounted) Unmount() error {
 	m.end.Do(func() {
-		m.fs.end(endWait)
+		detached := make(chan error, 1)
+		go func() { detached <- m.detach() }() // fusermount3 may ask the cluster, which must not delay the rest
+		lost := m.fs.shutdown()
+		var err error
 		select {
-		case <-m.served:
-			return
-		default:
+		case err = <-detached:
+		case <-time.After(cancelLimit):
+			err = errTooLate
 		}
-		if err := m.server.Unmount(); err == nil {
-			return
+		if err != nil {
+			err = &eggs.Error{Op: "fuse.Unmount", Name: m.path, Kind: eggs.IO, Err: err}
 		}
-		if err := detach(m.path); err != nil {
-			m.endErr = &eggs.Error{Op: "fuse.Unmount", Name: m.path, Kind: eggs.IO, Err: err}
+		m.endErr = errors.Join(lost, err)
+		if m.abort() {
+			waitFor(m.served, disconnectLimit)
 		}
 	})
 	return m.endErr
+}
+
+// detach takes the mount out of the tree, unless it has ended or left it already.
+func (m *Mounted) detach() error {
+	select {
+	case <-m.served: // its device number may be another mount's by now
+		return nil
+	default:
+	}
+	if !m.attached() {
+		return nil
+	}
+	if err := detach(m.path); err != nil && m.attached() {
+		return err
+	}
+	return nil
 }

@@ -12,15 +12,6 @@ func (d *draft) publish() error {
 	if s := d.info(); !s.linked && s.orphan != movedAway {
 		return d.tellOrphan()
 	}
-	if !d.fs.enter() {
-		return eggs.E("fuse.publish", eggs.IO, "the mount is ending")
-	}
-	defer d.fs.leave()
-	return d.publishNow()
-}
-
-// publishNow is publish for a draft that has a name, while no other draft begins to be published. io is held.
-func (d *draft) publishNow() error {
 	start := time.Now()
 	w, err := d.sendNext()
 	if w == nil && err == nil {

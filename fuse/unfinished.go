@@ -70,9 +70,10 @@ func (d *draft) leaveUnfinished() {
 	}
 	if err := d.sync(); err != nil {
 		d.fs.log.Warn("an unfinished file is lost", "inode", d.node, "err", err)
+		d.reportLoss("save", err)
 		return
 	}
-	w, name := d.writer, d.info().at.name
+	w, name := d.writer, d.fs.describe(d.info().at)
 	d.describe()
 	d.writer = nil
 	var err error = eggs.E("fuse.archive", eggs.Unsupported, "this cluster's client keeps none in the past")
