@@ -34,8 +34,10 @@ EROFS, unless it is empty or was truncated to nothing first. Opening with O_TRUN
 The key is looked for at --key-file, $EGGS_KEY_FILE,
 $XDG_CONFIG_HOME/eggsfs/cluster.key and /etc/eggsfs/cluster.key.
 
-umount(8), "fusermount3 -u" and SIGTERM unmount; files that are open for writing
-then are not published. The mount point of a daemon that died is replaced.
+umount(8), "fusermount3 -u", SIGTERM, SIGINT and SIGHUP unmount. After a signal eggsfuse
+exits within 60 s, even if the mount is in use. It publishes open changeable files, and
+keeps other files that are open for writing as unfinished versions ("eggs undelete").
+The mount point of a daemon that died is replaced.
 
 As mount.eggs, and by "mount -t fuse.eggsfs", it takes the options of mount(8), remount
 too; each of the flags below may be given to -o, such as -o key-file=PATH,dir-timeout=5s.
@@ -44,8 +46,8 @@ Deleted and replaced files: DIR/.snapshot/TIME, which no listing shows, is DIR a
 then, and --snapshot TIME mounts everything as it was. TIME is 2026-12-17T18:30:00Z,
 "2026-12-17 18:30", 18:30, or 90m or 3d for so long ago.
 
-Exit codes: 0 mounted, or unmounted with --foreground; 1 failure; 2 usage. Started by
-mount(8) they are that one's: 32 failure; 1 usage.`
+Exit codes: 0 mounted, or unmounted with --foreground; 1 failure, or data lost while
+unmounting; 2 usage. Started by mount(8) they are that one's: 32 failure; 1 usage.`
 
 const example = `  eggsfuse 10.0.0.1:3447,10.0.0.2:3447 /mnt/eggs
   eggsfuse --key-file cluster.key 10.0.0.1/home/me ~/eggs

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,6 +27,9 @@ const (
 	exitUsage   = 2
 )
 
+// closeLimit is what the limits of fuse.Mounted.Unmount leave of the minute in which eggsfuse exits.
+const closeLimit = 5 * time.Second
+
 // mountCodes are the exit codes that mount(8) knows, by ours.
 var mountCodes = [...]int{exitOK: 0, exitFailure: 32, exitUsage: 1}
 
@@ -39,6 +43,9 @@ func run(args []string) int {
 	// The program that reads the log may end before this one. systemd ignores SIGPIPE for the same reason, but a Go
 	// program does not inherit that.
 	signal.Ignore(syscall.SIGPIPE)
+	if args[0] == watchdogName {
+		return runWatchdog()
+	}
 	rest, helper, fake := called(args)
 	if fake {
 		return exitOK
@@ -123,15 +130,25 @@ func (s *settings) serve(ready func() error) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.Close()) }()
+	defer func() { err = errors.Join(err, s.closeClient(c)) }()
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup(1)
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	m, err := fuse.Mount(s.mount)
 	if err != nil {
 		return err
 	}
 	if err := os.Chdir("/"); err != nil {
 		s.log.Warn("stays in its folder", "err", err)
+	}
+	abort, err := m.AbortFile()
+	if err == nil {
+		err = startWatchdog(abort, s.log)
+	}
+	if err != nil {
+		warnNoWatchdog(s.log, err)
 	}
 	s.log.Info("mounted", "path", m.Path())
 	if err := m.CacheError(); err != nil && !s.foreground {
@@ -147,19 +164,44 @@ func (s *settings) serve(ready func() error) (err error) {
 	return s.untilEnd(m, signals)
 }
 
+// untilEnd waits for umount(8) or a signal, and shuts the mount down. The error names the files that lost data.
 func (s *settings) untilEnd(m *fuse.Mounted, signals <-chan os.Signal) error {
 	select {
 	case <-m.Done():
-		s.log.Info("unmounted", "path", m.Path())
-		return nil
 	case sig := <-signals:
 		s.log.Info("unmounting", "path", m.Path(), "signal", sig.String())
+		go s.exitOnInterrupt(signals)
 	}
-	go func() { // a second signal does not wait
-		<-signals
-		os.Exit(exitFailure)
-	}()
-	return m.Unmount()
+	if err := m.Unmount(); err != nil {
+		s.log.Error("unmounted with errors", "path", m.Path(), "err", err)
+		return err
+	}
+	s.log.Info("unmounted", "path", m.Path())
+	return nil
+}
+
+// exitOnInterrupt lets a second Ctrl-C abandon the shutdown. A second SIGTERM does not, since timeout(1) and other
+// supervisors send that signal both to the process and to its group.
+func (s *settings) exitOnInterrupt(signals <-chan os.Signal) {
+	for sig := range signals {
+		if sig == syscall.SIGINT {
+			s.log.Error("interrupted during shutdown: open files may have lost data")
+			os.Exit(exitFailure)
+		}
+	}
+}
+
+// closeClient closes the client, and waits at most closeLimit. Unmount has already sent all changes or reported them.
+func (s *settings) closeClient(c client.API) error {
+	closed := make(chan error, 1)
+	go func() { closed <- c.Close() }()
+	select {
+	case err := <-closed:
+		return err
+	case <-time.After(closeLimit):
+		s.log.Warn("exiting before the client has closed", "waited", closeLimit)
+		return nil
+	}
 }
 
 // inWords adds to the first failures that people meet what to do about them.

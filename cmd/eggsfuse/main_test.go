@@ -20,6 +20,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/fuse"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/wait"
 )
 
 // The test binary is eggsfuse on a file system in memory, when EGGS_TEST_AS says so.
@@ -53,6 +54,17 @@ func TestMain(m *testing.M) {
 		connect = func(context.Context, client.Config) (client.API, error) {
 			fmt.Fprintln(os.Stderr, "connecting")
 			select {}
+		}
+	case "unsaving":
+		connect = func(context.Context, client.Config) (client.API, error) {
+			mem := fstest.NewMemory()
+			mem.SetHook(func(c fstest.Call) error {
+				if c.Op == "Save" {
+					return eggs.E("client.Save", eggs.Unavailable, "no node answers")
+				}
+				return nil
+			})
+			return mem, nil
 		}
 	case "panic":
 		connect = func(context.Context, client.Config) (client.API, error) { os.Exit(7); return nil, nil }
@@ -131,13 +143,10 @@ func daemons(t *testing.T, dir string) []int {
 	return pids
 }
 
-func gone(t *testing.T, what string, there func() bool) {
+// waitExited waits until a mount has no daemon.
+func waitExited(t *testing.T, dir string) {
 	t.Helper()
-	for end := time.Now().Add(hang); there(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("still there after %v: %s", hang, what)
-		}
-	}
+	wait.Until(t, "the daemon exits", func() bool { return len(daemons(t, dir)) == 0 })
 }
 
 // The command returns when the mount answers, and umount ends the daemon.
@@ -170,35 +179,10 @@ func TestBackground(t *testing.T) {
 		} else if err := syscall.Kill(pids[0], syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
-		gone(t, "the daemon", func() bool { return len(daemons(t, dir)) > 0 })
+		waitExited(t, dir)
 		if _, ok := mounted(dir); ok {
 			t.Fatal("still mounted after ", end)
 		}
-	}
-}
-
-// A file open for writing does not keep SIGTERM from ending the daemon, nor is it published.
-func TestTermWhileWriting(t *testing.T) {
-	needRoot(t)
-	dir := t.TempDir()
-	if code, out := eggsfuse(t, "memory", "eggsfuse", dir); code != 0 {
-		t.Fatalf("%d %q", code, out)
-	}
-	f, err := os.Create(filepath.Join(dir, "f"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteString("abc"); err != nil {
-		t.Fatal(err)
-	}
-	for _, pid := range daemons(t, dir) {
-		if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
-			t.Fatal(err)
-		}
-	}
-	gone(t, "the daemon", func() bool { return len(daemons(t, dir)) > 0 })
-	if err := f.Close(); err == nil {
-		t.Error("close succeeded after the mount had ended")
 	}
 }
 

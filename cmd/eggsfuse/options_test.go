@@ -167,7 +167,7 @@ func TestSignalWhileConnecting(t *testing.T) {
 		}
 		ends(t, c)
 		r.Close()
-		gone(t, "the daemon", func() bool { return len(daemons(t, dir)) > 0 })
+		waitExited(t, dir)
 	}
 }
 

@@ -1,0 +1,156 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/testing/wait"
+)
+
+// daemon is eggsfuse in the foreground.
+type daemon struct {
+	*exec.Cmd
+	dir, logFile string
+}
+
+// startDaemon returns when the mount answers and has its watchdog.
+func startDaemon(t *testing.T, as string) *daemon {
+	t.Helper()
+	needRoot(t)
+	d := &daemon{dir: t.TempDir(), logFile: filepath.Join(t.TempDir(), "log")}
+	d.Cmd = exec.Command("/proc/self/exe", "--foreground", "--log-file", d.logFile, "host", d.dir)
+	d.Env = append(os.Environ(), "EGGS_TEST_AS="+as)
+	must(t, d.Start())
+	t.Cleanup(func() {
+		_ = d.Process.Kill()
+		_ = syscall.Unmount(d.dir, syscall.MNT_FORCE|syscall.MNT_DETACH)
+		_ = d.Wait()
+	})
+	wait.Until(t, "the mount answers", func() bool { return strings.Contains(d.log(), "msg=mounted") })
+	return d
+}
+
+func (d *daemon) log() string {
+	text, _ := os.ReadFile(d.logFile)
+	return string(text)
+}
+
+// watchdog returns the process id of the daemon's watchdog once it has set its name, or 0.
+func (d *daemon) watchdog() int {
+	all, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, path := range all {
+		text, _ := os.ReadFile(path)
+		w := strings.Fields(string(text))
+		if len(w) > 3 && w[1] == "("+watchdogName+")" && w[3] == strconv.Itoa(d.Process.Pid) {
+			pid, _ := strconv.Atoi(w[0])
+			return pid
+		}
+	}
+	return 0
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// However a busy mount ends, eggsfuse exits, logs what became of an open file, and exits with 1 if that was lost.
+func TestShutdown(t *testing.T) {
+	signal := func(sig syscall.Signal) func(*testing.T, *daemon) {
+		return func(t *testing.T, d *daemon) { must(t, d.Process.Signal(sig)) }
+	}
+	force := func(t *testing.T, d *daemon) { must(t, syscall.Unmount(d.dir, syscall.MNT_FORCE|syscall.MNT_DETACH)) }
+	const kept, lost = `an unfinished file is kept: eggs undelete" name=f`, `an open file has lost data" path=f`
+	for _, c := range []struct {
+		name, as string
+		end      func(*testing.T, *daemon)
+		code     int
+		logs     string
+	}{
+		{"SIGTERM", "memory", signal(syscall.SIGTERM), exitOK, kept},
+		{"SIGINT", "memory", signal(syscall.SIGINT), exitOK, kept},
+		{"umount -f", "memory", force, exitOK, kept},
+		{"SIGTERM with a bind mount", "memory", func(t *testing.T, d *daemon) {
+			bound := t.TempDir()
+			must(t, syscall.Mount(d.dir, bound, "", syscall.MS_BIND, ""))
+			t.Cleanup(func() { must(t, syscall.Unmount(bound, syscall.MNT_DETACH)) })
+			must(t, d.Process.Signal(syscall.SIGTERM))
+		}, exitOK, kept},
+		{"SIGTERM without a cluster", "unsaving", signal(syscall.SIGTERM), exitFailure, lost},
+		{"umount -f without a cluster", "unsaving", force, exitFailure, lost},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			d := startDaemon(t, c.as)
+			f, err := os.Create(filepath.Join(d.dir, "f"))
+			must(t, err)
+			_, err = f.WriteString("half")
+			must(t, err)
+			c.end(t, d)
+			ends(t, d.Cmd)
+			if code := d.ProcessState.ExitCode(); code != c.code || !strings.Contains(d.log(), c.logs) {
+				t.Errorf("exit code %d, want %d and %q in the log:\n%s", code, c.code, c.logs, d.log())
+			}
+			if err := f.Close(); !errors.Is(err, syscall.ENOTCONN) {
+				t.Errorf("close after the shutdown: %v", err)
+			}
+		})
+	}
+}
+
+// A thread that is stuck in the kernel keeps a killed daemon's /dev/fuse open. Here the test holds a duplicate of that
+// descriptor instead. The watchdog aborts the connection regardless, also after SIGTERM and after it was killed itself.
+func TestWatchdogAbortsConnection(t *testing.T) {
+	d := startDaemon(t, "memory")
+	device := duplicateDevice(t, d.Process.Pid)
+	first := d.watchdog()
+	if first == 0 {
+		t.Fatalf("no watchdog:\n%s", d.log())
+	}
+	must(t, syscall.Kill(first, syscall.SIGKILL))
+	var second int
+	wait.Until(t, "another watchdog starts", func() bool {
+		second = d.watchdog()
+		return second != 0 && second != first
+	})
+	must(t, syscall.Kill(second, syscall.SIGTERM))
+	must(t, d.Process.Kill())
+	wait.Until(t, "the connection is aborted", func() bool {
+		fds := []unix.PollFd{{Fd: int32(device)}}
+		_, err := unix.Poll(fds, 0)
+		return err == nil && fds[0].Revents&unix.POLLERR != 0
+	})
+	if _, err := os.Stat(filepath.Join(d.dir, "f")); !errors.Is(err, syscall.ENOTCONN) {
+		t.Errorf("stat on the dead mount: %v", err)
+	}
+}
+
+// duplicateDevice returns a duplicate of a process's descriptor of /dev/fuse.
+func duplicateDevice(t *testing.T, pid int) int {
+	t.Helper()
+	process, err := unix.PidfdOpen(pid, 0)
+	must(t, err)
+	defer unix.Close(process)
+	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+	for _, link := range links {
+		if target, _ := os.Readlink(link); target == "/dev/fuse" {
+			number, _ := strconv.Atoi(filepath.Base(link))
+			fd, err := unix.PidfdGetfd(process, number, 0)
+			must(t, err)
+			t.Cleanup(func() { unix.Close(fd) })
+			return fd
+		}
+	}
+	t.Fatal("the daemon does not have /dev/fuse open")
+	return -1
+}
