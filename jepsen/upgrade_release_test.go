@@ -7,34 +7,60 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"eggsfs/jepsen/cluster"
+	"eggsfs/wire"
 )
 
-// released is the commit of the release that clusters are upgraded from.
-const released = "eeefd7c"
+// release is a released commit, from which clusters are upgraded.
+type release struct {
+	commit   string
+	protocol int // the newest that it speaks
+}
+
+var releases = []release{{"eeefd7c", 2}, {"2cd27ce", 6}}
 
 // TestUpgradeFromRelease: a cluster of the released binaries is upgraded node by node to those of this checkout, while
 // a writer and a reader work through mounts of the release. At each step, old and new mounts write files of all sorts
 // and read everything that was written so far, and old and new eggs commands do all that they can. In the end the
 // cluster speaks the newest protocol, which it chose by itself, and fsck finds no fault.
+//
+// It starts from each release in turn, or from the one that EGGS_UPGRADE_FROM names.
 func TestUpgradeFromRelease(t *testing.T) {
-	source, old := buildRelease(t)
+	chosen := releases
+	if only := os.Getenv("EGGS_UPGRADE_FROM"); only != "" {
+		i := slices.IndexFunc(releases, func(r release) bool { return r.commit == only })
+		if i < 0 {
+			t.Fatalf("%s is not a release; the releases and their protocols are %v", only, releases)
+		}
+		chosen = releases[i : i+1]
+	}
+	for _, r := range chosen {
+		t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
+	}
+}
+
+func upgradeFrom(t *testing.T, r release) {
+	source, old := buildRelease(t, r.commit)
 	oldProgram, newProgram := buildProgram(t, source), buildProgram(t, "..")
 	c := startOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
-	before := protocol(t, c)
+	waitProtocol(t, c, r.protocol)
 	l := startMountLoad(t, c)
 	m, err := c.MountOf(binaries)
 	must(t, err)
 	u := &upgrade{t: t, c: c, old: mount(t, c), now: m.Dir, oldBin: old, trees: map[string]string{}}
+	if r.protocol >= 6 {
+		u.protocol6 = startProtocol6(u)
+	}
 
 	u.step("no node is new")
 	runProgram(t, c, newProgram, "new program")
 	for i, name := range []string{"one node is new", "two nodes are new", "all nodes are new"} {
-		if v := protocol(t, c); v != before {
+		if v := protocol(t, c); v != r.protocol {
 			t.Fatalf("the cluster speaks protocol %d, though node %d cannot", v, i+1)
 		}
 		n := c.Node(i)
@@ -45,15 +71,14 @@ func TestUpgradeFromRelease(t *testing.T) {
 		waitHealthy(t, c)
 		u.step(name)
 	}
-	for limit := time.Now().Add(cluster.ReadyLimit); protocol(t, c) == before; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatalf("all nodes are new, and the cluster still speaks protocol %d", before)
-		}
-	}
-	t.Logf("the cluster went from protocol %d to %d", before, protocol(t, c))
+	waitProtocol(t, c, int(wire.MaxVersion))
+	t.Logf("the cluster went from protocol %d to %d", r.protocol, wire.MaxVersion)
 	u.step("the protocol is new")
 	runProgram(t, c, oldProgram, "old program")
 	u.past()
+	if u.protocol6 != nil {
+		u.protocol6.end()
+	}
 	u.fields()
 	l.end()
 	for _, bin := range []string{binaries, old} {
@@ -63,16 +88,26 @@ func TestUpgradeFromRelease(t *testing.T) {
 	}
 }
 
-// buildRelease gets the release's source from git and builds its binaries.
-func buildRelease(t *testing.T) (source, bin string) {
+// waitProtocol waits until the cluster speaks a protocol version.
+func waitProtocol(t *testing.T, c *cluster.Cluster, want int) {
 	t.Helper()
-	if err := exec.Command("git", "cat-file", "-e", released+"^{commit}").Run(); err != nil {
+	for limit := time.Now().Add(cluster.ReadyLimit); protocol(t, c) != want; time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(limit) {
+			t.Fatalf("the cluster speaks protocol %d, want %d", protocol(t, c), want)
+		}
+	}
+}
+
+// buildRelease gets the release's source from git and builds its binaries.
+func buildRelease(t *testing.T, commit string) (source, bin string) {
+	t.Helper()
+	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Fatalf("git does not have the released commit %s (%v). If this is a shallow clone, get it with:"+
-			"\n\tgit fetch --unshallow", released, err)
+			"\n\tgit fetch --unshallow", commit, err)
 	}
 	source, bin = t.TempDir(), t.TempDir()
 	sh(t, `git -C .. archive %s | tar x -C %s
-		cd %[2]s && go build -o %[3]s/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse`, released, source, bin)
+		cd %[2]s && go build -o %[3]s/ ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse`, commit, source, bin)
 	return source, bin
 }
 
@@ -83,6 +118,8 @@ type upgrade struct {
 	old, now string            // a mount of the release, and one of this checkout
 	oldBin   string            // folder of the release's binaries
 	trees    map[string]string // folders that were written: what manifest said then
+
+	protocol6 *protocol6 // nil for an older release
 }
 
 // step writes a tree through each of the two mounts, reads all trees through both, and tries the commands.
@@ -100,6 +137,9 @@ func (u *upgrade) step(name string) {
 				u.t.Fatalf("%s: in %q there is now\n%s\nand was\n%s", name, mount+"/"+folder, got, want)
 			}
 		}
+	}
+	if u.protocol6 != nil {
+		u.protocol6.step(name)
 	}
 	read := time.Now()
 	for _, bin := range []string{u.oldBin, binaries} {
@@ -153,7 +193,7 @@ func (u *upgrade) past() {
 func (u *upgrade) fields() {
 	u.t.Helper()
 	file := "/old mount, no node is new/blocks"
-	for _, args := range [][]string{
+	lines := [][]string{
 		{"status"},
 		{"events"},
 		{"node", "list"},
@@ -166,7 +206,11 @@ func (u *upgrade) fields() {
 		{"explain", file},
 		{"snapshots", "/"},
 		{"fsck"},
-	} {
+	}
+	if u.protocol6 != nil {
+		lines = append(lines, []string{"key", "list"}, []string{"find", changeableDir}, []string{"top"})
+	}
+	for _, args := range lines {
 		var seen [2]map[string]bool
 		for i, bin := range []string{u.oldBin, binaries} {
 			out, err := u.c.EggsOf(u.t.Context(), bin, append([]string{"-o", "json"}, args...)...)
