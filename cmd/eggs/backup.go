@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -29,6 +31,15 @@ from the cluster. 'eggs restore' makes a cluster of it.
 ` + exitCodes,
 		Example: "  eggs backup /mnt/safe/\n  eggs backup /mnt/safe/eggs.backup\n" +
 			"  eggs restore --check /mnt/safe/eggs.backup",
+		PreRunE: func(_ *cobra.Command, a []string) error {
+			switch {
+			case a[0] == "-":
+				return usageError{errors.New(`backup: "-" is not supported: give /dev/stdout, or ./- for a file`)}
+			case o.json() && isStdoutPipe(a[0]):
+				return usageError{errors.New("backup: -o json is not supported for a backup to standard output")}
+			}
+			return nil
+		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 			if err := checkMajority(ctx, c); err != nil {
 				return err
@@ -56,10 +67,22 @@ func tellBackup(o *options, name string, t backup.Totals) error {
 	if o.json() {
 		return printJSON(map[string]any{"file": name, "size": st.Size(), "records": t.Pairs, "bytes": t.Bytes})
 	}
-	fmt.Fprintln(stdout, name)
+	if !isStdoutPipe(name) { // the name would become a part of the backup
+		fmt.Fprintln(stdout, name)
+	}
 	o.say("%s records, %s; %s in the file", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)),
 		humanize.IBytes(uint64(st.Size())))
 	return nil
+}
+
+// isStdoutPipe reports whether a name leads to standard output, and that is a pipe or a socket.
+func isStdoutPipe(name string) bool {
+	named, err := os.Stat(name)
+	if err != nil || named.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) == 0 {
+		return false
+	}
+	out, err := os.Stdout.Stat()
+	return err == nil && os.SameFile(named, out)
 }
 
 // backupMode lets only the owner read a backup: it has the names of all files, and the contents of small ones.

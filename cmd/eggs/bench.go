@@ -98,6 +98,9 @@ MiB (write, read, reread) or reads of 4 KiB (random) a second.
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			for _, p := range strings.Fields(strings.ReplaceAll(pids, ",", " ")) {
 				n, err := strconv.Atoi(p)
+				if err == nil {
+					_, err = os.Stat(fmt.Sprintf("/proc/%d/stat", n))
+				}
 				if err != nil {
 					return usageError{fmt.Errorf("--pids %s: %q is not a process id", pids, p)}
 				}
@@ -139,6 +142,12 @@ func (b *bench) validate() error {
 		if !slices.Contains(strings.Split(benchActions, ", "), name) {
 			return fmt.Errorf("--only %s: must be some of %s", name, benchActions)
 		}
+		if b.stream == 0 && slices.Contains([]string{"write", "read", "reread", "random"}, name) {
+			return fmt.Errorf("--only %s needs --stream", name)
+		}
+	}
+	if b.cold && b.stream == 0 {
+		return errors.New("--cold needs --stream")
 	}
 	if b.reuse != "" && (b.keep != "" || len(b.only) == 0) {
 		return errors.New("--reuse needs --only and excludes --keep")

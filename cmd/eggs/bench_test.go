@@ -95,6 +95,9 @@ func TestBenchUsage(t *testing.T) {
 		{"--only create,fly", "fly"},
 		{"--reuse x", "--reuse needs --only"},
 		{"--pids 1,x", "is not a process id"},
+		{"--pids 99999999", "is not a process id"},
+		{"--only read", "needs --stream"},
+		{"--cold", "needs --stream"},
 	} {
 		_, err := runBench(t, append(strings.Fields(c.args), "--dir", t.TempDir())...)
 		var usage usageError

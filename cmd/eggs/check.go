@@ -31,12 +31,21 @@ Exit codes: 0 no fault, 1 faults or failure, 4 cluster out of reach.`,
 	return cmd
 }
 
+// faultItem is one line of check in JSON.
+type faultItem struct {
+	Group     string `json:"group"`
+	Invariant uint32 `json:"invariant"`
+	Text      string `json:"text"`
+}
+
 func checkShards(ctx context.Context, o *options, c *client.Client) error {
-	faults := 0
+	faults := []faultItem{}
 	show := func(where string, fs *wire.Faults) {
 		for _, f := range fs.GetFaults() {
-			faults++
-			fmt.Fprintf(stdout, "%s: invariant %d: %s\n", where, f.Invariant, f.Text)
+			faults = append(faults, faultItem{where, f.Invariant, f.Text})
+			if !o.json() {
+				fmt.Fprintf(stdout, "%s: invariant %d: %s\n", where, f.Invariant, f.Text)
+			}
 		}
 	}
 	for s := range uint32(eggs.Shards) {
@@ -53,8 +62,13 @@ func checkShards(ctx context.Context, o *options, c *client.Client) error {
 		return err
 	}
 	show("cdc", a.GetCheck())
-	o.say("%d faults", faults)
-	if faults > 0 {
+	if o.json() {
+		if err := printJSON(faults); err != nil {
+			return err
+		}
+	}
+	o.say("%d faults", len(faults))
+	if len(faults) > 0 {
 		return codeError{1}
 	}
 	return nil

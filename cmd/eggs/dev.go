@@ -54,7 +54,12 @@ same --data goes on with it.
 
 Exit codes: 0 stopped, 1 failure, 2 usage.`,
 		Example: "  eggs dev --nodes 3 --mount /tmp/mnt",
-		RunE:    func(cmd *cobra.Command, _ []string) error { return d.run(cmd.Context()) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := refuseFlags(cmd, "here: see --port and --data", "cluster", "key-file"); err != nil {
+				return err
+			}
+			return d.run(cmd.Context())
+		},
 	}
 	cmd.Flags().IntVar(&d.nodes, "nodes", 3, "how many nodes, 1 to 9")
 	cmd.Flags().StringVar(&d.data, "data", "", "folder of the nodes' data (default: a new one, removed at the end)")

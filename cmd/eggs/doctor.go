@@ -51,9 +51,6 @@ Exit codes: 0 nothing fails, 1 something does, 2 usage.`,
 			if asJSON {
 				o.output = "json"
 			}
-			if !o.json() && o.output != "table" {
-				return usageError{fmt.Errorf("-o %s: must be table or json", o.output)}
-			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), doctorTime)
 			defer cancel()
 			all := o.examine(ctx)

@@ -44,6 +44,15 @@ second later for each level, up to five where files are written all the time.
 
 ` + exitCodes,
 		Example: "  eggs du /home\n  eggs du -s /home /scratch\n  eggs du -d 3 -o json / | jq 'sort_by(.bytes)'",
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if depth < 0 {
+				return usageError{fmt.Errorf("--depth %d: must not be negative", depth)}
+			}
+			if sum && depth > 0 {
+				return refuseFlags(cmd, "with --summary", "depth")
+			}
+			return nil
+		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			if len(paths) == 0 {
 				paths = []string{"/"}

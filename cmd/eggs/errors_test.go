@@ -16,12 +16,7 @@ import (
 // TestErrorsInWords: an error is one sentence, with the path that was given, and without the steps that met it.
 func TestErrorsInWords(t *testing.T) {
 	ctx, c, o := t.Context(), releases(t), &options{quiet: true, output: "json"}
-	pause := func() eggs.Time {
-		time.Sleep(2 * time.Millisecond)
-		defer time.Sleep(2 * time.Millisecond)
-		return eggs.TimeOf(time.Now())
-	}
-	at := pause()
+	at := eggs.TimeOf(time.Now())
 	for _, err := range []error{
 		move(eggsfs.New(c), "/notes", "/old", false),
 		remove(eggsfs.New(c), "/releases", true), makeDir(eggsfs.New(c), "/releases/5", true),

@@ -22,38 +22,48 @@ func eventsCommand(o *options) *cobra.Command {
 each node keeps its last hundred since it started. With --follow it goes on.
 
 ` + exitCodes,
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
-			newest := int64(0)
-			for {
-				st, err := c.ClusterStatus(ctx)
-				if err != nil {
-					return err
-				}
-				all := eventsOf(st, newest)
-				if len(all) > last {
-					all = all[len(all)-last:]
-				}
-				if err := showEvents(o, all, follow); err != nil {
-					return err
-				}
-				if len(all) > 0 {
-					newest = all[len(all)-1].Nanoseconds
-				}
-				if !follow {
-					return nil
-				}
-				last = 1 << 30
-				select {
-				case <-ctx.Done():
-					return nil
-				case <-time.After(time.Second):
-				}
+		PreRunE: func(*cobra.Command, []string) error {
+			if last < 0 {
+				return usageError{fmt.Errorf("--last %d: must not be negative", last)}
 			}
+			return nil
+		},
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+			return watchEvents(ctx, o, c.ClusterStatus, last, follow)
 		}),
 	}
 	cmd.Flags().IntVarP(&last, "last", "n", 100, "how many")
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "go on until Ctrl-C")
 	return cmd
+}
+
+// watchEvents prints the last events, and with follow each later one until the context ends.
+func watchEvents(
+	ctx context.Context, o *options, status func(context.Context) (*client.ClusterStatus, error), last int, follow bool,
+) error {
+	newest := int64(0)
+	for {
+		st, err := status(ctx)
+		if err != nil {
+			return err
+		}
+		all := eventsOf(st, newest)
+		if err := showEvents(o, all[max(len(all)-last, 0):], follow); err != nil {
+			return err
+		}
+		if len(all) > 0 {
+			newest = all[len(all)-1].Nanoseconds
+		}
+		if !follow {
+			return nil
+		}
+		last = 1 << 30
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+		}
+	}
 }
 
 type shownEvent struct {

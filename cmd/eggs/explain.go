@@ -171,6 +171,9 @@ func (e *explainer) below(ctx context.Context, p string, recursive bool) ([]*exp
 	if err != nil {
 		return nil, err
 	}
+	if e.check && !recursive && a.ID.IsDir() {
+		return nil, withAdvice(errorAt(p, eggs.IsDir), "give -r to check the files below it")
+	}
 	if !recursive || a.ID.Kind() == eggs.KindFile {
 		x, err := e.file(ctx, p, a)
 		return []*explained{x}, err

@@ -41,11 +41,14 @@ With -o json each line but the first and last is an object of the list.
 			if err == nil {
 				err = cmd.Flags().Parse(a)
 			}
-			if help || errors.Is(err, pflag.ErrHelp) {
-				return cmd.Help()
-			}
 			if err != nil {
 				return usageError{fmt.Errorf("find: %w", err)}
+			}
+			if help {
+				return pflag.ErrHelp
+			}
+			if print0 && o.json() {
+				return usageError{errors.New("find: --print0 is not supported with -o json")}
 			}
 			if i := slices.IndexFunc(cmd.Flags().Args(), isOperator); i >= 0 {
 				return usageError{fmt.Errorf("find: there is no %q here: what is printed meets all conditions",

@@ -37,7 +37,7 @@ func (t *findTests) addFlags(f *pflag.FlagSet) {
 	f.Var(&t.size, "size", "files of this size")
 	f.Var(&t.days, "mtime", "what was changed so many days ago")
 	f.Var(&t.minutes, "mmin", "what was changed so many minutes ago")
-	f.StringVar(&t.newer, "newer", "", "what was changed later than this `PATH` of the file system")
+	f.Var((*nonEmptyFlag)(&t.newer), "newer", "what was changed later than this `PATH` of the file system")
 	f.BoolVar(&t.empty, "empty", false, "empty files and directories")
 	t.maxDepth = math.MaxUint32
 	f.Var(&t.maxDepth, "maxdepth", "only so many levels below PATH")

@@ -42,6 +42,9 @@ program that will have it, so that you know which one to revoke.
 			if role != "client" && role != "reader" {
 				return usageError{fmt.Errorf("--role %s: must be client or reader", role)}
 			}
+			if file == "json" || file == "table" || file == "-" {
+				return usageError{fmt.Errorf("-o %s: this verb takes the path of the new key file, as ./%[1]s", file)}
+			}
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				to := cmp.Or(file, a[0]+".key")
 				k, err := c.MakeKey(ctx, role, a[0], to)

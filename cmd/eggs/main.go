@@ -47,11 +47,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), ends...)
 	context.AfterFunc(ctx, stop) // the second signal ends the process at once
-	err := newRoot().ExecuteContext(ctx)
-	if err == nil {
-		err = stdout.err
-	}
-	os.Exit(report(err))
+	os.Exit(report(execute(ctx, os.Args[1:])))
 }
 
 // report prints an error and returns its exit code.

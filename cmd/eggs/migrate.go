@@ -51,25 +51,31 @@ func migrate(ctx context.Context, o *options, c *client.Client, disks []string, 
 	}
 	if len(chosen) == 0 {
 		o.say("no disk is leaving")
-		return nil
+		return printMigrated(o, repair.MigratorStats{})
 	}
 	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: limit})
 	stop := tellProgress(ctx, o, func(took time.Duration) string { return migrateLine(m.Stats(), took) })
 	st, err := m.Once(ctx, chosen)
 	stop()
-	if o.json() {
-		if perr := printJSON(map[string]uint64{
-			"spans": st.Spans, "blocks": st.Blocks, "bytes": st.Bytes, "rebuilt": st.Rebuilt,
-			"failed": st.Failed, "lost_spans": st.Lost,
-		}); err == nil {
-			err = perr
-		}
+	if perr := printMigrated(o, st); err == nil {
+		err = perr
 	}
 	o.say("%d blocks of %d spans have new places, %d of them rebuilt", st.Blocks, st.Spans, st.Rebuilt)
 	if err != nil {
 		return partlyError{err}
 	}
 	return nil
+}
+
+// printMigrated prints the totals, if JSON is asked for.
+func printMigrated(o *options, st repair.MigratorStats) error {
+	if !o.json() {
+		return nil
+	}
+	return printJSON(map[string]uint64{
+		"spans": st.Spans, "blocks": st.Blocks, "bytes": st.Bytes, "rebuilt": st.Rebuilt,
+		"failed": st.Failed, "lost_spans": st.Lost,
+	})
 }
 
 func parseRate(s string) (int64, error) {

@@ -34,9 +34,24 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 	f.Var(cluster, "cluster", "addresses of any nodes, ADDR[,ADDR…] (EGGS_CLUSTER)")
 	f.StringVar(&o.keyFile, "key-file", "", "the cluster's key (EGGS_KEY_FILE, then "+
 		"$XDG_CONFIG_HOME/eggsfs/cluster.key, then /etc/eggsfs/cluster.key)")
-	f.StringVarP(&o.output, "output", "o", "table", "table or json")
+	o.output = "table"
+	f.VarP((*outputFlag)(&o.output), "output", "o", "table or json")
 	f.BoolVarP(&o.quiet, "quiet", "q", false, "no talk, no progress")
 	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long one request waits through a failover")
+}
+
+// outputFlag is the flag --output.
+type outputFlag string
+
+func (f *outputFlag) Type() string   { return "string" }
+func (f *outputFlag) String() string { return string(*f) }
+
+func (f *outputFlag) Set(text string) error {
+	if text != "table" && text != "json" {
+		return errors.New("must be table or json")
+	}
+	*f = outputFlag(text)
+	return nil
 }
 
 func (o *options) json() bool { return o.output == "json" }
@@ -58,8 +73,8 @@ func (o *options) openToLook(ctx context.Context) (*client.Client, error) {
 
 // open connects to the cluster. If no node answers, it says so and waits, since all may be restarting.
 func (o *options) open(ctx context.Context) (*client.Client, error) {
-	if o.output != "table" && o.output != "json" {
-		return nil, usageError{fmt.Errorf("-o %s: must be table or json", o.output)}
+	if o.timeout < 0 {
+		return nil, usageError{fmt.Errorf("--timeout %s: must not be negative", o.timeout)}
 	}
 	if _, bounded := ctx.Deadline(); !bounded {
 		patience := time.AfterFunc(firstAnswer, func() {

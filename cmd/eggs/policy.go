@@ -127,6 +127,7 @@ var fileKinds = map[string]bool{"changeable": true, "write-once": true, "inherit
 
 func parsePolicies(list []string) (p *wire.Policies, clear uint32, limit limits, err error) {
 	p = &wire.Policies{}
+	var set uint32 // as clear
 	for _, s := range list {
 		name, value, _ := strings.Cut(s, "=")
 		t, ok := tags[name]
@@ -138,9 +139,13 @@ func parsePolicies(list []string) (p *wire.Policies, clear uint32, limit limits,
 		case value == "inherit":
 			clear |= t.clear
 		default:
+			set |= t.clear
 			if err = t.parse(p, value); err != nil {
 				err = fmt.Errorf("policy: %s: %w", name, err)
 			}
+		}
+		if err == nil && set&clear != 0 {
+			err = fmt.Errorf("policy: %s is given both a value and inherit", name)
 		}
 		if err != nil {
 			return nil, 0, limit, err

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs"
 	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 func putCommand(o *options) *cobra.Command {
@@ -51,6 +52,9 @@ with a copy that was interrupted. What can't be copied is told, and the rest goe
 				name, err := destination(fsys, a[1], filepath.Base(a[0]))
 				if err != nil {
 					return err
+				}
+				if a[0] == "-" && path.Base(name) != path.Base(a[1]) {
+					return withAdvice(errorAt(a[1], eggs.IsDir), "standard input needs the name of a file")
 				}
 				dir, err := attrOf(fsys, path.Dir("/"+name))
 				if err != nil {

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -24,7 +27,7 @@ func restoreCommand(o *options) *cobra.Command {
 		Args: args(cobra.MinimumNArgs(1)),
 		Long: `restore makes DIR, on this machine, the data folder of the first node of a cluster that goes
 on from the backup in FILE. All nodes of the old cluster must have stopped, and must not come back as
-they were. FLAGS are eggsnode's; it remembers them. Then:
+they were. FLAGS are eggsnode's; it warns of those that it does not remember. Then:
 
   1  eggsnode --data DIR                          the first node, with all names and small files
   2  eggsnode --data NEW --join … --disk OLD      the others, each new, with the disks of the old ones
@@ -46,7 +49,18 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 			if check {
 				return checkBackup(o, a[0])
 			}
-			return restoreHere(cmd.Context(), a[0], data, a[1:])
+			if !slices.ContainsFunc(a[1:], func(flag string) bool { return strings.HasPrefix(flag, "--key-file") }) {
+				if err := refuseFlags(cmd, `before "--": the node's flags come after it`, "key-file"); err != nil {
+					return err
+				}
+			}
+			if !o.json() {
+				return restoreHere(cmd.Context(), stdout, a[0], data, a[1:])
+			}
+			if err := restoreHere(cmd.Context(), io.Discard, a[0], data, a[1:]); err != nil {
+				return err
+			}
+			return checkBackup(o, a[0])
 		},
 	}
 	cmd.Flags().StringVar(&data, "data", "", "folder to make")
@@ -76,13 +90,13 @@ func checkBackup(o *options, name string) error {
 }
 
 // restoreHere runs eggsnode, which knows the format of a data folder.
-func restoreHere(ctx context.Context, file, data string, flags []string) error {
+func restoreHere(ctx context.Context, out io.Writer, file, data string, flags []string) error {
 	bin, err := nodeBinary()
 	if err != nil {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, bin, append([]string{"--data", data, "--restore", file}, flags...)...)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout, cmd.Stderr = out, os.Stderr
 	err = cmd.Run()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() > 0 {

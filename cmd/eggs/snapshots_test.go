@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -29,22 +30,28 @@ func write(t *testing.T, c *client.Client, dir eggs.InodeID, name, text string) 
 	}
 }
 
+// nextMillisecond returns when the clock has passed the next full millisecond, to which snapshots rounds times up.
+func nextMillisecond() {
+	for next := time.Now().Truncate(time.Millisecond).Add(time.Millisecond); !time.Now().After(next); {
+		runtime.Gosched()
+	}
+}
+
 // TestSnapshotsAndUndelete: what snapshots prints can be given to --at, and undelete's exit codes say whether all,
 // a part or nothing came back.
 func TestSnapshotsAndUndelete(t *testing.T) {
 	ctx := context.Background()
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	write(t, c, eggs.Root, "f", "first")
-	time.Sleep(3 * time.Millisecond)
+	nextMillisecond()
 	write(t, c, eggs.Root, "f", "second")
-	time.Sleep(3 * time.Millisecond)
+	nextMillisecond()
 	for _, name := range []string{"g", "h"} {
 		write(t, c, eggs.Root, name, name)
 		if err := c.Unlink(ctx, eggs.Root, name, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
-	time.Sleep(3 * time.Millisecond)
 
 	items, err := versionsAt(ctx, c, "/f")
 	if err != nil || len(items) != 2 || items[0].State != "replaced" || items[1].State != "current" || items[0].Size != 5 {

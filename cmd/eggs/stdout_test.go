@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -19,14 +20,11 @@ func TestLostOutput(t *testing.T) {
 	defer full.Close()
 	was, out := os.Stdout, *stdout
 	defer func() { os.Stdout, *stdout = was, out }()
-	os.Stdout, *stdout = full, output{}
-	root := newRoot()
-	root.SetArgs([]string{"version"})
-	if err := root.Execute(); err != nil {
-		t.Fatal(err)
-	}
-	if !errors.Is(stdout.err, syscall.ENOSPC) {
-		t.Fatalf("the words are lost, and the command says %v", stdout.err)
+	for _, line := range []string{"version", "help", "ls --help", "completion bash"} {
+		os.Stdout, *stdout = full, output{}
+		if err := execute(t.Context(), strings.Fields(line)); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("eggs %s: the output is lost, and the command returns %v", line, err)
+		}
 	}
 }
 

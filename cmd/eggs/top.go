@@ -30,9 +30,6 @@ With --mount it shows what the kernel asks a mount that was started with --metri
 			if every < 100*time.Millisecond {
 				return usageError{fmt.Errorf("--every %v: must be at least 100ms", every)}
 			}
-			if o.output != "table" && o.output != "json" {
-				return usageError{fmt.Errorf("-o %s: must be table or json", o.output)}
-			}
 			if mount != "" {
 				look := func(ctx context.Context) (*mountWork, error) { return askMount(ctx, mount) }
 				return follow(cmd.Context(), o, every, look, mountReportOf)
@@ -42,7 +39,7 @@ With --mount it shows what the kernel asks a mount that was started with --metri
 			}).connectedBy(o.openToLook)(cmd, a)
 		},
 	}
-	cmd.Flags().StringVar(&mount, "mount", "", "HOST:PORT that a mount has for --metrics")
+	cmd.Flags().Var((*nonEmptyFlag)(&mount), "mount", "HOST:PORT that a mount has for --metrics")
 	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "the time that is looked at")
 	return cmd
 }

@@ -198,10 +198,9 @@ func TestInterruptedCopy(t *testing.T) {
 		return len(items)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error)
+	done := make(chan error, 1)
 	go func() { done <- o.putAll(ctx, c, []string{src + "/."}, "/d", false) }()
-	for there() == 0 {
-		time.Sleep(time.Millisecond)
+	for there() == 0 && len(done) == 0 { // each call waits for the cluster's answer
 	}
 	cancel()
 	if err := <-done; err != nil && !errors.Is(err, context.Canceled) {

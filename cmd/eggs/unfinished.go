@@ -46,10 +46,11 @@ func (o *options) withUnfinished(cmd *cobra.Command) *cobra.Command {
 		if !*unfinished {
 			return run(cmd, paths)
 		}
-		for _, name := range []string{"recursive", "at"} {
-			if cmd.Flags().Changed(name) {
-				return usageError{errors.New("undelete: --unfinished does not go with --" + name)}
-			}
+		if err := refuseFlags(cmd, "with --unfinished", "recursive", "at"); err != nil {
+			return err
+		}
+		if as, _ := cmd.Flags().GetString("as"); as != "" && eggs.CheckName(as) != nil {
+			return usageError{fmt.Errorf("--as %s: must be a file name without a directory", shown(as))}
 		}
 		return o.undeleteUnfinished(cmd, append(paths, "/")[0], len(paths) == 0)
 	}
@@ -62,14 +63,20 @@ func (o *options) undeleteUnfinished(cmd *cobra.Command, at string, all bool) er
 		return err
 	}
 	return withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+		list := func(dir eggs.InodeID) error {
+			if err := refuseFlags(cmd, "when --unfinished lists a directory", "as", "replace"); err != nil {
+				return err
+			}
+			return o.listUnfinished(ctx, c, dir)
+		}
 		if all {
-			return o.listUnfinished(ctx, c, 0)
+			return list(0)
 		}
 		fsys := eggsfs.New(c).WithContext(ctx)
 		a, err := attrOf(fsys, at)
 		switch {
 		case err == nil && a.ID.IsDir():
-			return o.listUnfinished(ctx, c, a.ID)
+			return list(a.ID)
 		case err != nil && !errors.Is(err, eggs.NotExist):
 			return err
 		}

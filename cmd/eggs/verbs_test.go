@@ -87,9 +87,7 @@ func runVerb(t *testing.T, said string, args []string) (code int, out string) {
 	outWas, errWas := os.Stdout, os.Stderr
 	defer func() { os.Stdout, os.Stderr = outWas, errWas }()
 	os.Stdout, os.Stderr = f, f
-	root := newRoot()
-	root.SetArgs(args)
-	code = report(root.ExecuteContext(t.Context()))
+	code = report(execute(t.Context(), args))
 	text, err := os.ReadFile(said)
 	if err != nil {
 		t.Fatal(err)

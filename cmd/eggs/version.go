@@ -9,13 +9,19 @@ import (
 	"eggsfs/wire"
 )
 
-func versionCommand() *cobra.Command {
+func versionCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use: "version", Short: "print the version, and the protocols that are spoken", Args: args(cobra.NoArgs),
 		Long: `version is about this binary. 'eggs status' shows the protocol that the cluster has come to, and
 'eggs node list' each node's version and newest protocol.`,
-		Run: func(*cobra.Command, []string) {
+		RunE: func(*cobra.Command, []string) error {
+			if o.json() {
+				return printJSON(map[string]any{
+					"version": eggs.BuildVersion, "min_protocol": wire.MinVersion, "max_protocol": wire.MaxVersion,
+				})
+			}
 			fmt.Fprintf(stdout, "eggs %s, protocol %d to %d\n", eggs.BuildVersion, wire.MinVersion, wire.MaxVersion)
+			return nil
 		},
 	}
 }

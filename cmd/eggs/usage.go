@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// execute runs a command line. Where cobra would print the help and succeed although the line asks for something else,
+// it returns a usageError. It also fails if a write to standard output has failed.
+func execute(ctx context.Context, line []string) error {
+	root := newRoot()
+	root.SetArgs(line)
+	root.SetOut(stdout)
+	var refused error
+	printHelp := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, line []string) {
+		if refused = checkHelp(cmd, line); refused == nil {
+			printHelp(cmd, line)
+		}
+	})
+	root.InitDefaultHelpCmd()
+	for _, cmd := range root.Commands() {
+		if cmd.Name() == "help" {
+			cmd.Args = args(checkTopic)
+		}
+	}
+	if err := root.ExecuteContext(ctx); err != nil {
+		return err
+	}
+	if refused != nil {
+		return usageError{refused}
+	}
+	return stdout.err
+}
+
+// checkHelp fails if the help is not what a command line asks for. -h asks for it only when the verb has no arguments
+// and none of its own flags: in "du -sh", "ls -lh" and "chown -h" it is meant as in the system's commands.
+func checkHelp(cmd *cobra.Command, line []string) error {
+	flags := cmd.Flags()
+	if !cmd.Runnable() && flags.NArg() > 0 {
+		return fmt.Errorf("unknown command %q for %q", flags.Arg(0), cmd.CommandPath())
+	}
+	if !flags.Changed("help") || slices.Contains(line, "--help") || slices.Contains(line, "-help") {
+		return nil
+	}
+	alone := flags.NArg() == 0
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { alone = alone && (!f.Changed || f.Name == "help") })
+	if alone {
+		return nil
+	}
+	return fmt.Errorf("%s: -h is not supported with arguments or other flags; --help prints the help", cmd.Name())
+}
+
+// checkTopic fails if the arguments of "eggs help" do not name a verb.
+func checkTopic(help *cobra.Command, words []string) error {
+	cmd, rest, err := help.Root().Find(words)
+	if err == nil && len(rest) > 0 && !cmd.Runnable() {
+		return fmt.Errorf("unknown command %q for %q", rest[0], cmd.CommandPath())
+	}
+	return err
+}
+
+// refuseFlags fails if one of the named flags is given. It is for flags that would have no effect; when says when.
+func refuseFlags(cmd *cobra.Command, when string, names ...string) error {
+	for _, name := range names {
+		if cmd.Flags().Changed(name) {
+			return usageError{fmt.Errorf("%s: --%s is not supported %s", cmd.Name(), name, when)}
+		}
+	}
+	return nil
+}
+
+// nonEmptyFlag is a string that selects what a verb works on. It refuses "", which a script passes when its variable is
+// not set, and with which the verb would work on something else.
+type nonEmptyFlag string
+
+func (f *nonEmptyFlag) Type() string   { return "string" }
+func (f *nonEmptyFlag) String() string { return string(*f) }
+
+func (f *nonEmptyFlag) Set(text string) error {
+	if text == "" {
+		return errors.New("must not be empty")
+	}
+	*f = nonEmptyFlag(text)
+	return nil
+}

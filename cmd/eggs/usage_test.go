@@ -1,0 +1,137 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/backup"
+	"eggsfs/internal/testing/memcluster"
+)
+
+// withCluster starts a cluster in memory, has the variables name it, and changes to an empty working directory. It
+// returns a function that runs a command line.
+func withCluster(t *testing.T) func(line string) (code int, out string) {
+	w := memcluster.New(t, memcluster.Config{})
+	dir := t.TempDir()
+	key := filepath.Join(dir, "key")
+	if err := os.WriteFile(key, w.Key.Text(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("EGGS_CLUSTER", w.Nodes[0].Addr)
+	t.Setenv("EGGS_KEY_FILE", key)
+	t.Chdir(t.TempDir())
+	return func(line string) (int, string) { return runVerb(t, filepath.Join(dir, "out"), strings.Fields(line)) }
+}
+
+// TestUnsupportedIsRefused: a command line of which a part would have no effect fails, and names that part.
+func TestUnsupportedIsRefused(t *testing.T) {
+	run := withCluster(t)
+	for _, x := range []struct {
+		line, want string
+		code       int
+	}{
+		{"du -sh", "-h is not supported", exitUsage},
+		{"du -h /", "-h is not supported", exitUsage},
+		{"ls -lh", "-h is not supported", exitUsage},
+		{"chown -h 1 /", "-h is not supported", exitUsage},
+		{"find / -h", "-h is not supported", exitUsage},
+		{"policy sett / snapshot=0", `unknown command "sett"`, exitUsage},
+		{"key revok ci", `unknown command "revok"`, exitUsage},
+		{"node rm a", `unknown command "rm"`, exitUsage},
+		{"completion tcsh", `unknown command "tcsh"`, exitUsage},
+		{"-- ls", `unknown command "ls"`, exitUsage},
+		{"help nothing", `unknown command "nothing"`, exitUsage},
+		{"help node rm", `unknown command "rm"`, exitUsage},
+		{"version -o yaml", "must be table or json", exitUsage},
+		{"find -o yaml", "must be table or json", exitUsage},
+		{"ls --timeout -1s", "must not be negative", exitUsage},
+		{"du -s -d 2", "--depth is not supported with --summary", exitUsage},
+		{"du -d -1", "must not be negative", exitUsage},
+		{"events -n -1", "must not be negative", exitUsage},
+		{"find -print0 -o json", "--print0 is not supported", exitUsage},
+		{"find -newer=", "must not be empty", exitUsage},
+		{"gc --transient=", "must not be empty", exitUsage},
+		{"undelete --as= /f", "must not be empty", exitUsage},
+		{"undelete --unfinished --replace", "--replace is not supported", exitUsage},
+		{"undelete --unfinished --as g /", "--as is not supported", exitUsage},
+		{"undelete --unfinished --as d/g /f", "without a directory", exitUsage},
+		{"policy set / snapshot=1h snapshot=inherit", "both a value and inherit", exitUsage},
+		{"backup -", `"-" is not supported`, exitUsage},
+		{"restore file --data d --key-file k", "--key-file is not supported", exitUsage},
+		{"-o json key make --role reader ci", "path of the new key file", exitUsage},
+		{"dev --nodes 0 --key-file k", "--key-file is not supported", exitUsage},
+		{"put - /", "standard input needs the name of a file", exitFailure},
+	} {
+		if code, out := run(x.line); code != x.code || !strings.Contains(out, x.want) {
+			t.Errorf("eggs %s: exit code %d, want %d and %q; it printed %.200q", x.line, code, x.code, x.want, out)
+		}
+	}
+}
+
+// TestHelpIsPrinted: the ways to ask for the help succeed.
+func TestHelpIsPrinted(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "out")
+	for _, line := range []string{
+		"-h", "help", "node", "node -h", "help node list", "du -h", "--cluster a du -h", "du -s / --help", "find -h",
+		"find / -help",
+	} {
+		if code, out := runVerb(t, out, strings.Fields(line)); code != exitOK || !strings.Contains(out, "Usage:") {
+			t.Errorf("eggs %s: exit code %d; it printed %.200q", line, code, out)
+		}
+	}
+}
+
+// TestJSONOutput: with -o json a verb that reports something prints JSON, also when there is nothing to report.
+func TestJSONOutput(t *testing.T) {
+	run := withCluster(t)
+	for _, line := range []string{"version", "check", "migrate"} {
+		if code, out := run(line + " -o json"); code != exitOK || !json.Valid([]byte(out)) {
+			t.Errorf("eggs %s -o json: exit code %d; it printed %q", line, code, out)
+		}
+	}
+}
+
+// TestExplainCheckOfDirectory: without -r, --check of a directory would verify no block.
+func TestExplainCheckOfDirectory(t *testing.T) {
+	e := &explainer{c: memcluster.New(t, memcluster.Config{}).Client(), check: true}
+	if _, err := e.below(t.Context(), "/", false); !errors.Is(err, eggs.IsDir) {
+		t.Errorf("got %v, want IsDir", err)
+	}
+}
+
+// TestBackupToPipe: the name of a backup is not appended to the backup.
+func TestBackupToPipe(t *testing.T) {
+	out := captureStdout(t, func() {
+		if err := tellBackup(&options{quiet: true}, fmt.Sprint("/dev/fd/", os.Stdout.Fd()), backup.Totals{}); err != nil {
+			t.Error(err)
+		}
+	})
+	if out != "" {
+		t.Errorf("%q was appended", out)
+	}
+}
+
+// captureStdout runs do with a pipe as standard output, and returns what it wrote, which must fit into the pipe.
+func captureStdout(t *testing.T, do func()) string {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	defer func(was *os.File) { os.Stdout = was }(os.Stdout)
+	os.Stdout = w
+	do()
+	w.Close()
+	out, err := io.ReadAll(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(out)
+}
