@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -131,7 +132,7 @@ func (s *settings) config() (node.Config, error) {
 		}
 	}
 	if s.given["reserve"] != nil {
-		cfg.Reserve = r.size("reserve", false)
+		cfg.Reserve = max(r.size("reserve", false), 1) // 0 is the default in node.Config
 	}
 	cfg.RepairRate, cfg.ScrubRate = r.rate("repair-rate"), r.rate("scrub-rate")
 	if r.err != nil {
@@ -141,8 +142,13 @@ func (s *settings) config() (node.Config, error) {
 	if cfg.Logger, err = newLogger(os.Stderr, r.word("log-format"), r.word("log-level")); err != nil {
 		return cfg, err
 	}
-	if err := cfg.Validate(); err != nil {
+	s.noteZero("replicas", cfg.Replicas == 0)
+	s.noteZero("gc-interval", cfg.GCInterval == 0)
+	if err := cmp.Or(cfg.Validate(), s.checkRestore()); err != nil {
 		return cfg, err
+	}
+	for _, text := range s.ignored(&cfg) {
+		cfg.Logger.Warn(text)
 	}
 	return cfg, s.firstStart(&cfg)
 }
@@ -169,7 +175,7 @@ func (s *settings) firstStart(cfg *node.Config) error {
 		for _, odd := range s.odd {
 			cfg.Logger.Warn(odd)
 		}
-		return nil
+		return s.checkReplicas(cfg.Replicas, known["replicas"])
 	}
 	if len(s.odd) > 0 {
 		return errors.New(s.odd[0])

@@ -31,7 +31,8 @@ type settings struct {
 	given map[string]*setting
 	// blank has the lists that were given without a value. They set nothing, which is probably a mistake.
 	blank map[string]*setting
-	// odd has a message for each unknown variable that looks like a setting.
+	// odd has a message for each unknown variable that looks like a setting, and for each value that has no effect.
+	// They prevent a first start. A later one logs them, so that a node which ran with them still starts.
 	odd []string
 }
 

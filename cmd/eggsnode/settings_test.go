@@ -101,6 +101,7 @@ func TestSettingsAsWritten(t *testing.T) {
 		{"reserve: 2GiB", "", "", reserve, "2.0 GiB"},
 		{"reserve: 1_048_576", "", "", reserve, "1.0 MiB"},
 		{"reserve: 2,048 MiB", "", "", reserve, "2.0 GiB"},
+		{"reserve: 0", "", "", reserve, "1 B"},
 		{"repair-rate: 8 MiB/s", "", "", rate, "8.0 MiB/s"},
 		{"repair-rate: 0", "", "", rate, "no limit"},
 		{"http: off", "", "", http, "off"},
@@ -157,6 +158,9 @@ func TestSettingsRefused(t *testing.T) {
 		{"reserve: 5 %", "", "", []string{"reserve 5 %", "1.5 GiB"}},
 		{"block-services: none", "", "", []string{"block-services none", "whole number"}},
 		{"replicas: 3.5", "", "", []string{"replicas 3.5", "whole number"}},
+		{"replicas: 0", "", "", []string{"replicas", "n.yaml:1", "0 is not supported"}},
+		{"", "", "--gc-interval=0s", []string{"--gc-interval", "0 is not supported"}},
+		{"", "", "--restore=", []string{"--restore", "backup file"}},
 		{"unsafe-test-knobs: maybe", "", "", []string{"unsafe-test-knobs maybe", "true or false"}},
 		{"disks: /d1", "", "", []string{"line 1", `unknown key "disks"`, `did you mean "disk"?`}},
 		{"lisen: a:1", "", "", []string{`did you mean "listen"?`}},
@@ -211,6 +215,50 @@ func TestKnownFolder(t *testing.T) {
 		}
 		if _, _, err := given(t, "join:", nil, []string{"--data", data}); err != nil {
 			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+// TestReplicasOnLaterStart: --replicas has an effect at the first start only. Later it may stay as it was, and another
+// value is refused.
+func TestReplicasOnLaterStart(t *testing.T) {
+	data := t.TempDir()
+	identity := `{"format": 1, "node": "00000000000000a0", "replicas": 3}`
+	if err := os.WriteFile(filepath.Join(data, "node.json"), []byte(identity), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := given(t, "replicas: 3", nil, []string{"--data", data}); err != nil {
+		t.Error("the same value:", err)
+	}
+	_, _, err := given(t, "replicas: 5", nil, []string{"--data", data})
+	if err == nil || !strings.Contains(err.Error(), "eggs cluster set replicas=5") {
+		t.Error("another value:", err)
+	}
+}
+
+// TestRestoreWithCheck: --check would succeed without looking at the backup.
+func TestRestoreWithCheck(t *testing.T) {
+	if _, _, err := given(t, "", nil, []string{"--restore", "file", "--check"}); err == nil {
+		t.Error("accepted")
+	}
+}
+
+// TestIgnoredSettings: valid settings that another one overrides get a warning.
+func TestIgnoredSettings(t *testing.T) {
+	for line, want := range map[string]string{
+		"--disk /d --block-services 4":                  "--block-services",
+		"--restore file --reserve 1MiB --listen a:1":    "--reserve",
+		"--restore file --replicas 5":                   "--replicas",
+		"--disk /d --block-services 0 --reserve 1MiB":   "",
+		"--restore file --block-services 4 --http off ": "",
+	} {
+		cfg, s, err := given(t, "", nil, strings.Fields(line))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := s.ignored(&cfg)
+		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.HasPrefix(got[0], want)) {
+			t.Errorf("%s: warnings %q, want one about %q", line, got, want)
 		}
 	}
 }

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+
+	"eggsfs/internal/node"
+)
+
+// noteZero notes a setting that was given as 0, which node.Config would replace by the default.
+func (s *settings) noteZero(name string, zero bool) {
+	if set := s.given[name]; set != nil && zero {
+		s.odd = append(s.odd, fmt.Sprintf("%s (%s): 0 is not supported; leave it out for the default", name, set.from))
+	}
+}
+
+// checkRestore fails for a --restore that would restore nothing.
+func (s *settings) checkRestore() error {
+	file, _ := s.flags.GetString("restore")
+	check, _ := s.flags.GetBool("check")
+	switch {
+	case file == "" && s.flags.Changed("restore"):
+		return errors.New("--restore needs a backup file")
+	case file != "" && check:
+		return errors.New("--check is not supported with --restore; 'eggs restore --check' verifies a backup")
+	}
+	return nil
+}
+
+// checkReplicas fails if a later start changes --replicas, which only the cluster's first start uses.
+func (s *settings) checkReplicas(replicas int, remembered string) error {
+	if replicas == 0 || strconv.Itoa(replicas) == remembered {
+		return nil
+	}
+	return fmt.Errorf("replicas (%s) has no effect after the first start: leave it out, and run "+
+		"'eggs cluster set replicas=%d'", s.given["replicas"].from, replicas)
+}
+
+// ignored returns a warning for each valid setting that another one overrides. They are not refused, since scripts give
+// the same settings to all nodes, and to both a restore and the start after it.
+func (s *settings) ignored(cfg *node.Config) (warnings []string) {
+	if len(cfg.Disks) > 0 && cfg.BlockServices > 0 {
+		warnings = append(warnings, "--block-services is ignored, since --disk is given")
+	}
+	if !s.flags.Changed("restore") {
+		return warnings
+	}
+	if s.flags.Changed("replicas") {
+		warnings = append(warnings, "--replicas is ignored: the backup has that setting; see 'eggs cluster set'")
+	}
+	for _, name := range []string{"reserve", "gc-interval", "repair-rate", "scrub-rate", "pprof"} {
+		if s.flags.Changed(name) {
+			warnings = append(warnings, "--"+name+" is not remembered: give it again when the node starts")
+		}
+	}
+	return warnings
+}
