@@ -2,7 +2,9 @@ package eggsfs
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"syscall"
@@ -128,6 +130,11 @@ func (f *FS) Chmod(name string, mode fs.FileMode) error {
 // Chown changes the owner of a file or directory. An id of -1 stays as it is. As by chown(2), a file loses its
 // set-user-id and set-group-id bits.
 func (f *FS) Chown(name string, uid, gid int) error {
+	for _, n := range []int{uid, gid} {
+		if n < -1 || int64(n) >= math.MaxUint32 {
+			return f.fail("chown", name, eggs.E("", eggs.Invalid, fmt.Sprintf("id %d is out of range", n)))
+		}
+	}
 	return f.set("chown", name, func(a client.Attr) client.SetAttr {
 		s := client.SetAttr{UID: id(uid), GID: id(gid)}
 		if mode := a.Mode &^ (syscall.S_ISUID | syscall.S_ISGID); !a.ID.IsDir() && mode != a.Mode {
@@ -145,8 +152,14 @@ func id(n int) *uint32 {
 	return &u
 }
 
-// Chtimes changes the times of a file or directory. A zero time.Time leaves the time as it is.
+// Chtimes changes the times of a file or directory. A zero time.Time leaves the time as it is. Times before 1677
+// and after 2262 can't be stored, and fail with [eggs.Invalid].
 func (f *FS) Chtimes(name string, atime, mtime time.Time) error {
+	for _, t := range []time.Time{atime, mtime} {
+		if !t.IsZero() && !eggs.TimeOf(t).Std().Equal(t) {
+			return f.fail("chtimes", name, eggs.E("", eggs.Invalid, fmt.Sprintf("time %s is out of range", t)))
+		}
+	}
 	return f.set("chtimes", name, func(client.Attr) client.SetAttr {
 		return client.SetAttr{Atime: timeOf(atime), Mtime: timeOf(mtime)}
 	})

@@ -58,9 +58,7 @@ func TestStandardLibrary(t *testing.T) {
 	if err := fstest.TestFS(fsys, names...); err != nil {
 		t.Error(err)
 	}
-	time.Sleep(2 * time.Millisecond)
 	then := time.Now()
-	time.Sleep(2 * time.Millisecond)
 	must(t, fsys.RemoveAll("a"), fsys.Remove("down"), fsys.WriteFile("new", nil, 0o644))
 	if err := fstest.TestFS(fsys.At(then), names...); err != nil {
 		t.Errorf("of the past: %v", err)
@@ -202,6 +200,25 @@ func TestAttributes(t *testing.T) {
 	if a := i.Sys().(*client.Attr); a.UID != 7 || a.GID != uint32(os.Getgid()) || i.Mode() != 0o600 || i.Size() != 1 {
 		t.Errorf("a file that all may read took the place of one that only its owner may: %+v, %v", a, i)
 	}
+}
+
+// TestAttributesOutOfRange: an id or a time that can't be stored is refused. Converting it would store another one,
+// such as root's id for 1<<32.
+func TestAttributesOutOfRange(t *testing.T) {
+	fsys, _ := cluster(t)
+	must(t, fsys.WriteFile("f", nil, 0o644))
+	year := func(y int) time.Time { return time.Date(y, 1, 1, 0, 0, 0, 0, time.UTC) }
+	for what, err := range map[string]error{
+		"a negative user id":    fsys.Chown("f", -2, -1),
+		"a group id of 33 bits": fsys.Chown("f", -1, 1<<32),
+		"an early access time":  fsys.Chtimes("f", year(1600), time.Time{}),
+		"a late modification":   fsys.Chtimes("f", time.Time{}, year(2300)),
+	} {
+		if !errors.Is(err, eggs.Invalid) {
+			t.Errorf("%s: %v, want Invalid", what, err)
+		}
+	}
+	must(t, fsys.Chown("f", 1<<32-2, 0), fsys.Chtimes("f", year(1678), year(2262)))
 }
 
 // TestManyEntries: a directory of many pages is listed whole and sorted, or piece by piece, and the attributes of all

@@ -94,9 +94,7 @@ func ExampleFS_At() {
 	if err := fsys.WriteFile("plan", []byte("the plan"), 0o644); err != nil {
 		log.Fatal(err)
 	}
-	time.Sleep(10 * time.Millisecond)
 	before := time.Now()
-	time.Sleep(10 * time.Millisecond)
 	if err := fsys.Remove("plan"); err != nil {
 		log.Fatal(err)
 	}
