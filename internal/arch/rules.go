@@ -17,6 +17,8 @@ var Rules = []Rule{
 	{"internal/testing/patch", nil, "knows the source as text only"},
 	{"internal/testing/seed", nil, "randomness for the tests of every package"},
 	{"internal/testing/wait", nil, "polling for the tests of every package"},
+	{"internal/testing/bubble", nil, "a false clock for the tests of every package"},
+	{"internal/testing/memnet", nil, "a network in memory; it knows no protocol"},
 	{"internal/testing/mutants/...", []string{"internal/testing/mutants", "internal/testing/patch"}, "planted bugs"},
 	{"internal/testing/whole", []string{"*"}, "a whole cluster on a false clock, for tests"},
 	{"internal/testing/sim", []string{"*"}, "the metadata's real code, on a false clock"},

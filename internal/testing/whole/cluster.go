@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/memnet"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 type Server struct {
 	c     *Cluster
 	index int // from 1
-	host  *Host
+	host  *memnet.Host
 	data  string
 	clock string // the file with the offset of its clock
 	log   *os.File
@@ -40,7 +41,7 @@ func (s *Server) String() string { return fmt.Sprint("node", s.index) }
 
 // Cluster is all nodes, the network between them, and the clients.
 type Cluster struct {
-	Net     *Network
+	Net     *memnet.Network
 	Servers []*Server
 	dir     string
 	say     func(format string, a ...any)
@@ -50,7 +51,7 @@ type Cluster struct {
 
 // NewCluster prepares n nodes below folder dir. Their logs go to folder out.
 func NewCluster(n int, seed uint64, dir, out string, say func(format string, a ...any)) (*Cluster, error) {
-	c := &Cluster{Net: NewNetwork(seed), dir: dir, say: say}
+	c := &Cluster{Net: memnet.New(seed), dir: dir, say: say}
 	for i := 1; i <= n; i++ {
 		s := &Server{
 			c: c, index: i, host: c.Net.Host(fmt.Sprintf("10.0.0.%d", i)),
@@ -79,7 +80,7 @@ func (s *Server) Shift(by time.Duration) error {
 // Start starts the node. A node without data joins the others, if there is a cluster.
 func (s *Server) Start() error {
 	cfg := node.Config{
-		Data: s.data, Listen: s.host.ip + ownPort, HTTP: s.host.ip + webPort, KeyFile: s.c.key(),
+		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
 		BlockServices: disksEach, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host,
 		TestClockFile: s.clock, UnsafeTestKnobs: true,
 		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
@@ -87,7 +88,7 @@ func (s *Server) Start() error {
 	if _, err := os.Stat(s.data); errors.Is(err, fs.ErrNotExist) && s.c.exists {
 		for _, other := range s.c.Servers {
 			if other != s {
-				cfg.Join = append(cfg.Join, other.host.ip+ownPort)
+				cfg.Join = append(cfg.Join, other.host.IP+ownPort)
 			}
 		}
 	}
@@ -185,7 +186,7 @@ func (c *Cluster) Client(ctx context.Context, timeout time.Duration) (*client.Cl
 	ip := fmt.Sprintf("10.0.1.%d", c.clients)
 	var addrs []string
 	for i := range c.Servers {
-		addrs = append(addrs, c.Servers[(i+c.clients)%len(c.Servers)].host.ip+ownPort)
+		addrs = append(addrs, c.Servers[(i+c.clients)%len(c.Servers)].host.IP+ownPort)
 	}
 	x, err := client.Open(ctx, client.Config{
 		Addrs: addrs, KeyFile: c.key(), Timeout: timeout, Network: c.Net.Host(ip),

@@ -3,9 +3,9 @@
 // a test, and no part of the product.
 //
 // A run lives in a bubble of testing/synctest. Its time stands still while any goroutine works, and jumps when all
-// wait. Nothing may wait for the world outside, so the network is in memory (see Network); nodes and clients get it as
-// a wire.Network. Files are real, best in a folder in memory. While nothing happens, a second of real time is some
-// 25 s of false time; under load it is one to five.
+// wait. Nothing may wait for the world outside, so the network is in memory (package memnet); nodes and clients get
+// it as a wire.Network. Files are real, best in a folder in memory. While nothing happens, a second of real time is
+// some 25 s of false time; under load it is one to five.
 //
 // The workloads and their checks are those of the fault harness (jepsen/workload, jepsen/check). In the end the full
 // check runs (fsck), everything is removed and collected, and nothing may be left.

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/memnet"
 )
 
 // target is the cluster that faults are applied to.
@@ -35,43 +36,43 @@ var faults = []struct {
 	{"stop", func(t *target, rng *rand.Rand) (string, func() error) { return t.down(t.someNodes(rng), t.Stop) }},
 	{"isolate", func(t *target, rng *rand.Rand) (string, func() error) {
 		s := t.leader(rng)
-		return t.paths(s.String(), Path{Cut: true}, func(from, to string) bool {
-			return from == s.host.ip || to == s.host.ip
+		return t.paths(s.String(), memnet.Path{Cut: true}, func(from, to string) bool {
+			return from == s.host.IP || to == s.host.IP
 		})
 	}},
 	{"deaf", func(t *target, rng *rand.Rand) (string, func() error) {
 		s := t.leader(rng)
-		return t.paths(s.String(), Path{Cut: true}, func(_, to string) bool { return to == s.host.ip })
+		return t.paths(s.String(), memnet.Path{Cut: true}, func(_, to string) bool { return to == s.host.IP })
 	}},
 	{"mute", func(t *target, rng *rand.Rand) (string, func() error) {
 		s := t.leader(rng)
-		return t.paths(s.String(), Path{Cut: true}, func(from, _ string) bool { return from == s.host.ip })
+		return t.paths(s.String(), memnet.Path{Cut: true}, func(from, _ string) bool { return from == s.host.IP })
 	}},
 	{"strangers", func(t *target, rng *rand.Rand) (string, func() error) { // two nodes that do not reach each other
 		two := rng.Perm(len(t.Servers))
 		a, b := t.Servers[two[0]], t.Servers[two[1]]
-		return t.paths(fmt.Sprint(a, " and ", b), Path{Cut: true}, func(from, to string) bool {
-			return from == a.host.ip && to == b.host.ip || from == b.host.ip && to == a.host.ip
+		return t.paths(fmt.Sprint(a, " and ", b), memnet.Path{Cut: true}, func(from, to string) bool {
+			return from == a.host.IP && to == b.host.IP || from == b.host.IP && to == a.host.IP
 		})
 	}},
 	{"halves", func(t *target, rng *rand.Rand) (string, func() error) {
 		side := map[string]bool{}
 		for _, s := range t.Servers {
-			side[s.host.ip] = rng.IntN(2) == 0
+			side[s.host.IP] = rng.IntN(2) == 0
 		}
 		for _, c := range t.clients {
 			side[c] = rng.IntN(2) == 0
 		}
-		return t.paths(fmt.Sprint(side), Path{Cut: true}, func(from, to string) bool { return side[from] != side[to] })
+		return t.paths(fmt.Sprint(side), memnet.Path{Cut: true}, func(from, to string) bool { return side[from] != side[to] })
 	}},
 	{"slow", func(t *target, rng *rand.Rand) (string, func() error) {
-		s, p := t.leader(rng), Path{Delay: time.Duration(10+rng.IntN(400)) * time.Millisecond}
+		s, p := t.leader(rng), memnet.Path{Delay: time.Duration(10+rng.IntN(400)) * time.Millisecond}
 		return t.paths(fmt.Sprint(s, " by ", p.Delay), p, func(from, to string) bool {
-			return from == s.host.ip || to == s.host.ip
+			return from == s.host.IP || to == s.host.IP
 		})
 	}},
 	{"lossy", func(t *target, _ *rand.Rand) (string, func() error) {
-		return t.paths("everything", Path{Lossy: true}, func(string, string) bool { return true })
+		return t.paths("everything", memnet.Path{Lossy: true}, func(string, string) bool { return true })
 	}},
 	{"reset", (*target).resets},
 	{"drain", (*target).drain},
@@ -113,7 +114,7 @@ func (t *target) leader(rng *rand.Rand) *Server {
 	if int(g) < len(r.Leaders) {
 		for _, n := range r.Nodes {
 			for _, s := range t.Servers {
-				if n.Id == r.Leaders[g] && n.Address == s.host.ip+ownPort {
+				if n.Id == r.Leaders[g] && n.Address == s.host.IP+ownPort {
 					return s
 				}
 			}
@@ -140,12 +141,12 @@ func (t *target) down(some []*Server, how func([]*Server) error) (string, func()
 }
 
 // paths changes all paths between nodes and clients for which is returns true, until the fault ends.
-func (t *target) paths(what string, p Path, is func(from, to string) bool) (string, func() error) {
+func (t *target) paths(what string, p memnet.Path, is func(from, to string) bool) (string, func() error) {
 	all := append([]string(nil), t.clients...)
 	for _, s := range t.Servers {
-		all = append(all, s.host.ip)
+		all = append(all, s.host.IP)
 	}
-	set := func(p Path) {
+	set := func(p memnet.Path) {
 		for _, from := range all {
 			for _, to := range all {
 				if from != to && is(from, to) {
@@ -156,7 +157,7 @@ func (t *target) paths(what string, p Path, is func(from, to string) bool) (stri
 	}
 	set(p)
 	return what, func() error {
-		set(Path{})
+		set(memnet.Path{})
 		return nil
 	}
 }
@@ -170,7 +171,7 @@ func (t *target) resets(rng *rand.Rand) (string, func() error) {
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
-			t.Net.Down(s.host.ip)
+			t.Net.Down(s.host.IP)
 			select {
 			case <-time.After(pause):
 			case <-ctx.Done():

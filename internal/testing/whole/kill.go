@@ -28,7 +28,7 @@ func (c *Cluster) Kill(some []*Server) error {
 		}
 	}
 	for s := range nodes {
-		c.Net.Down(s.host.ip)
+		c.Net.Down(s.host.IP)
 	}
 	return inParallel(some, func(s *Server) error {
 		if nodes[s] == nil {

@@ -71,7 +71,7 @@ func (r *run) idAt(ctx context.Context, s *Server, other uint64) (uint64, error)
 		return 0, err
 	}
 	for _, n := range a.Facts.Nodes {
-		if n.Address == s.host.ip+ownPort && n.Id != other && !n.Removed {
+		if n.Address == s.host.IP+ownPort && n.Id != other && !n.Removed {
 			return n.Id, nil
 		}
 	}

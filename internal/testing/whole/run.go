@@ -163,7 +163,7 @@ func (r *run) setup(ctx context.Context) error {
 			}, DisableKeepAlives: true},
 		}
 		for _, s := range r.cluster.Servers {
-			e.Web = append(e.Web, s.host.ip+webPort)
+			e.Web = append(e.Web, s.host.IP+webPort)
 		}
 		if err := w.Setup(ctx, e); err != nil {
 			return fmt.Errorf("%s: %w", w.Name(), err)

@@ -1,4 +1,4 @@
-package whole
+package memnet
 
 import (
 	"net"
@@ -22,6 +22,12 @@ func (c *conn) RemoteAddr() net.Addr        { return c.remote }
 // Close does what close(2) does: the peer reads what was sent, and then the end.
 func (c *conn) Close() error {
 	c.close(false)
+	return nil
+}
+
+// CloseWrite does what shutdown(2) does with SHUT_WR: the peer reads the end, and can still answer.
+func (c *conn) CloseWrite() error {
+	c.out.closeWrite(false)
 	return nil
 }
 

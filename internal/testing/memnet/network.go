@@ -1,4 +1,6 @@
-package whole
+// Package memnet is a network in memory, for tests that run in a bubble of testing/synctest: a goroutine that waits
+// for a real socket keeps the bubble's clock from advancing.
+package memnet
 
 import (
 	"context"
@@ -44,8 +46,8 @@ type Network struct {
 	used    int           // ports assigned to callers that asked for any
 }
 
-// NewNetwork returns a network. Its random delays and losses come from a seed.
-func NewNetwork(seed uint64) *Network {
+// New returns a network. Its random delays and losses come from a seed.
+func New(seed uint64) *Network {
 	n := &Network{
 		rng: rand.New(rand.NewPCG(seed, 1)), ports: map[string]*port{}, sockets: map[string]*socket{},
 		conns: map[*conn]struct{}{}, changed: make(chan struct{}),
@@ -129,7 +131,7 @@ func (n *Network) forget(c *conn) {
 // Host is the network as one host sees it. It is a wire.Network.
 type Host struct {
 	net *Network
-	ip  string
+	IP  string
 }
 
 // Host returns the host with an address of numbers.
@@ -222,7 +224,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		n.mu.Lock()
 		changed := n.changed
 		n.mu.Unlock()
-		if !n.cut(h.ip, to) && !n.cut(to, h.ip) {
+		if !n.cut(h.IP, to) && !n.cut(to, h.IP) {
 			break
 		}
 		select {
@@ -232,7 +234,7 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		}
 	}
 	select {
-	case <-time.After(n.delay(h.ip, to) + n.delay(to, h.ip)):
+	case <-time.After(n.delay(h.IP, to) + n.delay(to, h.IP)):
 	case <-ctx.Done():
 		return fail(ctx.Err())
 	}
@@ -242,9 +244,9 @@ func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if p == nil {
 		return fail(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
-	local := &net.TCPAddr{IP: net.ParseIP(h.ip)}
+	local := &net.TCPAddr{IP: net.ParseIP(h.IP)}
 	n.assignPort(local)
-	there, back := newStream(n, h.ip, to), newStream(n, to, h.ip)
+	there, back := newStream(n, h.IP, to), newStream(n, to, h.IP)
 	mine := &conn{in: back, out: there, local: local, remote: a}
 	theirs := &conn{in: there, out: back, local: a, remote: local}
 	mine.forget, theirs.forget = func() { n.forget(mine) }, func() { n.forget(theirs) }
