@@ -16,6 +16,8 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/wait"
 )
 
 // raw connects to the rig with its key and no manners.
@@ -193,20 +195,22 @@ func TestHelloRefusals(t *testing.T) {
 
 // Nobody there is Unavailable, at once; somebody who says nothing is, after a while.
 func TestDialNobody(t *testing.T) {
-	r := newRig(t, ServerConfig{})
-	d := r.config()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	d.Addr = l.Addr().String()
-	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-	defer cancel()
-	_, err = Dial(ctx, d)
-	wantKind(t, "a silent peer", err, eggs.Unavailable)
-	l.Close()
-	_, err = Dial(context.Background(), d)
-	wantKind(t, "nobody", err, eggs.Unavailable)
+	bubble.Run(t, func(t *testing.T) {
+		r := newRigOn(t, inMemory(), ServerConfig{})
+		d := r.config()
+		l, err := r.net.Listen("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.Addr = l.Addr().String()
+		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+		defer cancel()
+		_, err = Dial(ctx, d)
+		wantKind(t, "a silent peer", err, eggs.Unavailable)
+		l.Close()
+		_, err = Dial(context.Background(), d)
+		wantKind(t, "nobody", err, eggs.Unavailable)
+	})
 }
 
 // logLines keeps what was logged.
@@ -228,7 +232,7 @@ func (l *logLines) String() string {
 }
 
 // port is a listener for its own tests.
-func port(t *testing.T, plain bool) (*Listener, *auth.Key, *logLines) {
+func port(t *testing.T, network Network, plain bool) (*Listener, *auth.Key, *logLines) {
 	t.Helper()
 	key, err := auth.NewKey()
 	if err != nil {
@@ -239,7 +243,7 @@ func port(t *testing.T, plain bool) (*Listener, *auth.Key, *logLines) {
 		t.Fatal(err)
 	}
 	lines := &logLines{}
-	l, err := Listen(Machine, "127.0.0.1:0", tc, plain, slog.New(slog.NewTextHandler(lines, nil)))
+	l, err := Listen(network, "127.0.0.1:0", tc, plain, slog.New(slog.NewTextHandler(lines, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,7 +264,7 @@ func hangUp(t *testing.T, conn net.Conn) string {
 // A browser, a port scanner, or a plain block client where that is not allowed is told
 // where it has come to; the log has one line about it, not one a connection.
 func TestStrangersAtThePort(t *testing.T) {
-	l, _, lines := port(t, false)
+	l, _, lines := port(t, Machine, false)
 	for _, s := range []string{"GET / HTTP/1.1\r\n\r\n", "\x00\x01\x02", "EGGS", "EGGSBLK2", PlainBlockMagic} {
 		conn, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
@@ -273,18 +277,16 @@ func TestStrangersAtThePort(t *testing.T) {
 		}
 		conn.Close()
 	}
-	n := 0
-	for end := time.Now().Add(30 * time.Second); n == 0 && time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		n = strings.Count(lines.String(), "closed a connection")
-	}
-	if n != 1 {
+	logged := func() int { return strings.Count(lines.String(), "closed a connection") }
+	wait.Until(t, "a line in the log", func() bool { return logged() > 0 })
+	if n := logged(); n != 1 {
 		t.Errorf("%d lines in the log:\n%s", n, lines)
 	}
 }
 
 // Plain block connections reach the block server as raw TCP behind the magic, and TLS ones by ALPN.
 func TestBlockConnections(t *testing.T) {
-	l, key, _ := port(t, true)
+	l, key, _ := port(t, Machine, true)
 	accept := l.ALPN(ALPNBlock)
 	plain, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
@@ -323,7 +325,7 @@ func TestBlockConnections(t *testing.T) {
 
 // A wrong key and a wrong protocol are said in words on both ends.
 func TestWrongKeyAndProtocolAtThePort(t *testing.T) {
-	l, key, lines := port(t, false)
+	l, key, lines := port(t, Machine, false)
 	other, _ := auth.NewKey()
 	for _, row := range []struct {
 		name  string
@@ -341,50 +343,48 @@ func TestWrongKeyAndProtocolAtThePort(t *testing.T) {
 			t.Errorf("%s: %v", row.name, err)
 		}
 	}
-	for end := time.Now().Add(time.Second); !strings.Contains(lines.String(), auth.NotThisKey); {
-		if time.Now().After(end) {
-			t.Fatalf("the server does not say why:\n%s", lines)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	wait.Until(t, "the server logs why", func() bool { return strings.Contains(lines.String(), auth.NotThisKey) })
 }
 
 // Those who say nothing cannot keep out those who do, and are closed in the end.
 func TestSlowStrangersGiveWay(t *testing.T) {
-	l, key, _ := port(t, false)
-	l.mu.Lock()
-	l.maxStrangers, l.greetTime = 8, 700*time.Millisecond
-	l.mu.Unlock()
-	go func() {
-		for {
-			if _, err := l.ALPN(ALPNRPC).Accept(); err != nil {
-				return
+	bubble.Run(t, func(t *testing.T) {
+		network := inMemory()
+		l, key, _ := port(t, network, false)
+		l.mu.Lock()
+		l.maxStrangers, l.greetTime = 8, 700*time.Millisecond
+		l.mu.Unlock()
+		go func() {
+			for {
+				if _, err := l.ALPN(ALPNRPC).Accept(); err != nil {
+					return
+				}
 			}
+		}()
+		var slow []net.Conn
+		for range 20 {
+			conn, err := network.Dial(t.Context(), l.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			slow = append(slow, conn)
 		}
-	}()
-	var slow []net.Conn
-	for range 20 {
-		conn, err := net.Dial("tcp", l.Addr().String())
+		tc, _ := key.ClientTLS(auth.Identity{}, ALPNRPC)
+		conn, err := DialTLS(context.Background(), network, l.Addr().String(), tc)
 		if err != nil {
-			t.Fatal(err)
+			t.Fatal("an honest peer is kept out:", err)
 		}
-		defer conn.Close()
-		slow = append(slow, conn)
-	}
-	tc, _ := key.ClientTLS(auth.Identity{}, ALPNRPC)
-	conn, err := DialTLS(context.Background(), Machine, l.Addr().String(), tc)
-	if err != nil {
-		t.Fatal("an honest peer is kept out:", err)
-	}
-	conn.Close()
-	for _, c := range slow {
-		hangUp(t, c)
-	}
+		conn.Close()
+		for _, c := range slow {
+			hangUp(t, c)
+		}
+	})
 }
 
 // A port in use is an error in words, of the kind that says so.
 func TestListenInUse(t *testing.T) {
-	l, _, _ := port(t, false)
+	l, _, _ := port(t, Machine, false)
 	_, err := Listen(Machine, l.Addr().String(), nil, false, nil)
 	wantKind(t, "the port is taken", err, eggs.InUse)
 	_, err = Listen(Machine, "192.0.2.77:1", nil, false, nil)

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/memnet"
 )
 
 const (
@@ -20,23 +21,33 @@ const (
 // rig is a server behind a listener with TLS, as a node has it.
 type rig struct {
 	t   testing.TB
+	net Network
 	key *auth.Key
 	l   *Listener
 	s   *Server
 }
 
+// inMemory returns a network for a test in a bubble.
+func inMemory() Network { return memnet.New(1).Host("127.0.0.1") }
+
+// newRig starts a server on loopback TCP.
 func newRig(t testing.TB, cfg ServerConfig) *rig {
+	t.Helper()
+	return newRigOn(t, Machine, cfg)
+}
+
+func newRigOn(t testing.TB, network Network, cfg ServerConfig) *rig {
 	t.Helper()
 	key, err := auth.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t: t, key: key}
+	r := &rig{t: t, net: network, key: key}
 	tc, err := key.ServerTLS(auth.Identity{Node: testNode}, ALPNRPC, ALPNBlock)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.l, err = Listen(Machine, "127.0.0.1:0", tc, true, nil); err != nil {
+	if r.l, err = Listen(network, "127.0.0.1:0", tc, true, nil); err != nil {
 		t.Fatal(err)
 	}
 	if cfg.Hello == nil {
@@ -55,17 +66,17 @@ func newRig(t testing.TB, cfg ServerConfig) *rig {
 func (r *rig) config() DialConfig {
 	return DialConfig{
 		Addr: r.l.Addr().String(), Hello: NewHello(testCluster, 0, "test client"),
-		Dial: dialWith(r.t, r.key),
+		Dial: r.dialWith(r.key),
 	}
 }
 
-func dialWith(t testing.TB, key *auth.Key) func(context.Context, string) (net.Conn, error) {
+func (r *rig) dialWith(key *auth.Key) func(context.Context, string) (net.Conn, error) {
 	tc, err := key.ClientTLS(auth.Identity{}, ALPNRPC)
 	if err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		return DialTLS(ctx, Machine, addr, tc)
+		return DialTLS(ctx, r.net, addr, tc)
 	}
 }
 
@@ -138,7 +149,7 @@ func TestWrongKeyIsRefusedInWords(t *testing.T) {
 	r := newRig(t, ServerConfig{})
 	other, _ := auth.NewKey()
 	d := r.config()
-	d.Dial = dialWith(t, other)
+	d.Dial = r.dialWith(other)
 	_, err := Dial(context.Background(), d)
 	if !errors.Is(err, eggs.Permission) {
 		t.Fatalf("got %v", err)

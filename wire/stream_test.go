@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 )
 
 // streamOf serves n events of size bytes each and counts those sent.
@@ -60,34 +61,36 @@ func TestStreamInOrder(t *testing.T) {
 
 // A slow taker holds its own stream up, within the window, and nobody else.
 func TestStreamIsBounded(t *testing.T) {
-	r := newRig(t, ServerConfig{})
-	sent, _ := streamOf(r, 1000, 100<<10)
-	c := r.dial()
-	first := make(chan struct{})
-	goOn := make(chan struct{})
-	taken := 0
-	done := make(chan error, 1)
-	go func() {
-		done <- c.Stream(context.Background(), MethodWatchRoutes, &WatchRoutes{}, func([]byte) error {
-			if taken++; taken == 1 {
-				close(first)
-				<-goOn
-			}
-			return nil
-		})
-	}()
-	<-first
-	time.Sleep(100 * time.Millisecond)
-	if n := sent.Load(); n > StreamWindow/(100<<10)+1 {
-		t.Errorf("%d items were sent to one who took none", n)
-	}
-	if err := c.Call(context.Background(), MethodPing, &Ping{}, &Pong{}); err != nil {
-		t.Error(err)
-	}
-	close(goOn)
-	if err := <-done; err != nil || taken != 1000 {
-		t.Errorf("%d items, %v", taken, err)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		r := newRigOn(t, inMemory(), ServerConfig{})
+		sent, _ := streamOf(r, 1000, 100<<10)
+		c := r.dial()
+		first := make(chan struct{})
+		goOn := make(chan struct{})
+		taken := 0
+		done := make(chan error, 1)
+		go func() {
+			done <- c.Stream(context.Background(), MethodWatchRoutes, &WatchRoutes{}, func([]byte) error {
+				if taken++; taken == 1 {
+					close(first)
+					<-goOn
+				}
+				return nil
+			})
+		}()
+		<-first
+		time.Sleep(time.Second) // the server sends all that it may
+		if n := sent.Load(); n > StreamWindow/(100<<10)+1 {
+			t.Errorf("%d items were sent to one who took none", n)
+		}
+		if err := c.Call(context.Background(), MethodPing, &Ping{}, &Pong{}); err != nil {
+			t.Error(err)
+		}
+		close(goOn)
+		if err := <-done; err != nil || taken != 1000 {
+			t.Errorf("%d items, %v", taken, err)
+		}
+	})
 }
 
 // Whoever stops listening stops the sender: by an error of its own, by its

@@ -1,10 +1,13 @@
 package wire
 
 import (
-	"io"
+	"errors"
 	"net"
 	"testing"
-	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/testing/wait"
 )
 
 // TestWake: a reader sleeps while little has come, and never for bytes that nobody will send.
@@ -13,43 +16,63 @@ func TestWake(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const part, parts, piece = 64 << 10, 4, 4 << 10
-	read, sent := make(chan struct{}), make(chan struct{})
-	defer func() { close(read); l.Close(); <-sent }()
-	go func() {
-		defer close(sent)
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		for range part * parts / piece {
-			c.Write(make([]byte, piece))
-			time.Sleep(time.Millisecond)
-		}
-		<-read // the connection stays open: only bytes end a wait
-		c.Close()
-	}()
-	c, err := net.Dial("tcp", l.Addr().String())
+	defer l.Close()
+	reader, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
-	c.SetDeadline(time.Now().Add(3 * time.Second))
-	w := Wake{Conn: c}
-	buf := make([]byte, part)
-	reads := [parts]int{}
-	for i := range parts {
-		w.After(part/2, part*(parts-1-i))
-		for have := 0; have < part; reads[i]++ {
-			n, err := c.Read(buf[have:])
-			if have += n; err != nil && err != io.EOF {
-				t.Fatalf("part %d: %d bytes of %d: %v", i, have, part, err)
-			}
-		}
+	defer reader.Close()
+	writer, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
 	}
-	for i, n := range reads[:parts-1] {
-		if n > 4 { // sixteen without it
-			t.Errorf("part %d was read in %d pieces", i, n)
+	defer writer.Close()
+	const piece = 4 << 10
+	sent := 0
+	send := func() (wakes bool) {
+		t.Helper()
+		if _, err := writer.Write(make([]byte, piece)); err != nil {
+			t.Fatal(err)
 		}
+		sent += piece
+		wait.Until(t, "the bytes arrive", func() bool {
+			var queued int
+			queued, wakes = pollSocket(t, reader)
+			return queued == sent
+		})
+		return wakes
 	}
+	w := Wake{Conn: reader}
+	w.After(2*piece, 2*piece)
+	if send() {
+		t.Error("the reader is woken for half of the bytes")
+	}
+	if !send() {
+		t.Error("the reader is not woken for all of the bytes")
+	}
+	w.After(4*piece, 4*piece-1)
+	if !send() {
+		t.Error("the reader waits for more bytes than are certain to come")
+	}
+}
+
+// pollSocket returns how many bytes can be read from c, and whether the kernel wakes a reader for them.
+func pollSocket(t *testing.T, c net.Conn) (queued int, wakes bool) {
+	t.Helper()
+	raw, err := c.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ready int
+	var ioctlErr, pollErr error
+	err = raw.Control(func(fd uintptr) {
+		queued, ioctlErr = unix.IoctlGetInt(int(fd), unix.SIOCINQ)
+		for pollErr = unix.EINTR; pollErr == unix.EINTR; {
+			ready, pollErr = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+		}
+	})
+	if err := errors.Join(err, ioctlErr, pollErr); err != nil {
+		t.Fatal(err)
+	}
+	return queued, ready > 0
 }
