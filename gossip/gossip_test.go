@@ -16,10 +16,32 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/memnet"
 	"eggsfs/wire"
 )
 
-// peer is one node's gossip behind a real port.
+// cluster is what the nodes of a test share.
+type cluster struct {
+	net wire.Network
+	key *auth.Key
+}
+
+// newCluster returns a cluster without nodes, on a network in memory. The test runs in a bubble.
+func newCluster(t testing.TB) cluster {
+	return cluster{memnet.New(1).Host("127.0.0.1"), newKey(t)}
+}
+
+func newKey(t testing.TB) *auth.Key {
+	t.Helper()
+	key, err := auth.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+// peer is one node's gossip behind a port.
 type peer struct {
 	t    testing.TB
 	id   eggs.NodeID
@@ -28,6 +50,7 @@ type peer struct {
 	addr string
 	skew atomic.Int64
 	cut  atomic.Pointer[[]string] // addresses that this node cannot reach
+	deaf atomic.Bool              // a firewall drops the packets for this node
 
 	mu    sync.Mutex
 	disks []DiskInfo
@@ -45,7 +68,7 @@ func (p *peer) reaches(addr string) bool {
 	return list == nil || !slices.Contains(*list, addr)
 }
 
-// cutUDP loses packets to addresses that are cut.
+// cutUDP loses packets to addresses that are cut, and those that a deaf node would get.
 type cutUDP struct {
 	net.PacketConn
 	p *peer
@@ -58,24 +81,32 @@ func (c cutUDP) WriteTo(b []byte, to net.Addr) (int, error) {
 	return c.PacketConn.WriteTo(b, to)
 }
 
-// start opens a node's gossip on a free port. cluster 0 means 7.
-func start(t testing.TB, key *auth.Key, id eggs.NodeID, cluster eggs.ClusterID) *peer {
+func (c cutUDP) ReadFrom(b []byte) (n int, from net.Addr, err error) {
+	for {
+		if n, from, err = c.PacketConn.ReadFrom(b); err != nil || !c.p.deaf.Load() {
+			return n, from, err
+		}
+	}
+}
+
+// start opens a node's gossip on a free port. clusterID 0 means 7.
+func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *peer {
 	t.Helper()
 	p := &peer{t: t, id: id, disks: []DiskInfo{{ID: eggs.DiskID(id) << 8, Capacity: 1000, Free: 500}}}
-	server, err := key.ServerTLS(auth.Identity{Node: id}, wire.ALPNGossip)
+	server, err := c.key.ServerTLS(auth.Identity{Node: id}, wire.ALPNGossip)
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := key.ClientTLS(auth.Identity{Node: id}, wire.ALPNGossip)
+	client, err := c.key.ClientTLS(auth.Identity{Node: id}, wire.ALPNGossip)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var udp net.PacketConn
 	for try := 0; udp == nil; try++ {
-		if p.l, err = wire.Listen(wire.Machine, "127.0.0.1:0", server, false, nil); err != nil {
+		if p.l, err = wire.Listen(c.net, "127.0.0.1:0", server, false, nil); err != nil {
 			t.Fatal(err)
 		}
-		if udp, err = net.ListenPacket("udp", p.l.Addr().String()); err != nil {
+		if udp, err = c.net.ListenPacket(p.l.Addr().String()); err != nil {
 			p.l.Close()
 			if try > 10 {
 				t.Fatal(err)
@@ -83,8 +114,8 @@ func start(t testing.TB, key *auth.Key, id eggs.NodeID, cluster eggs.ClusterID) 
 		}
 	}
 	p.addr = p.l.Addr().String()
-	if cluster == 0 {
-		cluster = 7
+	if clusterID == 0 {
+		clusterID = 7
 	}
 	accept := p.l.ALPN(wire.ALPNGossip)
 	var logger *slog.Logger
@@ -92,12 +123,12 @@ func start(t testing.TB, key *auth.Key, id eggs.NodeID, cluster eggs.ClusterID) 
 		logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
 	p.g, err = Open(Config{
-		Node: id, Cluster: cluster, Advertise: p.addr, Keys: key.GossipKeys(),
+		Node: id, Cluster: clusterID, Advertise: p.addr, Keys: c.key.GossipKeys(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			if !p.reaches(addr) {
 				return nil, eggs.E("test.Dial", eggs.Unavailable, "cut")
 			}
-			return wire.DialTLS(ctx, wire.Machine, addr, client)
+			return wire.DialTLS(ctx, c.net, addr, client)
 		},
 		UDP: cutUDP{udp, p}, Logger: logger,
 		Clock: func() eggs.Time { return eggs.TimeOf(time.Now()) + eggs.Time(p.skew.Load()) },
@@ -132,7 +163,7 @@ func (p *peer) kill() { p.g.Close(); p.l.Close() }
 // sees waits until a node's picture satisfies ok.
 func (p *peer) sees(within time.Duration, what string, ok func(*View) bool) time.Duration {
 	p.t.Helper()
-	within *= 5 // what is usual, and what a busy machine needs
+	within *= 5 // memberlist chooses at random whom it probes and tells, so it may take several times as long as usual
 	begin := time.Now()
 	for {
 		changed := p.g.Changed()
@@ -173,131 +204,135 @@ func alive(n int) func(*View) bool {
 	}
 }
 
-func three(t testing.TB) (*auth.Key, []*peer) {
-	key, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	ps := []*peer{start(t, key, 1, 0), start(t, key, 2, 0), start(t, key, 3, 0)}
+// three starts three nodes that know each other.
+func three(t testing.TB, c cluster) []*peer {
+	ps := []*peer{start(t, c, 1, 0), start(t, c, 2, 0), start(t, c, 3, 0)}
 	ps[1].join(ps[0])
 	ps[2].join(ps[0])
 	for _, p := range ps {
 		p.sees(5*time.Second, "three nodes with disks", alive(3))
 	}
-	return key, ps
+	return ps
 }
 
 // Three nodes must see each other, notice a death within a second or two, and
 // a return under another address without waiting for anybody's time-out.
 func TestDeathAndReturnElsewhere(t *testing.T) {
-	t.Parallel()
-	key, ps := three(t)
-	ps[2].kill()
-	for _, p := range ps[:2] {
-		t.Logf("death seen after %v", p.sees(5*time.Second, "the death of 3", state(3, Dead)))
-	}
-	again := start(t, key, 3, 0)
-	again.setDisks(DiskInfo{ID: 0x999, Writable: true})
-	again.g.Update()
-	again.join(ps[0])
-	moved := func(v *View) bool {
-		n, ok := v.Node(3)
-		return ok && n.State == Alive && n.Addr == again.addr && len(n.Disks) == 1 && n.Disks[0].ID == 0x999
-	}
-	for _, p := range ps[:2] {
-		t.Logf("return seen after %v", p.sees(3*time.Second, "the return of 3", moved))
-	}
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t)
+		ps := three(t, c)
+		ps[2].kill()
+		for _, p := range ps[:2] {
+			t.Logf("death seen after %v", p.sees(5*time.Second, "the death of 3", state(3, Dead)))
+		}
+		again := start(t, c, 3, 0)
+		again.setDisks(DiskInfo{ID: 0x999, Writable: true})
+		again.g.Update()
+		again.join(ps[0])
+		moved := func(v *View) bool {
+			n, ok := v.Node(3)
+			return ok && n.State == Alive && n.Addr == again.addr && len(n.Disks) == 1 && n.Disks[0].ID == 0x999
+		}
+		for _, p := range ps[:2] {
+			t.Logf("return seen after %v", p.sees(3*time.Second, "the return of 3", moved))
+		}
+	})
 }
 
 // A node that restarts elsewhere faster than its death is noticed must be
 // believed: memberlist alone would call it a conflict.
 func TestMoveBeforeDeathIsNoticed(t *testing.T) {
-	t.Parallel()
-	key, ps := three(t)
-	ps[1].kill()
-	again := start(t, key, 2, 0)
-	again.join(ps[2])
-	for _, i := range []int{0, 2} {
-		took := ps[i].sees(3*time.Second, "the move of 2", func(v *View) bool {
-			n, ok := v.Node(2)
-			return ok && n.State == Alive && n.Addr == again.addr
-		})
-		t.Logf("move seen after %v", took)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t)
+		ps := three(t, c)
+		ps[1].kill()
+		again := start(t, c, 2, 0)
+		again.join(ps[2])
+		for _, i := range []int{0, 2} {
+			took := ps[i].sees(3*time.Second, "the move of 2", func(v *View) bool {
+				n, ok := v.Node(2)
+				return ok && n.State == Alive && n.Addr == again.addr
+			})
+			t.Logf("move seen after %v", took)
+		}
+	})
 }
 
 // A hundred disks do not fit a packet, let alone 512 bytes of meta; a new set
 // must still be everywhere in a second or two.
 func TestHundredDisksTravel(t *testing.T) {
-	t.Parallel()
-	_, ps := three(t)
-	var disks []DiskInfo
-	for i := range 100 {
-		disks = append(disks, DiskInfo{
-			ID: eggs.DiskID(i + 1), Class: 1, Capacity: 20 << 40,
-			Free: 11<<40 + uint64(i), Writable: i%2 == 0, Load: uint32(i),
-		})
-	}
-	ps[0].setDisks(disks...)
-	ps[0].g.Update()
-	for _, p := range ps[1:] {
-		took := p.sees(2*time.Second, "100 disks", func(v *View) bool {
-			n, ok := v.Node(1)
-			return ok && len(n.Disks) == 100 && n.Disks[99] == disks[99]
-		})
-		t.Logf("disks seen after %v", took)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		ps := three(t, newCluster(t))
+		var disks []DiskInfo
+		for i := range 100 {
+			disks = append(disks, DiskInfo{
+				ID: eggs.DiskID(i + 1), Class: 1, Capacity: 20 << 40,
+				Free: 11<<40 + uint64(i), Writable: i%2 == 0, Load: uint32(i),
+			})
+		}
+		ps[0].setDisks(disks...)
+		ps[0].g.Update()
+		for _, p := range ps[1:] {
+			took := p.sees(2*time.Second, "100 disks", func(v *View) bool {
+				n, ok := v.Node(1)
+				return ok && len(n.Disks) == 100 && n.Disks[99] == disks[99]
+			})
+			t.Logf("disks seen after %v", took)
+		}
+	})
 }
 
 // Leaving is not dying: the others must be able to tell.
 func TestLeaveIsSeen(t *testing.T) {
-	t.Parallel()
-	_, ps := three(t)
-	ps[0].g.Leave(time.Second)
-	ps[0].kill()
-	ps[1].sees(3*time.Second, "1 leaving", state(1, Left))
-	ps[2].sees(3*time.Second, "1 leaving", state(1, Left))
+	bubble.Run(t, func(t *testing.T) {
+		ps := three(t, newCluster(t))
+		ps[0].g.Leave(time.Second)
+		ps[0].kill()
+		ps[1].sees(3*time.Second, "1 leaving", state(1, Left))
+		ps[2].sees(3*time.Second, "1 leaving", state(1, Left))
+	})
 }
 
 // Clocks are measured by probes, so that a node whose clock is wrong is known as such.
 func TestClockOffsetIsMeasured(t *testing.T) {
-	t.Parallel()
-	_, ps := three(t)
-	ps[1].skew.Store(int64(30 * time.Second))
-	ps[0].sees(5*time.Second, "2's clock ahead", func(v *View) bool {
-		n, ok := v.Node(2)
-		return ok && n.Measured && (n.Offset-30*time.Second).Abs() < time.Second
+	bubble.Run(t, func(t *testing.T) {
+		ps := three(t, newCluster(t))
+		ps[1].skew.Store(int64(30 * time.Second))
+		ps[0].sees(5*time.Second, "2's clock ahead", func(v *View) bool {
+			n, ok := v.Node(2)
+			return ok && n.Measured && (n.Offset-30*time.Second).Abs() < time.Second
+		})
 	})
 }
 
 // Another cluster, or another key, must not mix with ours, and a wrong key is said in words.
 func TestStrangersDoNotEnter(t *testing.T) {
-	t.Parallel()
-	key, _ := auth.NewKey()
-	other, _ := auth.NewKey()
-	a := start(t, key, 1, 0)
-	b := start(t, key, 2, 8)
-	if n, err := b.g.Join(context.Background(), []string{a.addr}); n != 0 || err == nil {
-		t.Errorf("another cluster joined: %d, %v", n, err)
-	}
-	c := start(t, other, 3, 0)
-	n, err := c.g.Join(context.Background(), []string{a.addr})
-	if n != 0 || !errors.Is(err, eggs.Permission) ||
-		!bytes.Contains([]byte(err.Error()), []byte(auth.NotThisKey)) {
-		t.Errorf("another key joined: %d, %v", n, err)
-	}
-	u, err := net.Dial("udp", a.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	label := "\xf4\x15eggs 0000000000000007"
-	for _, junk := range []string{"", "\x00", "hello", label, label + "\x01garbage", label + string(make([]byte, 1300))} {
-		u.Write([]byte(junk))
-	}
-	time.Sleep(300 * time.Millisecond)
-	for _, p := range []*peer{a, b, c} {
-		if got := len(p.g.View().Nodes); got != 1 {
-			t.Errorf("node %d sees %d members", p.id, got)
+	bubble.Run(t, func(t *testing.T) {
+		ours := newCluster(t)
+		a := start(t, ours, 1, 0)
+		b := start(t, ours, 2, 8)
+		if n, err := b.g.Join(context.Background(), []string{a.addr}); n != 0 || err == nil {
+			t.Errorf("another cluster joined: %d, %v", n, err)
 		}
-	}
+		c := start(t, cluster{ours.net, newKey(t)}, 3, 0)
+		n, err := c.g.Join(context.Background(), []string{a.addr})
+		if n != 0 || !errors.Is(err, eggs.Permission) ||
+			!bytes.Contains([]byte(err.Error()), []byte(auth.NotThisKey)) {
+			t.Errorf("another key joined: %d, %v", n, err)
+		}
+		u, err := ours.net.ListenPacket("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		label := "\xf4\x15eggs 0000000000000007"
+		for _, junk := range []string{"", "\x00", "hello", label, label + "\x01garbage", label + string(make([]byte, 1300))} {
+			u.WriteTo([]byte(junk), a.l.Addr())
+		}
+		time.Sleep(300 * time.Millisecond)
+		for _, p := range []*peer{a, b, c} {
+			if got := len(p.g.View().Nodes); got != 1 {
+				t.Errorf("node %d sees %d members", p.id, got)
+			}
+		}
+	})
 }

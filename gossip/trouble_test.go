@@ -14,67 +14,65 @@ import (
 	"go.uber.org/goleak"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/wire"
 )
 
-// memberlist does not wait for its goroutines, and what they are at takes its time.
-func TestMain(m *testing.M) {
-	const list = "github.com/hashicorp/memberlist.(*Memberlist)."
-	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction(list+"triggerFunc"),
-		goleak.IgnoreAnyFunction(list+"pushPullTrigger"),
-		goleak.IgnoreTopFunction(list+"checkBroadcastQueueDepth"))
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // A partition that heals must come together by itself, even after each side
 // has given the other up.
 func TestPartitionHeals(t *testing.T) {
-	t.Parallel()
-	_, ps := three(t)
-	one, rest := []string{ps[2].addr}, []string{ps[0].addr, ps[1].addr}
-	ps[0].cut.Store(&one)
-	ps[1].cut.Store(&one)
-	ps[2].cut.Store(&rest)
-	ps[0].sees(6*time.Second, "3 dead", state(3, Dead))
-	ps[2].sees(6*time.Second, "1 dead", state(1, Dead))
-	ps[2].sees(6*time.Second, "2 dead", state(2, Dead))
-	ps[1].setDisks(DiskInfo{ID: 0x77})
-	ps[1].g.Update() // a change that 3 misses
-	for _, p := range ps {
-		p.cut.Store(nil)
-	}
-	for _, p := range ps {
-		t.Logf("whole again after %v", p.sees(8*time.Second, "all alive", alive(3)))
-	}
-	ps[2].sees(4*time.Second, "the change it missed", func(v *View) bool {
-		n, _ := v.Node(2)
-		return len(n.Disks) == 1 && n.Disks[0].ID == 0x77
+	bubble.Run(t, func(t *testing.T) {
+		ps := three(t, newCluster(t))
+		one, rest := []string{ps[2].addr}, []string{ps[0].addr, ps[1].addr}
+		ps[0].cut.Store(&one)
+		ps[1].cut.Store(&one)
+		ps[2].cut.Store(&rest)
+		ps[0].sees(6*time.Second, "3 dead", state(3, Dead))
+		ps[2].sees(6*time.Second, "1 dead", state(1, Dead))
+		ps[2].sees(6*time.Second, "2 dead", state(2, Dead))
+		ps[1].setDisks(DiskInfo{ID: 0x77})
+		ps[1].g.Update() // a change that 3 misses
+		for _, p := range ps {
+			p.cut.Store(nil)
+		}
+		for _, p := range ps {
+			t.Logf("whole again after %v", p.sees(8*time.Second, "all alive", alive(3)))
+		}
+		ps[2].sees(4*time.Second, "the change it missed", func(v *View) bool {
+			n, _ := v.Node(2)
+			return len(n.Disks) == 1 && n.Disks[0].ID == 0x77
+		})
 	})
 }
 
 // A node restarts with a clock that went back: its records must still count,
 // though they are younger by number only.
 func TestRestartWithClockBehind(t *testing.T) {
-	t.Parallel()
-	key, ps := three(t)
-	ps[1].g.mu.Lock()
-	ps[1].g.members[2].version += uint64(time.Hour) // as if its clock had been an hour ahead
-	ps[1].g.mu.Unlock()
-	ps[1].setDisks(DiskInfo{ID: 0x1})
-	ps[1].g.Update()
-	has := func(id eggs.DiskID) func(*View) bool {
-		return func(v *View) bool {
-			n, ok := v.Node(2)
-			return ok && len(n.Disks) == 1 && n.Disks[0].ID == id
+	bubble.Run(t, func(t *testing.T) {
+		c := newCluster(t)
+		ps := three(t, c)
+		ps[1].g.mu.Lock()
+		ps[1].g.members[2].version += uint64(time.Hour) // as if its clock had been an hour ahead
+		ps[1].g.mu.Unlock()
+		ps[1].setDisks(DiskInfo{ID: 0x1})
+		ps[1].g.Update()
+		has := func(id eggs.DiskID) func(*View) bool {
+			return func(v *View) bool {
+				n, ok := v.Node(2)
+				return ok && len(n.Disks) == 1 && n.Disks[0].ID == id
+			}
 		}
-	}
-	ps[0].sees(3*time.Second, "the first disks", has(0x1))
-	ps[1].kill()
-	again := start(t, key, 2, 0)
-	again.setDisks(DiskInfo{ID: 0x2})
-	again.g.Update()
-	again.join(ps[0])
-	ps[0].sees(4*time.Second, "the disks after the restart", has(0x2))
-	ps[2].sees(4*time.Second, "the disks after the restart", has(0x2))
+		ps[0].sees(3*time.Second, "the first disks", has(0x1))
+		ps[1].kill()
+		again := start(t, c, 2, 0)
+		again.setDisks(DiskInfo{ID: 0x2})
+		again.g.Update()
+		again.join(ps[0])
+		ps[0].sees(4*time.Second, "the disks after the restart", has(0x2))
+		ps[2].sees(4*time.Second, "the disks after the restart", has(0x2))
+	})
 }
 
 // What a node says of itself beyond the limits, or a config that cannot work, is refused in words.
@@ -112,21 +110,21 @@ func TestBadConfigs(t *testing.T) {
 
 // A join that finds nobody says so for each address, and gives up with its context.
 func TestJoinNobody(t *testing.T) {
-	t.Parallel()
-	key, _ := auth.NewKey()
-	p := start(t, key, 1, 0)
-	_, err := p.g.Join(context.Background(), []string{"127.0.0.1:1", "localhost:2", "no port"})
-	if !errors.Is(err, eggs.Unavailable) || strings.Count(err.Error(), ";") != 2 {
-		t.Error(err)
-	}
-	if n, err := p.g.Join(context.Background(), []string{p.addr}); n != 0 || err != nil {
-		t.Errorf("joining itself: %d, %v", n, err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	if _, err := p.g.Join(ctx, []string{"127.0.0.1:1"}); err == nil {
-		t.Error("a join with a context that is over")
-	}
+	bubble.Run(t, func(t *testing.T) {
+		p := start(t, newCluster(t), 1, 0)
+		_, err := p.g.Join(context.Background(), []string{"127.0.0.1:1", "localhost:2", "no port"})
+		if !errors.Is(err, eggs.Unavailable) || strings.Count(err.Error(), ";") != 2 {
+			t.Error(err)
+		}
+		if n, err := p.g.Join(context.Background(), []string{p.addr}); n != 0 || err != nil {
+			t.Errorf("joining itself: %d, %v", n, err)
+		}
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		if _, err := p.g.Join(ctx, []string{"127.0.0.1:1"}); err == nil {
+			t.Error("a join with a context that is over")
+		}
+	})
 }
 
 // What travels is read back as it was, in whatever pieces, and old programs'
@@ -207,7 +205,7 @@ func TestLogBridge(t *testing.T) {
 
 // BenchmarkIdle measures what three idle nodes cost; the target is under 1 % of a core each.
 func BenchmarkIdle(b *testing.B) {
-	three(b)
+	three(b, cluster{wire.Machine, newKey(b)})
 	time.Sleep(time.Second)
 	cpu := func() time.Duration {
 		var u syscall.Rusage
@@ -223,52 +221,50 @@ func BenchmarkIdle(b *testing.B) {
 
 // A record whose broadcasts were all lost is fetched when a probe tells that there is one.
 func TestMissedRecordIsFetched(t *testing.T) {
-	t.Parallel()
-	_, ps := three(t)
-	g := ps[0].g
-	lost := []DiskInfo{{ID: 0x55, Writable: true}}
-	ps[0].setDisks(lost...)
-	g.mu.Lock()
-	m := g.members[1]
-	m.version++
-	m.view.Disks = lost
-	g.version.Store(m.version)
-	g.mu.Unlock()
-	for _, p := range ps[1:] {
-		took := p.sees(4*time.Second, "what was never broadcast", func(v *View) bool {
-			n, _ := v.Node(1)
-			return len(n.Disks) == 1 && n.Disks[0].ID == 0x55
-		})
-		t.Logf("fetched after %v", took)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		ps := three(t, newCluster(t))
+		g := ps[0].g
+		lost := []DiskInfo{{ID: 0x55, Writable: true}}
+		ps[0].setDisks(lost...)
+		g.mu.Lock()
+		m := g.members[1]
+		m.version++
+		m.view.Disks = lost
+		g.version.Store(m.version)
+		g.mu.Unlock()
+		for _, p := range ps[1:] {
+			took := p.sees(4*time.Second, "what was never broadcast", func(v *View) bool {
+				n, _ := v.Node(1)
+				return len(n.Disks) == 1 && n.Disks[0].ID == 0x55
+			})
+			t.Logf("fetched after %v", took)
+		}
+	})
 }
 
 // TestNoPacketsBeforeSelf: what others say of a node reaches memberlist only when it has made its own entry,
 // else it takes its own node for dead, forgets it, and crashes when that has news.
 func TestNoPacketsBeforeSelf(t *testing.T) {
-	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	tr := newTransport(&Config{Node: 1, UDP: udp}, "label")
-	defer tr.Shutdown()
-	from, err := net.Dial("udp", udp.LocalAddr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer from.Close()
-	if _, err := from.Write([]byte("\xf4\x05label.")); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-tr.PacketCh():
-		t.Fatal("a packet came in at once")
-	case <-time.After(100 * time.Millisecond):
-	}
-	tr.listen()
-	select {
-	case <-tr.PacketCh():
-	case <-time.After(5 * time.Second):
-		t.Fatal("the packet was lost")
-	}
+	bubble.Run(t, func(t *testing.T) {
+		udp, err := newCluster(t).net.ListenPacket("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		tr := newTransport(&Config{Node: 1, UDP: udp}, "label")
+		defer tr.Shutdown()
+		if _, err := udp.WriteTo([]byte("\xf4\x05label."), udp.LocalAddr()); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-tr.PacketCh():
+			t.Fatal("a packet came in at once")
+		case <-time.After(100 * time.Millisecond):
+		}
+		tr.listen()
+		select {
+		case <-tr.PacketCh():
+		case <-time.After(5 * time.Second):
+			t.Fatal("the packet was lost")
+		}
+	})
 }
