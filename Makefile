@@ -150,8 +150,8 @@ grow-figures: ## fill of disks (FILL_MIB=20480), moving replicas (FILES=1000000)
 lease-figures: ## what HOLDERS (1000) clients with a lease on one directory cost: changes, renewals, memory (2 minutes)
 	$(GO) test -tags grow ./jepsen -run TestFiguresHolders -count=1 -v -timeout 600s
 
-upgrade: needs ## upgrade a cluster from the release node by node, while clients work (10 minutes, as root)
-	$(GO) test -tags upgrade ./jepsen -run UpgradeFromRelease -count=1 -v -timeout 3600s
+upgrade: needs ## upgrade a cluster from each release, or FROM=commit, while clients work (10 minutes each, as root)
+	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run UpgradeFromRelease -count=1 -v -timeout 3600s
 
 jepsen: build ## five nodes, all workloads, mixed faults; report in run/jepsen (about 10 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft
