@@ -3,7 +3,7 @@
 //
 // It shows what every node says about itself, and decides nothing. It reads the
 // cluster through package client, and its own node through Reporter. It shows no
-// secrets and changes nothing: every request is a GET.
+// secrets and changes nothing: every request is a GET. No route takes a query parameter.
 //
 //	/             the status page: what needs somebody, the last hour, room, nodes, disks
 //	/node/ID      a node; the beginning of its id will do
