@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -115,9 +116,10 @@ func TestAttributesBehind(t *testing.T) {
 	x.put("file")
 	x.ok(x.late.Sync(bg))
 	mode, uid, gid, then := uint32(0o700), uint32(7), uint32(8), eggs.Time(77)
+	idle := x.w.Count(wire.MethodShard)
 	release := x.hold()
 	x.put("on its way")
-	time.Sleep(2 * client.GatherTime)
+	wait.Until(t, "the first round is sent", func() bool { return x.w.Count(wire.MethodShard) > idle })
 	x.put("another")
 	for _, s := range []client.SetAttr{{Mode: &mode}, {UID: &uid}, {GID: &gid}, {Mtime: &then}} {
 		_, err := x.late.SetAttr(bg, x.dir, s)
@@ -138,11 +140,10 @@ func TestRounds(t *testing.T) {
 	x.ok(x.late.Sync(bg))
 	idle := x.w.Count(wire.MethodShard)
 	release := x.hold()
+	sent := time.Now() // not later than the first round leaves
 	x.put("first round")
-	for x.w.Count(wire.MethodShard) == idle { // it has left
-		time.Sleep(time.Millisecond)
-	}
-	sent, before := time.Now(), x.w.Count(wire.MethodShard)
+	wait.Until(t, "the first round is sent", func() bool { return x.w.Count(wire.MethodShard) > idle })
+	before := x.w.Count(wire.MethodShard)
 	x.put("second round")
 	time.Sleep(2 * client.GatherTime)
 	if n := x.w.Count(wire.MethodShard); n != before && time.Since(sent) < client.LateAfter/2 {

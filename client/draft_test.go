@@ -2,11 +2,11 @@ package client_test
 
 import (
 	"testing"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 )
 
 // TestRefusedFilesKeepNoLeases: files that could not get their name use up nothing that later ones need.
@@ -69,7 +69,7 @@ func TestAtimeOfOpenFile(t *testing.T) {
 	if _, err := f.Write(make([]byte, 33<<20)); err != nil { // its first span is on its way
 		t.Fatal(err)
 	}
-	time.Sleep(100 * time.Millisecond)
+	wait.Until(t, "the first span is being stored", func() bool { return w.Blocks() > 0 })
 	f.SetAttr(client.SetAttr{AtimeNow: true, MtimeNow: true})
 	if _, err := f.Close(bg); err != nil {
 		t.Fatal(err)

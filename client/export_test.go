@@ -6,8 +6,12 @@ import (
 	"eggsfs/eggs"
 )
 
-// KeepWriters keeps open files alive, as the client does by itself every few seconds.
-func KeepWriters(c *Client, now time.Time) { c.files.keepWriters(now) }
+// KeepWriters keeps open files alive, as the client does by itself every few seconds, and waits for the replies.
+func KeepWriters(c *Client, now time.Time) {
+	for _, w := range c.files.dueWriters(now) {
+		w.keepAlive()
+	}
+}
 
 // See returns the cluster map by which requests are routed.
 func See(c *Client) any { return c.currentMap() }

@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -75,7 +76,6 @@ func TestSizes(t *testing.T) {
 func TestRequests(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
 	put(t, c, eggs.Root, "warm", nil)
-	time.Sleep(20 * time.Millisecond) // a lease may be under way
 	for n, want := range map[int]int{0: 1, 64: 1, 5000: 2, 4 * 256 << 10: 5, 4*256<<10 + 10: 5} {
 		before := w.Count(wire.MethodShard)
 		put(t, c, eggs.Root, fmt.Sprint(n), content(n))
@@ -165,16 +165,10 @@ func TestExclusive(t *testing.T) {
 	_, err = c.Create(bg, eggs.Root, "lock", o)
 	wantKind(t, err, eggs.Exist)
 	wr.Abort()
-	deadline := time.Now().Add(30 * time.Second)
-	for {
-		if wr, err = other.Create(bg, eggs.Root, "lock", o); err == nil {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the name stays reserved: ", err)
-		}
-		time.Sleep(time.Millisecond)
-	}
+	wait.NoError(t, "the name is released", func() error {
+		wr, err = other.Create(bg, eggs.Root, "lock", o)
+		return err
+	})
 	if _, err := wr.Close(bg); err != nil {
 		t.Fatal(err)
 	}
@@ -446,11 +440,7 @@ func TestBlocksTravelTogether(t *testing.T) {
 			f.Close(ctx)
 			close(ended)
 		}()
-		for limit := time.Now().Add(time.Minute); w.Blocks() < before+5; time.Sleep(time.Millisecond) {
-			if time.Now().After(limit) {
-				t.Fatalf("disk %d is silent, and only %d of 5 others have their block", i, w.Blocks()-before)
-			}
-		}
+		wait.Until(t, fmt.Sprintf("all disks but %d have their block", i), func() bool { return w.Blocks() >= before+5 })
 		cancel()
 		<-ended
 		f.Abort()
@@ -473,15 +463,7 @@ func TestKeepAlive(t *testing.T) {
 	small.Write([]byte("x"))
 	for i := range 8 { // four hours
 		w.Advance(30 * time.Minute)
-		before := w.Count(wire.MethodShard)
 		client.KeepWriters(c, time.Now().Add(time.Duration(i+1)*30*time.Minute))
-		for deadline := time.Now().Add(30 * time.Second); w.Count(wire.MethodShard) < before+2; {
-			if time.Now().After(deadline) {
-				t.Fatal("nothing was sent")
-			}
-			time.Sleep(time.Millisecond)
-		}
-		time.Sleep(5 * time.Millisecond) // the answers
 	}
 	_, err = w.Client().Create(bg, eggs.Root, "small", client.CreateOptions{Exclusive: true})
 	wantKind(t, err, eggs.Exist)

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -132,12 +132,7 @@ func TestLeaseAhead(t *testing.T) {
 	}
 	for i, e := range entries {
 		if i == looks {
-			for deadline := time.Now().Add(30 * time.Second); w.Count(wire.MethodShardQuery) < before+1+dirs; {
-				if time.Now().After(deadline) {
-					t.Fatalf("%d requests", w.Count(wire.MethodShardQuery)-before)
-				}
-				time.Sleep(time.Millisecond)
-			}
+			wait.Until(t, "all directories are fetched", func() bool { return w.Count(wire.MethodShardQuery) >= before+1+dirs })
 		}
 		if found, err := b.Lookup(bg, dir, e.Name); err != nil || found.Attr == nil || found.Attr.ID != e.Target {
 			t.Fatal(found, err)

@@ -45,6 +45,13 @@ func (o *openFiles) removeReader(r *reader) {
 // keepWriters has each open writer send something from time to time. Those that write need it, too: writing does not
 // renew the reservation of their names.
 func (o *openFiles) keepWriters(now time.Time) {
+	for _, w := range o.dueWriters(now) {
+		w.c.spawn(w.keepAlive)
+	}
+}
+
+// dueWriters returns the writers that need a keep-alive, and notes that they get one.
+func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 	o.mu.Lock()
 	all := make([]*writer, 0, len(o.writers))
 	for w := range o.writers {
@@ -53,15 +60,13 @@ func (o *openFiles) keepWriters(now time.Time) {
 	o.mu.Unlock()
 	for _, w := range all {
 		w.mu.Lock()
-		due := w.state == writing && now.Sub(w.keptAlive) > keepAliveAfter
-		if due {
+		if w.state == writing && now.Sub(w.keptAlive) > keepAliveAfter {
 			w.keptAlive = now
+			due = append(due, w)
 		}
 		w.mu.Unlock()
-		if due {
-			w.c.spawn(w.keepAlive)
-		}
 	}
+	return due
 }
 
 // expireReaders frees the memory of readers that were last used before that time.

@@ -1,13 +1,13 @@
 package client_test
 
 import (
-	"errors"
 	"testing"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -22,16 +22,15 @@ func TestReservedByNobody(t *testing.T) {
 	_, err := c.Create(bg, eggs.Root, "lock", exclusive)
 	wantKind(t, err, eggs.Indeterminate)
 	w.Calm()
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	wait.Until(t, "the name is released", func() bool {
 		wr, err := other.Create(bg, eggs.Root, "lock", exclusive)
-		if err == nil {
-			wr.Abort()
-			return
+		if err != nil {
+			wantKind(t, err, eggs.Exist)
+			return false
 		}
-		if !errors.Is(err, eggs.Exist) || time.Now().After(end) {
-			t.Fatal(err)
-		}
-	}
+		wr.Abort()
+		return true
+	})
 }
 
 // TestDoneAndNotToldMore: attributes are changed, and then no node answers what they are. That must not be a Timeout,
@@ -130,14 +129,7 @@ func TestLongExclusiveWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.Advance(30 * time.Minute)
-		before := w.Count(wire.MethodShard)
 		client.KeepWriters(c, time.Now().Add(time.Duration(i+1)*30*time.Minute))
-		for end := time.Now().Add(30 * time.Second); w.Count(wire.MethodShard) == before; time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatal("nothing was sent")
-			}
-		}
-		time.Sleep(20 * time.Millisecond) // the answers
 	}
 	_, err = w.Client().Create(bg, eggs.Root, "dump", exclusive)
 	wantKind(t, err, eggs.Exist)

@@ -90,7 +90,7 @@ func TestDisksServedElsewhere(t *testing.T) {
 		}
 		read <- err
 	}()
-	time.Sleep(100 * time.Millisecond)
+	time.Sleep(100 * time.Millisecond) // the length of the outage
 	for i, n := range away {
 		for n.Addr = "127.0.0.1:0"; ; n.Stop() {
 			if n.Start(); n.Addr != old[i] {

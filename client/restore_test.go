@@ -14,15 +14,12 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
-// moment returns a time, with a pause before and after it, so that no change has the same time.
-func moment() eggs.Time {
-	time.Sleep(2 * time.Millisecond)
-	defer time.Sleep(2 * time.Millisecond)
-	return eggs.TimeOf(time.Now())
-}
+// moment returns a time that is later than all changes so far, and earlier than all that follow.
+func moment() eggs.Time { return eggs.TimeOf(wait.Instant()) }
 
 // tree lists all that is below a directory, with the content of files.
 func tree(t testing.TB, c client.API, dir eggs.InodeID, at string) string {

@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -80,7 +81,7 @@ func TestLeaderChange(t *testing.T) {
 	w.Nodes[dead].Stop()
 	done := make(chan error, 1)
 	go func() { done <- c.Unlink(bg, eggs.Root, "a", 0) }()
-	time.Sleep(50 * time.Millisecond)
+	time.Sleep(50 * time.Millisecond) // the length of the outage
 	w.Lead(g, (dead+1)%3)
 	w.Publish()
 	if err := <-done; err != nil {
@@ -214,14 +215,13 @@ func TestOpenByAddress(t *testing.T) {
 	}
 	w.Nodes[0].Start()
 	w.Publish()
-	deadline := time.Now().Add(30 * time.Second)
-	for s.Health != client.Healthy && time.Now().Before(deadline) {
-		time.Sleep(20 * time.Millisecond)
-		s, _ = c.ClusterStatus(bg)
-	}
-	if s.Health != client.Healthy {
-		t.Fatalf("%+v", s)
-	}
+	wait.NoError(t, "a healthy cluster", func() error {
+		s, err := c.ClusterStatus(bg)
+		if err == nil && s.Health != client.Healthy {
+			return fmt.Errorf("%+v", s)
+		}
+		return err
+	})
 
 	other, err := auth.NewKey()
 	if err != nil {
@@ -255,9 +255,7 @@ func TestHungLeaderIsLeft(t *testing.T) {
 	before := w.Count(wire.MethodShard)
 	done := make(chan error, 1)
 	go func() { done <- c.Rename(bg, eggs.Root, "a", eggs.Root, "b", true) }()
-	for w.Count(wire.MethodShard) == before {
-		time.Sleep(time.Millisecond)
-	}
+	wait.Until(t, "the request has arrived", func() bool { return w.Count(wire.MethodShard) > before })
 	for i := range eggs.Groups {
 		w.Lead(eggs.GroupID(i), (hung+1)%3)
 	}

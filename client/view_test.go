@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"slices"
 	"testing"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 )
 
 // TestViews: what a view shows is the file, wherever it lies, and stays so until it is released, whatever is read
@@ -58,9 +58,5 @@ func TestViews(t *testing.T) {
 	for _, s := range held {
 		release(s)
 	}
-	for limit := time.Now().Add(10 * time.Second); client.Budget(c) != before; time.Sleep(time.Millisecond) {
-		if time.Now().After(limit) { // what was being fetched has ended long ago
-			t.Fatalf("%d bytes of memory are still in use", before-client.Budget(c))
-		}
-	}
+	wait.Until(t, "all read-ahead memory is released", func() bool { return client.Budget(c) == before })
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/testing/wait"
 )
 
 func init() { helpers["fcntl"] = helpFcntl }
@@ -167,17 +169,12 @@ func (t *lockTest) later(w *lockWait, cancel chan struct{}) <-chan syscall.Errno
 	t.Helper()
 	got := make(chan syscall.Errno, 1)
 	go func() { got <- t.locks.lock(cancel, w, true) }()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+	wait.Until(t, "the request waits", func() bool {
 		t.mu.Lock()
-		waits := len(t.waiting) > 0 && t.waiting[len(t.waiting)-1] == w
-		t.mu.Unlock()
-		if waits {
-			return got
-		}
-		if time.Now().After(end) {
-			t.Fatal("it does not wait after a minute")
-		}
-	}
+		defer t.mu.Unlock()
+		return len(t.waiting) > 0 && t.waiting[len(t.waiting)-1] == w
+	})
+	return got
 }
 
 func (t *lockTest) empty() {

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -47,10 +48,14 @@ func TestPosix(t *testing.T) {
 }
 
 // hanging is a file system whose look-ups of one name never end.
-type hanging struct{ client.API }
+type hanging struct {
+	client.API
+	asked *atomic.Bool
+}
 
 func (h hanging) Lookup(ctx context.Context, dir eggs.InodeID, name string) (client.Entry, error) {
 	if name == "hang" {
+		h.asked.Store(true)
 		<-ctx.Done()
 		return client.Entry{}, eggs.E("test", eggs.Canceled, "")
 	}
@@ -59,10 +64,11 @@ func (h hanging) Lookup(ctx context.Context, dir eggs.InodeID, name string) (cli
 
 // A process that is killed does not wait for a cluster that is away.
 func TestKilledWhileWaiting(t *testing.T) {
-	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client} })
+	var asked atomic.Bool
+	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client, &asked} })
 	c := exec.Command("stat", r.path("hang"))
 	r.ok(c.Start())
-	time.Sleep(50 * time.Millisecond)
+	r.eventually("the look-up has arrived", asked.Load)
 	r.ok(c.Process.Kill())
 	ended := make(chan struct{})
 	go func() { c.Wait(); close(ended) }()
@@ -129,7 +135,7 @@ func TestDeadMountIsReplaced(t *testing.T) {
 
 // Ctrl-C ends a program that opens a file while the cluster is away, also one that has a handler for it.
 func TestInterruptedWhileOpening(t *testing.T) {
-	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client} })
+	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client, new(atomic.Bool)} })
 	tool(t, "python3", "python3")
 	c := exec.Command("python3", "-c", `
 import signal

@@ -10,14 +10,11 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/wait"
 )
 
-// timestamp returns the name of a time, with a pause before and after it, so that no change has the same time.
-func timestamp() string {
-	time.Sleep(3 * time.Millisecond)
-	defer time.Sleep(3 * time.Millisecond)
-	return time.Now().UTC().Format(time.RFC3339Nano)
-}
+// timestamp names a time that is later than all changes so far, and earlier than all that follow.
+func timestamp() string { return wait.Instant().UTC().Format(time.RFC3339Nano) }
 
 // Every directory has a .snapshot, which no listing shows. A name in it is a time, and is the directory as it was then.
 // Any program can read it, and none can change it.

@@ -18,6 +18,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/wait"
 )
 
 // TestMain has the test binary do what no shell does, for tests that need a program.
@@ -146,12 +147,8 @@ func (r *testMount) mount(mem client.API, change ...func(*Config)) (*Mounted, st
 		if err := m.Unmount(); err != nil {
 			r.Error(err)
 		}
-		for end := time.Now().Add(time.Second); m.fs.limits.memory.Load() != 0; time.Sleep(time.Millisecond) {
-			if time.Now().After(end) { // RELEASE comes late
-				r.Errorf("%d bytes of memory were not given back", m.fs.limits.memory.Load())
-				break
-			}
-		}
+		// RELEASE is asynchronous.
+		r.eventually("all memory is released", func() bool { return m.fs.limits.memory.Load() == 0 })
 		if s := m.fs.limits.spill.Load(); s != 0 {
 			r.Errorf("%d bytes of local files were not given back", s)
 		}
@@ -232,14 +229,7 @@ func (r *testMount) absent(name string) {
 // eventually waits for something that no close waits for.
 func (r *testMount) eventually(what string, ok func() bool) {
 	r.Helper()
-	for end := time.Now().Add(60 * time.Second); ; time.Sleep(2 * time.Millisecond) {
-		if ok() {
-			return
-		}
-		if time.Now().After(end) {
-			r.Fatalf("not within a minute: %s", what)
-		}
-	}
+	wait.Until(r, what, ok)
 }
 
 func (r *testMount) errno(what string, err error, want syscall.Errno) {

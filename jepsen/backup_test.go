@@ -5,7 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"eggsfs/internal/testing/wait"
 )
 
 // TestBackup: all three nodes lose their metadata, which is restored from a backup that was taken while files were
@@ -47,12 +48,7 @@ func TestBackup(t *testing.T) {
 		must(t, os.Rename(data, back.Data))
 		must(t, back.Start())
 	}
-	for end := time.Now().Add(30 * time.Second); c.Node(3).Running() || c.Node(4).Running(); {
-		if time.Now().After(end) {
-			t.Fatal("nodes of the old cluster go on")
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	wait.Until(t, "the nodes of the old cluster end", func() bool { return !c.Node(3).Running() && !c.Node(4).Running() })
 	if log := c.Node(3).LogTail(); !strings.Contains(log, "was removed from the cluster") {
 		t.Errorf("the old node does not say why it ends: %s", log)
 	}

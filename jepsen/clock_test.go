@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -34,36 +35,36 @@ func TestClockAnHourAhead(t *testing.T) {
 	must(t, err)
 	defer l.Close()
 	id := nodeAt(t, l, c.Node(0).Addr)
-	leads := func() (n int) {
-		for _, leader := range l.Routes().Leaders[:eggs.Shards] {
-			if eggs.NodeID(leader) == id {
-				n++
-			}
-		}
-		return n
-	}
-	within := func(what string, limit time.Duration, f func() bool) {
+	leads := func() int { return led(l, id) }
+	files := 0
+	until := func(what string, ok func() bool) {
 		t.Helper()
-		begin := time.Now()
-		for i := 0; !f(); i++ {
-			if time.Since(begin) > limit {
-				t.Fatalf("not within %v: %s; it leads %d shards", limit, what, leads())
-			}
-			must(t, put(ctx, l, eggs.Root, fmt.Sprintf("%s %d", what, i))) // writes go on
-			time.Sleep(50 * time.Millisecond)
-		}
-		t.Logf("%s: after %v", what, time.Since(begin))
+		wait.Until(t, what, func() bool {
+			files++
+			must(t, put(ctx, l, eggs.Root, fmt.Sprint(files))) // writes go on
+			return ok()
+		})
 	}
-	within("it leads", 30*time.Second, func() bool { return leads() > 60 })
+	until("it leads", func() bool { return leads() > 60 })
 	must(t, os.WriteFile(shift+"-0", []byte(fmt.Sprint(int64(time.Hour))), 0o644))
-	within("it leads nothing", 15*time.Second, func() bool { return leads() == 0 })
+	until("it leads nothing", func() bool { return leads() == 0 })
 	out, _ := c.Eggs(ctx, "status")
 	if !strings.Contains(string(out), "ahead of the others") {
 		t.Errorf("status says nothing of the clock:\n%s", out)
 	}
 	must(t, os.WriteFile(shift+"-0", []byte("0"), 0o644))
-	within("it leads again", 30*time.Second, func() bool { return leads() > 60 })
+	until("it leads again", func() bool { return leads() > 60 })
 	nothingIsLeft(t, c, mount(t, c))
+}
+
+// led returns how many shards a node leads, by the client's cluster map.
+func led(l *client.Client, id eggs.NodeID) (n int) {
+	for _, leader := range l.Routes().Leaders[:eggs.Shards] {
+		if eggs.NodeID(leader) == id {
+			n++
+		}
+	}
+	return n
 }
 
 // nodeAt returns the id of the node with an address.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -70,21 +70,19 @@ func TestTreeSurvivesNodes(t *testing.T) {
 	nothingIsLeft(t, c, one)
 }
 
-// restoreUnfinished brings back what a killed program wrote.
-func restoreUnfinished(t *testing.T, c *cluster.Cluster, name string) {
+// waitUnfinished waits until the mount has stored what a killed program wrote.
+func waitUnfinished(t *testing.T, c *cluster.Cluster, name string) {
 	t.Helper()
-	for range 600 { // the mount stores it when it notices that the writer is dead
-		var past []struct{ Path, State string }
-		must(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "snapshots", "/")), &past))
-		for _, f := range past {
+	wait.Until(t, "the mount keeps "+name+" of the killed writer as unfinished", func() bool {
+		var versions []struct{ Path, State string }
+		must(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "snapshots", "/")), &versions))
+		for _, f := range versions {
 			if f.Path == name && f.State == "unfinished" {
-				run(t, c, "undelete", name)
-				return
+				return true
 			}
 		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	t.Fatalf("what the killed writer of %s wrote is not kept", name)
+		return false
+	})
 }
 
 // TestVisibility: nobody sees a file before it is closed, and from then on all mounts see it. A killed writer leaves no
@@ -123,13 +121,13 @@ func TestVisibility(t *testing.T) {
 	}
 	must(t, syscall.Kill(-w.Process.Pid, syscall.SIGKILL))
 	_ = w.Wait()
-	time.Sleep(300 * time.Millisecond)
+	waitUnfinished(t, c, "/killed")
 	for _, m := range []string{one, two} {
 		if _, err := os.Stat(m + "/killed"); !os.IsNotExist(err) {
 			t.Fatalf("a killed writer left a name: %v", err)
 		}
 	}
-	restoreUnfinished(t, c, "/killed")
+	run(t, c, "undelete", "/killed")
 	if st, err := os.Stat(two + "/killed"); err != nil || st.Size() != 30000000 {
 		t.Fatalf("of what the killed program wrote came back %v, %v", st, err)
 	}
@@ -144,15 +142,7 @@ func TestQuota(t *testing.T) {
 	run(t, c, "policy", "set", "/home/ann", "quota=20MiB")
 	ann := mount(t, c) + "/home/ann"
 	must(t, os.WriteFile(ann+"/a/b/f", make([]byte, 15<<20), 0o644))
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		got := run(t, c, "-o", "json", "du", "-s", "/home/ann")
-		if strings.Contains(got, "\"bytes\": 15728640") {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("eggs du says\n%s", got)
-		}
-	}
+	waitOutput(t, c, `"bytes": 15728640`, "-o", "json", "du", "-s", "/home/ann")
 	for _, dir := range []string{ann, ann + "/a/b"} {
 		if err := os.WriteFile(dir+"/g", make([]byte, 6<<20), 0o644); !errors.Is(err, syscall.EDQUOT) {
 			t.Errorf("beyond the quota in %s: %v", dir, err)

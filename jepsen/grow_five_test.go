@@ -83,10 +83,10 @@ func TestGrowToFiveVoters(t *testing.T) {
 	for _, i := range []int{1, 3} {
 		c.Node(i).Kill()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	x.run(ctx, o, 8)
-	if files := x.verify(t, o); files < 100 || x.failed.Load()+x.unknown.Load() > 0 {
+	stop := x.start(t, o, 8)
+	x.progress(t, 500)
+	stop()
+	if files := x.verify(t, o); x.failed.Load()+x.unknown.Load() > 0 {
 		t.Errorf("with two of five nodes gone: %d files, %d failed, %d unknown", files, x.failed.Load(),
 			x.unknown.Load())
 	}

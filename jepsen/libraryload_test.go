@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -45,6 +46,7 @@ type libraryLoad struct {
 	names   []string // their paths
 	mu      sync.Mutex
 	acked   map[eggs.InodeID][]string
+	made    atomic.Int64 // acknowledged files
 	worst   atomic.Int64 // longest call, ns
 	unknown atomic.Int64
 	failed  atomic.Int64
@@ -71,30 +73,44 @@ func (x *libraryLoad) remove(t *testing.T, c *cluster.Cluster) {
 	run(t, c, append([]string{"rm", "-r"}, x.names...)...)
 }
 
-func (x *libraryLoad) run(ctx context.Context, l *client.Client, writers int) {
+func (x *libraryLoad) write(ctx context.Context, l *client.Client, writer int) {
+	for i := 0; ctx.Err() == nil; i++ {
+		dir, name := x.dirs[(writer+i)%len(x.dirs)], fmt.Sprintf("w%d-%d", writer, i)
+		begin := time.Now()
+		err := put(context.Background(), l, dir, name)
+		x.worst.Store(max(x.worst.Load(), int64(time.Since(begin))))
+		switch {
+		case err == nil:
+			x.mu.Lock()
+			x.acked[dir] = append(x.acked[dir], name)
+			x.mu.Unlock()
+			x.made.Add(1)
+		case errors.Is(err, eggs.Indeterminate):
+			x.unknown.Add(1)
+		default:
+			x.failed.Add(1)
+			x.cause.Store(&err)
+		}
+	}
+}
+
+// progress waits until the running load has made n more files.
+func (x *libraryLoad) progress(t *testing.T, n int64) {
+	t.Helper()
+	want := x.made.Load() + n
+	wait.Until(t, fmt.Sprintf("%d more acknowledged files", n), func() bool { return x.made.Load() >= want })
+}
+
+// start runs the load until the returned function is called or the test ends.
+func (x *libraryLoad) start(t *testing.T, l *client.Client, writers int) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for w := range writers {
-		wg.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				dir, name := x.dirs[(w+i)%len(x.dirs)], fmt.Sprintf("w%d-%d", w, i)
-				begin := time.Now()
-				err := put(context.Background(), l, dir, name)
-				x.worst.Store(max(x.worst.Load(), int64(time.Since(begin))))
-				switch {
-				case err == nil:
-					x.mu.Lock()
-					x.acked[dir] = append(x.acked[dir], name)
-					x.mu.Unlock()
-				case errors.Is(err, eggs.Indeterminate):
-					x.unknown.Add(1)
-				default:
-					x.failed.Add(1)
-					x.cause.Store(&err)
-				}
-			}
-		})
+		wg.Go(func() { x.write(ctx, l, w) })
 	}
-	wg.Wait()
+	stop = func() { cancel(); wg.Wait() }
+	t.Cleanup(stop)
+	return stop
 }
 
 // verify fails unless every acknowledged file is there with its content.

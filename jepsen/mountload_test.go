@@ -7,10 +7,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -143,15 +145,23 @@ func (l *mountLoad) end() {
 
 func waitHealthy(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	var out []byte
-	var err error
-	for limit := time.Now().Add(2 * cluster.ReadyLimit); time.Now().Before(limit); time.Sleep(500 * time.Millisecond) {
+	wait.NoError(t, "a healthy cluster", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), cluster.ReadyLimit)
-		out, err = c.Eggs(ctx, "status", "--exit-code")
-		cancel()
-		if err == nil {
-			return
+		defer cancel()
+		if out, err := c.Eggs(ctx, "status", "--exit-code"); err != nil {
+			return fmt.Errorf("%w\n%s", err, out)
 		}
-	}
-	t.Fatalf("not healthy: %v\n%s", err, out)
+		return nil
+	})
+}
+
+// waitOutput runs eggs with args until its output contains want.
+func waitOutput(t *testing.T, c *cluster.Cluster, want string, args ...string) {
+	t.Helper()
+	wait.NoError(t, fmt.Sprintf("eggs %s prints %q", strings.Join(args, " "), want), func() error {
+		if out := run(t, c, args...); !strings.Contains(out, want) {
+			return fmt.Errorf("it prints\n%s", out)
+		}
+		return nil
+	})
 }

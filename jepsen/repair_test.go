@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
@@ -107,7 +108,7 @@ func TestRepair(t *testing.T) {
 	src := t.TempDir()
 	sh(t, `for i in $(seq 40); do head -c $((i * 60000)) /dev/urandom >%[1]s/f$i; done
 		head -c 30000000 /dev/urandom >%[1]s/big; cp -a %[1]s/. %[2]s/`, src, mnt)
-	fullAgain(t, c, time.Minute)
+	fullAgain(t, c, wait.Limit)
 
 	drained, folder := aDisk(t, o, c.Node(0), "03")
 	n, _ := blocksIn(t, folder)
@@ -118,12 +119,7 @@ func TestRepair(t *testing.T) {
 	fact(t, o, &wire.CdcRequest{Op: &wire.CdcRequest_PutDisk{PutDisk: &wire.PutDisk{
 		Disk: &wire.DiskFact{Id: uint64(drained), Draining: true}, Mask: 2,
 	}}})
-	for left := n; left > 0; left, _ = blocksIn(t, folder) {
-		if time.Since(began) > time.Minute {
-			t.Fatalf("of %d blocks on the drained disk, %d are left", n, left)
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+	wait.Until(t, "the drained disk is empty", func() bool { left, _ := blocksIn(t, folder); return left == 0 })
 	t.Logf("%d blocks drained in %s", n, time.Since(began).Round(time.Millisecond))
 	run(t, c, "migrate")
 
@@ -147,12 +143,7 @@ func TestRepair(t *testing.T) {
 	n, _ = blocksIn(t, folder)
 	began = time.Now()
 	sh(t, "find %s -mindepth 1 -delete", folder)
-	for !strings.Contains(run(t, c, "events"), "is retired for ever") {
-		if time.Since(began) > time.Minute {
-			t.Fatalf("the emptied disk was not retired:\n%s", run(t, c, "events"))
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+	waitOutput(t, c, "is retired for ever", "events")
 	t.Logf("the disk was retired %s after it was emptied", time.Since(began).Round(time.Millisecond))
 	c.Node(1).Kill()
 	must(t, c.Node(1).Start())
@@ -182,14 +173,9 @@ func TestSpreadAgain(t *testing.T) {
 		head -c 20000 /dev/urandom >%[1]s/small; cp -a %[1]s/. %[2]s/`, src, mnt)
 	must(t, c.Node(2).Start())
 	must(t, c.Node(2).WaitReady(t.Context()))
-	took := fullAgain(t, c, 30*time.Second)
+	took := fullAgain(t, c, wait.Limit)
 	t.Logf("full redundancy %s after the node was back", took.Round(time.Millisecond))
-	for end := time.Now().Add(15 * time.Second); !strings.Contains(run(t, c, "events"), "spans again over the"); {
-		if time.Now().After(end) {
-			t.Fatalf("no event says that spans were spread:\n%s", run(t, c, "events"))
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+	waitOutput(t, c, "spans again over the", "events")
 	c.Node(1).Kill()
 	sh(t, "diff -r %s %s", src, mount(t, c)) // another mount: the first one has the files in memory
 	must(t, c.Start(t.Context()))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -45,11 +46,7 @@ func TestUpgrade(t *testing.T) {
 			t.Errorf("node %d stopped while it led:\n%s", n.Index+1, n.LogTail())
 		}
 	}
-	for limit := time.Now().Add(cluster.ReadyLimit); protocol(t, c) != old+1; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatalf("all nodes are upgraded and the cluster is still of version %d", old)
-		}
-	}
+	wait.Until(t, "the upgraded cluster uses the new protocol", func() bool { return protocol(t, c) == old+1 })
 	t.Logf("upgraded; the longest write or read of a file took %s", l.slowest().Round(time.Millisecond))
 
 	last := c.Node(2)

@@ -1,30 +1,28 @@
 package jepsen
 
 import (
-	"context"
+	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
 // logged waits until the node's log contains word.
 func logged(t *testing.T, n *cluster.Node, word string) {
 	t.Helper()
-	for limit := time.Now().Add(cluster.ReadyLimit); ; time.Sleep(50 * time.Millisecond) {
+	wait.NoError(t, fmt.Sprintf("node %d logs %q", n.Index+1, word), func() error {
 		b, err := os.ReadFile(n.Data + ".log")
 		must(t, err)
-		if strings.Contains(string(b), word) {
-			return
+		if !strings.Contains(string(b), word) {
+			return fmt.Errorf("its log ends:\n%s", n.LogTail())
 		}
-		if time.Now().After(limit) {
-			t.Fatalf("node %d does not say %q:\n%s", n.Index+1, word, n.LogTail())
-		}
-	}
+		return nil
+	})
 }
 
 // TestStateVanishes: the state folder of a running node is removed. The node reports it and ends, at its next flush or at
@@ -34,13 +32,11 @@ func TestStateVanishes(t *testing.T) {
 	c := start(t, 3)
 	l := library(t, c)
 	x := newLibraryLoad(t, l, "load", 16)
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() { x.run(ctx, l, 8) })
-	time.Sleep(time.Second)
+	stop := x.start(t, l, 8)
+	x.progress(t, 300)
 	n := c.Node(2)
 	must(t, os.RemoveAll(n.Data+"/state"))
-	time.Sleep(time.Second)
+	x.progress(t, 300)
 	begin := time.Now()
 	_ = n.Stop() // it fails, since the state cannot be written; or the node has ended already
 	t.Logf("SIGTERM ended the node in %s", time.Since(begin).Round(100*time.Millisecond))
@@ -62,14 +58,11 @@ func TestStateVanishes(t *testing.T) {
 	if tail := n.LogTail(); !strings.Contains(tail, "state") || strings.Contains(tail, "goroutine ") {
 		t.Errorf("a node without its state ends with:\n%s", tail)
 	}
-	cancel()
-	wg.Wait()
+	stop()
 	if x.failed.Load() > 0 {
 		t.Fatalf("%d operations failed, though two nodes of three were well: %v", x.failed.Load(), *x.cause.Load())
 	}
-	if files := x.verify(t, l); files == 0 {
-		t.Fatal("the load did nothing: the test shows nothing")
-	}
+	x.verify(t, l)
 	run(t, c, "node", "remove", "--lost", n.Addr)
 	must(t, os.RemoveAll(n.Data))
 	must(t, n.Start())
@@ -99,9 +92,9 @@ func TestFullToTheLastByte(t *testing.T) {
 	}
 	l := library(t, c)
 	x := newLibraryLoad(t, l, "load", 16)
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	x.run(ctx, l, 8)
+	stop := x.start(t, l, 8)
+	x.progress(t, 2000)
+	stop()
 	kept.compare(t, c, "with one node's disk full to the last byte")
 	more := newLargeFiles(1)
 	must(t, os.WriteFile(mnt+"/more", more.content(0), 0o644))
@@ -114,11 +107,8 @@ func TestFullToTheLastByte(t *testing.T) {
 	t.Logf("the full node runs: %v", n.Running())
 	must(t, os.Remove(n.Data+"/fill"))
 	must(t, c.Start(t.Context()))
-	files := x.verify(t, l)
-	if files == 0 {
-		t.Fatal("the load did nothing: the test shows nothing")
-	}
-	kept.compare(t, c, "with room again")
+	x.verify(t, l)
+	kept.compare(t, c, "with free space again")
 	x.remove(t, c)
 	nothingIsLeft(t, c, mnt)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/internal/procs"
+	"eggsfs/internal/testing/wait"
 )
 
 // fake is a server in two lines: the harness's own road is what is tested.
@@ -54,9 +55,7 @@ func TestCluster(t *testing.T) {
 		}
 		n := c.Node(1)
 		n.Pause()
-		if s := processState(t, n.PID()); s != "T" {
-			t.Fatalf("a paused process is in state %s", s)
-		}
+		wait.Until(t, "the paused process is stopped", func() bool { return processState(t, n.PID()) == "T" })
 		n.PowerOff()
 		if n.Running() || n.Err() == nil {
 			t.Fatal("a killed node runs")
@@ -102,29 +101,19 @@ func TestStoppedBeforeReady(t *testing.T) {
 	if err := n.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for !strings.Contains(n.LogTail(), "here") {
-		time.Sleep(time.Millisecond)
-	}
+	wait.Until(t, "the node has set its trap", func() bool { return strings.Contains(n.LogTail(), "here") })
 	go func() { _ = n.Stop() }()
 	if err := n.WaitReady(t.Context()); !errors.Is(err, procs.ErrStopped) {
 		t.Fatal(err)
 	}
 }
 
-// processState is the letter in /proc, once it has settled.
+// processState returns the state's letter from /proc.
 func processState(t *testing.T, pid int) string {
 	t.Helper()
-	state := ""
-	for range 100 {
-		b, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		rest := string(b)[strings.LastIndex(string(b), ")")+2:]
-		if state = rest[:1]; state == "T" {
-			return state
-		}
-		time.Sleep(10 * time.Millisecond)
+	b, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	return state
+	return string(b)[strings.LastIndex(string(b), ")")+2:][:1]
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/wait"
 )
 
 // network makes a network of n empty namespaces that goes with the test.
@@ -254,12 +256,10 @@ func TestSweep(t *testing.T) {
 	if err := left.Start(); err != nil {
 		t.Fatal(err)
 	}
-	for range 100 { // until it is in the namespace
-		if out, _ := run("", "ip", "netns", "pids", ns); out != "" {
-			break
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	wait.Until(t, "the process is in the namespace", func() bool {
+		out, _ := run("", "ip", "netns", "pids", ns)
+		return out != ""
+	})
 	if err := Sweep(); err != nil {
 		t.Fatal(err)
 	}

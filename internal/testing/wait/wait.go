@@ -31,6 +31,22 @@ func NoError(t testing.TB, what string, try func() error) {
 	}
 }
 
+// Instant returns a reading of the wall clock that is later than all times taken before the call, and earlier than all
+// taken after it. It needs the real clock: in a bubble it would never return.
+func Instant() time.Time {
+	tick := func(after time.Time) time.Time {
+		for {
+			// A margin, since a shard gives changes within one nanosecond consecutive times.
+			if now := time.Now().Round(0); now.Sub(after) >= 100*time.Microsecond {
+				return now
+			}
+		}
+	}
+	instant := tick(time.Now().Round(0))
+	tick(instant)
+	return instant
+}
+
 func poll(ok func() bool) bool {
 	deadline := time.Now().Add(Limit)
 	for pause := firstPause; !ok(); pause = min(pause+pause/2, longestPause) {
