@@ -56,6 +56,12 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (
 	if err := h.draft.write(by, data, int64(in.Offset), appends); err != nil {
 		return 0, statusOf(err)
 	}
+	// The kernel follows a synchronous write by FSYNC, unless the file is open with FOPEN_DIRECT_IO.
+	if in.Flags&unix.O_DSYNC != 0 && in.WriteFlags&gofuse.WRITE_CACHE == 0 && f.passthrough.writesDirectly(in.NodeId) {
+		if err := h.draft.makeDurable(); err != nil {
+			return 0, statusOf(err)
+		}
+	}
 	h.draft.settlePagesSoon() // the kernel holds the last page until it has this answer
 	return uint32(len(data)), gofuse.OK
 }
@@ -100,23 +106,34 @@ func (f *fileSystem) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 // version, unless it is a stream that is too large to be sent anew each time.
 func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
 	h := f.handles.get(in.Fh)
-	if h == nil || h.draft == nil {
+	if h == nil {
 		return statusOf(f.sync())
 	}
-	defer h.draft.settlePages()
-	h.draft.io.Lock()
-	defer h.draft.io.Unlock()
-	if h.draft.err != nil {
-		return statusOf(h.draft.err)
+	switch d, err := f.draftFor(h); {
+	case err != nil:
+		return statusOf(err)
+	case d != nil:
+		return statusOf(d.makeDurable())
 	}
-	h.draft.durable = true
+	return statusOf(f.sync())
+}
+
+// makeDurable does the work of Fsync for a draft.
+func (d *draft) makeDurable() error {
+	defer d.settlePages()
+	d.io.Lock()
+	defer d.io.Unlock()
+	if d.err != nil {
+		return d.err
+	}
+	d.durable = true
 	switch {
-	case !h.draft.state.unpublished():
-		return statusOf(f.sync())
-	case h.draft.changeable.Load() && (h.draft.body.sent == nil || h.draft.body.size <= f.config.ChangeMax):
-		return statusOf(h.draft.publish())
+	case !d.state.unpublished():
+		return d.fs.sync()
+	case d.changeable.Load() && (d.body.sent == nil || d.body.size <= d.fs.config.ChangeMax):
+		return d.publish()
 	}
-	return statusOf(h.draft.fsync())
+	return d.fsync()
 }
 
 // sync waits for changes that have returned and are not durable yet.
@@ -127,7 +144,7 @@ func (f *fileSystem) sync() error {
 	return nil
 }
 
-// Fallocate makes a file longer, or a part of it zeros.
+// Fallocate makes a file longer, or a part of it zeros. It reserves no space: every write goes to new blocks.
 func (f *fileSystem) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse.Status {
 	h := f.handles.get(in.Fh)
 	if h == nil || h.draft == nil {

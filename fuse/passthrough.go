@@ -132,6 +132,14 @@ func (p *passthrough) opened(node uint64, h *handle, out *gofuse.OpenOut) {
 	}
 }
 
+// writesDirectly reports whether the handles that may write to a node have FOPEN_DIRECT_IO.
+func (p *passthrough) writesDirectly(node uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := p.nodes[node]
+	return n != nil && n.backing != 0
+}
+
 // register gives the kernel a copy, if there is one that may be read without a check. mu is held. With O_DIRECT the
 // disk would want reads to be aligned, and a mount does not.
 func (p *passthrough) register(n *openNode, node uint64, h *handle, out *gofuse.OpenOut) bool {
