@@ -25,7 +25,7 @@ var Rules = []Rule{
 	{"internal/testing/fstest", []string{"eggs", "client", "wire", "internal/testing/wait"}, "a file system in memory, for tests"},
 	{
 		"internal/testing/released",
-		[]string{"client", "eggs", "wire", "internal/auth"},
+		[]string{".", "client", "eggs", "wire", "internal/auth"},
 		"a program of the release, as far as the compiler sees it",
 	},
 	{"internal/testing/released/record", nil, "reads what the compiler wrote"},

@@ -6,10 +6,12 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
+	"io/fs"
 	"log/slog"
 	"net"
 	"time"
 
+	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
@@ -18,9 +20,60 @@ import (
 )
 
 func _() {
+	is[func(c *client.Client) *eggsfs.FS](eggsfs.New)
+	is[func(ctx context.Context, address string) (*eggsfs.FS, error)](eggsfs.Open)
+}
+
+func _(x *eggsfs.Config, value func() eggsfs.Config) {
+	is[*string](&x.KeyFile)
+	is[*time.Duration](&x.Timeout)
+	is[**slog.Logger](&x.Logger)
+	compares(x)
+	is[func(ctx context.Context, address string) (*eggsfs.FS, error)](value().Open)
+}
+
+func _(x *eggsfs.FS, value func() eggsfs.FS) {
+	compares(x)
+	is[func(t time.Time) *eggsfs.FS](x.At)
+	is[func(name string, mode fs.FileMode) error](x.Chmod)
+	is[func(name string, uid int, gid int) error](x.Chown)
+	is[func(name string, atime time.Time, mtime time.Time) error](x.Chtimes)
+	is[func() error](x.Close)
+	is[func(name string) (*eggsfs.Writer, error)](x.Create)
+	is[func(name string) (*eggsfs.Writer, error)](x.CreateExclusive)
+	is[func(link string) (string, error)](x.EvalSymlinks)
+	is[func(name string) (fs.FileInfo, error)](x.Lstat)
+	is[func(name string, perm fs.FileMode) error](x.Mkdir)
+	is[func(name string, perm fs.FileMode) error](x.MkdirAll)
+	is[func(name string) (fs.File, error)](x.Open)
+	is[func(name string) ([]fs.DirEntry, error)](x.ReadDir)
+	is[func(name string) ([]byte, error)](x.ReadFile)
+	is[func(name string) (string, error)](x.ReadLink)
+	is[func(name string) error](x.Remove)
+	is[func(name string) error](x.RemoveAll)
+	is[func(oldname string, newname string) error](x.Rename)
+	is[func(oldname string, newname string) error](x.RenameExclusive)
+	is[func(name string) (fs.FileInfo, error)](x.Stat)
+	is[func(dir string) (fs.FS, error)](x.Sub)
+	is[func(oldname string, newname string) error](x.Symlink)
+	is[func(ctx context.Context) *eggsfs.FS](x.WithContext)
+	is[func(name string, data []byte, perm fs.FileMode) error](x.WriteFile)
+}
+
+func _(x *eggsfs.Writer, value func() eggsfs.Writer) {
+	is[func()](x.Abort)
+	is[func(mode fs.FileMode) error](x.Chmod)
+	is[func() error](x.Close)
+	is[func(p []byte) (int, error)](x.Write)
+}
+
+func _() {
+	is[func(versions []client.Version, i int) bool](client.Continues)
 	is[func() string](client.FindKeyFile)
+	is[func(versions []client.Version) (all []client.Version)](client.Finished)
 	is[func(o client.Options) (*client.Client, error)](client.New)
 	is[func(ctx context.Context, cfg client.Config) (*client.Client, error)](client.Open)
+	is[func(text string) string](client.PlainCause)
 }
 
 func _(x *client.API, value func() client.API) {
@@ -51,6 +104,25 @@ func _(x *client.API, value func() client.API) {
 	})(x)
 }
 
+func _(x *client.Archiver, value func() client.Archiver) {
+	_ = (*interface {
+		Abort()
+		Archive(ctx context.Context) error
+		Attr() client.Attr
+		Close(ctx context.Context) (replaced eggs.InodeID, err error)
+		ID() eggs.InodeID
+		Leave()
+		ReadAt(p []byte, off int64) (int, error)
+		Rename(name string)
+		Save(ctx context.Context) error
+		SetAttr(s client.SetAttr)
+		SetXattrs(x map[string][]byte)
+		Size() int64
+		Unreserve()
+		Write(p []byte) (int, error)
+	})(x)
+}
+
 func _(x *client.Attr, value func() client.Attr) {
 	is[*eggs.InodeID](&x.ID)
 	is[*uint32](&x.Mode)
@@ -62,7 +134,9 @@ func _(x *client.Attr, value func() client.Attr) {
 	is[*eggs.Time](&x.Ctime)
 	is[*eggs.InodeID](&x.Owner)
 	is[*string](&x.Symlink)
+	is[*eggs.InodeID](&x.First)
 	is[*map[string][]byte](&x.Xattrs)
+	is[*[]client.Hole](&x.Holes)
 	is[**wire.Policies](&x.Policies)
 	is[*bool](&x.Transient)
 	is[*bool](&x.Removed)
@@ -70,6 +144,8 @@ func _(x *client.Attr, value func() client.Attr) {
 	is[*eggs.InodeID](&x.LastOwner)
 	is[*eggs.Time](&x.LastTime)
 	is[*bool](&x.Released)
+	is[*bool](&x.Unfinished)
+	is[func() int64](x.Room)
 }
 
 func _(x *client.BlockSpan, value func() client.BlockSpan) {
@@ -77,9 +153,11 @@ func _(x *client.BlockSpan, value func() client.BlockSpan) {
 	is[*int64](&x.Offset)
 	is[*int64](&x.Size)
 	is[*eggs.Parity](&x.Parity)
+	is[*eggs.Parity](&x.Want)
 	is[*[]*wire.Certificate](&x.Blocks)
 	is[func() int64](x.BlockSize)
 	is[func() uint8](x.Class)
+	is[func() int64](x.WideBlockSize)
 }
 
 func _(x *client.Client, value func() client.Client) {
@@ -88,30 +166,39 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error)](x.CDC)
 	is[func(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message, reply func() wire.Message) (wire.Message, error)](x.CallNode)
 	is[func(ctx context.Context, cert *wire.Certificate) error](x.CheckBlock)
-	is[func() error](x.Close)
+	is[func() (err error)](x.Close)
 	is[func(ctx context.Context) (*client.ClusterStatus, error)](x.ClusterStatus)
 	is[func() client.Counters](x.Counters)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (client.Writer, error)](x.Create)
 	is[func(ctx context.Context) (*client.Cut, error)](x.Cut)
+	is[func(ctx context.Context, id eggs.InodeID) error](x.Discard)
 	is[func(ctx context.Context, cert *wire.Certificate) (*wire.Proof, error)](x.EraseBlock)
 	is[func(ctx context.Context, s eggs.ShardID, disks []uint64, blocks []uint64) (erased int, err error)](x.EraseLeaked)
 	is[func(ctx context.Context, dir eggs.InodeID, a string, b string) error](x.Exchange)
 	is[func() client.Fenced](x.Fenced)
+	is[func(ctx context.Context, u client.UnfinishedFile, dir eggs.InodeID, name string, replace bool) (int64, error)](x.Finish)
+	is[func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)](x.FreshPolicies)
 	is[func(ctx context.Context, node eggs.NodeID, q *wire.HashGroups, f func(*wire.GroupHash)) error](x.HashGroups)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, parts []client.Part, o client.JoinOptions) (client.Attr, error)](x.Join)
+	is[func(ctx context.Context) ([]client.KeyInfo, error)](x.Keys)
 	is[func(ctx context.Context, d eggs.DiskID, after eggs.BlockID, limit int) (blocks []*wire.BlockInfo, end bool, err error)](x.ListBlocks)
 	is[func(ctx context.Context, shard eggs.ShardID, after eggs.InodeID, limit int, due bool) (files []client.TransientFile, now eggs.Time, end bool, err error)](x.ListTransient)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) (client.Entry, error)](x.Lookup)
+	is[func(ctx context.Context, role string, name string, file string) (client.KeyInfo, error)](x.MakeKey)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (client.Attr, error)](x.Mkdir)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (_ bool, _ error)](x.Moved)
 	is[func(ctx context.Context, at string) (dir eggs.InodeID, name string, err error)](x.NameOf)
 	is[func(ctx context.Context, node eggs.NodeID) (*wire.NodeStatus, error)](x.NodeStatus)
 	is[func(ctx context.Context, id eggs.InodeID) (client.Reader, error)](x.Open)
 	is[func(ctx context.Context, dir eggs.InodeID, f func(versions []client.Version) error) error](x.Past)
+	is[func() int](x.Pending)
 	is[func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)](x.Policies)
 	is[func(dir eggs.InodeID)](x.Prepare)
 	is[func(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error)](x.Query)
 	is[func(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, error)](x.QueryCDC)
 	is[func(ctx context.Context, dir eggs.InodeID) ([]client.Quota, error)](x.Quotas)
 	is[func(ctx context.Context, dir eggs.InodeID, after uint64, limit int, attrs bool) (entries []client.Entry, owner eggs.InodeID, end bool, err error)](x.ReadDir)
+	is[func(ctx context.Context, dir eggs.InodeID, from string, limit int) (entries []client.Entry, end bool, err error)](x.ReadDirByName)
 	is[func(ctx context.Context, b *client.BlockSpan, want []int) (*client.Recovered, error)](x.RecoverBlocks)
 	is[func(ctx context.Context, dir eggs.InodeID) error](x.RemoveAll)
 	is[func(ctx context.Context, id eggs.InodeID, name string) error](x.RemoveXattr)
@@ -119,22 +206,29 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, b *client.BlockSpan, blocks map[int][]byte, avoid []eggs.DiskID) error](x.ReplaceBlocks)
 	is[func(ctx context.Context, at string, o client.Restore) error](x.Restore)
 	is[func(ctx context.Context, target eggs.InodeID, dir eggs.InodeID, name string) error](x.ResurrectDir)
+	is[func(ctx context.Context, name string) error](x.RevokeKey)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) error](x.Rmdir)
+	is[func(ctx context.Context, dir eggs.InodeID, name string) error](x.RmdirPlain)
+	is[func(ctx context.Context, finish bool) (client.KeyRotation, error)](x.RotateKey)
 	is[func() *wire.Routes](x.Routes)
 	is[func(ctx context.Context, id eggs.InodeID, s client.SetAttr) (client.Attr, error)](x.SetAttr)
 	is[func(ctx context.Context, dir eggs.InodeID, p *wire.Policies, clear uint32) error](x.SetPolicy)
 	is[func(ctx context.Context, id eggs.InodeID, name string, value []byte, create bool, replace bool) error](x.SetXattr)
 	is[func(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error)](x.Shard)
+	is[func(ctx context.Context) (*client.Snapshot, error)](x.Snapshot)
 	is[func(ctx context.Context, id eggs.InodeID) (client.Attr, error)](x.Stat)
 	is[func(ctx context.Context) (client.StatFS, error)](x.StatFS)
 	is[func(ctx context.Context, ids []eggs.InodeID) ([]client.Attr, error)](x.StatMany)
 	is[func(ctx context.Context, dir eggs.InodeID) ([]client.Entry, error)](x.Subdirectories)
-	is[func(ctx context.Context, q *wire.SurveyGroup, again func(), f func(*wire.Survey) error) error](x.SurveyNow)
+	is[func(ctx context.Context, q *wire.SurveyGroup, restart func(), f func(*wire.Survey) error) error](x.SurveyNow)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, target string, o client.CreateOptions) (client.Attr, error)](x.Symlink)
+	is[func(ctx context.Context) error](x.Sync)
 	is[func(ctx context.Context, dir eggs.InodeID, v client.Version, as string, replace bool) error](x.Undelete)
+	is[func(ctx context.Context, dir eggs.InodeID, each func(client.UnfinishedFile) error) error](x.Unfinished)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error](x.Unlink)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) ([]client.Version, error)](x.Versions)
 	is[func(ctx context.Context, path string) (client.Attr, error)](x.Walk)
+	is[func(ctx context.Context, b *client.BlockSpan) error](x.Widen)
 }
 
 func _(x *client.ClusterStatus, value func() client.ClusterStatus) {
@@ -144,6 +238,7 @@ func _(x *client.ClusterStatus, value func() client.ClusterStatus) {
 	is[*[]eggs.NodeID](&x.Silent)
 	is[*[]*wire.Problem](&x.Problems)
 	is[*string](&x.Health)
+	is[func() bool](x.NoMajority)
 }
 
 func _(x *client.Config, value func() client.Config) {
@@ -153,12 +248,15 @@ func _(x *client.Config, value func() client.Config) {
 	is[*time.Duration](&x.Timeout)
 	is[*string](&x.BlockTLS)
 	is[*wire.Network](&x.Network)
+	is[*bool](&x.Lease)
+	is[*bool](&x.WriteBehind)
 }
 
 func _(x *client.Counters, value func() client.Counters) {
 	is[*uint64](&x.Retries)
 	is[*uint64](&x.Replaced)
 	is[*uint64](&x.Rebuilt)
+	is[*uint64](&x.Hedged)
 	is[*uint64](&x.BadBlocks)
 	is[*uint64](&x.BlocksPut)
 	is[*uint64](&x.BytesPut)
@@ -172,6 +270,7 @@ func _(x *client.CreateOptions, value func() client.CreateOptions) {
 	is[*uint32](&x.GID)
 	is[*eggs.Time](&x.Mtime)
 	is[*bool](&x.Exclusive)
+	is[*eggs.InodeID](&x.Replaces)
 	compares(x)
 }
 
@@ -198,7 +297,42 @@ func _(x *client.Entry, value func() client.Entry) {
 
 func _(x *client.Fenced, value func() client.Fenced) {
 	compares(x)
-	is[func(ctx context.Context, r *wire.ShardRequest) (*wire.ShardReply, error)](value().Do)
+	is[func(ctx context.Context, req *wire.ShardRequest) (*wire.ShardReply, error)](value().Do)
+}
+
+func _(x *client.Hole, value func() client.Hole) {
+	is[*int64](&x.Offset)
+	is[*int64](&x.Size)
+	compares(x)
+}
+
+func _(x *client.Invalidator, value func() client.Invalidator) {
+	_ = (*interface {
+		Invalidate()
+	})(x)
+}
+
+func _(x *client.JoinOptions, value func() client.JoinOptions) {
+	is[*client.CreateOptions](&x.CreateOptions)
+	is[*func(id eggs.InodeID) map[string][]byte](&x.Xattrs)
+}
+
+func _(x *client.KeyInfo, value func() client.KeyInfo) {
+	is[*string](&x.ID)
+	is[*string](&x.Name)
+	is[*string](&x.Role)
+	is[*eggs.Time](&x.Made)
+	is[*eggs.Time](&x.Revoked)
+	compares(x)
+}
+
+func _(x *client.KeyRotation, value func() client.KeyRotation) {
+	is[*string](&x.Old)
+	is[*string](&x.New)
+	is[*string](&x.File)
+	is[*int](&x.Nodes)
+	is[*bool](&x.Finished)
+	compares(x)
 }
 
 func _(x *client.Local, value func() client.Local) {
@@ -258,8 +392,35 @@ func _(x *client.Options, value func() client.Options) {
 	is[*time.Duration](&x.Timeout)
 	is[*string](&x.BlockTLS)
 	is[*wire.Network](&x.Network)
+	is[*bool](&x.Lease)
+	is[*bool](&x.WriteBehind)
 	is[*func() uint64](&x.Random)
+	is[*func() time.Duration](&x.Clock)
 	is[*func(ctx context.Context, addr string, alpn string) (net.Conn, error)](&x.Dial)
+}
+
+func _(x *client.Part, value func() client.Part) {
+	is[*string](&x.Name)
+	is[*eggs.InodeID](&x.ID)
+	is[*int64](&x.Size)
+	compares(x)
+}
+
+func _(x *client.Pinner, value func() client.Pinner) {
+	_ = (*interface {
+		Abort()
+		Attr() client.Attr
+		Close(ctx context.Context) (replaced eggs.InodeID, err error)
+		ID() eggs.InodeID
+		Pin()
+		ReadAt(p []byte, off int64) (int, error)
+		Rename(name string)
+		SetAttr(s client.SetAttr)
+		SetXattrs(x map[string][]byte)
+		Size() int64
+		Unreserve()
+		Write(p []byte) (int, error)
+	})(x)
 }
 
 func _(x *client.Quota, value func() client.Quota) {
@@ -301,6 +462,24 @@ func _(x *client.Router, value func() client.Router) {
 	})(x)
 }
 
+func _(x *client.Saver, value func() client.Saver) {
+	_ = (*interface {
+		Abort()
+		Attr() client.Attr
+		Close(ctx context.Context) (replaced eggs.InodeID, err error)
+		ID() eggs.InodeID
+		Leave()
+		ReadAt(p []byte, off int64) (int, error)
+		Rename(name string)
+		Save(ctx context.Context) error
+		SetAttr(s client.SetAttr)
+		SetXattrs(x map[string][]byte)
+		Size() int64
+		Unreserve()
+		Write(p []byte) (int, error)
+	})(x)
+}
+
 func _(x *client.SetAttr, value func() client.SetAttr) {
 	is[**uint32](&x.Mode)
 	is[**uint32](&x.UID)
@@ -312,11 +491,54 @@ func _(x *client.SetAttr, value func() client.SetAttr) {
 	compares(x)
 }
 
+func _(x *client.Snapshot, value func() client.Snapshot) {
+	is[func()](x.Close)
+	is[func(ctx context.Context, g eggs.GroupID, f func(*wire.Pairs) error) error](x.Copy)
+	is[func(ctx context.Context, q *wire.SurveyGroup, f func(*wire.Survey) error) error](x.Survey)
+}
+
 func _(x *client.StatFS, value func() client.StatFS) {
 	is[*int64](&x.Capacity)
 	is[*int64](&x.Free)
 	is[*float64](&x.Expansion)
 	compares(x)
+}
+
+func _(x *client.Succession, value func() client.Succession) {
+	is[*eggs.InodeID](&x.First)
+	is[*eggs.InodeID](&x.Follows)
+	is[*eggs.InodeID](&x.Replaces)
+	is[*bool](&x.New)
+	compares(x)
+}
+
+func _(x *client.Successor, value func() client.Successor) {
+	_ = (*interface {
+		Abort()
+		Attr() client.Attr
+		Close(ctx context.Context) (replaced eggs.InodeID, err error)
+		ID() eggs.InodeID
+		ReadAt(p []byte, off int64) (int, error)
+		Rename(name string)
+		SetAttr(s client.SetAttr)
+		SetXattrs(x map[string][]byte)
+		Size() int64
+		Succeed(s client.Succession)
+		Unreserve()
+		Write(p []byte) (int, error)
+	})(x)
+}
+
+func _(x *client.Syncer, value func() client.Syncer) {
+	_ = (*interface {
+		Sync(ctx context.Context) error
+	})(x)
+}
+
+func _(x *client.Tracker, value func() client.Tracker) {
+	_ = (*interface {
+		Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error)
+	})(x)
 }
 
 func _(x *client.TransientFile, value func() client.TransientFile) {
@@ -326,6 +548,16 @@ func _(x *client.TransientFile, value func() client.TransientFile) {
 	is[*string](&x.Name)
 	is[*int64](&x.Size)
 	is[*bool](&x.Expired)
+	compares(x)
+}
+
+func _(x *client.UnfinishedFile, value func() client.UnfinishedFile) {
+	is[*eggs.InodeID](&x.ID)
+	is[*eggs.InodeID](&x.Dir)
+	is[*string](&x.Name)
+	is[*string](&x.Path)
+	is[*int64](&x.Size)
+	is[*eggs.Time](&x.Changed)
 	compares(x)
 }
 
@@ -340,6 +572,19 @@ func _(x *client.Version, value func() client.Version) {
 	is[*bool](&x.Last)
 	compares(x)
 	is[func() bool](value().Removed)
+	is[func() bool](value().Unfinished)
+}
+
+func _(x *client.View, value func() client.View) {
+	is[*[][]byte](&x.Slices)
+	is[func() (n int)](x.Len)
+	is[func()](x.Release)
+}
+
+func _(x *client.Viewer, value func() client.Viewer) {
+	_ = (*interface {
+		View(p []byte, off int64) (*client.View, error)
+	})(x)
 }
 
 func _(x *client.Writer, value func() client.Writer) {
@@ -410,6 +655,11 @@ func _(x *eggs.Error, value func() eggs.Error) {
 	is[func() error](x.Unwrap)
 }
 
+func _(x *eggs.FilesPolicy, value func() eggs.FilesPolicy) {
+	is[*bool](&x.Changeable)
+	compares(x)
+}
+
 func _(x *eggs.GroupID, value func() eggs.GroupID) {
 	_ = (*uint16)(x)
 	is[func() string](value().String)
@@ -438,6 +688,7 @@ func _(x *eggs.InodeKind, value func() eggs.InodeKind) {
 func _(x *eggs.Kind, value func() eggs.Kind) {
 	_ = (*uint16)(x)
 	is[func() string](value().Error)
+	is[func(target error) bool](value().Is)
 	is[func() string](value().String)
 }
 
@@ -460,6 +711,7 @@ func _(x *eggs.Parity, value func() eggs.Parity) {
 	is[*uint8](&x.P)
 	compares(x)
 	is[func() int](value().Blocks)
+	is[func(disks int) (eggs.Parity, bool)](value().Fit)
 	is[func() bool](value().Inline)
 	is[func() string](value().String)
 }
@@ -469,6 +721,7 @@ func _(x *eggs.Policies, value func() eggs.Policies) {
 	is[*eggs.SpanPolicy](&x.Span)
 	is[*eggs.StripePolicy](&x.Stripe)
 	is[*eggs.InlinePolicy](&x.Inline)
+	is[*eggs.FilesPolicy](&x.Files)
 }
 
 func _(x *eggs.ShardID, value func() eggs.ShardID) {
@@ -567,6 +820,29 @@ func _(x *wire.AddInline, value func() wire.AddInline) {
 	is[func() []byte](x.GetData)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetOffset)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.AdoptSpan, value func() wire.AdoptSpan) {
+	is[*uint64](&x.File)
+	is[*[]byte](&x.Cookie)
+	is[*uint64](&x.Offset)
+	is[*uint64](&x.Scratch)
+	is[*[]byte](&x.ScratchCookie)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCookie)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetOffset)
+	is[func() uint64](x.GetScratch)
+	is[func() []byte](x.GetScratchCookie)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -735,6 +1011,7 @@ func _(x *wire.BlockRequest, value func() wire.BlockRequest) {
 	is[func() *wire.ListBlocks](x.GetList)
 	_ = x.GetOp
 	is[func() *wire.PutBlock](x.GetPut)
+	is[func() *wire.PutZeros](x.GetZeros)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -786,16 +1063,74 @@ func _(x *wire.BlockRequest_Put, value func() wire.BlockRequest_Put) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.BlockRequest_Zeros, value func() wire.BlockRequest_Zeros) {
+	is[**wire.PutZeros](&x.Zeros)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Browse, value func() wire.Browse) {
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[*uint64](&x.After)
+	is[*uint32](&x.Limit)
+	is[*uint64](&x.Holder)
+	is[*bool](&x.Exclusive)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() uint64](x.GetDir)
+	is[func() bool](x.GetExclusive)
+	is[func() uint64](x.GetHolder)
+	is[func() uint32](x.GetLimit)
+	is[func() string](x.GetName)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Browsed, value func() wire.Browsed) {
+	is[**wire.Attr](&x.Dir)
+	is[*[]*wire.Entry](&x.Entries)
+	is[*bool](&x.Only)
+	is[*bool](&x.End)
+	is[**wire.Lease](&x.Lease)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Attr](x.GetDir)
+	is[func() bool](x.GetEnd)
+	is[func() []*wire.Entry](x.GetEntries)
+	is[func() *wire.Lease](x.GetLease)
+	is[func() bool](x.GetOnly)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.CdcAnswer, value func() wire.CdcAnswer) {
 	is[**wire.Error](&x.Error)
 	is[**wire.Facts](&x.Facts)
 	is[*uint64](&x.Parent)
 	is[**wire.CdcStatAnswer](&x.Stat)
 	is[**wire.Faults](&x.Check)
+	is[*[]*wire.KeyFact](&x.Keys)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Faults](x.GetCheck)
 	is[func() *wire.Error](x.GetError)
 	is[func() *wire.Facts](x.GetFacts)
+	is[func() []*wire.KeyFact](x.GetKeys)
 	is[func() uint64](x.GetParent)
 	is[func() *wire.CdcStatAnswer](x.GetStat)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -860,6 +1195,7 @@ func _(x *wire.CdcQuery, value func() wire.CdcQuery) {
 	is[func() *wire.CheckShard](x.GetCheck)
 	is[func() *wire.GetFacts](x.GetGetFacts)
 	is[func() *wire.GetParent](x.GetGetParent)
+	is[func() *wire.ListKeys](x.GetListKeys)
 	_ = x.GetQuery
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -904,6 +1240,14 @@ func _(x *wire.CdcQuery_GetParent, value func() wire.CdcQuery_GetParent) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.CdcQuery_ListKeys, value func() wire.CdcQuery_ListKeys) {
+	is[**wire.ListKeys](&x.ListKeys)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.CdcReply, value func() wire.CdcReply) {
 	is[**wire.Error](&x.Error)
 	is[*uint64](&x.Session)
@@ -935,8 +1279,10 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	is[*uint64](&x.Lowest)
 	_ = &x.Op
 	is[*uint64](&x.IfVersion)
+	is[*uint64](&x.Holder)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.HardUnlink](x.GetHardUnlink)
+	is[func() uint64](x.GetHolder)
 	is[func() uint64](x.GetIfVersion)
 	is[func() uint64](x.GetLowest)
 	is[func() *wire.Mkdir](x.GetMkdir)
@@ -944,6 +1290,7 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	is[func() *wire.OpenSession](x.GetOpenSession)
 	is[func() *wire.PutCluster](x.GetPutCluster)
 	is[func() *wire.PutDisk](x.GetPutDisk)
+	is[func() *wire.PutKey](x.GetPutKey)
 	is[func() *wire.PutNode](x.GetPutNode)
 	is[func() *wire.PutReplicas](x.GetPutReplicas)
 	is[func() *wire.RemoveNode](x.GetRemoveNode)
@@ -998,6 +1345,14 @@ func _(x *wire.CdcRequest_PutCluster, value func() wire.CdcRequest_PutCluster) {
 
 func _(x *wire.CdcRequest_PutDisk, value func() wire.CdcRequest_PutDisk) {
 	is[**wire.PutDisk](&x.PutDisk)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.CdcRequest_PutKey, value func() wire.CdcRequest_PutKey) {
+	is[**wire.PutKey](&x.PutKey)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1183,6 +1538,36 @@ func _(x *wire.CertifySpan, value func() wire.CertifySpan) {
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetOffset)
 	is[func() []*wire.Proof](x.GetProofs)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ChangeKey, value func() wire.ChangeKey) {
+	is[*[]byte](&x.Ring)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetRing)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ChangeKeyReply, value func() wire.ChangeKeyReply) {
+	is[**wire.Error](&x.Error)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Error](x.GetError)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1380,7 +1765,9 @@ func _(x *wire.Constructed, value func() wire.Constructed) {
 	is[*uint64](&x.Id)
 	is[*[]byte](&x.Cookie)
 	is[*int64](&x.Deadline)
+	is[*bool](&x.Adopts)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAdopts)
 	is[func() []byte](x.GetCookie)
 	is[func() int64](x.GetDeadline)
 	is[func() uint64](x.GetId)
@@ -1473,6 +1860,7 @@ func _(x *wire.DialConfig, value func() wire.DialConfig) {
 	is[*eggs.NodeID](&x.WantNode)
 	is[*eggs.ClusterID](&x.WantCluster)
 	is[*time.Duration](&x.Ping)
+	is[*bool](&x.Quiet)
 }
 
 func _(x *wire.Dirs, value func() wire.Dirs) {
@@ -1556,6 +1944,7 @@ func _(x *wire.DiskStatus, value func() wire.DiskStatus) {
 	is[*string](&x.Error)
 	is[*bool](&x.Writable)
 	is[*uint64](&x.Node)
+	is[**wire.DiskWork](&x.Work)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBlocks)
 	is[func() uint64](x.GetCapacity)
@@ -1565,7 +1954,50 @@ func _(x *wire.DiskStatus, value func() wire.DiskStatus) {
 	is[func() uint64](x.GetId)
 	is[func() uint64](x.GetNode)
 	is[func() string](x.GetPath)
+	is[func() *wire.DiskWork](x.GetWork)
 	is[func() bool](x.GetWritable)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.DiskWork, value func() wire.DiskWork) {
+	is[*uint64](&x.Reads)
+	is[*uint64](&x.ReadMicroseconds)
+	is[*uint64](&x.Writes)
+	is[*uint64](&x.WriteMicroseconds)
+	is[*uint64](&x.Read)
+	is[*uint64](&x.Written)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetRead)
+	is[func() uint64](x.GetReadMicroseconds)
+	is[func() uint64](x.GetReads)
+	is[func() uint64](x.GetWriteMicroseconds)
+	is[func() uint64](x.GetWrites)
+	is[func() uint64](x.GetWritten)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Durations, value func() wire.Durations) {
+	is[*uint64](&x.Microseconds)
+	is[*[]uint64](&x.Counts)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetCounts)
+	is[func() uint64](x.GetMicroseconds)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1616,7 +2048,9 @@ func _(x *wire.Entries, value func() wire.Entries) {
 	is[*bool](&x.End)
 	is[*uint64](&x.Owner)
 	is[*uint64](&x.Next)
+	is[*bool](&x.ByName)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetByName)
 	is[func() bool](x.GetEnd)
 	is[func() []*wire.Entry](x.GetEntries)
 	is[func() uint64](x.GetNext)
@@ -1639,13 +2073,17 @@ func _(x *wire.Entry, value func() wire.Entry) {
 	is[*uint64](&x.Hash)
 	is[**wire.Attr](&x.Attr)
 	is[*bool](&x.Past)
+	is[*bool](&x.Unleased)
+	is[*bool](&x.Locked)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Attr](x.GetAttr)
 	is[func() uint64](x.GetHash)
+	is[func() bool](x.GetLocked)
 	is[func() string](x.GetName)
 	is[func() bool](x.GetPast)
 	is[func() uint64](x.GetTarget)
 	is[func() int64](x.GetTime)
+	is[func() bool](x.GetUnleased)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1858,6 +2296,21 @@ func _(x *wire.FilesOnDisk, value func() wire.FilesOnDisk) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.FilesPolicy, value func() wire.FilesPolicy) {
+	is[*bool](&x.Changeable)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetChangeable)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.GetBlock, value func() wire.GetBlock) {
 	is[**wire.Certificate](&x.Certificate)
 	is[*uint32](&x.Offset)
@@ -1987,6 +2440,12 @@ func _(x *wire.GroupStatus, value func() wire.GroupStatus) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Guard, value func() wire.Guard) {
+	_ = (*interface {
+		Allow(m wire.Method, body []byte) error
+	})(x)
 }
 
 func _(x *wire.Handler, value func() wire.Handler) {
@@ -2156,7 +2615,11 @@ func _(x *wire.InitiateSpan, value func() wire.InitiateSpan) {
 	is[*[]uint64](&x.Blacklist)
 	is[*bool](&x.Replace)
 	is[*[]uint64](&x.Apart)
+	is[*uint32](&x.WantD)
+	is[*uint32](&x.WantP)
+	is[*uint64](&x.After)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
 	is[func() []uint64](x.GetApart)
 	is[func() []uint64](x.GetBlacklist)
 	is[func() []uint32](x.GetBlockCrcs)
@@ -2172,6 +2635,8 @@ func _(x *wire.InitiateSpan, value func() wire.InitiateSpan) {
 	is[func() uint64](x.GetSize)
 	is[func() []uint32](x.GetStripeCrcs)
 	is[func() uint32](x.GetStripes)
+	is[func() uint32](x.GetWantD)
+	is[func() uint32](x.GetWantP)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2198,10 +2663,142 @@ func _(x *wire.InlinePolicy, value func() wire.InlinePolicy) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.JoinFile, value func() wire.JoinFile) {
+	is[*uint64](&x.File)
+	is[*[]byte](&x.Cookie)
+	is[*uint64](&x.Offset)
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[*uint64](&x.Target)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCookie)
+	is[func() uint64](x.GetDir)
+	is[func() uint64](x.GetFile)
+	is[func() string](x.GetName)
+	is[func() uint64](x.GetOffset)
+	is[func() uint64](x.GetTarget)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.KeepLeases, value func() wire.KeepLeases) {
+	is[*uint64](&x.Holder)
+	is[*[]*wire.Recall](&x.Answered)
+	is[*bool](&x.OnlyAnswer)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.Recall](x.GetAnswered)
+	is[func() uint64](x.GetHolder)
+	is[func() bool](x.GetOnlyAnswer)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.KeptLease, value func() wire.KeptLease) {
+	is[*uint32](&x.Group)
+	is[*uint64](&x.Term)
+	is[*uint64](&x.Generation)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetGeneration)
+	is[func() uint32](x.GetGroup)
+	is[func() uint64](x.GetTerm)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.KeptLeases, value func() wire.KeptLeases) {
+	is[*[]*wire.KeptLease](&x.Groups)
+	is[*[]*wire.Recall](&x.Unanswered)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.KeptLease](x.GetGroups)
+	is[func() []*wire.Recall](x.GetUnanswered)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.KeyFact, value func() wire.KeyFact) {
+	is[*uint64](&x.Id)
+	is[*string](&x.Name)
+	is[*string](&x.Role)
+	is[*int64](&x.Made)
+	is[*int64](&x.Revoked)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetId)
+	is[func() int64](x.GetMade)
+	is[func() string](x.GetName)
+	is[func() int64](x.GetRevoked)
+	is[func() string](x.GetRole)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.LeakedBlocks, value func() wire.LeakedBlocks) {
 	is[*[]*wire.Certificate](&x.Erase)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []*wire.Certificate](x.GetErase)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Lease, value func() wire.Lease) {
+	is[*uint64](&x.Term)
+	is[*uint64](&x.Generation)
+	is[*[]*wire.Attr](&x.Attrs)
+	is[*uint64](&x.Dir)
+	is[*[]*wire.Entry](&x.Entries)
+	is[*bool](&x.Maker)
+	is[*bool](&x.Exclusive)
+	is[*bool](&x.Behind)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.Attr](x.GetAttrs)
+	is[func() bool](x.GetBehind)
+	is[func() uint64](x.GetDir)
+	is[func() []*wire.Entry](x.GetEntries)
+	is[func() bool](x.GetExclusive)
+	is[func() uint64](x.GetGeneration)
+	is[func() bool](x.GetMaker)
+	is[func() uint64](x.GetTerm)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2253,12 +2850,20 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
 	is[*bool](&x.IfAbsent)
+	is[*int64](&x.FreeSince)
+	is[*uint64](&x.Replaces)
+	is[*int64](&x.Ctime)
+	is[*uint64](&x.Follows)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []byte](x.GetCookie)
+	is[func() int64](x.GetCtime)
 	is[func() uint64](x.GetDir)
 	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetFollows)
+	is[func() int64](x.GetFreeSince)
 	is[func() bool](x.GetIfAbsent)
 	is[func() string](x.GetName)
+	is[func() uint64](x.GetReplaces)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2344,6 +2949,38 @@ func _(x *wire.ListFiles, value func() wire.ListFiles) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ListKeys, value func() wire.ListKeys) {
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListNarrow, value func() wire.ListNarrow) {
+	is[*uint64](&x.After)
+	is[*uint64](&x.AfterOffset)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() uint64](x.GetAfterOffset)
+	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.ListSnapshots, value func() wire.ListSnapshots) {
 	is[*uint64](&x.Dir)
 	is[*uint64](&x.After)
@@ -2351,6 +2988,7 @@ func _(x *wire.ListSnapshots, value func() wire.ListSnapshots) {
 	is[*string](&x.Name)
 	is[*int64](&x.Before)
 	is[*bool](&x.Back)
+	is[*int64](&x.Since)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
 	is[func() bool](x.GetBack)
@@ -2358,6 +2996,7 @@ func _(x *wire.ListSnapshots, value func() wire.ListSnapshots) {
 	is[func() uint64](x.GetDir)
 	is[func() uint32](x.GetLimit)
 	is[func() string](x.GetName)
+	is[func() int64](x.GetSince)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2516,10 +3155,14 @@ func _(x *wire.MemberStatus, value func() wire.MemberStatus) {
 	is[*uint64](&x.Id)
 	is[*string](&x.Address)
 	is[*string](&x.State)
+	is[*int64](&x.Since)
+	is[*bool](&x.TcpOnly)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
 	is[func() uint64](x.GetId)
+	is[func() int64](x.GetSince)
 	is[func() string](x.GetState)
+	is[func() bool](x.GetTcpOnly)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2544,6 +3187,35 @@ func _(x *wire.Method, value func() wire.Method) {
 	is[func() string](value().String)
 }
 
+func _(x *wire.Minute, value func() wire.Minute) {
+	is[*int64](&x.Number)
+	is[*uint64](&x.Queries)
+	is[*uint64](&x.Changes)
+	is[*uint64](&x.Failed)
+	is[*uint64](&x.SlowestQueries)
+	is[*uint64](&x.SlowestChanges)
+	is[*uint64](&x.Read)
+	is[*uint64](&x.Written)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetChanges)
+	is[func() uint64](x.GetFailed)
+	is[func() int64](x.GetNumber)
+	is[func() uint64](x.GetQueries)
+	is[func() uint64](x.GetRead)
+	is[func() uint64](x.GetSlowestChanges)
+	is[func() uint64](x.GetSlowestQueries)
+	is[func() uint64](x.GetWritten)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Mkdir, value func() wire.Mkdir) {
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
@@ -2556,6 +3228,40 @@ func _(x *wire.Mkdir, value func() wire.Mkdir) {
 	is[func() uint32](x.GetMode)
 	is[func() string](x.GetName)
 	is[func() uint32](x.GetUid)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.NamesOrdered, value func() wire.NamesOrdered) {
+	is[*bool](&x.End)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetEnd)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.NarrowSpans, value func() wire.NarrowSpans) {
+	is[*[]uint64](&x.Files)
+	is[*[]uint64](&x.Offsets)
+	is[*bool](&x.End)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetEnd)
+	is[func() []uint64](x.GetFiles)
+	is[func() []uint64](x.GetOffsets)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2628,6 +3334,9 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[*[]*wire.MemberStatus](&x.Members)
 	is[**wire.CdcStatAnswer](&x.Cdc)
 	is[**wire.Facts](&x.Facts)
+	is[*uint64](&x.NarrowSpans)
+	is[*[]*wire.Minute](&x.Minutes)
+	is[**wire.Work](&x.Work)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
 	is[func() *wire.CdcStatAnswer](x.GetCdc)
@@ -2642,10 +3351,13 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[func() uint64](x.GetId)
 	is[func() []*wire.MemberStatus](x.GetMembers)
 	is[func() uint64](x.GetMemory)
+	is[func() []*wire.Minute](x.GetMinutes)
+	is[func() uint64](x.GetNarrowSpans)
 	is[func() []*wire.Problem](x.GetProblems)
 	is[func() bool](x.GetReady)
 	is[func() int64](x.GetStarted)
 	is[func() string](x.GetVersion)
+	is[func() *wire.Work](x.GetWork)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2661,6 +3373,23 @@ func _(x *wire.OpenSession, value func() wire.OpenSession) {
 	is[*uint64](&x.Client)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetClient)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.OrderNames, value func() wire.OrderNames) {
+	is[*uint64](&x.Dir)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetDir)
+	is[func() uint32](x.GetLimit)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2723,7 +3452,9 @@ func _(x *wire.Policies, value func() wire.Policies) {
 	is[**wire.StripePolicy](&x.Stripe)
 	is[**wire.InlinePolicy](&x.Inline)
 	is[**wire.QuotaPolicy](&x.Quota)
+	is[**wire.FilesPolicy](&x.Files)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.FilesPolicy](x.GetFiles)
 	is[func() *wire.InlinePolicy](x.GetInline)
 	is[func() *wire.QuotaPolicy](x.GetQuota)
 	is[func() *wire.SnapshotPolicy](x.GetSnapshot)
@@ -2847,6 +3578,23 @@ func _(x *wire.PutDisk, value func() wire.PutDisk) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.PutKey, value func() wire.PutKey) {
+	is[**wire.KeyFact](&x.Key)
+	is[*bool](&x.Revoke)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.KeyFact](x.GetKey)
+	is[func() bool](x.GetRevoke)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.PutNode, value func() wire.PutNode) {
 	is[**wire.NodeFact](&x.Node)
 	is[*uint32](&x.Mask)
@@ -2878,6 +3626,21 @@ func _(x *wire.PutReplicas, value func() wire.PutReplicas) {
 	is[func() []uint64](x.GetLeaving)
 	is[func() uint64](x.GetVersion)
 	is[func() []uint64](x.GetVoters)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.PutZeros, value func() wire.PutZeros) {
+	is[**wire.Certificate](&x.Certificate)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Certificate](x.GetCertificate)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2945,13 +3708,38 @@ func _(x *wire.ReadDir, value func() wire.ReadDir) {
 	is[*bool](&x.Attrs)
 	is[*int64](&x.At)
 	is[*bool](&x.Dirs)
+	is[*bool](&x.ByName)
+	is[*string](&x.AfterName)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
+	is[func() string](x.GetAfterName)
 	is[func() int64](x.GetAt)
 	is[func() bool](x.GetAttrs)
+	is[func() bool](x.GetByName)
 	is[func() uint64](x.GetDir)
 	is[func() bool](x.GetDirs)
 	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Recall, value func() wire.Recall) {
+	is[*uint32](&x.Group)
+	is[*uint64](&x.Term)
+	is[*uint64](&x.Number)
+	is[*[]uint64](&x.Inodes)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetGroup)
+	is[func() []uint64](x.GetInodes)
+	is[func() uint64](x.GetNumber)
+	is[func() uint64](x.GetTerm)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3085,8 +3873,10 @@ func _(x *wire.RemoveNode, value func() wire.RemoveNode) {
 func _(x *wire.RemoveOwner, value func() wire.RemoveOwner) {
 	is[*uint64](&x.Dir)
 	is[*int64](&x.Time)
+	is[*bool](&x.Plain)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
+	is[func() bool](x.GetPlain)
 	is[func() int64](x.GetTime)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3150,11 +3940,13 @@ func _(x *wire.Rename, value func() wire.Rename) {
 	is[*bool](&x.NoReplace)
 	is[*uint64](&x.Target)
 	is[*bool](&x.Exchange)
+	is[*uint64](&x.Replaces)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
 	is[func() bool](x.GetExchange)
 	is[func() string](x.GetFrom)
 	is[func() bool](x.GetNoReplace)
+	is[func() uint64](x.GetReplaces)
 	is[func() uint64](x.GetTarget)
 	is[func() string](x.GetTo)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -3222,6 +4014,40 @@ func _(x *wire.RenameFile, value func() wire.RenameFile) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.RenewKey, value func() wire.RenewKey) {
+	is[*[]byte](&x.Certificate)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCertificate)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RenewKeyReply, value func() wire.RenewKeyReply) {
+	is[**wire.Error](&x.Error)
+	is[*[]byte](&x.Certificate)
+	is[*[]byte](&x.Authority)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetAuthority)
+	is[func() []byte](x.GetCertificate)
+	is[func() *wire.Error](x.GetError)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.ReportBad, value func() wire.ReportBad) {
 	is[*[]*wire.BadBlock](&x.Blocks)
 	is[func() ([]byte, []int)](x.Descriptor)
@@ -3259,8 +4085,10 @@ func _(x *wire.ReportUsage, value func() wire.ReportUsage) {
 func _(x *wire.Reserve, value func() wire.Reserve) {
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
+	is[*int64](&x.FreeSince)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
+	is[func() int64](x.GetFreeSince)
 	is[func() string](x.GetName)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3298,6 +4126,7 @@ func _(x *wire.Result, value func() wire.Result) {
 	is[func() *wire.Empty](x.GetEmpty)
 	is[func() *wire.IdsLeased](x.GetIdsLeased)
 	is[func() *wire.Linked](x.GetLinked)
+	is[func() *wire.NamesOrdered](x.GetNamesOrdered)
 	is[func() *wire.OwnerRemoved](x.GetOwnerRemoved)
 	_ = x.GetResult
 	is[func() *wire.SessionOpened](x.GetSessionOpened)
@@ -3350,6 +4179,14 @@ func _(x *wire.Result_IdsLeased, value func() wire.Result_IdsLeased) {
 
 func _(x *wire.Result_Linked, value func() wire.Result_Linked) {
 	is[**wire.Linked](&x.Linked)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Result_NamesOrdered, value func() wire.Result_NamesOrdered) {
+	is[**wire.NamesOrdered](&x.NamesOrdered)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3427,9 +4264,11 @@ func _(x *wire.Rmdir, value func() wire.Rmdir) {
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
 	is[*uint64](&x.Target)
+	is[*bool](&x.Plain)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetName)
+	is[func() bool](x.GetPlain)
 	is[func() uint64](x.GetTarget)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3497,10 +4336,16 @@ func _(x *wire.Routes, value func() wire.Routes) {
 	is[*[]uint64](&x.Leaders)
 	is[*[]*wire.RouteDisk](&x.Disks)
 	is[*[]uint64](&x.Terms)
+	is[*uint32](&x.MemberDisks)
+	is[*uint32](&x.MemberDomains)
+	is[*string](&x.Key)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCluster)
 	is[func() []*wire.RouteDisk](x.GetDisks)
+	is[func() string](x.GetKey)
 	is[func() []uint64](x.GetLeaders)
+	is[func() uint32](x.GetMemberDisks)
+	is[func() uint32](x.GetMemberDomains)
 	is[func() []*wire.RouteNode](x.GetNodes)
 	is[func() []uint64](x.GetTerms)
 	is[func() uint64](x.GetVersion)
@@ -3534,6 +4379,7 @@ func _(x *wire.Scrap, value func() wire.Scrap) {
 
 func _(x *wire.Server, value func() wire.Server) {
 	is[func()](x.Close)
+	is[func(why func(net.Conn) error)](x.End)
 	is[func(m wire.Method, h wire.Handler)](x.Handle)
 	is[func(m wire.Method, h wire.StreamHandler)](x.HandleStream)
 	is[func(l net.Listener) error](x.Serve)
@@ -3544,6 +4390,7 @@ func _(x *wire.ServerConfig, value func() wire.ServerConfig) {
 	is[*func() *wire.Hello](&x.Hello)
 	is[**slog.Logger](&x.Logger)
 	is[*func(conn net.Conn, peer *wire.Hello) error](&x.Admit)
+	is[*func(conn net.Conn) wire.Guard](&x.Guard)
 	is[*time.Duration](&x.Ping)
 	is[*int](&x.MaxCalls)
 	is[*int](&x.MaxInFlight)
@@ -3575,9 +4422,11 @@ func _(x *wire.SetAttr, value func() wire.SetAttr) {
 	is[*uint32](&x.Gid)
 	is[*int64](&x.Mtime)
 	is[*int64](&x.Atime)
+	is[*int64](&x.Ctime)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetAtime)
 	is[func() []byte](x.GetCookie)
+	is[func() int64](x.GetCtime)
 	is[func() uint32](x.GetGid)
 	is[func() uint64](x.GetId)
 	is[func() uint32](x.GetMode)
@@ -3665,12 +4514,14 @@ func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	_ = &x.Answer
 	is[func() ([]byte, []int)](x.Descriptor)
 	_ = x.GetAnswer
+	is[func() *wire.Browsed](x.GetBrowse)
 	is[func() *wire.Faults](x.GetCheckShard)
 	is[func() *wire.Error](x.GetError)
 	is[func() *wire.DiskFiles](x.GetFilesOnDisk)
 	is[func() *wire.Spans](x.GetGetSpans)
 	is[func() *wire.Dirs](x.GetListDirs)
 	is[func() *wire.Files](x.GetListFiles)
+	is[func() *wire.NarrowSpans](x.GetListNarrow)
 	is[func() *wire.SnapshotEdges](x.GetListSnapshots)
 	is[func() *wire.TransientFiles](x.GetListTransient)
 	is[func() *wire.ChangedDirs](x.GetListUsage)
@@ -3687,6 +4538,14 @@ func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ShardAnswer_Browse, value func() wire.ShardAnswer_Browse) {
+	is[**wire.Browsed](&x.Browse)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
 }
 
 func _(x *wire.ShardAnswer_CheckShard, value func() wire.ShardAnswer_CheckShard) {
@@ -3723,6 +4582,14 @@ func _(x *wire.ShardAnswer_ListDirs, value func() wire.ShardAnswer_ListDirs) {
 
 func _(x *wire.ShardAnswer_ListFiles, value func() wire.ShardAnswer_ListFiles) {
 	is[**wire.Files](&x.ListFiles)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardAnswer_ListNarrow, value func() wire.ShardAnswer_ListNarrow) {
+	is[**wire.NarrowSpans](&x.ListNarrow)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3792,11 +4659,19 @@ func _(x *wire.ShardEntry, value func() wire.ShardEntry) {
 	is[*uint32](&x.Version)
 	is[*[]uint32](&x.Denied)
 	is[*[]uint32](&x.Unproven)
+	is[*uint64](&x.Term)
+	is[*bool](&x.Leases)
+	is[*[]uint64](&x.Behind)
+	is[*[]uint64](&x.NotBehind)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetBehind)
 	is[func() []*wire.Choice](x.GetChoices)
 	is[func() int64](x.GetClock)
 	is[func() []uint32](x.GetDenied)
+	is[func() bool](x.GetLeases)
+	is[func() []uint64](x.GetNotBehind)
 	is[func() *wire.ShardRequest](x.GetRequest)
+	is[func() uint64](x.GetTerm)
 	is[func() []uint32](x.GetUnproven)
 	is[func() uint32](x.GetVersion)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -3813,12 +4688,16 @@ func _(x *wire.ShardEntry, value func() wire.ShardEntry) {
 func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[*uint32](&x.Shard)
 	_ = &x.Query
+	is[*uint64](&x.Holder)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Browse](x.GetBrowse)
 	is[func() *wire.CheckShard](x.GetCheckShard)
 	is[func() *wire.FilesOnDisk](x.GetFilesOnDisk)
 	is[func() *wire.GetSpans](x.GetGetSpans)
+	is[func() uint64](x.GetHolder)
 	is[func() *wire.ListDirs](x.GetListDirs)
 	is[func() *wire.ListFiles](x.GetListFiles)
+	is[func() *wire.ListNarrow](x.GetListNarrow)
 	is[func() *wire.ListSnapshots](x.GetListSnapshots)
 	is[func() *wire.ListTransient](x.GetListTransient)
 	is[func() *wire.ListUsage](x.GetListUsage)
@@ -3838,6 +4717,14 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ShardQuery_Browse, value func() wire.ShardQuery_Browse) {
+	is[**wire.Browse](&x.Browse)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
 }
 
 func _(x *wire.ShardQuery_CheckShard, value func() wire.ShardQuery_CheckShard) {
@@ -3874,6 +4761,14 @@ func _(x *wire.ShardQuery_ListDirs, value func() wire.ShardQuery_ListDirs) {
 
 func _(x *wire.ShardQuery_ListFiles, value func() wire.ShardQuery_ListFiles) {
 	is[**wire.ListFiles](&x.ListFiles)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardQuery_ListNarrow, value func() wire.ShardQuery_ListNarrow) {
+	is[**wire.ListNarrow](&x.ListNarrow)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3949,8 +4844,10 @@ func _(x *wire.ShardReply, value func() wire.ShardReply) {
 	is[*[]*wire.Result](&x.Results)
 	is[*int64](&x.Time)
 	is[*[]*wire.ShardReply](&x.Steps)
+	is[**wire.Lease](&x.Lease)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Error](x.GetError)
+	is[func() *wire.Lease](x.GetLease)
 	is[func() []*wire.Result](x.GetResults)
 	is[func() []*wire.ShardReply](x.GetSteps)
 	is[func() int64](x.GetTime)
@@ -3973,8 +4870,12 @@ func _(x *wire.ShardRequest, value func() wire.ShardRequest) {
 	is[**wire.Fence](&x.Fence)
 	is[*[]*wire.Verb](&x.Verbs)
 	is[*[]*wire.ShardRequest](&x.Steps)
+	is[*uint64](&x.Holder)
+	is[*bool](&x.Answered)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAnswered)
 	is[func() *wire.Fence](x.GetFence)
+	is[func() uint64](x.GetHolder)
 	is[func() uint64](x.GetLowest)
 	is[func() uint64](x.GetSequence)
 	is[func() uint64](x.GetSession)
@@ -4015,11 +4916,13 @@ func _(x *wire.ShardStatAnswer, value func() wire.ShardStatAnswer) {
 	is[*uint64](&x.Blocks)
 	is[*uint64](&x.Sessions)
 	is[*uint64](&x.Unreported)
+	is[*uint64](&x.Narrow)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBlocks)
 	is[func() uint64](x.GetDirectories)
 	is[func() uint64](x.GetEdges)
 	is[func() uint64](x.GetFiles)
+	is[func() uint64](x.GetNarrow)
 	is[func() uint64](x.GetSessions)
 	is[func() uint64](x.GetSnapshotEdges)
 	is[func() uint64](x.GetSpans)
@@ -4042,11 +4945,13 @@ func _(x *wire.SnapshotEdge, value func() wire.SnapshotEdge) {
 	is[*int64](&x.Time)
 	is[*bool](&x.Owned)
 	is[*bool](&x.Current)
+	is[*bool](&x.Thin)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetCurrent)
 	is[func() string](x.GetName)
 	is[func() bool](x.GetOwned)
 	is[func() uint64](x.GetTarget)
+	is[func() bool](x.GetThin)
 	is[func() int64](x.GetTime)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4107,6 +5012,8 @@ func _(x *wire.Span, value func() wire.Span) {
 	is[*[]*wire.Location](&x.Locations)
 	is[*wire.SpanState](&x.State)
 	is[*uint32](&x.Class)
+	is[*uint32](&x.WantD)
+	is[*uint32](&x.WantP)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint32](x.GetClass)
 	is[func() uint32](x.GetCrc)
@@ -4115,6 +5022,8 @@ func _(x *wire.Span, value func() wire.Span) {
 	is[func() uint64](x.GetOffset)
 	is[func() uint64](x.GetSize)
 	is[func() wire.SpanState](x.GetState)
+	is[func() uint32](x.GetWantD)
+	is[func() uint32](x.GetWantP)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4632,12 +5541,14 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	_ = &x.Verb
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.AddInline](x.GetAddInline)
+	is[func() *wire.AdoptSpan](x.GetAdoptSpan)
 	is[func() *wire.CertifySpan](x.GetCertifySpan)
 	is[func() *wire.CondemnSpan](x.GetCondemnSpan)
 	is[func() *wire.Construct](x.GetConstruct)
 	is[func() *wire.CreateDirectory](x.GetCreateDirectory)
 	is[func() *wire.CreateEdge](x.GetCreateEdge)
 	is[func() *wire.InitiateSpan](x.GetInitiateSpan)
+	is[func() *wire.JoinFile](x.GetJoinFile)
 	is[func() *wire.LeaseIds](x.GetLeaseIds)
 	is[func() *wire.LeaveDirectory](x.GetLeaveDirectory)
 	is[func() *wire.LinkFile](x.GetLinkFile)
@@ -4645,6 +5556,7 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.LockEdge](x.GetLockEdge)
 	is[func() *wire.MakeTransient](x.GetMakeTransient)
 	is[func() *wire.OpenSession](x.GetOpenSession)
+	is[func() *wire.OrderNames](x.GetOrderNames)
 	is[func() *wire.RecountUsage](x.GetRecountUsage)
 	is[func() *wire.Release](x.GetRelease)
 	is[func() *wire.ReleaseDirectory](x.GetReleaseDirectory)
@@ -4672,6 +5584,7 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.UnlockEdge](x.GetUnlockEdge)
 	is[func() *wire.UsageReported](x.GetUsageReported)
 	_ = x.GetVerb
+	is[func() *wire.WidenSpan](x.GetWidenSpan)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4685,6 +5598,14 @@ func _(x *wire.Verb, value func() wire.Verb) {
 
 func _(x *wire.Verb_AddInline, value func() wire.Verb_AddInline) {
 	is[**wire.AddInline](&x.AddInline)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_AdoptSpan, value func() wire.Verb_AdoptSpan) {
+	is[**wire.AdoptSpan](&x.AdoptSpan)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4733,6 +5654,14 @@ func _(x *wire.Verb_CreateEdge, value func() wire.Verb_CreateEdge) {
 
 func _(x *wire.Verb_InitiateSpan, value func() wire.Verb_InitiateSpan) {
 	is[**wire.InitiateSpan](&x.InitiateSpan)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_JoinFile, value func() wire.Verb_JoinFile) {
+	is[**wire.JoinFile](&x.JoinFile)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4789,6 +5718,14 @@ func _(x *wire.Verb_MakeTransient, value func() wire.Verb_MakeTransient) {
 
 func _(x *wire.Verb_OpenSession, value func() wire.Verb_OpenSession) {
 	is[**wire.OpenSession](&x.OpenSession)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_OrderNames, value func() wire.Verb_OrderNames) {
+	is[**wire.OrderNames](&x.OrderNames)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5003,14 +5940,89 @@ func _(x *wire.Verb_UsageReported, value func() wire.Verb_UsageReported) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_WidenSpan, value func() wire.Verb_WidenSpan) {
+	is[**wire.WidenSpan](&x.WidenSpan)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Wake, value func() wire.Wake) {
 	is[*net.Conn](&x.Conn)
 	compares(x)
 	is[func(n int, rest int)](x.After)
 }
 
+func _(x *wire.WatchRecalls, value func() wire.WatchRecalls) {
+	is[*uint64](&x.Holder)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetHolder)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.WatchRoutes, value func() wire.WatchRoutes) {
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.WidenSpan, value func() wire.WidenSpan) {
+	is[*uint64](&x.File)
+	is[*uint64](&x.Offset)
+	is[*uint64](&x.Scratch)
+	is[*[]byte](&x.Cookie)
+	is[*[]uint64](&x.Old)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCookie)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetOffset)
+	is[func() []uint64](x.GetOld)
+	is[func() uint64](x.GetScratch)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Work, value func() wire.Work) {
+	is[*int64](&x.Time)
+	is[**wire.Durations](&x.Queries)
+	is[**wire.Durations](&x.Changes)
+	is[*uint64](&x.Failed)
+	is[*uint64](&x.Read)
+	is[*uint64](&x.Written)
+	is[**wire.Durations](&x.Commits)
+	is[*uint32](&x.Clients)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Durations](x.GetChanges)
+	is[func() uint32](x.GetClients)
+	is[func() *wire.Durations](x.GetCommits)
+	is[func() uint64](x.GetFailed)
+	is[func() *wire.Durations](x.GetQueries)
+	is[func() uint64](x.GetRead)
+	is[func() int64](x.GetTime)
+	is[func() uint64](x.GetWritten)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -5028,6 +6040,7 @@ var constants = []constant{
 	{"client.Healthy", client.Healthy, string("healthy")},
 	{"client.PolicyKeep", client.PolicyKeep, time.Duration(5000000000)},
 	{"client.Unavailable", client.Unavailable, string("unavailable")},
+	{"client.UnfinishedLife", client.UnfinishedLife, eggs.Time(7200000000000)},
 	{"eggs.BadDisk", eggs.BadDisk, eggs.Kind(23)},
 	{"eggs.BadSession", eggs.BadSession, eggs.Kind(22)},
 	{"eggs.Busy", eggs.Busy, eggs.Kind(27)},
@@ -5080,6 +6093,8 @@ var constants = []constant{
 	{"eggs.Root", eggs.Root, eggs.InodeID(2305843009213693953)},
 	{"eggs.Shards", eggs.Shards, int(256)},
 	{"eggs.Stale", eggs.Stale, eggs.Kind(26)},
+	{"eggs.ThinAfter", eggs.ThinAfter, time.Duration(600000000000)},
+	{"eggs.ThinTo", eggs.ThinTo, time.Duration(60000000000)},
 	{"eggs.Timeout", eggs.Timeout, eggs.Kind(19)},
 	{"eggs.TooLarge", eggs.TooLarge, eggs.Kind(12)},
 	{"eggs.Unavailable", eggs.Unavailable, eggs.Kind(18)},
@@ -5103,18 +6118,22 @@ var constants = []constant{
 	{"wire.MaxHello", wire.MaxHello, int(4096)},
 	{"wire.MethodCdc", wire.MethodCdc, wire.Method(3)},
 	{"wire.MethodCdcQuery", wire.MethodCdcQuery, wire.Method(4)},
+	{"wire.MethodChangeKey", wire.MethodChangeKey, wire.Method(18)},
 	{"wire.MethodChangeMembers", wire.MethodChangeMembers, wire.Method(8)},
 	{"wire.MethodCopyGroup", wire.MethodCopyGroup, wire.Method(13)},
 	{"wire.MethodEraseLeaked", wire.MethodEraseLeaked, wire.Method(14)},
 	{"wire.MethodHashGroups", wire.MethodHashGroups, wire.Method(15)},
 	{"wire.MethodHoldViews", wire.MethodHoldViews, wire.Method(11)},
 	{"wire.MethodHostGroup", wire.MethodHostGroup, wire.Method(7)},
+	{"wire.MethodKeepLeases", wire.MethodKeepLeases, wire.Method(17)},
 	{"wire.MethodNodeStatus", wire.MethodNodeStatus, wire.Method(6)},
 	{"wire.MethodPing", wire.MethodPing, wire.Method(9)},
 	{"wire.MethodQuiet", wire.MethodQuiet, wire.Method(10)},
+	{"wire.MethodRenewKey", wire.MethodRenewKey, wire.Method(19)},
 	{"wire.MethodShard", wire.MethodShard, wire.Method(1)},
 	{"wire.MethodShardQuery", wire.MethodShardQuery, wire.Method(2)},
 	{"wire.MethodSurveyGroup", wire.MethodSurveyGroup, wire.Method(12)},
+	{"wire.MethodWatchRecalls", wire.MethodWatchRecalls, wire.Method(16)},
 	{"wire.MethodWatchRoutes", wire.MethodWatchRoutes, wire.Method(5)},
 	{"wire.PlainBlockMagic", wire.PlainBlockMagic, string("EGGSBLK1")},
 	{"wire.SpanState_CLEAN", wire.SpanState_CLEAN, wire.SpanState(0)},

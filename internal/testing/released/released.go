@@ -1,17 +1,18 @@
-// Package released holds what was released of the Go interface: programs that import eggsfs/client,
+// Package released holds what was released of the Go interface: programs that import eggsfs, eggsfs/client,
 // eggsfs/eggs or eggsfs/wire go on compiling.
 //
-// api.go names every exported constant, variable, function, type, field and method of the three
+// api.go names every exported constant, variable, function, type, field and method of the four
 // packages, each with its type, as they were at the release. So a change that would break
 // a program breaks the build of this package, at the line that says what is missing. A type may get another
 // name if the old one stays as an alias; it may get more fields and methods. An interface may not: somebody may
 // implement it.
 //
-// api.go was made at commit eeefd7c by the program in record, and is made anew with the next release:
+// api.go was generated from commit 2cd27ce by the program in record, and includes all that eeefd7c exported. Generate
+// it again for each release, and check that the diff removes no name:
 //
 //	go build -o /tmp/record ./internal/testing/released/record
-//	git worktree add /tmp/release eeefd7c && cd /tmp/release
-//	/tmp/record eggsfs/client eggsfs/eggs eggsfs/wire >PATH/internal/testing/released/api.go
+//	git worktree add /tmp/release 2cd27ce && cd /tmp/release
+//	/tmp/record eggsfs eggsfs/client eggsfs/eggs eggsfs/wire >PATH/internal/testing/released/api.go
 package released
 
 // is compiles when its argument has exactly this type.

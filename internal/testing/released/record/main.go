@@ -174,5 +174,9 @@ var private = regexp.MustCompile(`\b\w+\.[a-z]\w*`)
 
 // name writes a type as a file outside its package does.
 func (r *recorder) name(t types.Type) string {
-	return types.TypeString(t, func(p *types.Package) string { r.imports[p.Path()] = true; return p.Name() })
+	s := types.TypeString(t, func(p *types.Package) string { r.imports[p.Path()] = true; return p.Name() })
+	return generatedName.ReplaceAllString(s, "_")
 }
+
+// generatedName matches the names that the compiler gives to the results of a function that ranges over a function.
+var generatedName = regexp.MustCompile(`#\w+`)
