@@ -72,7 +72,7 @@ func TestAttrOfNewContent(t *testing.T) {
 }
 
 // TestAttrOfReplacedFile: in a write-once directory the close of a replacement does not undo what another mount has
-// changed of the old file's attributes.
+// changed of the old file's attributes, even while the new one is sent.
 func TestAttrOfReplacedFile(t *testing.T) {
 	r := newTestMount(t)
 	r.sh(`echo old > f; setfattr -n user.old -v 1 f`)
@@ -80,7 +80,7 @@ func TestAttrOfReplacedFile(t *testing.T) {
 	defer f.Close()
 	r.write(f, "new")
 	r.sh(`cd "$O"; chmod 600 f; setfattr -x user.old f; setfattr -n user.new -v 2 f`)
-	r.ok(os.Chown(r.other("f"), 5, 7))
+	r.before("Close", func() error { return os.Chown(r.other("f"), 5, 7) })
 	r.ok(f.Close())
 	r.reads("f", "new")
 	r.hasAttr("f", "%a %u:%g", "600 5:7")

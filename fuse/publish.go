@@ -37,9 +37,9 @@ func (d *draft) publish() error {
 	d.fs.names.put(w.ID(), at)
 	if d.changeable.Load() {
 		d.fs.names.put(d.node, at)
-		if err := d.mergeLateAttr(); err != nil {
-			d.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
-		}
+	}
+	if err := d.mergeLateAttr(); err != nil {
+		d.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}
 	d.body.published(&lazyReader{ctx: d.fs.ctx, client: d.fs.client, id: w.ID()})
 	d.published, d.took = time.Now(), time.Since(start)
