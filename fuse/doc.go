@@ -68,6 +68,9 @@
 // descriptor and did not write delays nothing. An exception is an empty file, which a shell may open for a child to
 // fill: it is held by a child that keeps the descriptor when it executes a program.
 //
+// Reading /proc/PID/maps, stat or fd of another process can wait for that process, which may be waiting for the mount.
+// A request does so only through queryProc, which abandons a blocked read.
+//
 // Where nothing can be known, every close publishes: when the process is in another pid namespace, or may not be looked
 // at. The close that execve(2) makes of a close-on-exec descriptor publishes nothing, since nobody can look at the
 // process until that close is answered (closer.go).
@@ -103,8 +106,8 @@
 // on a local disk. Other mounts see each version whole, from a close or fsync(2) on.
 //
 // The rule above holds, with three exceptions. No file is torn: what a killed program had written is published. Each
-// program's close publishes what was written, though others may have the file open for days. And what is appended to a
-// log that stays open is published every few seconds.
+// program's close publishes what was written, though the file may stay open or mapped for days. And what is appended to
+// a log that stays open is published every few seconds.
 //
 // A draft without changes follows what other mounts publish: when the kernel asks for attributes or opens the file, and
 // every few seconds (refresh.go, follow.go). The kernel's pages go first (pages.go). Otherwise it would show the end of
@@ -113,7 +116,8 @@
 //
 // A draft knows its file by the first version. Its name is checked whenever it matters (locate.go). A file that another
 // mount has removed, or moved to a directory in which this one has not found it, is an orphan: its changes end in the
-// past of the old name. Another mount's changes of attributes are merged (attr_merge.go).
+// past of the old name. Another mount's changes of attributes are merged, and this mount's are applied to the published
+// version at once (attr_merge.go). Both hold for write-once files, too.
 //
 // The policy may come or go while a file is open (policy.go). Drafts and readers of a write-once file become those of a
 // changeable one when it changes.
