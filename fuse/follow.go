@@ -13,8 +13,8 @@ const followEvery = 5 * time.Second
 const (
 	// logShare bounds the time that publishing an open log takes: one part of so many.
 	logShare = 20
-	// logPart is how many bytes a log gets in followEvery. A file that gets more is not published until it slows down, so
-	// that a stream is sent once.
+	// logPart is how many bytes a log gets in followEvery. A file that gets more is not published until it slows down,
+	// so that a stream is sent once.
 	logPart = mib
 )
 
