@@ -208,7 +208,7 @@ func (u *upgrade) fields() {
 		{"fsck"},
 	}
 	if u.protocol6 != nil {
-		lines = append(lines, []string{"key", "list"}, []string{"find", changeableDir}, []string{"top"})
+		lines = append(lines, []string{"key", "list"}, []string{"find", changeableDir})
 	}
 	for _, args := range lines {
 		var seen [2]map[string]bool
