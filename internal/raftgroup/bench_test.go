@@ -38,7 +38,7 @@ func BenchmarkGroup(b *testing.B) {
 }
 
 func benchGroup(b *testing.B, callers, groups int, f func(*Group) error) {
-	c := &testCluster{t: &testing.T{}, tb: b, net: newNetwork()}
+	c := &testCluster{t: &testing.T{}, tb: b, net: newNetwork(nil)}
 	for g := range groups {
 		c.groups = append(c.groups, eggs.GroupID(g))
 	}

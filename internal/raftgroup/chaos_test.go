@@ -19,40 +19,45 @@ import (
 // acknowledged before it began, from whichever node it is answered, and what was
 // refused for certain never shows. EGGS_CHAOS_SECONDS makes it longer.
 func TestReadsAndWritesUnderFaults(t *testing.T) {
-	secs, _ := strconv.Atoi(os.Getenv("EGGS_CHAOS_SECONDS"))
-	secs = max(secs, 4)
-	c := newTestCluster(t, 3, 6, func(cfg *Config) {
-		cfg.Timers.Settle = 300 * time.Millisecond
-		cfg.Truncate = TruncateLimits{Limit: 256 << 10, Tail: 32 << 10}
+	inBubble(t, func(t *testing.T) {
+		secs, _ := strconv.Atoi(os.Getenv("EGGS_CHAOS_SECONDS"))
+		secs = max(secs, 4)
+		c := newTestCluster(t, 3, 6, func(cfg *Config) {
+			cfg.Timers.Settle = 300 * time.Millisecond
+			cfg.Truncate = TruncateLimits{Limit: 256 << 10, Tail: 32 << 10}
+		})
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		x := &chaos{c: c, over: make(chan struct{})}
+		for i, n := range c.nodes {
+			x.hosts[i].Store(n.host)
+		}
+		for i := range x.keys {
+			x.keys[i].group = eggs.GroupID(i % 6)
+			x.keys[i].name = fmt.Sprintf("k%d", i)
+		}
+		var all sync.WaitGroup
+		for i := range x.keys {
+			all.Go(func() { x.write(&x.keys[i], seed.Rand(t, uint64(i))) })
+			all.Go(func() { x.read(&x.keys[i], seed.Rand(t, 100+uint64(i))) })
+		}
+		x.trouble(seed.Rand(t, 1000), time.Duration(secs)*time.Second)
+		close(x.over)
+		all.Wait()
+		c.writable(10 * time.Second)
+		c.sameState()
+		t.Logf("%d writes, %d reads, %d faults", x.writes.Load(), x.reads.Load(), x.faults)
+		if x.writes.Load() == 0 || x.reads.Load() == 0 {
+			t.Error("nothing happened")
+		}
 	})
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	x := &chaos{c: c, over: make(chan struct{})}
-	for i := range x.keys {
-		x.keys[i].group = eggs.GroupID(i % 6)
-		x.keys[i].name = fmt.Sprintf("k%d", i)
-	}
-	var all sync.WaitGroup
-	for i := range x.keys {
-		all.Go(func() { x.write(&x.keys[i], seed.Rand(t, uint64(i))) })
-		all.Go(func() { x.read(&x.keys[i], seed.Rand(t, 100+uint64(i))) })
-	}
-	x.trouble(seed.Rand(t, 1000), time.Duration(secs)*time.Second)
-	close(x.over)
-	all.Wait()
-	c.writable(10 * time.Second)
-	c.sameState()
-	t.Logf("%d writes, %d reads, %d faults", x.writes.Load(), x.reads.Load(), x.faults)
-	if x.writes.Load() == 0 || x.reads.Load() == 0 {
-		t.Error("nothing happened")
-	}
 }
 
 type chaos struct {
 	c      *testCluster
 	keys   [12]chaosKey
-	mu     sync.RWMutex // written while a node is being restarted
+	hosts  [3]atomic.Pointer[Host] // by node; nil while it is down
 	over   chan struct{}
 	faults int
 
@@ -78,13 +83,11 @@ func (x *chaos) ended() bool {
 
 // some returns a random node's replica, nil if it is down.
 func (x *chaos) some(k *chaosKey, r *rand.Rand) *Group {
-	x.mu.RLock()
-	defer x.mu.RUnlock()
-	n := x.c.nodes[r.IntN(len(x.c.nodes))]
-	if n.host == nil {
+	h := x.hosts[r.IntN(len(x.hosts))].Load()
+	if h == nil {
 		return nil
 	}
-	return n.host.Group(k.group)
+	return h.Group(k.group)
 }
 
 func (x *chaos) write(k *chaosKey, r *rand.Rand) {
@@ -92,6 +95,7 @@ func (x *chaos) write(k *chaosKey, r *rand.Rand) {
 	for next := int64(1); !x.ended(); {
 		g := x.some(k, r)
 		if g == nil {
+			time.Sleep(time.Millisecond)
 			continue
 		}
 		k.possible.Store(next)
@@ -103,6 +107,7 @@ func (x *chaos) write(k *chaosKey, r *rand.Rand) {
 			k.acked.Store(next)
 			x.writes.Add(1)
 			next++
+			time.Sleep(time.Duration(r.IntN(20)) * time.Millisecond)
 		case eggs.KindOf(err) == eggs.Indeterminate:
 			next++ // never again under this number: it may come later
 		default:
@@ -117,6 +122,7 @@ func (x *chaos) read(k *chaosKey, r *rand.Rand) {
 	for !x.ended() {
 		g := x.some(k, r)
 		if g == nil {
+			time.Sleep(time.Millisecond)
 			continue
 		}
 		before := max(k.acked.Load(), last)
@@ -139,7 +145,7 @@ func (x *chaos) read(k *chaosKey, r *rand.Rand) {
 		}
 		last = max(last, got)
 		x.reads.Add(1)
-		time.Sleep(time.Duration(r.IntN(2000)) * time.Microsecond)
+		time.Sleep(time.Duration(r.IntN(10_000)) * time.Microsecond)
 	}
 }
 
@@ -164,13 +170,11 @@ func (x *chaos) trouble(r *rand.Rand, during time.Duration) {
 				c.net.cut(n.id, m.id, false)
 			}
 		case 2:
-			x.mu.Lock()
+			x.hosts[n.id-1].Store(nil)
 			n.stop()
-			x.mu.Unlock()
 			wait(10, 700)
-			x.mu.Lock()
 			n.start(c.groups)
-			x.mu.Unlock()
+			x.hosts[n.id-1].Store(n.host)
 		case 3:
 			for _, g := range c.groups {
 				l := c.leader(g).host.Group(g)

@@ -43,6 +43,7 @@ type Config struct {
 
 	// For tests of this package.
 	state       statestore.Options // its fields for tests
+	noSync      bool               // of the log
 	stallRounds int                // replaces the constant
 }
 

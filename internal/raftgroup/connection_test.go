@@ -10,6 +10,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -23,12 +24,50 @@ import (
 // What comes from the network is never believed: whatever bytes arrive, on a
 // fresh connection or after a proper greeting, cost a connection and no more.
 func TestGarbageClosesTheConnectionAndNothingElse(t *testing.T) {
-	c := newTestCluster(t, 3, 3, nil)
-	c.startAll()
-	c.begin()
-	c.writable(30 * time.Second)
-	target := c.nodes[0]
-	good := greeting{version: uint16(wire.MaxVersion), cluster: testClusterID, from: 77, to: target.id}
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 3, nil)
+		c.startAll()
+		c.begin()
+		c.writable(30 * time.Second)
+		target := c.nodes[0]
+		good := greeting{version: uint16(wire.MaxVersion), cluster: testClusterID, from: 77, to: target.id}
+		for name, bytes := range garbage(good) {
+			conn, err := c.net.of(good.from).Dial(t.Context(), target.ln.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, _ = conn.Write(bytes)
+			_ = conn.(interface{ CloseWrite() error }).CloseWrite()
+			_ = conn.SetReadDeadline(time.Now().Add(30 * time.Second))
+			if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Errorf("%s: the connection stays open", name)
+			}
+			conn.Close()
+		}
+		for i := range 200 {
+			r := rand.New(rand.NewPCG(1, uint64(i)))
+			conn, err := c.net.of(good.from).Dial(t.Context(), target.ln.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			out := appendFrame(nil, frameHello, 0, 0, good.append)
+			for range r.IntN(20) {
+				body := make([]byte, r.IntN(200))
+				for j := range body {
+					body[j] = byte(r.Uint32())
+				}
+				out = appendFrame(out, byte(r.IntN(16)), eggs.GroupID(r.IntN(4)), uint64(i),
+					func(b []byte) []byte { return append(b, body...) })
+			}
+			_, _ = conn.Write(out)
+			conn.Close()
+		}
+		c.writable(30 * time.Second)
+	})
+}
+
+// garbage returns what must cost a connection, by name. good is a greeting that is accepted.
+func garbage(good greeting) map[string][]byte {
 	hello := func(change func(*greeting)) []byte {
 		g := good
 		change(&g)
@@ -45,14 +84,14 @@ func TestGarbageClosesTheConnectionAndNothingElse(t *testing.T) {
 	}})
 	flipped := frameOf(frameVote, 1, make([]byte, 25))
 	flipped[len(flipped)-1] ^= 1
-	table := map[string][]byte{
+	return map[string][]byte{
 		"nothing":                               nil,
 		"an HTTP request":                       []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
 		"zeros":                                 make([]byte, 4096),
 		"another cluster":                       hello(func(g *greeting) { g.cluster = 5 }),
 		"meant for another node":                hello(func(g *greeting) { g.to = 2 }),
 		"another version":                       hello(func(g *greeting) { g.version = 9 }),
-		"a node that says it is us":             hello(func(g *greeting) { g.from = target.id }),
+		"a node that says it is us":             hello(func(g *greeting) { g.from = good.to }),
 		"a body cut short":                      frameOf(frameAppend, 1, []byte{1, 2, 3}),
 		"a length beyond all bounds":            huge,
 		"a group that does not exist":           frameOf(frameVote, 999, make([]byte, 25)),
@@ -68,38 +107,6 @@ func TestGarbageClosesTheConnectionAndNothingElse(t *testing.T) {
 		"a command of a type unknown to raft":   frameOf(frameAppend, 1, unknownType()),
 		"an entry of a later term than its own": frameOf(frameAppend, 1, laterTerm()),
 	}
-	for name, bytes := range table {
-		conn, err := net.Dial("tcp", target.ln.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _ = conn.Write(bytes)
-		_ = conn.(*net.TCPConn).CloseWrite()
-		_ = conn.SetReadDeadline(time.Now().Add(30 * time.Second))
-		if _, err := io.Copy(io.Discard, conn); errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%s: the connection stays open", name)
-		}
-		conn.Close()
-	}
-	for i := range 200 {
-		r := rand.New(rand.NewPCG(1, uint64(i)))
-		conn, err := net.Dial("tcp", target.ln.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		out := bytes.Clone(greeted)
-		for range r.IntN(20) {
-			body := make([]byte, r.IntN(200))
-			for j := range body {
-				body[j] = byte(r.Uint32())
-			}
-			out = appendFrame(out, byte(r.IntN(16)), eggs.GroupID(r.IntN(4)), uint64(i),
-				func(b []byte) []byte { return append(b, body...) })
-		}
-		_, _ = conn.Write(out)
-		conn.Close()
-	}
-	c.writable(30 * time.Second)
 }
 
 func unknownType() []byte {
@@ -153,49 +160,53 @@ func laterTerm() []byte {
 
 // A peer is whom TLS says it is, not whom its greeting says.
 func TestGreetingMustAgreeWithTLS(t *testing.T) {
-	c := newTestCluster(t, 1, 1, nil)
-	c.startAll()
-	a, b := net.Pipe()
-	go c.nodes[0].host.Serve(b, 5)
-	g := greeting{version: uint16(wire.MaxVersion), cluster: testClusterID, from: 6, to: 1}
-	go func() { _, _ = a.Write(appendFrame(nil, frameHello, 0, 0, g.append)) }()
-	_ = a.SetDeadline(time.Now().Add(30 * time.Second))
-	f, err := readFrame(bufio.NewReader(a), maxHello)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w, err := parseGreeting(f.body)
-	if err != nil || !strings.Contains(w.refusal, "says that it is") {
-		t.Errorf("welcome %+v, %v", w, err)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		a, b := net.Pipe()
+		go c.nodes[0].host.Serve(b, 5)
+		g := greeting{version: uint16(wire.MaxVersion), cluster: testClusterID, from: 6, to: 1}
+		go func() { _, _ = a.Write(appendFrame(nil, frameHello, 0, 0, g.append)) }()
+		_ = a.SetDeadline(time.Now().Add(30 * time.Second))
+		f, err := readFrame(bufio.NewReader(a), maxHello)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w, err := parseGreeting(f.body)
+		if err != nil || !strings.Contains(w.refusal, "says that it is") {
+			t.Errorf("welcome %+v, %v", w, err)
+		}
+	})
 }
 
 // An append too large for one frame is sent in several, and only the whole counts.
 func TestLargeAppendsTravelInPieces(t *testing.T) {
-	c := newTestCluster(t, 3, 1, nil)
-	c.startAll()
-	c.begin()
-	c.writable(30 * time.Second)
-	l := c.leader(0).host.Group(0)
-	big := bytes.Repeat([]byte("x"), MaxEntry-10)
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	errs := make(chan error, 12)
-	for i := range 12 {
-		go func() {
-			_, err := l.Propose(ctx, append([]byte{'a' + byte(i), '='}, big...))
-			errs <- err
-		}()
-	}
-	for range 12 {
-		if err := <-errs; err != nil {
-			t.Error(err)
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 1, nil)
+		c.startAll()
+		c.begin()
+		c.writable(30 * time.Second)
+		l := c.leader(0).host.Group(0)
+		big := bytes.Repeat([]byte("x"), MaxEntry-10)
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+		defer cancel()
+		errs := make(chan error, 12)
+		for i := range 12 {
+			go func() {
+				_, err := l.Propose(ctx, append([]byte{'a' + byte(i), '='}, big...))
+				errs <- err
+			}()
 		}
-	}
-	if _, err := l.Propose(ctx, make([]byte, MaxEntry+1)); !errors.Is(err, eggs.TooLarge) {
-		t.Errorf("an entry over the limit: %v", err)
-	}
-	c.sameState()
+		for range 12 {
+			if err := <-errs; err != nil {
+				t.Error(err)
+			}
+		}
+		if _, err := l.Propose(ctx, make([]byte, MaxEntry+1)); !errors.Is(err, eggs.TooLarge) {
+			t.Errorf("an entry over the limit: %v", err)
+		}
+		c.sameState()
+	})
 }
 
 // The bytes of a frame are a contract with nodes of another version.

@@ -18,231 +18,246 @@ import (
 // A node that is gone is certain: its groups are all taken over at once, by both
 // survivors alike, and go back to it, not before it has settled.
 func TestKilledNodeIsReplacedAtOnceAndGetsItsShareBack(t *testing.T) {
-	c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Settle = 500 * time.Millisecond })
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	dead := c.nodes[1]
-	start := time.Now()
-	dead.stop()
-	c.writable(5 * time.Second)
-	t.Logf("all writable after %v, leaders %v", time.Since(start), c.spread())
-	for id, n := range c.spread() {
-		if n < 20 || n > 40 {
-			t.Errorf("node %s leads %d of 60", id, n)
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Settle = 500 * time.Millisecond })
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		dead := c.nodes[1]
+		start := time.Now()
+		dead.stop()
+		c.writable(5 * time.Second)
+		t.Logf("all writable after %v, leaders %v", time.Since(start), c.spread())
+		for id, n := range c.spread() {
+			if n < 20 || n > 40 {
+				t.Errorf("node %s leads %d of 60", id, n)
+			}
 		}
-	}
-	dead.start(c.groups)
-	c.eventually(15*time.Second, "its share of leaders is back", func() bool {
-		s := c.spread()
-		return s[1] == 20 && s[2] == 20 && s[3] == 20
+		dead.start(c.groups)
+		c.eventually(15*time.Second, "its share of leaders is back", func() bool {
+			s := c.spread()
+			return s[1] == 20 && s[2] == 20 && s[3] == 20
+		})
+		c.writable(5 * time.Second)
 	})
-	c.writable(5 * time.Second)
 }
 
 // A node that hangs answers nothing and refuses nothing. Its groups are taken
 // over within three seconds, it says Unavailable within about one, and when it
 // comes to itself it acknowledges nothing and shows nobody what is out of date.
 func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
-	c := newTestCluster(t, 3, 12, nil)
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	const g = eggs.GroupID(4)
-	old := c.leader(g)
-	if err := c.put(g, "k=old", leastPatience); err != nil {
-		t.Fatal(err)
-	}
-	// A reader that never stops asking the old leader, through the cut and after.
-	var stale sync.Map
-	newer := make(chan struct{})
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	var all sync.WaitGroup
-	for range 4 {
-		all.Go(func() {
-			for ctx.Err() == nil {
-				since := false
-				select {
-				case <-newer:
-					since = true
-				default:
-				}
-				v, err := old.get(g, "k", 300*time.Millisecond)
-				if err == nil && v == "old" && since {
-					stale.Store(v, true)
-				}
-			}
-		})
-	}
-	start := time.Now()
-	c.net.isolate(old.id, true)
-	survivors := &testCluster{t: t, tb: t, net: c.net, groups: c.groups}
-	for _, x := range c.nodes {
-		if x != old {
-			survivors.nodes = append(survivors.nodes, x)
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 12, nil)
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		const g = eggs.GroupID(4)
+		old := c.leader(g)
+		if err := c.put(g, "k=old", leastPatience); err != nil {
+			t.Fatal(err)
 		}
-	}
-	c.eventually(20*time.Second, "the old leader says Unavailable", func() bool {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+		// A reader that never stops asking the old leader, through the cut and after.
+		var stale sync.Map
+		newer := make(chan struct{})
+		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		_, err := old.host.Group(g).Propose(ctx, []byte("k=lost"))
-		return errors.Is(err, eggs.Unavailable) || errors.Is(err, eggs.NotLeader)
-	})
-	t.Logf("unavailable after %v", time.Since(start))
-	survivors.writable(8 * time.Second) // 2 on a machine that has nothing else to do; raft's own timers take 10
-	t.Logf("all writable after %v", time.Since(start))
-	if err := survivors.put(g, "k=new", leastPatience); err != nil {
-		t.Fatal(err)
-	}
-	close(newer)
-	time.Sleep(300 * time.Millisecond)
-	c.net.isolate(old.id, false)
-	c.eventually(10*time.Second, "the old leader follows", func() bool {
-		_ = c.put(g, "x=1", time.Second) // tells followers what is committed
-		return !old.host.Group(g).Leads() && old.host.Group(g).raft.CommitIndex()+2 >=
-			c.leader(g).host.Group(g).raft.CommitIndex()
-	})
-	cancel()
-	all.Wait()
-	stale.Range(func(k, _ any) bool { t.Errorf("stale read of %v", k); return true })
-	c.eventually(10*time.Second, "the leader, whoever it is by now, serves reads", func() bool {
-		v, err := c.leader(g).get(g, "k", time.Second)
-		if err == nil && v != "new" {
-			t.Errorf("read %q", v)
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() {
+				for ctx.Err() == nil {
+					since := false
+					select {
+					case <-newer:
+						since = true
+					default:
+					}
+					v, err := old.get(g, "k", 300*time.Millisecond)
+					if err == nil && v == "old" && since {
+						stale.Store(v, true)
+					}
+					time.Sleep(2 * time.Millisecond) // a refusal takes no time
+				}
+			})
 		}
-		return err == nil
+		start := time.Now()
+		c.net.isolate(old.id, true)
+		survivors := &testCluster{t: t, tb: t, net: c.net, groups: c.groups}
+		for _, x := range c.nodes {
+			if x != old {
+				survivors.nodes = append(survivors.nodes, x)
+			}
+		}
+		c.eventually(20*time.Second, "the old leader says Unavailable", func() bool {
+			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+			defer cancel()
+			_, err := old.host.Group(g).Propose(ctx, []byte("k=lost"))
+			return errors.Is(err, eggs.Unavailable) || errors.Is(err, eggs.NotLeader)
+		})
+		t.Logf("unavailable after %v", time.Since(start))
+		survivors.writable(8 * time.Second) // 2 on a machine that has nothing else to do; raft's own timers take 10
+		t.Logf("all writable after %v", time.Since(start))
+		if err := survivors.put(g, "k=new", leastPatience); err != nil {
+			t.Fatal(err)
+		}
+		close(newer)
+		time.Sleep(300 * time.Millisecond)
+		c.net.isolate(old.id, false)
+		c.eventually(10*time.Second, "the old leader follows", func() bool {
+			_ = c.put(g, "x=1", time.Second) // tells followers what is committed
+			return !old.host.Group(g).Leads() && old.host.Group(g).raft.CommitIndex()+2 >=
+				c.leader(g).host.Group(g).raft.CommitIndex()
+		})
+		cancel()
+		all.Wait()
+		stale.Range(func(k, _ any) bool { t.Errorf("stale read of %v", k); return true })
+		c.eventually(10*time.Second, "the leader, whoever it is by now, serves reads", func() bool {
+			v, err := c.leader(g).get(g, "k", time.Second)
+			if err == nil && v != "new" {
+				t.Errorf("read %q", v)
+			}
+			return err == nil
+		})
 	})
 }
 
 // Two nodes that lost each other while a third sees both must not depose each
 // other's leaders for ever: nobody but one of them takes anyone for dead.
 func TestTwoThatLostEachOtherLiveOn(t *testing.T) {
-	c := newTestCluster(t, 3, 30, func(cfg *Config) { cfg.Timers.Settle = time.Minute })
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	terms := func() (sum uint64) {
-		_, ts := c.nodes[2].host.Leaders()
-		for _, x := range ts {
-			sum += x
-		}
-		return sum
-	}
-	before := terms()
-	c.net.cut(1, 2, true)
-	deadline := time.Now().Add(3 * time.Second)
-	for time.Now().Before(deadline) {
-		for _, g := range c.groups {
-			if err := c.put(g, "x=1", leastPatience); err != nil {
-				t.Fatal(err)
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 30, func(cfg *Config) { cfg.Timers.Settle = time.Minute })
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		terms := func() (sum uint64) {
+			_, ts := c.nodes[2].host.Leaders()
+			for _, x := range ts {
+				sum += x
 			}
+			return sum
 		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	if after := terms(); after != before {
-		t.Errorf("terms rose by %d while one link of three was cut", after-before)
-	}
-	c.net.cut(1, 2, false)
-	c.writable(5 * time.Second)
+		before := terms()
+		c.net.cut(1, 2, true)
+		deadline := time.Now().Add(3 * time.Second)
+		for time.Now().Before(deadline) {
+			for _, g := range c.groups {
+				if err := c.put(g, "x=1", leastPatience); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(250 * time.Millisecond)
+		}
+		if after := terms(); after != before {
+			t.Errorf("terms rose by %d while one link of three was cut", after-before)
+		}
+		c.net.cut(1, 2, false)
+		c.writable(5 * time.Second)
+	})
 }
 
 // SIGTERM: leaderships are handed over before the process ends, so writers
 // notice a few milliseconds, and nothing is left Indeterminate.
 func TestHandoverLosesNothing(t *testing.T) {
-	c := newTestCluster(t, 3, 60, nil)
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	ctx, cancel := context.WithCancel(context.Background())
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	bad := map[string]int{}
-	for i := range 16 {
-		all.Go(func() {
-			for n := 0; ctx.Err() == nil; n++ {
-				for _, x := range c.nodes {
-					_, err := x.host.Group(eggs.GroupID(i)).Propose(context.Background(),
-						fmt.Appendf(nil, "k=%d", n))
-					if err != nil && !errors.Is(err, eggs.NotLeader) {
-						mu.Lock()
-						bad[err.Error()]++
-						mu.Unlock()
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 60, nil)
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		ctx, cancel := context.WithCancel(context.Background())
+		var all sync.WaitGroup
+		var mu sync.Mutex
+		bad := map[string]int{}
+		for i := range 16 {
+			all.Go(func() {
+				for n := 0; ctx.Err() == nil; n++ {
+					for _, x := range c.nodes {
+						_, err := x.host.Group(eggs.GroupID(i)).Propose(context.Background(),
+							fmt.Appendf(nil, "k=%d", n))
+						if err != nil && !errors.Is(err, eggs.NotLeader) {
+							mu.Lock()
+							bad[err.Error()]++
+							mu.Unlock()
+						}
 					}
+					time.Sleep(time.Millisecond) // a refusal takes no time
 				}
-			}
-		})
-	}
-	time.Sleep(100 * time.Millisecond)
-	start := time.Now()
-	hctx, hcancel := context.WithTimeout(ctx, 5*time.Second)
-	if err := c.nodes[0].host.Handover(hctx); err != nil {
-		t.Errorf("handover: %v", err)
-	}
-	hcancel()
-	t.Logf("handover took %v", time.Since(start))
-	time.Sleep(100 * time.Millisecond)
-	cancel()
-	all.Wait()
-	for text, n := range bad {
-		t.Errorf("%d times: %s", n, text)
-	}
-	if n := c.spread()[1]; n != 0 {
-		t.Errorf("it still leads %d", n)
-	}
+			})
+		}
+		time.Sleep(100 * time.Millisecond)
+		start := time.Now()
+		hctx, hcancel := context.WithTimeout(ctx, 5*time.Second)
+		if err := c.nodes[0].host.Handover(hctx); err != nil {
+			t.Errorf("handover: %v", err)
+		}
+		hcancel()
+		t.Logf("handover took %v", time.Since(start))
+		time.Sleep(100 * time.Millisecond)
+		cancel()
+		all.Wait()
+		for text, n := range bad {
+			t.Errorf("%d times: %s", n, text)
+		}
+		if n := c.spread()[1]; n != 0 {
+			t.Errorf("it still leads %d", n)
+		}
+	})
 }
 
 // Leaderships that are not where they belong go there, all of them, soon.
 func TestBalance(t *testing.T) {
-	c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Settle = time.Second })
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	var all sync.WaitGroup
-	for _, g := range c.groups {
-		all.Go(func() {
-			for ctx.Err() == nil {
-				if c.leader(g).host.Group(g).Transfer(ctx, 1) == nil {
-					return
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Settle = time.Second })
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+		defer cancel()
+		var all sync.WaitGroup
+		for _, g := range c.groups {
+			all.Go(func() {
+				for ctx.Err() == nil {
+					if c.leader(g).host.Group(g).Transfer(ctx, 1) == nil {
+						return
+					}
+					time.Sleep(time.Millisecond)
 				}
-			}
+			})
+		}
+		all.Wait()
+		t.Logf("after transfers %v", c.spread())
+		start := time.Now()
+		c.eventually(20*time.Second, "balance", func() bool {
+			s := c.spread()
+			return s[1] == 20 && s[2] == 20 && s[3] == 20
 		})
-	}
-	all.Wait()
-	t.Logf("after transfers %v", c.spread())
-	start := time.Now()
-	c.eventually(20*time.Second, "balance", func() bool {
-		s := c.spread()
-		return s[1] == 20 && s[2] == 20 && s[3] == 20
+		t.Logf("balanced after %v", time.Since(start))
 	})
-	t.Logf("balanced after %v", time.Since(start))
 }
 
 // Two of five may fail at one instant: three are a majority of every group.
 func TestFiveNodesLoseTwo(t *testing.T) {
-	c := newTestCluster(t, 5, 50, nil)
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	start := time.Now()
-	var all sync.WaitGroup
-	for _, x := range c.nodes[1:3] {
-		all.Go(x.stop)
-	}
-	all.Wait()
-	c.writable(10 * time.Second)
-	t.Logf("all writable after %v, leaders %v", time.Since(start), c.spread())
-	for _, x := range c.up() {
-		leaders, _ := x.host.Leaders()
-		for _, g := range c.groups {
-			c.eventually(5*time.Second, "the table names the leader", func() bool {
-				leaders, _ = x.host.Leaders()
-				return leaders[g] == c.leader(g).id
-			})
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 5, 50, nil)
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		start := time.Now()
+		var all sync.WaitGroup
+		for _, x := range c.nodes[1:3] {
+			all.Go(x.stop)
 		}
-	}
+		all.Wait()
+		c.writable(10 * time.Second)
+		t.Logf("all writable after %v, leaders %v", time.Since(start), c.spread())
+		for _, x := range c.up() {
+			leaders, _ := x.host.Leaders()
+			for _, g := range c.groups {
+				c.eventually(5*time.Second, "the table names the leader", func() bool {
+					leaders, _ = x.host.Leaders()
+					return leaders[g] == c.leader(g).id
+				})
+			}
+		}
+	})
 }
 
 // Why: of five nodes two die at one time, and for some milliseconds some survivors know of one only.
@@ -275,15 +290,17 @@ func TestSuccessionOfTwo(t *testing.T) {
 
 // A node whose clock is wrong must not lead while others can.
 func TestAbstainingNodeLeadsNothing(t *testing.T) {
-	c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Settle = 300 * time.Millisecond })
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	c.nodes[0].host.Abstain(true)
-	c.eventually(10*time.Second, "no leaderships", func() bool { return c.spread()[1] == 0 })
-	c.writable(5 * time.Second)
-	c.nodes[0].host.Abstain(false)
-	c.eventually(15*time.Second, "its share is back", func() bool { return c.spread()[1] == 4 })
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Settle = 300 * time.Millisecond })
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		c.nodes[0].host.Abstain(true)
+		c.eventually(10*time.Second, "no leaderships", func() bool { return c.spread()[1] == 0 })
+		c.writable(5 * time.Second)
+		c.nodes[0].host.Abstain(false)
+		c.eventually(15*time.Second, "its share is back", func() bool { return c.spread()[1] == 4 })
+	})
 }
 
 // TestLateAnswerTakesNoReportBack: the answer to our ping may have been written before the other
@@ -318,45 +335,47 @@ func TestLateAnswerTakesNoReportBack(t *testing.T) {
 // leader of the one before learns it from a read, not from the next write, which may never come. Guard: send in
 // read.go, which has raft send an entry when a voter is of another term.
 func TestDeposedLeaderOfReaders(t *testing.T) {
-	c := newTestCluster(t, 3, 3, nil)
-	c.startAll()
-	c.begin()
-	c.writable(10 * time.Second)
-	const g = eggs.GroupID(1)
-	if err := c.put(g, "k=v", leastPatience); err != nil {
-		t.Fatal(err)
-	}
-	old := c.leader(g)
-	group := old.host.Group(g)
-	term := group.raft.CurrentTerm()
-	c.eventually(5*time.Second, "both followers have answered for the last entry", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(x *testNode) bool {
-			return x != old && group.matched(x.id, term) < group.raft.LastIndex()
-		})
-	})
-	for _, x := range c.nodes {
-		if x == old {
-			continue
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 3, nil)
+		c.startAll()
+		c.begin()
+		c.writable(10 * time.Second)
+		const g = eggs.GroupID(1)
+		if err := c.put(g, "k=v", leastPatience); err != nil {
+			t.Fatal(err)
 		}
-		x.host.Group(g).inject(&raft.RequestVoteRequest{
-			RPCHeader: newRaftName(x.id).header, Term: term + 1, LeadershipTransfer: true,
+		old := c.leader(g)
+		group := old.host.Group(g)
+		term := group.raft.CurrentTerm()
+		c.eventually(5*time.Second, "both followers have answered for the last entry", func() bool {
+			return !slices.ContainsFunc(c.nodes, func(x *testNode) bool {
+				return x != old && group.matched(x.id, term) < group.raft.LastIndex()
+			})
 		})
-	}
-	c.eventually(5*time.Second, "the voters are of another term", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(x *testNode) bool {
-			return x != old && x.host.Group(g).raft.CurrentTerm() == term
-		})
-	})
-	if group.raft.State() != raft.Leader || group.raft.CurrentTerm() != term {
-		t.Fatal("the old leader knows already")
-	}
-	c.eventually(5*time.Second, "it can be read again", func() bool {
-		v := ""
 		for _, x := range c.nodes {
-			if got, err := x.get(g, "k", time.Second); err == nil {
-				v = got
+			if x == old {
+				continue
 			}
+			x.host.Group(g).inject(&raft.RequestVoteRequest{
+				RPCHeader: newRaftName(x.id).header, Term: term + 1, LeadershipTransfer: true,
+			})
 		}
-		return v == "v"
+		c.eventually(5*time.Second, "the voters are of another term", func() bool {
+			return !slices.ContainsFunc(c.nodes, func(x *testNode) bool {
+				return x != old && x.host.Group(g).raft.CurrentTerm() == term
+			})
+		})
+		if group.raft.State() != raft.Leader || group.raft.CurrentTerm() != term {
+			t.Fatal("the old leader knows already")
+		}
+		c.eventually(5*time.Second, "it can be read again", func() bool {
+			v := ""
+			for _, x := range c.nodes {
+				if got, err := x.get(g, "k", time.Second); err == nil {
+					v = got
+				}
+			}
+			return v == "v"
+		})
 	})
 }

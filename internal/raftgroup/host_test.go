@@ -9,21 +9,41 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/memnet"
+	"eggsfs/wire"
 )
 
-// kvMachine keeps keys and values: an entry is "key=value". It answers the
-// entry's index. While held is locked it stands still.
-type kvMachine struct{ held *sync.RWMutex }
+// inBubble runs a test on a false clock, so that a node is taken for silent only when the test has made it so.
+// Raft never answers a future that it was given at the moment of its shutdown.
+func inBubble(t *testing.T, f func(*testing.T)) {
+	t.Helper()
+	bubble.Run(t, f, "raft.(*deferError).Error")
+}
+
+// kvMachine keeps keys and values: an entry is "key=value". It answers the entry's index.
+type kvMachine struct{ held *gate }
+
+// gate stops a kvMachine. It is no mutex, since the false clock stands still while a goroutine waits for one.
+type gate struct{ opened atomic.Pointer[chan struct{}] }
+
+func (g *gate) shut() (open func()) {
+	opened := make(chan struct{})
+	g.opened.Store(&opened)
+	return func() { close(opened) }
+}
 
 func (m kvMachine) Apply(tx statestore.Tx, e statestore.Entry) any {
-	m.held.RLock()
-	defer m.held.RUnlock()
+	if opened := m.held.opened.Load(); opened != nil {
+		<-*opened
+	}
 	k, v, _ := strings.Cut(string(e.Data), "=")
 	tx.Set([]byte(k), []byte(v))
 	return e.Index
@@ -31,37 +51,39 @@ func (m kvMachine) Apply(tx statestore.Tx, e statestore.Entry) any {
 
 func (kvMachine) Restored(statestore.Reader) {}
 
-// network is what joins the hosts of a test: loopback TCP, whose links can be
-// cut so that nothing arrives and nothing is refused, as in a partition.
+// network joins the hosts of a test. Its links can be cut so that nothing arrives and nothing is refused, as in a
+// partition.
 type network struct {
+	memory *memnet.Network // nil: loopback TCP, for benchmarks, which cannot be cut
+
 	mu    sync.Mutex
-	heal  *sync.Cond
-	cuts  map[[2]eggs.NodeID]bool
-	addrs map[eggs.NodeID]string
+	addrs map[eggs.NodeID]string // of the nodes that run
 }
 
-func newNetwork() *network {
-	n := &network{cuts: map[[2]eggs.NodeID]bool{}, addrs: map[eggs.NodeID]string{}}
-	n.heal = sync.NewCond(&n.mu)
-	return n
+func newNetwork(memory *memnet.Network) *network {
+	return &network{memory: memory, addrs: map[eggs.NodeID]string{}}
+}
+
+func ipOf(id eggs.NodeID) string { return fmt.Sprintf("127.0.0.%d", uint64(id)) }
+
+// of returns the network as a node sees it.
+func (n *network) of(id eggs.NodeID) wire.Network {
+	if n.memory == nil {
+		return wire.Machine
+	}
+	return n.memory.Host(ipOf(id))
 }
 
 func (n *network) cut(a, b eggs.NodeID, is bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.cuts[[2]eggs.NodeID{a, b}], n.cuts[[2]eggs.NodeID{b, a}] = is, is
-	n.heal.Broadcast()
+	n.memory.Set(ipOf(a), ipOf(b), memnet.Path{Cut: is})
+	n.memory.Set(ipOf(b), ipOf(a), memnet.Path{Cut: is})
 }
 
-// isolate cuts a node from all others.
+// isolate cuts a node from all others that run.
 func (n *network) isolate(a eggs.NodeID, is bool) {
 	n.mu.Lock()
-	var others []eggs.NodeID
+	defer n.mu.Unlock()
 	for b := range n.addrs {
-		others = append(others, b)
-	}
-	n.mu.Unlock()
-	for _, b := range others {
 		if b != a {
 			n.cut(a, b, is)
 		}
@@ -70,64 +92,12 @@ func (n *network) isolate(a eggs.NodeID, is bool) {
 
 func (n *network) dial(ctx context.Context, from, to eggs.NodeID) (net.Conn, error) {
 	n.mu.Lock()
-	addr, cut := n.addrs[to], n.cuts[[2]eggs.NodeID{from, to}]
+	addr := n.addrs[to]
 	n.mu.Unlock()
-	if cut {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
 	if addr == "" {
 		return nil, fmt.Errorf("dial %s: %w", to, syscall.ECONNREFUSED)
 	}
-	var d net.Dialer
-	c, err := d.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return nil, err
-	}
-	return &cutConn{Conn: c, net: n, link: [2]eggs.NodeID{from, to}}, nil
-}
-
-// cutConn holds back what is written and read while its link is cut.
-type cutConn struct {
-	net.Conn
-	net    *network
-	link   [2]eggs.NodeID
-	closed bool
-}
-
-func (c *cutConn) pass() error {
-	c.net.mu.Lock()
-	defer c.net.mu.Unlock()
-	for c.net.cuts[c.link] && !c.closed {
-		c.net.heal.Wait()
-	}
-	if c.closed {
-		return net.ErrClosed
-	}
-	return nil
-}
-
-func (c *cutConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if perr := c.pass(); perr != nil {
-		return 0, perr
-	}
-	return n, err
-}
-
-func (c *cutConn) Write(b []byte) (int, error) {
-	if err := c.pass(); err != nil {
-		return 0, err
-	}
-	return c.Conn.Write(b)
-}
-
-func (c *cutConn) Close() error {
-	c.net.mu.Lock()
-	c.closed = true
-	c.net.heal.Broadcast()
-	c.net.mu.Unlock()
-	return c.Conn.Close()
+	return n.of(from).Dial(ctx, addr)
 }
 
 // testNode is one host of a testCluster.
@@ -137,7 +107,7 @@ type testNode struct {
 	dir  string
 	host *Host
 	ln   net.Listener
-	held sync.RWMutex // see kvMachine
+	held gate
 }
 
 type testCluster struct {
@@ -151,10 +121,10 @@ type testCluster struct {
 
 const testClusterID = eggs.ClusterID(0xc1)
 
-// newTestCluster makes n nodes that hold the first of groups, all as voters.
+// newTestCluster makes n nodes that hold the first of groups, all as voters. The test runs inBubble.
 func newTestCluster(t *testing.T, n, groups int, tune func(*Config)) *testCluster {
 	t.Helper()
-	c := &testCluster{t: t, tb: t, net: newNetwork(), tune: tune}
+	c := &testCluster{t: t, tb: t, net: newNetwork(memnet.New(1)), tune: tune}
 	for g := range groups {
 		c.groups = append(c.groups, eggs.GroupID(g))
 	}
@@ -191,7 +161,7 @@ func (c *testCluster) ids() []eggs.NodeID {
 func (x *testNode) start(groups []eggs.GroupID) {
 	t := x.c.tb
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := x.c.net.of(x.id).Listen(ipOf(x.id) + ":0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -201,6 +171,8 @@ func (x *testNode) start(groups []eggs.GroupID) {
 			return x.c.net.dial(ctx, x.id, to)
 		},
 		Fatal: func(err error) { t.Errorf("node %s: fatal: %v", x.id, err) },
+		// A sync takes no false time, so no two writes would share one. The tests with processes sync.
+		noSync: x.c.net.memory != nil,
 	}
 	if os.Getenv("EGGS_TEST_LOG") != "" {
 		cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr,
@@ -384,49 +356,51 @@ func (x *testNode) get(g eggs.GroupID, key string, limit time.Duration) (string,
 // TestViewAt: replicas are compared right after the same entry, while others come in batches that are cut differently on
 // each node. Who gives up waiting leaves no state behind that the store would keep for ever.
 func TestViewAt(t *testing.T) {
-	c := newTestCluster(t, 3, 1, nil)
-	c.startAll()
-	c.begin()
-	c.writable(time.Minute)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	gone, leave := context.WithCancel(ctx)
-	leave()
-	if _, err := c.nodes[0].host.Group(0).ViewAt(gone, 1<<40); !errors.Is(err, eggs.Canceled) {
-		t.Errorf("nobody waits: %v", err)
-	}
-	if n := c.nodes[0].host.Group(0).waiting.Load(); n != 0 {
-		t.Errorf("%d wait still", n)
-	}
-	for round := range 10 {
-		index := c.nodes[0].host.Group(0).AppliedIndex() + 100
-		hashes := make([]uint32, len(c.nodes))
-		var all sync.WaitGroup
-		for i, x := range c.nodes {
-			all.Go(func() {
-				g := x.host.Group(0)
-				v, err := g.ViewAt(ctx, index)
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				defer v.Close()
-				var at uint64
-				if at, hashes[i] = g.HashOf(v); at != index && at != index+1 { // one that changes no state may be at index
-					t.Errorf("node %s has the state after entry %d, not %d", x.id, at, index)
-				}
-			})
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 1, nil)
+		c.startAll()
+		c.begin()
+		c.writable(time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		gone, leave := context.WithCancel(ctx)
+		leave()
+		if _, err := c.nodes[0].host.Group(0).ViewAt(gone, 1<<40); !errors.Is(err, eggs.Canceled) {
+			t.Errorf("nobody waits: %v", err)
 		}
-		for w := range 200 {
-			all.Go(func() {
-				if err := c.put(0, fmt.Sprintf("k%d=%d", w, round), time.Minute); err != nil {
-					t.Error(err)
-				}
-			})
+		if n := c.nodes[0].host.Group(0).waiting.Load(); n != 0 {
+			t.Errorf("%d wait still", n)
 		}
-		all.Wait()
-		if hashes[0] != hashes[1] || hashes[0] != hashes[2] {
-			t.Errorf("the replicas differ after entry %d: %08x", index, hashes)
+		for round := range 10 {
+			index := c.nodes[0].host.Group(0).AppliedIndex() + 100
+			hashes := make([]uint32, len(c.nodes))
+			var all sync.WaitGroup
+			for i, x := range c.nodes {
+				all.Go(func() {
+					g := x.host.Group(0)
+					v, err := g.ViewAt(ctx, index)
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					defer v.Close()
+					var at uint64
+					if at, hashes[i] = g.HashOf(v); at != index && at != index+1 { // one that changes no state may be at index
+						t.Errorf("node %s has the state after entry %d, not %d", x.id, at, index)
+					}
+				})
+			}
+			for w := range 200 {
+				all.Go(func() {
+					if err := c.put(0, fmt.Sprintf("k%d=%d", w, round), time.Minute); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			all.Wait()
+			if hashes[0] != hashes[1] || hashes[0] != hashes[2] {
+				t.Errorf("the replicas differ after entry %d: %08x", index, hashes)
+			}
 		}
-	}
+	})
 }

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/wait"
 )
 
 // Why: the state store has no log of its own, so each step of an installation relies on the one
@@ -60,7 +62,7 @@ func (ps *processes) behind(from int) int {
 		for w := range 8 {
 			all.Go(func() {
 				for i := from + w; i < to; i += 8 {
-					if !ps.put(g, fmt.Sprintf("k%d=%s", i, value), 20*time.Second) {
+					if !ps.put(g, fmt.Sprintf("k%d=%s", i, value), wait.Limit) {
 						ps.t.Errorf("group %d takes no write", g)
 						return
 					}
@@ -69,7 +71,7 @@ func (ps *processes) behind(from int) int {
 		}
 		all.Wait()
 	}
-	eventually(ps.t, "the log is truncated", func() bool { return truncated() > before })
+	wait.Until(ps.t, "the log is truncated", func() bool { return truncated() > before })
 	return to
 }
 
@@ -82,7 +84,7 @@ func (ps *processes) killed(c *child, at string) {
 	go func() { ended <- cmd.Wait() }()
 	select {
 	case <-ended:
-	case <-time.After(20 * time.Second):
+	case <-time.After(wait.Limit):
 		ps.t.Fatalf("%s: it installed nothing", at)
 	}
 	if s, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || s.Signal() != syscall.SIGKILL {

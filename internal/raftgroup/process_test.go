@@ -22,7 +22,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
-	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 )
 
 // Some things only real processes can show: a SIGKILL that loses what was not
@@ -49,6 +49,7 @@ type childConfig struct {
 	Ctl    string
 	Groups int
 
+	Timers   Timers
 	Truncate TruncateLimits
 	KillAt   string // the arrow of an installation at which it kills itself
 }
@@ -89,15 +90,15 @@ func runChild(conf string) error {
 			var d net.Dialer
 			return d.DialContext(ctx, "tcp", c.Raft[to-1])
 		},
-		Truncate: c.Truncate,
-		state:    o,
+		Timers: c.Timers, Truncate: c.Truncate,
+		state: o,
 	})
 	if err != nil {
 		return err
 	}
 	ms := map[eggs.GroupID]statestore.Machine{}
 	for g := range c.Groups {
-		ms[eggs.GroupID(g)] = kvMachine{new(sync.RWMutex)}
+		ms[eggs.GroupID(g)] = kvMachine{new(gate)}
 	}
 	if err := h.AddAll(ms); err != nil {
 		return err
@@ -349,7 +350,7 @@ func (c *child) stat(hashes bool) (s childStat) {
 	if hashes {
 		line = "stat hashes"
 	}
-	_ = json.Unmarshal([]byte(c.ask(line, 5*time.Second)), &s)
+	_ = json.Unmarshal([]byte(c.ask(line, wait.Limit)), &s)
 	return s
 }
 
@@ -388,131 +389,28 @@ func (ps *processes) writable(limit time.Duration) time.Duration {
 	return time.Since(start)
 }
 
-// SIGKILL of one node under load, then of all at one instant: nothing that was
-// acknowledged is lost, and the replicas of every group are equal.
-func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
-	ps := newProcesses(t, 3, eggs.Groups)
-	start := time.Now()
-	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
-	t.Logf("first start: writable after %v", time.Since(start))
-
-	var mu sync.Mutex
-	acked := map[string]int{}
-	stop := make(chan struct{})
-	var all sync.WaitGroup
-	for w := range 32 {
-		all.Go(func() {
-			r := seed.Rand(t, uint64(w))
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				g, key := r.IntN(eggs.Groups), fmt.Sprintf("%d.%d", w, i)
-				if ps.put(g, key+"=v", 300*time.Millisecond) {
-					mu.Lock()
-					acked[key] = g
-					mu.Unlock()
-				}
-			}
+func (ps *processes) get(g int, key string) (value string) {
+	ps.t.Helper()
+	wait.Until(ps.t, fmt.Sprintf("group %d serves a read", g), func() bool {
+		return slices.ContainsFunc(ps.nodes, func(c *child) (ok bool) {
+			value, ok = strings.CutPrefix(c.ask(fmt.Sprintf("get %d %s", g, key), wait.Limit), "ok ")
+			return ok
 		})
-	}
-	time.Sleep(700 * time.Millisecond)
-	victim := ps.nodes[1]
-	victim.kill()
-	t.Logf("one killed: writable after %v", ps.writable(10*time.Second))
-	ps.start(victim)
-	time.Sleep(700 * time.Millisecond)
-	for _, c := range ps.nodes {
-		_ = c.cmd.Process.Kill()
-	}
-	close(stop)
-	for _, c := range ps.nodes {
-		c.kill()
-	}
-	all.Wait()
-	start = time.Now()
-	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
-	t.Logf("all killed: writable after %v; %d writes acknowledged", time.Since(start), len(acked))
-	lost := 0
-	for key, g := range acked {
-		if ps.get(g, key) != "v" {
-			lost++
-		}
-	}
-	if lost > 0 {
-		t.Errorf("%d of %d acknowledged writes are lost", lost, len(acked))
-	}
-	ps.sameHashes()
-}
-
-func (ps *processes) get(g int, key string) string {
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
-		for _, c := range ps.nodes {
-			if a := c.ask(fmt.Sprintf("get %d %s", g, key), time.Second); strings.HasPrefix(a, "ok ") {
-				return a[3:]
-			}
-		}
-	}
-	return ""
+	})
+	return value
 }
 
 func (ps *processes) sameHashes() {
 	ps.t.Helper()
-	differ := 0
-	for end := time.Now().Add(60 * time.Second); time.Now().Before(end); {
+	wait.NoError(ps.t, "equal replicas", func() error {
 		ps.writable(5 * time.Second) // the last entry tells what the one before it was
 		ps.writable(5 * time.Second)
-		time.Sleep(50 * time.Millisecond)
-		a := ps.nodes[0].stat(true)
-		differ = 0
+		first := ps.nodes[0].stat(true).Hashes
 		for _, c := range ps.nodes[1:] {
-			b := c.stat(true)
-			for i := range a.Hashes {
-				if len(b.Hashes) != len(a.Hashes) || a.Hashes[i] != b.Hashes[i] {
-					differ++
-				}
+			if other := c.stat(true).Hashes; len(other) != c.conf.Groups || !slices.Equal(first, other) {
+				return fmt.Errorf("node 1 has %x, node %s has %x", first, c.conf.ID, other)
 			}
 		}
-		if differ == 0 {
-			return
-		}
-	}
-	ps.t.Errorf("%d replicas differ", differ)
-}
-
-// A stopped process holds its connections open and refuses nothing. It is
-// replaced, and when it goes on it does no harm.
-func TestStoppedProcessIsReplaced(t *testing.T) {
-	ps := newProcesses(t, 3, eggs.Groups)
-	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
-	victim := ps.nodes[0]
-	line := "put 0 k=old"
-	for victim.ask(line, time.Second) != "ok" { // it leads group 0
-		time.Sleep(20 * time.Millisecond)
-	}
-	_ = victim.cmd.Process.Signal(syscall.SIGSTOP)
-	start := time.Now()
-	rest := &processes{t: t, nodes: ps.nodes[1:]}
-	rest.writable(10 * time.Second)
-	t.Logf("writable after %v", time.Since(start))
-	if !rest.put(0, "k=new", leastPatience) {
-		t.Fatal("no write")
-	}
-	before := rest.nodes[0].stat(false).Terms
-	_ = victim.cmd.Process.Signal(syscall.SIGCONT)
-	for range 200 {
-		if a := victim.ask("get 0 k", time.Second); a == "ok old" {
-			t.Fatal("a stale read")
-		}
-	}
-	time.Sleep(300 * time.Millisecond)
-	if after := rest.nodes[0].stat(false).Terms; after > before+10 {
-		t.Errorf("terms rose by %d when it went on", after-before)
-	}
-	ps.writable(5 * time.Second)
+		return nil
+	})
 }

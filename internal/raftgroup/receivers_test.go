@@ -7,43 +7,45 @@ import (
 
 // Who was sent a snapshot needs the log from where it is, which moves on, until it has caught up.
 func TestNeededLog(t *testing.T) {
-	c := newTestCluster(t, 1, 1, nil)
-	c.startAll()
-	c.begin()
-	c.writable(time.Minute)
-	h := c.nodes[0].host
-	g := h.Group(0)
-	for range promoteLag + 20 {
-		if err := c.put(0, "k=v", time.Minute); err != nil {
-			t.Fatal(err)
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		c.begin()
+		c.writable(time.Minute)
+		h := c.nodes[0].host
+		g := h.Group(0)
+		for range promoteLag + 20 {
+			if err := c.put(0, "k=v", time.Minute); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	term, now := g.raft.CurrentTerm(), h.now()
-	is := func(want uint64) {
-		t.Helper()
-		if got := g.neededFrom(now); got != want {
-			t.Fatalf("needed from %d on, want %d", got, want)
+		term, now := g.raft.CurrentTerm(), h.now()
+		is := func(want uint64) {
+			t.Helper()
+			if got := g.neededFrom(now); got != want {
+				t.Fatalf("needed from %d on, want %d", got, want)
+			}
 		}
-	}
-	is(0)
-	g.keepLogFor(2, term, 3)
-	sent := g.keepLogFor(2, term, 5) // the one before was for nothing
-	g.keepLogFor(3, term-1, 4)       // of another leadership
-	is(5)
-	now += int64(time.Hour) // it is large
-	is(5)
-	sent(true)
-	now = h.now()
-	is(5)
-	g.noteMatch(2, term, 10)
-	is(10)
-	g.noteMatch(2, term, g.raft.LastIndex())
-	is(0)
-	g.keepLogFor(2, term, 5)(true)
-	is(5)
-	now = h.now() + int64(2*reconnect) // it has gone
-	is(0)
-	now = h.now()
-	g.keepLogFor(2, term, 5)(false) // it could not load it
-	is(0)
+		is(0)
+		g.keepLogFor(2, term, 3)
+		sent := g.keepLogFor(2, term, 5) // the one before was for nothing
+		g.keepLogFor(3, term-1, 4)       // of another leadership
+		is(5)
+		now += int64(time.Hour) // it is large
+		is(5)
+		sent(true)
+		now = h.now()
+		is(5)
+		g.noteMatch(2, term, 10)
+		is(10)
+		g.noteMatch(2, term, g.raft.LastIndex())
+		is(0)
+		g.keepLogFor(2, term, 5)(true)
+		is(5)
+		now = h.now() + int64(2*reconnect) // it has gone
+		is(0)
+		now = h.now()
+		g.keepLogFor(2, term, 5)(false) // it could not load it
+		is(0)
+	})
 }

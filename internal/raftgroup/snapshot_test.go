@@ -15,30 +15,32 @@ import (
 // Raft goes back to the index of a snapshot that is older than the state, and panics at the next commit when the
 // log begins later. It never sees one.
 func TestOlderSnapshotIsPassedOver(t *testing.T) {
-	c := newTestCluster(t, 1, 1, nil)
-	c.startAll()
-	c.begin()
-	c.writable(time.Minute)
-	h := c.nodes[0].host
-	g := h.Group(0)
-	for _, term := range []uint64{g.raft.CurrentTerm(), g.raft.CurrentTerm() + 1} {
-		a := &raft.InstallSnapshotRequest{
-			Term: term, LastLogIndex: 1, LastLogTerm: 1, Size: 5, SnapshotVersion: raft.SnapshotVersionMax,
-			Configuration: raft.EncodeConfiguration(g.configuration()), ConfigurationIndex: 1,
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		c.begin()
+		c.writable(time.Minute)
+		h := c.nodes[0].host
+		g := h.Group(0)
+		for _, term := range []uint64{g.raft.CurrentTerm(), g.raft.CurrentTerm() + 1} {
+			a := &raft.InstallSnapshotRequest{
+				Term: term, LastLogIndex: 1, LastLogTerm: 1, Size: 5, SnapshotVersion: raft.SnapshotVersionMax,
+				Configuration: raft.EncodeConfiguration(g.configuration()), ConfigurationIndex: 1,
+			}
+			frame := appendFrame(nil, frameSnapshot, 0, 0, func(b []byte) []byte { return appendInstall(b, a) })
+			here, there := net.Pipe()
+			r := bufio.NewReader(bytes.NewReader(append(frame, "state"...)))
+			x, err := h.installSnapshot(here, r, newPeer(h, 2))
+			here.Close()
+			there.Close()
+			if known := term == g.raft.CurrentTerm(); known != (err == nil) || known && !x.Success {
+				t.Fatalf("term %d: %+v, %v", term, x, err)
+			}
 		}
-		frame := appendFrame(nil, frameSnapshot, 0, 0, func(b []byte) []byte { return appendInstall(b, a) })
-		here, there := net.Pipe()
-		r := bufio.NewReader(bytes.NewReader(append(frame, "state"...)))
-		x, err := h.installSnapshot(here, r, newPeer(h, 2))
-		here.Close()
-		there.Close()
-		if known := term == g.raft.CurrentTerm(); known != (err == nil) || known && !x.Success {
-			t.Fatalf("term %d: %+v, %v", term, x, err)
+		if err := c.put(0, "k=v", time.Minute); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if err := c.put(0, "k=v", time.Minute); err != nil {
-		t.Fatal(err)
-	}
+	})
 }
 
 // What a leader committed after this node was deposed is not this node's to send.

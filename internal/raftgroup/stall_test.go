@@ -43,68 +43,72 @@ func TestStall(t *testing.T) {
 // A node that can't write its state kept its groups, for ever: raft's heartbeats and the pings went on, and its
 // log had room. The others lead now, and the node is told to end, whether the store says that it fails or not.
 func TestNodeThatCannotApplyIsLeft(t *testing.T) {
-	var full atomic.Bool
-	fatal := make(chan error, 1000)
-	c := newTestCluster(t, 3, 3, func(cfg *Config) {
-		cfg.Timers.Settle = 300 * time.Millisecond
-		if cfg.Node == 1 {
-			cfg.state = statestore.Options{FS: fullFS{vfs.Default, &full}, Retry: 10 * time.Millisecond}
-			cfg.stallRounds = 1
-			cfg.Fatal = func(err error) { fatal <- err }
-		}
-	})
-	c.startAll()
-	c.begin()
-	c.writable(time.Minute)
-	one := c.nodes[0]
-	leads := func(n int) func() bool { return func() bool { return c.spread()[1] == n } }
-	told := func(kind eggs.Kind, text string) {
-		t.Helper()
-		for late := time.After(time.Minute); ; {
-			select {
-			case err := <-fatal: // on a busy machine a group may stand still for a moment
-				if eggs.KindOf(err) == kind && strings.Contains(err.Error(), text) {
-					return
+	inBubble(t, func(t *testing.T) {
+		var full atomic.Bool
+		fatal := make(chan error, 1000)
+		c := newTestCluster(t, 3, 3, func(cfg *Config) {
+			cfg.Timers.Settle = 300 * time.Millisecond
+			if cfg.Node == 1 {
+				cfg.state = statestore.Options{FS: fullFS{vfs.Default, &full}, Retry: 10 * time.Millisecond}
+				cfg.stallRounds = 1
+				cfg.Fatal = func(err error) { fatal <- err }
+			}
+		})
+		c.startAll()
+		c.begin()
+		c.writable(time.Minute)
+		one := c.nodes[0]
+		leads := func(n int) func() bool { return func() bool { return c.spread()[1] == n } }
+		told := func(kind eggs.Kind, text string) {
+			t.Helper()
+			for late := time.After(time.Minute); ; {
+				select {
+				case err := <-fatal:
+					if eggs.KindOf(err) == kind && strings.Contains(err.Error(), text) {
+						return
+					}
+				case <-late:
+					t.Fatal("the node was not told to end")
 				}
-			case <-late:
-				t.Fatal("the node was not told to end")
 			}
 		}
-	}
-	c.eventually(time.Minute, "node 1 leads", leads(1))
-	full.Store(true)
-	flushed := make(chan error, 1)
-	go func() { flushed <- one.host.store.state.Flush() }()
-	told(eggs.NoSpace, "in a row failed")
-	c.eventually(time.Minute, "the others lead", leads(0))
-	c.writable(time.Minute)
-	full.Store(false)
-	if err := <-flushed; err != nil {
-		t.Fatal(err)
-	}
+		c.eventually(time.Minute, "node 1 leads", leads(1))
+		full.Store(true)
+		flushed := make(chan error, 1)
+		go func() { flushed <- one.host.store.state.Flush() }()
+		told(eggs.NoSpace, "in a row failed")
+		c.eventually(time.Minute, "the others lead", leads(0))
+		c.writable(time.Minute)
+		full.Store(false)
+		if err := <-flushed; err != nil {
+			t.Fatal(err)
+		}
 
-	c.eventually(time.Minute, "node 1 leads again", leads(1))
-	i := slices.IndexFunc(one.host.Groups(), (*Group).Leads)
-	g := one.host.Groups()[i]
-	one.held.Lock() // as a disk that answers nothing
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() { _, _ = g.Propose(ctx, []byte("k=v")) }()
-	told(eggs.Timeout, "nothing was applied")
-	cancel()
-	one.held.Unlock()
+		c.eventually(time.Minute, "node 1 leads again", leads(1))
+		i := slices.IndexFunc(one.host.Groups(), (*Group).Leads)
+		g := one.host.Groups()[i]
+		open := one.held.shut() // as a disk that answers nothing
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { _, _ = g.Propose(ctx, []byte("k=v")) }()
+		told(eggs.Timeout, "nothing was applied")
+		cancel()
+		open()
+	})
 }
 
 // Contact to a majority that was lost and found again in the middle of a round left its group marked, and nobody
 // looked at it again: the leader answered Unavailable for ever.
 func TestContactIsLookedAtAgain(t *testing.T) {
-	c := newTestCluster(t, 3, 1, nil)
-	c.startAll()
-	c.begin()
-	c.writable(time.Minute)
-	c.leader(0).host.Group(0).noQuorum.Store(true)
-	if err := c.put(0, "k=v", time.Minute); err != nil {
-		t.Fatal(err)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 1, nil)
+		c.startAll()
+		c.begin()
+		c.writable(time.Minute)
+		c.leader(0).host.Group(0).noQuorum.Store(true)
+		if err := c.put(0, "k=v", time.Minute); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // fullFS has no room for new tables while full is set.

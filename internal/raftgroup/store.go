@@ -29,7 +29,7 @@ func openStore(c *Config) (*store, error) {
 	})
 	var err error
 	s.log, err = raftlog.Open(filepath.Join(c.Dir, "raft.log"), raftlog.Options{
-		MustExist: c.MustExist, Logger: c.Logger, Fatal: c.Fatal,
+		MustExist: c.MustExist, Logger: c.Logger, Fatal: c.Fatal, NoSync: c.noSync,
 	})
 	serr := both.Wait()
 	switch {

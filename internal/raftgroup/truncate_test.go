@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/wait"
 )
 
 // replay does what raft does at a start: it applies what the log has behind the state.
@@ -193,15 +194,6 @@ func (n *raftNode) stop(t *testing.T) {
 	n.state.Close()
 }
 
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(leastPatience); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
 type raftTrio []*raftNode
 
 func newRaftTrio(t *testing.T) raftTrio {
@@ -234,7 +226,7 @@ func (trio raftTrio) connect(nodes ...*raftNode) {
 func (trio raftTrio) leader(t *testing.T, among ...*raftNode) *raftNode {
 	t.Helper()
 	var found *raftNode
-	eventually(t, "a leader", func() bool {
+	wait.Until(t, "a leader", func() bool {
 		for _, n := range among {
 			if n.raft.State() == raft.Leader && n.raft.VerifyLeader().Error() == nil {
 				found = n
@@ -263,7 +255,7 @@ func (trio raftTrio) agree(t *testing.T, nodes ...*raftNode) {
 	for _, n := range nodes {
 		what += fmt.Sprintf(" %s %v", n.name, n.raft.Stats())
 	}
-	eventually(t, what, func() bool {
+	wait.Until(t, what, func() bool {
 		for _, n := range nodes[1:] {
 			if n.group.AppliedIndex() != nodes[0].group.AppliedIndex() || n.group.Hash() != nodes[0].group.Hash() {
 				return false
@@ -277,89 +269,93 @@ func (trio raftTrio) agree(t *testing.T, nodes ...*raftNode) {
 // what is gone gets the store as a snapshot, restarts find their place, and what was done
 // meanwhile is everywhere.
 func TestRaftTruncatedBehindItsBack(t *testing.T) {
-	trio := newRaftTrio(t)
-	leader := trio.leader(t, trio...)
-	propose(t, leader, 300)
-	trio.agree(t, trio...)
-	var away *raftNode
-	var here []*raftNode
-	for _, n := range trio {
-		if n != leader && away == nil {
-			away = n
-		} else {
-			here = append(here, n)
+	inBubble(t, func(t *testing.T) {
+		trio := newRaftTrio(t)
+		leader := trio.leader(t, trio...)
+		propose(t, leader, 300)
+		trio.agree(t, trio...)
+		var away *raftNode
+		var here []*raftNode
+		for _, n := range trio {
+			if n != leader && away == nil {
+				away = n
+			} else {
+				here = append(here, n)
+			}
 		}
-	}
-	away.stop(t)
-	propose(t, leader, 500)
-	trio.agree(t, here...)
-	for _, n := range here {
-		if freed, err := n.truncate(); err != nil || freed == 0 {
-			t.Fatal(freed, err)
+		away.stop(t)
+		propose(t, leader, 500)
+		trio.agree(t, here...)
+		for _, n := range here {
+			if freed, err := n.truncate(); err != nil || freed == 0 {
+				t.Fatal(freed, err)
+			}
+			if first, _ := n.log.Group(9).FirstIndex(); first < 700 {
+				t.Fatalf("the log still begins at %d", first)
+			}
 		}
-		if first, _ := n.log.Group(9).FirstIndex(); first < 700 {
-			t.Fatalf("the log still begins at %d", first)
+		propose(t, leader, 20) // the follower that is here goes on from the entry that was kept
+		away.start(t)
+		trio.connect(trio...)
+		trio.agree(t, trio...)
+		propose(t, leader, 1)
+		trio.agree(t, trio...)
+		if first, _ := away.log.Group(9).FirstIndex(); first < 700 {
+			t.Errorf("the follower got entries from %d on, not a snapshot", first)
 		}
-	}
-	propose(t, leader, 20) // the follower that is here goes on from the entry that was kept
-	away.start(t)
-	trio.connect(trio...)
-	trio.agree(t, trio...)
-	propose(t, leader, 1)
-	trio.agree(t, trio...)
-	if first, _ := away.log.Group(9).FirstIndex(); first < 700 {
-		t.Errorf("the follower got entries from %d on, not a snapshot", first)
-	}
-	for _, n := range trio {
-		n.stop(t)
-		n.start(t)
-	}
-	trio.connect(trio...)
-	propose(t, trio.leader(t, trio...), 20)
-	trio.agree(t, trio...)
+		for _, n := range trio {
+			n.stop(t)
+			n.start(t)
+		}
+		trio.connect(trio...)
+		propose(t, trio.leader(t, trio...), 20)
+		trio.agree(t, trio...)
+	})
 }
 
 // Why: a deposed leader may have more entries than the new one, none of them committed, when it
 // needs a snapshot. Its log then ends behind the snapshot, with entries that are void.
 func TestRaftSnapshotBeforeStaleEntries(t *testing.T) {
-	trio := newRaftTrio(t)
-	old := trio.leader(t, trio...)
-	propose(t, old, 50)
-	trio.agree(t, trio...)
-	var rest []*raftNode
-	for _, n := range trio {
-		if n != old {
-			rest = append(rest, n)
-		}
-	}
-	old.trans.DisconnectAll()
-	for _, n := range rest {
-		n.trans.Disconnect(old.trans.LocalAddr())
-	}
-	for i := range 100 { // nobody hears of these
-		old.raft.Apply(binary.BigEndian.AppendUint32(nil, uint32(i)), time.Second)
-	}
-	leader := trio.leader(t, rest...)
-	propose(t, leader, 10)
-	trio.agree(t, rest...)
-	for _, n := range rest {
-		if _, err := n.truncate(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	last, _ := old.log.Group(9).LastIndex()
-	if applied := leader.group.AppliedIndex(); last <= applied+10 {
-		t.Fatalf("the old leader has %d entries, the new one applied %d", last, applied)
-	}
-	trio.connect(trio...)
-	trio.agree(t, trio...)
-	for range 5 {
-		propose(t, trio.leader(t, trio...), 5)
+	inBubble(t, func(t *testing.T) {
+		trio := newRaftTrio(t)
+		old := trio.leader(t, trio...)
+		propose(t, old, 50)
 		trio.agree(t, trio...)
-	}
-	if n := old.installs.Load(); n != 1 {
-		t.Errorf("%d snapshots were sent", n)
-	}
+		var rest []*raftNode
+		for _, n := range trio {
+			if n != old {
+				rest = append(rest, n)
+			}
+		}
+		old.trans.DisconnectAll()
+		for _, n := range rest {
+			n.trans.Disconnect(old.trans.LocalAddr())
+		}
+		for i := range 100 { // nobody hears of these
+			old.raft.Apply(binary.BigEndian.AppendUint32(nil, uint32(i)), time.Second)
+		}
+		leader := trio.leader(t, rest...)
+		propose(t, leader, 10)
+		trio.agree(t, rest...)
+		for _, n := range rest {
+			if _, err := n.truncate(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		last, _ := old.log.Group(9).LastIndex()
+		if applied := leader.group.AppliedIndex(); last <= applied+10 {
+			t.Fatalf("the old leader has %d entries, the new one applied %d", last, applied)
+		}
+		trio.connect(trio...)
+		trio.agree(t, trio...)
+		for range 5 {
+			propose(t, trio.leader(t, trio...), 5)
+			trio.agree(t, trio...)
+		}
+		if n := old.installs.Load(); n != 1 {
+			t.Errorf("%d snapshots were sent", n)
+		}
+	})
 }
 
 // The receiver of a snapshot needs the log from its index on, until that takes too much room.
