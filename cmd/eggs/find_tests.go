@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,7 +20,7 @@ import (
 type findTests struct {
 	names, anyCase globs
 	kinds          kindsFlag
-	size           sizeFlag
+	sizes          sizesFlag
 	days           ageFlag
 	minutes        ageFlag
 	newer          string // a path; find sets after to its time
@@ -29,15 +30,15 @@ type findTests struct {
 }
 
 func (t *findTests) addFlags(f *pflag.FlagSet) {
-	t.days = ageFlag{unit: 24 * time.Hour, less: math.MaxInt64}
-	t.minutes = ageFlag{unit: time.Minute, up: true, less: math.MaxInt64}
+	t.days = ageFlag{unit: 24 * time.Hour, from: math.MinInt64, less: math.MaxInt64}
+	t.minutes = ageFlag{unit: time.Minute, up: true, from: math.MinInt64, less: math.MaxInt64}
 	f.Var(&t.names, "name", "names that match this pattern of *, ? and [a-z]")
 	f.Var(&t.anyCase, "iname", "as --name, whether letters are small or capital")
 	f.Var(&t.kinds, "type", "f for files, d for directories, l for symlinks, or several: f,l")
-	f.Var(&t.size, "size", "files of this size")
+	f.Var(&t.sizes, "size", "files of this size")
 	f.Var(&t.days, "mtime", "what was changed so many days ago")
 	f.Var(&t.minutes, "mmin", "what was changed so many minutes ago")
-	f.Var((*nonEmptyFlag)(&t.newer), "newer", "what was changed later than this `PATH` of the file system")
+	f.Var((*targetFlag)(&t.newer), "newer", "what was changed later than this `PATH` of the file system")
 	f.BoolVar(&t.empty, "empty", false, "empty files and directories")
 	t.maxDepth = math.MaxUint32
 	f.Var(&t.maxDepth, "maxdepth", "only so many levels below PATH")
@@ -46,7 +47,7 @@ func (t *findTests) addFlags(f *pflag.FlagSet) {
 
 // attrs reports whether attributes are needed.
 func (t *findTests) attrs() bool {
-	return t.size.set || t.days.set || t.minutes.set || t.after != 0 || t.empty
+	return len(t.sizes) > 0 || t.days.set || t.minutes.set || t.after != 0 || t.empty
 }
 
 // match reports whether an entry meets all conditions but that a directory is empty.
@@ -59,7 +60,7 @@ func (t *findTests) match(name string, a *client.Attr, now time.Time) bool {
 		return true
 	}
 	age := now.Sub(a.Mtime.Std())
-	return t.size.match(a.Size) && t.days.match(age) && t.minutes.match(age) && a.Mtime > t.after &&
+	return t.sizes.match(a.Size) && t.days.match(age) && t.minutes.match(age) && a.Mtime > t.after &&
 		(!t.empty || a.Size == 0 && a.ID.Kind() != eggs.KindSymlink)
 }
 
@@ -156,33 +157,37 @@ func (x *number) parse(text string, limit int64) error {
 	return nil
 }
 
-// sizeFlag is a size in whole units.
-type sizeFlag struct {
+// sizesFlag is the conditions of --size, of which all have to be met.
+type sizesFlag []sizeTest
+
+// sizeTest is a size in whole units.
+type sizeTest struct {
 	number
 	unit int64
-	text string
 }
 
-func (s *sizeFlag) Type() string   { return "SIZE" }
-func (s *sizeFlag) String() string { return s.text }
+func (f *sizesFlag) Type() string   { return "SIZE" }
+func (f *sizesFlag) String() string { return "" }
 
-func (s *sizeFlag) Set(text string) error {
+func (f sizesFlag) match(size int64) bool {
+	return !slices.ContainsFunc(f, func(s sizeTest) bool { return !s.match(size) })
+}
+
+func (f *sizesFlag) Set(text string) error {
 	units := map[byte]int64{'c': 1, 'w': 2, 'b': 512, 'k': 1 << 10, 'M': 1 << 20, 'G': 1 << 30, 'T': 1 << 40}
 	digits := text
-	s.unit, s.text = 512, text
+	s := sizeTest{unit: 512}
 	if n := len(text); n > 0 && units[text[n-1]] != 0 {
 		s.unit, digits = units[text[n-1]], text[:n-1]
 	}
 	if s.parse(digits, math.MaxInt64/s.unit) != nil {
 		return errors.New("must be a whole number, with or without one of the units c, k, M, G and T, such as +100M")
 	}
+	*f = append(*f, s)
 	return nil
 }
 
-func (s *sizeFlag) match(size int64) bool {
-	if !s.set {
-		return true
-	}
+func (s sizeTest) match(size int64) bool {
 	units := size / s.unit
 	if size%s.unit > 0 {
 		units++
@@ -196,7 +201,7 @@ func (s *sizeFlag) match(size int64) bool {
 	return units == s.n
 }
 
-// ageFlag is an age in whole units: at least from, and less than less.
+// ageFlag is an age in whole units: at least from, and less than less. Each value narrows that range.
 type ageFlag struct {
 	number
 	unit time.Duration
@@ -214,16 +219,17 @@ func (g *ageFlag) Set(text string) error {
 		return err
 	}
 	g.text = text
-	g.from, g.less = time.Duration(g.n)*g.unit, time.Duration(g.n+1)*g.unit
+	from, less := time.Duration(g.n)*g.unit, time.Duration(g.n+1)*g.unit
 	if g.up {
-		g.from, g.less = g.from-g.unit, g.from
+		from, less = from-g.unit, from
 	}
 	switch g.sign {
 	case '+':
-		g.from, g.less = g.less, math.MaxInt64
+		from, less = less, math.MaxInt64
 	case '-':
-		g.from, g.less = math.MinInt64, time.Duration(g.n)*g.unit
+		from, less = math.MinInt64, time.Duration(g.n)*g.unit
 	}
+	g.from, g.less = max(g.from, from), min(g.less, less)
 	return nil
 }
 

@@ -62,7 +62,7 @@ as a killed program left it; if one is at work, it fails.
 			return err
 		}),
 	}
-	cmd.Flags().Var((*nonEmptyFlag)(&transient), "transient",
+	cmd.Flags().Var((*targetFlag)(&transient), "transient",
 		"one file without a name, by its id (see transient-files)")
 	cmd.Flags().BoolVar(&now, "now", false, "also what the policies keep of PATH: it can't be brought back")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with --now: do not ask")

@@ -39,7 +39,7 @@ With --mount it shows what the kernel asks a mount that was started with --metri
 			}).connectedBy(o.openToLook)(cmd, a)
 		},
 	}
-	cmd.Flags().Var((*nonEmptyFlag)(&mount), "mount", "HOST:PORT that a mount has for --metrics")
+	cmd.Flags().Var((*targetFlag)(&mount), "mount", "HOST:PORT that a mount has for --metrics")
 	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "the time that is looked at")
 	return cmd
 }

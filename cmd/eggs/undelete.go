@@ -59,7 +59,7 @@ Each path that came back is printed, the reason for each that did not goes to st
 	}
 	f := cmd.Flags()
 	at.addFlag(f, "what was there at this moment")
-	f.Var((*nonEmptyFlag)(&r.As), "as", "under this name instead, in the same directory")
+	f.Var((*targetFlag)(&r.As), "as", "under this name instead, in the same directory")
 	f.BoolVarP(&r.Recursive, "recursive", "r", false, "with everything below")
 	f.BoolVar(&r.Replace, "replace", false, "take names from files that have them; those become snapshots")
 	f.BoolVarP(&r.DryRun, "dry-run", "n", false, "change nothing, print what would come back")

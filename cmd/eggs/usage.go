@@ -75,17 +75,21 @@ func refuseFlags(cmd *cobra.Command, when string, names ...string) error {
 	return nil
 }
 
-// nonEmptyFlag is a string that selects what a verb works on. It refuses "", which a script passes when its variable is
-// not set, and with which the verb would work on something else.
-type nonEmptyFlag string
+// targetFlag is a string that selects what a verb works on. It refuses "", which a script passes when its variable is
+// not set, and with which the verb would work on something else. It also refuses a second value, which would replace
+// the first.
+type targetFlag string
 
-func (f *nonEmptyFlag) Type() string   { return "string" }
-func (f *nonEmptyFlag) String() string { return string(*f) }
+func (f *targetFlag) Type() string   { return "string" }
+func (f *targetFlag) String() string { return string(*f) }
 
-func (f *nonEmptyFlag) Set(text string) error {
+func (f *targetFlag) Set(text string) error {
 	if text == "" {
 		return errors.New("must not be empty")
 	}
-	*f = nonEmptyFlag(text)
+	if *f != "" {
+		return errors.New("the flag may be given only once")
+	}
+	*f = targetFlag(text)
 	return nil
 }

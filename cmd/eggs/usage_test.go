@@ -58,6 +58,8 @@ func TestUnsupportedIsRefused(t *testing.T) {
 		{"find -print0 -o json", "--print0 is not supported", exitUsage},
 		{"find -newer=", "must not be empty", exitUsage},
 		{"gc --transient=", "must not be empty", exitUsage},
+		{"gc --transient 1 --transient 2", "only once", exitUsage},
+		{"find -newer / -newer /", "only once", exitUsage},
 		{"undelete --as= /f", "must not be empty", exitUsage},
 		{"undelete --unfinished --replace", "--replace is not supported", exitUsage},
 		{"undelete --unfinished --as g /", "--as is not supported", exitUsage},
