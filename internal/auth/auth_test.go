@@ -17,6 +17,7 @@ import (
 	"unicode/utf16"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 )
 
 func newKey(t testing.TB) *Key {
@@ -310,14 +311,14 @@ func shakeWith(t testing.TB, cc, sc *tls.Config) (
 			return
 		}
 		defer raw.Close()
-		raw.SetDeadline(time.Now().Add(30 * time.Second))
+		raw.SetDeadline(time.Now().Add(wait.Limit))
 		conn := tls.Server(raw, sc)
 		if serverErr = conn.Handshake(); serverErr == nil {
 			atServer = conn.ConnectionState()
 			conn.Write([]byte("hello"))
 		}
 	}()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), wait.Limit)
 	defer cancel()
 	raw, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {

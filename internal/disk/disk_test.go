@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 )
 
 func open(t *testing.T, o Options) *Folder {
@@ -277,16 +279,23 @@ func TestSyncDirShares(t *testing.T) {
 		})
 	}
 	ask()
-	for began.Load() == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	wait.Until(t, "the first sync begins", func() bool { return began.Load() > 0 })
 	for range 20 {
 		ask() // all of these come while the first is going on
 	}
-	time.Sleep(20 * time.Millisecond)
+	wait.Until(t, "all have joined a round", func() bool { // they wait for mutexes, which synctest.Wait does not see
+		stacks := make([]byte, 1<<20)
+		joined := 0
+		for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
+			if strings.Contains(stack, "(*Folder).SyncDir(") && strings.Contains(stack, "(*Once).doSlow(") {
+				joined++
+			}
+		}
+		return joined == 1+20
+	})
 	close(gate)
 	wg.Wait()
-	if n := syncs.Load(); n < 2 || n > 3 {
+	if n := syncs.Load(); n != 2 {
 		t.Fatalf("%d syncs for 1 + 20", n)
 	}
 }

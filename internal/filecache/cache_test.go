@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 )
 
 // originals are files in memory.
@@ -107,17 +108,11 @@ func (o *originals) reads(c *Cache, k Key) {
 // settle waits until no copy is being made.
 func (o *originals) settle(c *Cache) {
 	o.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+	wait.Until(o, "no file is open", func() bool {
 		c.mu.Lock()
-		n := len(c.open)
-		c.mu.Unlock()
-		if n == 0 {
-			return
-		}
-		if time.Now().After(end) {
-			o.Fatalf("%d files are open after a minute", n)
-		}
-	}
+		defer c.mu.Unlock()
+		return len(c.open) == 0
+	})
 }
 
 // cached reports whether there is a copy, and checks that it is read without the original.

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -311,65 +312,68 @@ func (r removeFS) Remove(name string) error { r.before(); return r.FS.Remove(nam
 // Why: writers that are faster than the mover must wait for it, in small steps, or journal and
 // memory grow without end. They wait until it has given segments back, or they take others.
 func TestJournalIsBounded(t *testing.T) {
-	const limit, segment = 256 << 10, 64 << 10
-	path := filepath.Join(t.TempDir(), "raft.log")
-	var l *Log
-	var removed, early atomic.Int64
-	l = openTestLog(t, path, Options{
-		NoSync: true, segment: segment, moveStart: segment, moveLimit: limit,
-		move: func(f func() error) error { time.Sleep(5 * time.Millisecond); return f() },
-		fs: removeFS{vfs.Default, func() {
-			removed.Add(1)
-			oldest := l.pending.chunk(1, 1)
-			if len(oldest) == 0 || oldest[0].number > l.journal.chain[0].start {
-				early.Add(1)
+	bubble.Run(t, func(t *testing.T) {
+		const limit, segment = 256 << 10, 64 << 10
+		path := filepath.Join(t.TempDir(), "raft.log")
+		var l *Log
+		var removed, early atomic.Int64
+		l = openTestLog(t, path, Options{
+			NoSync: true, segment: segment, moveStart: segment, moveLimit: limit,
+			move: func(f func() error) error { time.Sleep(5 * time.Millisecond); return f() },
+			fs: removeFS{vfs.Default, func() {
+				removed.Add(1)
+				oldest := l.pending.chunk(1, 1)
+				if len(oldest) == 0 || oldest[0].number > l.journal.chain[0].start {
+					early.Add(1)
+				}
+			}},
+		})
+		most := int64(0)
+		for n := range uint64(300) {
+			if err := storeNumbered(l, n+1, 10_000); err != nil {
+				t.Fatal(err)
 			}
-		}},
-	})
-	most := int64(0)
-	for n := range uint64(300) {
-		if err := storeNumbered(l, n+1, 10_000); err != nil {
-			t.Fatal(err)
+			most = max(most, l.Stats().Journal)
 		}
-		most = max(most, l.Stats().Journal)
-	}
-	if most > limit+5*segment || l.Stats().Moves == 0 {
-		t.Errorf("%d bytes of journal, %d moves", most, l.Stats().Moves)
-	}
-	if removed.Load() == 0 || early.Load() > 0 {
-		t.Errorf("writers could go on before %d of %d segments were removed", early.Load(), removed.Load())
-	}
-	l.Close()
-	l = openTestLog(t, path, Options{NoSync: true, segment: segment})
-	checkNumbered(t, l, 300, 300)
-	l.Close()
+		if most > limit+5*segment || l.Stats().Moves == 0 {
+			t.Errorf("%d bytes of journal, %d moves", most, l.Stats().Moves)
+		}
+		if removed.Load() == 0 || early.Load() > 0 {
+			t.Errorf("writers could go on before %d of %d segments were removed", early.Load(), removed.Load())
+		}
+		l.Close()
+		l = openTestLog(t, path, Options{NoSync: true, segment: segment})
+		checkNumbered(t, l, 300, 300)
+		l.Close()
+	})
 }
 
 // Why: what the mover could not store is unknown in the log file, and the journal may not outgrow
 // it. The process ends, and nobody is answered after that.
 func TestMoverFails(t *testing.T) {
-	fatal := make(chan error, 1)
-	l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
-		NoSync: true, moveStart: 1, Fatal: func(err error) { fatal <- err },
-		move: func(func() error) error { return fmt.Errorf("no room: %w", eggs.NoSpace) },
+	bubble.Run(t, func(t *testing.T) {
+		fatal := make(chan error, 1)
+		l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
+			NoSync: true, moveStart: 1, Fatal: func(err error) { fatal <- err },
+			move: func(func() error) error { return fmt.Errorf("no room: %w", eggs.NoSpace) },
+		})
+		if err := storeNumbered(l, 1, 10); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-fatal; !errors.Is(err, eggs.NoSpace) {
+			t.Fatal(err)
+		}
+		answer := make(chan error, 1)
+		go func() { answer <- storeNumbered(l, 2, 10) }()
+		time.Sleep(time.Second) // longer than any pause before a commit
+		if len(answer) > 0 {
+			t.Fatalf("answered %v", <-answer)
+		}
+		l.Close()
+		if err := <-answer; !errors.Is(err, eggs.Indeterminate) && !errors.Is(err, eggs.Unavailable) {
+			t.Error(err)
+		}
 	})
-	if err := storeNumbered(l, 1, 10); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-fatal; !errors.Is(err, eggs.NoSpace) {
-		t.Fatal(err)
-	}
-	answer := make(chan error, 1)
-	go func() { answer <- storeNumbered(l, 2, 10) }()
-	select {
-	case err := <-answer:
-		t.Fatalf("answered %v", err)
-	case <-time.After(20 * time.Millisecond):
-	}
-	l.Close()
-	if err := <-answer; !errors.Is(err, eggs.Indeterminate) && !errors.Is(err, eggs.Unavailable) {
-		t.Error(err)
-	}
 }
 
 // interrupted is a file on a network file system, whose syncs a signal may end.

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -359,35 +360,36 @@ func TestLogCommitOutlivesTimeout(t *testing.T) {
 // Why: after a commit that failed nobody knows what the file holds: nobody is
 // answered, and nothing is written any more.
 func TestLogCommitFails(t *testing.T) {
-	fatal := make(chan error, 1)
-	commits := 0
-	l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
-		Fatal:  func(err error) { fatal <- err },
-		commit: func(f func() error) error { commits++; return errors.New("EIO") },
-	})
-	answers := make(chan error, 2)
-	for i := range 2 {
-		go func() { answers <- l.Group(eggs.GroupID(i)).StoreLog(&raft.Log{Index: 1}) }()
-		if i == 0 {
-			if err := <-fatal; !errors.Is(err, eggs.IO) {
-				t.Fatal(err)
+	bubble.Run(t, func(t *testing.T) {
+		fatal := make(chan error, 1)
+		commits := 0
+		l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
+			Fatal:  func(err error) { fatal <- err },
+			commit: func(f func() error) error { commits++; return errors.New("EIO") },
+		})
+		answers := make(chan error, 2)
+		for i := range 2 {
+			go func() { answers <- l.Group(eggs.GroupID(i)).StoreLog(&raft.Log{Index: 1}) }()
+			if i == 0 {
+				if err := <-fatal; !errors.Is(err, eggs.IO) {
+					t.Fatal(err)
+				}
 			}
 		}
-	}
-	select {
-	case err := <-answers:
-		t.Fatalf("answered %v", err)
-	case <-time.After(20 * time.Millisecond):
-	}
-	l.Close()
-	for range 2 {
-		if err := <-answers; !errors.Is(err, eggs.Indeterminate) && !errors.Is(err, eggs.Unavailable) {
-			t.Errorf("%v", err)
+		time.Sleep(time.Second) // longer than any pause before a commit
+		if len(answers) > 0 {
+			t.Fatalf("answered %v", <-answers)
 		}
-	}
-	if commits != 1 {
-		t.Errorf("%d commits", commits)
-	}
+		l.Close()
+		for range 2 {
+			if err := <-answers; !errors.Is(err, eggs.Indeterminate) && !errors.Is(err, eggs.Unavailable) {
+				t.Errorf("%v", err)
+			}
+		}
+		if commits != 1 {
+			t.Errorf("%d commits", commits)
+		}
+	})
 }
 
 // Why: no-ops and barriers never reach the state machine, so waiting for their index would never

@@ -5,10 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
+
+	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
-	"github.com/hashicorp/raft"
+	"eggsfs/internal/testing/wait"
 )
 
 // The file of a log that was long once kept its size for ever. A start writes it anew, with all that counts.
@@ -22,13 +23,13 @@ func TestLogFileShrinks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "all is in the file", func() bool { return size(t, path) > entries*8000 })
+	wait.Until(t, "all is in the file", func() bool { return size(t, path) > entries*8000 })
 	var durable [eggs.Groups]uint64
 	durable[2] = entries - left
 	if _, err := l.Truncate(1, &durable); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "what does not count is gone", func() bool { return l.Stats().Removals > 0 })
+	wait.Until(t, "what does not count is gone", func() bool { return l.Stats().Removals > 0 })
 	l.Close()
 	before := size(t, path)
 	o.MustExist, o.shrinkFrom = true, 1<<40
@@ -63,13 +64,4 @@ func size(t *testing.T, path string) int64 {
 		t.Fatal(err)
 	}
 	return i.Size()
-}
-
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
 }

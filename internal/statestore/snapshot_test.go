@@ -8,13 +8,14 @@ import (
 	"io"
 	"math/rand/v2"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -338,35 +339,28 @@ func TestStateDrop(t *testing.T) {
 
 // Why: truncation of 257 groups must not cost 257 flushes.
 func TestStateFlushesAreShared(t *testing.T) {
-	s := openTestStore(t, Options{})
-	defer s.Close()
-	g := openTestGroup(t, s, 1)
-	g.ApplyBatch(putLogs(1, 10))
-	s.flushing = true // as if one ran
-	done := make(chan error)
-	for range 200 {
-		go func() { done <- s.Flush() }()
-	}
-	for waiting := false; !waiting; time.Sleep(10 * time.Millisecond) {
-		s.flushMu.Lock()
-		waiting = s.flushNext != nil
-		s.flushMu.Unlock()
-	}
-	before := s.db.Metrics().Flush.Count
-	s.flushAll()
-	for range 200 {
-		if err := <-done; err != nil {
-			t.Fatal(err)
+	bubble.Run(t, func(t *testing.T) {
+		s := openTestStore(t, Options{})
+		defer s.Close()
+		g := openTestGroup(t, s, 1)
+		g.ApplyBatch(putLogs(1, 10))
+		s.flushing = true // as if one ran
+		done := make(chan error)
+		for range 200 {
+			go func() { done <- s.Flush() }()
 		}
-	}
-	if n := s.db.Metrics().Flush.Count - before; n > 10 { // some may have come late
-		t.Errorf("%d flushes", n)
-	}
-	start := time.Now()
-	for range 100 {
-		s.Flush()
-	}
-	t.Logf("an empty flush takes %v", time.Since(start)/100)
+		synctest.Wait()
+		before := s.db.Metrics().Flush.Count
+		s.flushAll()
+		for range 200 {
+			if err := <-done; err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n := s.db.Metrics().Flush.Count - before; n != 1 {
+			t.Errorf("%d flushes", n)
+		}
+	})
 }
 
 // Why: replicas are compared by the hash at an index. The index of one moment with the hash
