@@ -55,6 +55,8 @@ type Attr struct {
 	Released  bool
 
 	Unfinished bool // of a past version: see Version.Unfinished
+
+	committedCtime eggs.Time // of a directory whose Ctime shows a change that is behind; otherwise 0
 }
 
 // Entry is one name of a directory.

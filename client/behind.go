@@ -65,9 +65,8 @@ type late struct {
 	since time.Time
 	sent  bool // under behind.mu
 
-	vanished bool // the file was removed before it was sent; under behind.mu until then
-	done     chan struct{}
-	overdue  chan struct{} // closed when its group has not taken it in time
+	done    chan struct{}
+	overdue chan struct{} // closed when its group has not taken it in time
 
 	told atomic.Bool // own is part of a request
 }

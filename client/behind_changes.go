@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -40,9 +41,19 @@ func touchTimes(a Attr) *Attr {
 	if a.Removed {
 		return nil
 	}
-	a.Mtime = max(a.Mtime, eggs.TimeOf(time.Now())) // Ctime is the group's, and tells the order of changes
+	now := eggs.TimeOf(time.Now())
+	a.Mtime = max(a.Mtime, now)
+	a.showCtime(now)
 	return &a
 }
+
+// showCtime advances the ctime of a directory for a change that the shard has not committed yet.
+func (a *Attr) showCtime(now eggs.Time) {
+	a.committedCtime, a.Ctime = a.orderTime(), max(a.Ctime+1, now)
+}
+
+// orderTime is the ctime by the shard's clock. The lease cache orders what it is told about an inode by it.
+func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.committedCtime, a.Ctime) }
 
 // link gives a finished writer's file its name. It reports false if that can't be done behind. w.wmu is held.
 func (b *behind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, ok bool, err error) {
@@ -91,25 +102,10 @@ func (w *writer) leave(replaces eggs.InodeID) Attr {
 	return a
 }
 
-// canVanish reports whether a change makes a file of which the cluster has nothing yet. If its name is removed now,
-// none of it has to be sent.
-func (l *late) canVanish() bool {
-	if l.w == nil || l.sent || l.vanished {
-		return false
-	}
-	l.w.mu.Lock()
-	defer l.w.mu.Unlock()
-	return l.w.cookie == nil && l.w.replacing == 0 && l.w.res == nil && l.w.sess.waste()
-}
-
 // arrive links the file.
 func (w *writer) arrive(ctx context.Context) error {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
-	if l := sending(ctx); l.vanished { // under behind.mu until it was sent
-		w.end(aborted)
-		return nil
-	}
 	_, err := w.request(ctx, w.linkVerbs)
 	if err != nil {
 		w.setError(err)
@@ -123,14 +119,11 @@ func (w *writer) arrive(ctx context.Context) error {
 	return nil
 }
 
-// unlink removes a file's or symlink's name. It reports false if that can't be done behind.
+// unlink removes a file's or symlink's name. It reports false if that can't be done behind. A file that has not been
+// sent yet is sent all the same, since a program may have it open.
 func (b *behind) unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) (ok bool, err error) {
 	var file eggs.InodeID
-	var born *late // that is not sent yet
 	own, err := b.ahead(ctx, dir, func(l *leases) (*lease.OwnChange[Attr], lease.Answer) {
-		if born = b.last[lease.Touch{Inode: uint64(dir), Name: name}]; born != nil && !born.canVanish() {
-			born = nil
-		}
 		return l.cache.Ahead(uint64(dir), []string{name}, func(now []lease.Entry[Attr], d Attr) *plan {
 			file = eggs.InodeID(now[0].Target)
 			if d.Removed || file == 0 || file.IsDir() || target != 0 && target != file {
@@ -144,13 +137,6 @@ func (b *behind) unlink(ctx context.Context, dir eggs.InodeID, name string, targ
 		return false, err
 	}
 	defer b.mu.Unlock()
-	if born != nil {
-		born.vanished = true
-		b.add(&late{
-			what: "unlink " + name, dir: dir, own: own, run: func(context.Context) error { return nil },
-		}, lease.Touch{Inode: uint64(dir), Name: name})
-		return true, nil
-	}
 	b.add(&late{
 		what: "unlink " + name, dir: dir, own: own, name: name, gone: file,
 		run: b.verb(dir, &wire.Verb{Verb: &wire.Verb_Unlink{
@@ -218,7 +204,8 @@ func (b *behind) setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (a Att
 		a = old
 		s.apply(&a, now)
 		if id.IsDir() {
-			a.Ctime = old.Ctime // as in touchTimes
+			a.Ctime = old.Ctime
+			a.showCtime(now)
 		}
 		shown := a
 		return &shown

@@ -130,8 +130,8 @@ func (b *behind) isDone(ctx context.Context, l *late) bool {
 
 // land notes the outcome of a change.
 func (b *behind) land(l *late, err error) {
-	if !l.told.Load() {
-		l.own.settled(err)
+	if !l.told.Load() { // it failed before it was sent
+		l.own.end(0, nil, err)
 	}
 	if err != nil {
 		b.failed.Add(1)

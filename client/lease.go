@@ -70,21 +70,6 @@ func (s *session) returnID(id eggs.InodeID) {
 	}
 }
 
-// maxWasted is half of the unused ids that a session may have.
-const maxWasted = 2048
-
-// waste notes that an id will never be used, and can't be returned: programs have seen a file with it. It reports false
-// when too many of the ids that a session may have are lost so.
-func (s *session) waste() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.wasted == maxWasted {
-		return false
-	}
-	s.wasted++
-	return true
-}
-
 // lease asks for ids and wakes those who wait for them.
 func (c *Client) lease(s *session, count int) {
 	verb := &wire.Verb{Verb: &wire.Verb_LeaseIds{LeaseIds: &wire.LeaseIds{Count: uint32(count)}}}

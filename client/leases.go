@@ -34,7 +34,7 @@ func newLeases(c *Client) *leases {
 	return &leases{
 		c: c, holder: c.o.Random() | 1, nodes: map[eggs.NodeID]*leaseNode{},
 		misses: map[eggs.InodeID]*missedDir{},
-		cache:  lease.NewCache(c.o.Clock, func(a *Attr) int64 { return int64(a.Ctime) }),
+		cache:  lease.NewCache(c.o.Clock, func(a *Attr) int64 { return int64(a.orderTime()) }),
 	}
 }
 
@@ -360,15 +360,6 @@ func (o *ownChange) holder() uint64 {
 		return 0
 	}
 	return o.l.holder
-}
-
-// settled ends a change that was shown, and of which the leader has not told anything: it was not sent.
-func (o *ownChange) settled(err error) {
-	if err != nil {
-		o.end(0, nil, err)
-		return
-	}
-	o.Cancel()
 }
 
 // sending notes when the request is sent.

@@ -44,7 +44,6 @@ type session struct {
 	dead   bool
 
 	ids     []eggs.InodeID // leased and unused
-	wasted  int            // leased ids that will never be used
 	batch   int            // size of the next lease
 	leased  time.Time      // when the last lease came
 	leasing chan struct{}  // closed when the lease under way has ended

@@ -144,7 +144,8 @@ func (o *ownChange) endCDC(r *wire.CdcRequest, reply *wire.CdcReply, err error) 
 	case *wire.CdcRequest_Mkdir:
 		e.Name, e.Target = x.Mkdir.Name, reply.Id
 		after = func(dir Attr) *Attr {
-			dir.Mtime, dir.Ctime = max(dir.Mtime, eggs.Time(reply.Time)), max(dir.Ctime, eggs.Time(reply.Time))
+			made := eggs.Time(reply.Time)
+			dir.Mtime, dir.Ctime, dir.committedCtime = max(dir.Mtime, made), max(dir.orderTime(), made), 0
 			return &dir
 		}
 	case *wire.CdcRequest_Rmdir:

@@ -79,20 +79,6 @@ func (o *OwnChange[A]) Done(e Entry[A], after func(A) *A) {
 	}
 }
 
-// Cancel ends a change that is not needed any more. What was shown stays, as other changes have made the same of it.
-func (o *OwnChange[A]) Cancel() {
-	c := o.c
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	defer c.ended()
-	for _, t := range o.touched {
-		c.marks[t].changes--
-		if isName(t.Name) {
-			c.mark(timesOf(t.Inode)).changes--
-		}
-	}
-}
-
 // AttrAhead shows a change of attributes: of a directory, or of a file that nobody else knows. plan returns nil if they
 // can't be changed so. It returns as Ahead does.
 func (c *Cache[A]) AttrAhead(id uint64, plan func(A) *A) (*OwnChange[A], Answer) {

@@ -200,7 +200,7 @@ func TestChangeAfterNewLeaderAsked(t *testing.T) {
 				t.Fatal("names, attributes and MayShow differ")
 			}
 			if o != nil {
-				o.Cancel()
+				o.End(&Outcome[attr]{Stand: firstLease})
 				any = true
 			}
 		}
