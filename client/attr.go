@@ -229,8 +229,19 @@ func (c *Client) SetAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr,
 func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, value []byte,
 	create, replace bool,
 ) error {
-	x := &wire.SetXattr{Id: uint64(id), Name: name, Value: value, Create: create, Replace: replace}
-	_, err := c.Shard(ctx, id.Shard(), &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: x}})
+	set := &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
+		Id: uint64(id), Name: name, Value: value, Create: create, Replace: replace,
+	}}}
+	_, err := c.Shard(ctx, id.Shard(), set)
+	if eggs.KindOf(err) == eggs.TooLarge && id.Kind() == eggs.KindFile {
+		// The list of holes gives way to the user's attributes. The shard applies both verbs or neither.
+		dropHoles := &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
+			Id: uint64(id), Name: holesXattr, Remove: true,
+		}}}
+		if _, again := c.Shard(ctx, id.Shard(), dropHoles, set); eggs.KindOf(again) != eggs.NotExist {
+			err = again
+		}
+	}
 	return fail("SetXattr", id, name, err)
 }
 

@@ -51,11 +51,13 @@ const (
 	//	0  1 version, 1
 	//	1  8 the file's id, little end first: a mount of the first release gives attributes to what replaces a file
 	//	9  8 the first version's
-	firstXattr    = hiddenPrefix + "first"
-	firstVersion1 = 1
+	firstXattr      = hiddenPrefix + "first"
+	firstVersion1   = 1
+	firstValueBytes = 17
 )
 
-// Succeed says of what the file is the next version, before Close.
+// Succeed says of what the file is the next version, before Close. Close fails with Kind TooLarge if a version after
+// the first has more than MaxChangeableXattrBytes of extended attributes.
 func (w *writer) Succeed(s Succession) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -112,7 +114,7 @@ func (w *writer) firstValue() []byte {
 // firstOf returns the first version of a file, 0 when it is that itself.
 func firstOf(a *wire.Attr) eggs.InodeID {
 	b := a.Xattrs[firstXattr]
-	if len(b) != 17 || b[0] != firstVersion1 || binary.LittleEndian.Uint64(b[1:]) != a.Id {
+	if len(b) != firstValueBytes || b[0] != firstVersion1 || binary.LittleEndian.Uint64(b[1:]) != a.Id {
 		return 0
 	}
 	first := eggs.InodeID(binary.LittleEndian.Uint64(b[9:]))

@@ -38,6 +38,9 @@ func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, left bool,
 	if err := eggs.CheckName(w.name); err != nil {
 		return 0, false, err
 	}
+	if err := w.checkIdentityFits(); err != nil {
+		return 0, false, err
+	}
 	stop := context.AfterFunc(ctx, w.cancel) // uploads end when the caller gives up
 	defer stop()
 	if w.fill > 0 && !w.inline(w.fill) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 
@@ -10,6 +11,30 @@ import (
 // hiddenPrefix begins the names of extended attributes in which clients keep notes about a file. No mount shows or
 // accepts such a name.
 const hiddenPrefix = "system.eggsfs."
+
+// MaxChangeableXattrBytes is eggs.MaxXattrBytes for a changeable file. The rest is set aside for the attribute by which
+// each version keeps the file's identity.
+const MaxChangeableXattrBytes = eggs.MaxXattrBytes - len(firstXattr) - firstValueBytes
+
+// XattrBytes returns the size of extended attributes, as the limits count it.
+func XattrBytes(xattrs map[string][]byte) (n int) {
+	for name, value := range xattrs {
+		n += len(name) + len(value)
+	}
+	return n
+}
+
+// checkIdentityFits refuses a version of a changeable file that would become a different file, because the user's
+// attributes leave no space for its identity.
+func (w *writer) checkIdentityFits() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if n := XattrBytes(w.attr.Xattrs); n > MaxChangeableXattrBytes && w.firstValue() != nil {
+		return eggs.E("", eggs.TooLarge, fmt.Sprintf(
+			"the extended attributes have %d bytes; the limit of a changeable file is %d", n, MaxChangeableXattrBytes))
+	}
+	return nil
+}
 
 // keptXattrs are the extended attributes that the file gets, with the notes about it. w.mu is held.
 func (w *writer) keptXattrs() map[string][]byte {
@@ -21,19 +46,16 @@ func (w *writer) keptXattrs() map[string][]byte {
 	if len(w.holes) > 0 {
 		notes[holesXattr] = appendHoles(nil, w.id, w.holes)
 	}
-	room := eggs.MaxXattrBytes
-	for name, v := range w.attr.Xattrs {
-		room -= len(name) + len(v)
-	}
+	free := eggs.MaxXattrBytes - XattrBytes(w.attr.Xattrs)
 	all := maps.Clone(w.attr.Xattrs)
 	if all == nil {
 		all = make(map[string][]byte, len(notes))
 	}
 	for _, name := range []string{firstXattr, holesXattr} {
 		v := notes[name]
-		if size := len(name) + len(v); v != nil && size <= room { // the program's own come first
+		if size := len(name) + len(v); v != nil && size <= free { // a file is complete without its list of holes
 			all[name] = v
-			room -= size
+			free -= size
 		}
 	}
 	return all

@@ -192,6 +192,9 @@ func (f *fileSystem) setPublishedAttr(node, id eggs.InodeID, s client.SetAttr) (
 }
 
 func (f *fileSystem) setPublishedXattr(node, id eggs.InodeID, name string, value []byte, create, replace bool) error {
+	if err := f.checkChangeableXattr(node, id, name, value); err != nil {
+		return err
+	}
 	return f.onVersions(node, id, func(version eggs.InodeID) error {
 		return f.client.SetXattr(f.ctx, version, name, value, create, replace)
 	})

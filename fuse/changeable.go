@@ -21,6 +21,9 @@ type change struct {
 
 // beginVersion prepares the content of a changeable file for the first change since its last version. io is held.
 func (d *draft) beginVersion(e event) error {
+	if err := d.checkIdentityFits(); err != nil {
+		return err
+	}
 	d.change = change{from: d.body.size, appended: true, attr: d.snapshot()}
 	d.activity = logActivity{}
 	if e == onTruncate { // nothing of the last version is part of the next one

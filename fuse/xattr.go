@@ -7,6 +7,7 @@ import (
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -113,11 +114,9 @@ func (d *draft) setXattr(name string, value []byte, create, replace bool) error 
 	}
 	xattrs := d.snapshot().Xattrs
 	_, there := xattrs[name]
-	size := len(name) + len(value)
-	for k, v := range xattrs {
-		if k != name {
-			size += len(k) + len(v)
-		}
+	limit := eggs.MaxXattrBytes
+	if d.changeable.Load() {
+		limit = client.MaxChangeableXattrBytes
 	}
 	fail := func(k eggs.Kind) error {
 		return &eggs.Error{Op: "fuse.setxattr", Inode: d.node, Name: name, Kind: k}
@@ -127,7 +126,7 @@ func (d *draft) setXattr(name string, value []byte, create, replace bool) error 
 		return fail(eggs.Exist)
 	case replace && !there:
 		return fail(eggs.NotExist)
-	case size > eggs.MaxXattrBytes:
+	case !xattrFits(xattrs, name, value, limit):
 		return fail(eggs.TooLarge)
 	}
 	if visible != 0 {
@@ -140,6 +139,44 @@ func (d *draft) setXattr(name string, value []byte, create, replace bool) error 
 	defer d.meta.Unlock()
 	d.xattrs = withXattr(d.xattrs, name, value)
 	return nil
+}
+
+// xattrFits reports whether attributes stay within a limit in bytes when one is set, or at least do not grow.
+func xattrFits(xattrs map[string][]byte, name string, value []byte, limit int) bool {
+	growth := len(name) + len(value)
+	if old, there := xattrs[name]; there {
+		growth = len(value) - len(old)
+	}
+	return growth <= 0 || client.XattrBytes(xattrs)+growth <= limit
+}
+
+// checkChangeableXattr refuses an attribute that would leave the next version of a changeable file no space for its
+// identity. The shard knows only the limit of all files.
+func (f *fileSystem) checkChangeableXattr(node, id eggs.InodeID, name string, value []byte) error {
+	at, named := f.names.get(node)
+	if !named || node.Kind() != eggs.KindFile {
+		return nil
+	}
+	if may, err := f.mayChange(f.ctx, at.dir); !may {
+		return err
+	}
+	a, err := f.client.Stat(f.ctx, id)
+	if err == nil && !xattrFits(a.Xattrs, name, value, client.MaxChangeableXattrBytes) {
+		return &eggs.Error{Op: "fuse.setxattr", Inode: node, Name: name, Kind: eggs.TooLarge}
+	}
+	return err
+}
+
+// checkIdentityFits refuses to change a file whose attributes leave no space for its identity. It got them before it
+// became changeable, or from another kind of client. io is held.
+func (d *draft) checkIdentityFits() error {
+	n := client.XattrBytes(d.snapshot().Xattrs)
+	if n <= client.MaxChangeableXattrBytes {
+		return nil
+	}
+	d.fs.log.Warn("a file cannot be changed until it has fewer extended attributes", "name", d.info().at.name,
+		"bytes", n, "max", client.MaxChangeableXattrBytes)
+	return eggs.E("fuse.write", eggs.NoSpace, "the extended attributes exceed the limit of a changeable file")
 }
 
 func withXattr(xattrs map[string][]byte, name string, value []byte) map[string][]byte {
