@@ -220,13 +220,20 @@ func (f *fileSystem) renameDraft(
 		return gofuse.Status(syscall.EEXIST)
 	}
 	changeable, err := f.mayChange(ctx, to.dir)
+	if err == nil && noReplace {
+		if err := d.reserve(ctx, to); err != nil {
+			return statusOf(err)
+		}
+	}
 	if s := d.info(); err == nil && s.replaces && d.changeable.Load() { // what it had displaced must not come back
 		err = f.client.Unlink(f.ctx, s.at.dir, s.at.name, 0)
 	}
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return statusOf(err)
 	}
-	d.unreserve()
+	if !noReplace {
+		d.unreserve()
+	}
 	f.drafts.unlinkAll(to, d)
 	f.openFiles.moved(d.info().at, to)
 	ds := f.drafts

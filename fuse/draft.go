@@ -53,6 +53,7 @@ type draft struct {
 	mappers     []uint32          // of a changeable file: processes that have opened it to read and write
 	writer      client.Writer     // of what will be published; nil after a publish
 	writerFor   dentry            // what writer was told that the file's name will be
+	exclusive   bool              // O_EXCL or RENAME_NOREPLACE gave it its name: see isExclusive
 	unclosed    int               // handles whose close may publish, and that are not closed yet
 	writable    []*handle         // the same, until their RELEASE
 	durable     bool              // a program has called fsync(2): its close waits until the file is durable
@@ -128,7 +129,7 @@ func (f *fileSystem) newDraft(ctx context.Context, at dentry, o client.CreateOpt
 	d := &draft{
 		fs: f, node: w.ID(), opener: opener, forksAtOpen: f.forks.count(),
 		at: at, replaces: of.replaces, pending: of.pending, replaced: of.replaced, handles: 1,
-		writers: []uint32{opener}, writer: w, thread: of.pid, writerFor: at,
+		writers: []uint32{opener}, writer: w, thread: of.pid, writerFor: at, exclusive: o.Exclusive,
 		change: change{appended: true},
 		attr: client.Attr{
 			ID: w.ID(), Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now,

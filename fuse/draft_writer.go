@@ -1,6 +1,11 @@
 package fuse
 
-import "eggsfs/client"
+import (
+	"context"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
 
 // currentWriter returns the writer. It makes one when the last was published, or was made for another directory and has
 // no bytes yet. io is held.
@@ -8,16 +13,22 @@ func (d *draft) currentWriter() (client.Writer, error) {
 	if d.writer != nil && d.writerFor.dir == d.info().at.dir && !d.body.ahead.stale {
 		return d.writer, nil
 	}
-	d.dropWriter()
-	return d.newWriter()
+	old := d.writer
+	w, err := d.newWriter()
+	if err == nil && old != nil {
+		d.retire(old)
+	}
+	return w, err
 }
 
-// newWriter makes another writer for the same name. io is held.
+// newWriter makes another writer for the same name, which shares the reservation of the current one. io is held.
 func (d *draft) newWriter() (client.Writer, error) {
 	s := d.info()
 	a := d.snapshot()
 	w, err := d.fs.client.Create(d.fs.ctx, s.at.dir, s.at.name, client.CreateOptions{
-		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime,
+		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Continues: d.writer,
+		// A failed close ends the reservation. findNewest protects the name of a changeable file in that case.
+		Exclusive: d.isExclusive() && !d.changeable.Load(),
 	})
 	if err == nil {
 		d.writer, d.writerFor, d.body.ahead.stale = w, s.at, false
@@ -43,9 +54,31 @@ func (d *draft) retire(w client.Writer) {
 	}
 }
 
-// unreserve gives back the name that O_EXCL has reserved. The writer stays, since the kernel knows the open file by its
+// isExclusive reports whether the draft must not replace or continue another file. io is held.
+func (d *draft) isExclusive() bool { return d.exclusive && d.id == 0 }
+
+// reserve reserves the name that RENAME_NOREPLACE is about to give the draft, in place of any other. io is held.
+func (d *draft) reserve(ctx context.Context, at dentry) error {
+	if d.writer == nil {
+		if _, err := d.newWriter(); err != nil {
+			return err
+		}
+	}
+	w, ok := d.writer.(client.Reserver)
+	if !ok {
+		return eggs.E("fuse.rename", eggs.Unsupported, "this cluster's client cannot reserve the name of an open file")
+	}
+	if err := w.Reserve(ctx, at.dir, at.name); err != nil {
+		return err
+	}
+	d.exclusive = true
+	return nil
+}
+
+// unreserve releases the name that the draft has reserved. The writer stays, since the kernel knows the open file by its
 // id. io is held.
 func (d *draft) unreserve() {
+	d.exclusive = false
 	if d.writer != nil {
 		d.writer.Unreserve()
 	}

@@ -29,7 +29,7 @@ func (d *draft) sendNext() (client.Writer, error) {
 		}
 		w, err := d.send()
 		k := eggs.KindOf(err)
-		if k != eggs.Conflict && k != eggs.Exist || d.body.sent != nil || try == maxOutrun {
+		if k != eggs.Conflict && k != eggs.Exist || d.body.sent != nil || d.isExclusive() || try == maxOutrun {
 			return w, err
 		}
 		d.dropWriter()
@@ -54,6 +54,9 @@ func (d *draft) findNewest() (named bool, err error) {
 	case newest == nil && d.id != 0:
 		d.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", d.info().at.name)
 		return false, nil
+	case d.isExclusive(): // the shard refuses it if the name is taken
+		d.next = client.Succession{First: d.node, New: true}
+		return true, nil
 	case newest == nil || newest.ID.Kind() != eggs.KindFile:
 		d.next = client.Succession{
 			First: d.node, New: newest == nil && d.change.appended && !d.change.displaces && d.body.sent == nil,

@@ -18,7 +18,7 @@ func (m *Memory) Mkdir(
 	defer m.s.mu.Unlock()
 	n.attr.Owner = dir
 	n.past = map[string][]Version{}
-	n.reserved = map[string]*writer{}
+	n.reserved = map[string]*reservation{}
 	return n.copyAttr(), nil
 }
 
@@ -86,8 +86,8 @@ func (m *Memory) make(
 
 // taken reports whether a name is reserved. With mine, reservations of the user m do not count.
 func (n *inode) taken(name string, m *Memory, mine bool) bool {
-	w := n.reserved[name]
-	return w != nil && !(mine && w.m == m)
+	r := n.reserved[name]
+	return r != nil && !(mine && r.m == m)
 }
 
 // Rmdir removes an empty directory.

@@ -10,10 +10,10 @@ import (
 )
 
 type writer struct {
-	m    *Memory
-	excl string // the name that it has reserved, or ""
+	m *Memory
 
 	// guarded by store.mu
+	res   *reservation // nil: none
 	dir   eggs.InodeID
 	name  string
 	attr  client.Attr
@@ -43,15 +43,13 @@ func (m *Memory) Create(
 		return nil, fail("Create", dir, name, eggs.NotDir)
 	}
 	w := &writer{m: m, dir: dir, name: name}
-	if o.Exclusive {
-		d, err := m.s.live("Create", dir)
-		if err != nil {
+	if earlier, ok := o.Continues.(*writer); ok {
+		w.share(earlier.res)
+	}
+	if o.Exclusive && w.res == nil {
+		if err := w.reserve("Create", dir, name); err != nil {
 			return nil, err
 		}
-		if d.find(name) != nil || d.reserved[name] != nil {
-			return nil, fail("Create", dir, name, eggs.Exist)
-		}
-		d.reserved[name], w.excl = w, name
 	}
 	now := m.s.now()
 	w.attr = client.Attr{
@@ -143,20 +141,6 @@ func (w *writer) Rename(name string) {
 	w.name = name
 }
 
-func (w *writer) Unreserve() {
-	w.m.s.mu.Lock()
-	defer w.m.s.mu.Unlock()
-	w.release()
-	w.excl = ""
-}
-
-// release gives up the reservation.
-func (w *writer) release() {
-	if d := w.m.s.inodes[w.dir]; d != nil && w.excl != "" && d.reserved[w.excl] == w {
-		delete(d.reserved, w.excl)
-	}
-}
-
 func (w *writer) Close(ctx context.Context) (eggs.InodeID, error) {
 	if err := w.m.begin(ctx, "Close", w.dir, w.name); err != nil {
 		return 0, err
@@ -188,7 +172,7 @@ func (w *writer) link() (eggs.InodeID, error) {
 	var replaced eggs.InodeID
 	if e := d.find(w.name); e != nil {
 		switch {
-		case w.excl == w.name:
+		case w.res.isFor(w.dir, w.name):
 			return 0, fail("Close", w.dir, w.name, eggs.Exist)
 		case e.target.IsDir():
 			return 0, fail("Close", w.dir, w.name, eggs.IsDir)
@@ -227,7 +211,7 @@ func (w *writer) Abort() {
 	w.done = true
 	w.m.s.room += int64(len(w.data))
 	w.data = nil
-	w.release()
+	w.leaveReservation()
 }
 
 type reader struct {

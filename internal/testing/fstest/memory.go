@@ -38,7 +38,7 @@ type inode struct {
 	data     []byte
 	entries  []*edge // of a directory, sorted by cursor, then name
 	past     map[string][]Version
-	reserved map[string]*writer
+	reserved map[string]*reservation
 }
 
 type store struct {
@@ -66,7 +66,7 @@ func NewMemory() *Memory {
 	s.inodes[eggs.Root] = &inode{
 		attr:     client.Attr{ID: eggs.Root, Mode: 0o755, Mtime: now, Atime: now, Ctime: now},
 		past:     map[string][]Version{},
-		reserved: map[string]*writer{},
+		reserved: map[string]*reservation{},
 	}
 	return &Memory{s: s}
 }

@@ -31,7 +31,7 @@ func (w *writer) Leave() {
 	w.m.s.mu.Lock()
 	defer w.m.s.mu.Unlock()
 	w.done = true
-	w.release()
+	w.leaveReservation()
 }
 
 // Archive makes what was written a past version of the name. After an error it is where Leave leaves it.
@@ -49,8 +49,7 @@ func (w *writer) Archive(ctx context.Context) error {
 		return err
 	}
 	defer w.m.s.mu.Unlock()
-	w.release()
-	w.excl = ""
+	w.leaveReservation()
 	return w.archive()
 }
 
