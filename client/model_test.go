@@ -324,12 +324,9 @@ func testModel(t *testing.T, o client.Options) {
 	if err := users[0].SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0); err != nil {
 		t.Fatal(err)
 	}
-	begin, run, count := time.Now(), 0, &tally{}
-	bounded := flag.Lookup("rapid.checks").Value.String() == "100"
+	run, count := 0, &tally{}
+	limitChecks(t, modelRuns)
 	seed.Check(t, func(t *rapid.T) {
-		if bounded && time.Since(begin) > modelTime {
-			return // a slow machine looks at fewer
-		}
 		run++
 		m := newTwins(t, w, users, fmt.Sprint("run", run), count)
 		defer m.end()
@@ -354,5 +351,20 @@ func testModel(t *testing.T, o client.Options) {
 		count.unknown, count.done)
 }
 
-// modelTime bounds the normal run of the tests; with -rapid.checks=5000 it goes on for minutes.
-const modelTime = 8 * time.Second
+// modelRuns is how many sequences of operations a model test tries. -rapid.checks=5000 runs for minutes.
+const modelRuns = 40
+
+// limitChecks sets the number of rapid's checks for one test, unless the command line has changed it.
+func limitChecks(t *testing.T, n int) {
+	checks := flag.Lookup("rapid.checks")
+	if checks.Value.String() != checks.DefValue {
+		return
+	}
+	set := func(value string) {
+		if err := checks.Value.Set(value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set(fmt.Sprint(n))
+	t.Cleanup(func() { set(checks.DefValue) })
+}

@@ -59,7 +59,8 @@ func (n *Node) handlers(s *wire.Server) {
 			return nil, err
 		}
 		return raftshard.KeepLeases(ctx, q, func(id eggs.ShardID) *raftshard.Shard {
-			if n.w.Leader(id.Group()) != n.index {
+			// All nodes share one stream of recalls for each holder, so the answer may come to any of them.
+			if n.w.Leader(id.Group()) != n.index && !q.OnlyAnswer {
 				return nil
 			}
 			return n.w.shards[id].Load()
