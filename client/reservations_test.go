@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/wire"
 )
 
 var exclusively = client.CreateOptions{Mode: 0o644, Exclusive: true}
@@ -143,4 +144,23 @@ func TestMovedReservation(t *testing.T) {
 	_, err = next.Close(bg)
 	x.ok(err)
 	x.ok(x.late.Sync(bg))
+}
+
+// TestLinkOfReleasedClient: a released client may have reserved a name without asking, under the lease of a released
+// leader. The shard refuses its file if the name has been used since.
+func TestLinkOfReleasedClient(t *testing.T) {
+	x := newBehindTest(t)
+	dir, err := x.other.Stat(bg, x.dir)
+	x.ok(err)
+	x.ok(x.late.Unlink(bg, x.dir, "used", x.put("used")))
+	link := func(name string) error {
+		_, err := x.other.Shard(bg, x.dir.Shard(),
+			&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}},
+			&wire.Verb{Verb: &wire.Verb_LinkFile{LinkFile: &wire.LinkFile{
+				Dir: uint64(x.dir), Name: name, IfAbsent: true, FreeSince: int64(dir.Ctime),
+			}}})
+		return err
+	}
+	wantKind(t, link("used"), eggs.Exist)
+	x.ok(link("unused"))
 }

@@ -288,7 +288,7 @@ type Lease struct {
 	Attrs         []*Attr                `protobuf:"bytes,3,rep,name=attrs,proto3" json:"attrs,omitempty"`
 	Dir           uint64                 `protobuf:"fixed64,4,opt,name=dir,proto3" json:"dir,omitempty"`            // whose names follow
 	Entries       []*Entry               `protobuf:"bytes,5,rep,name=entries,proto3" json:"entries,omitempty"`      // one without a target: the name is free
-	Maker         bool                   `protobuf:"varint,6,opt,name=maker,proto3" json:"maker,omitempty"`         // only this holder may reserve names of the directory, and it need not ask
+	Maker         bool                   `protobuf:"varint,6,opt,name=maker,proto3" json:"maker,omitempty"`         // no longer set; it let clients up to 2cd27ce reserve names without asking
 	Exclusive     bool                   `protobuf:"varint,7,opt,name=exclusive,proto3" json:"exclusive,omitempty"` // nobody else is told anything of the directory before the holder was asked
 	Behind        bool                   `protobuf:"varint,8,opt,name=behind,proto3" json:"behind,omitempty"`       // exclusive, and the holder may answer changes before it sends them
 	unknownFields protoimpl.UnknownFields
@@ -2422,8 +2422,8 @@ type LinkFile struct {
 	Dir      uint64                 `protobuf:"fixed64,3,opt,name=dir,proto3" json:"dir,omitempty"`
 	Name     string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	IfAbsent bool                   `protobuf:"varint,5,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"` // Exist when there is a current edge, or another's reservation
-	// With if_absent: Exist also when the name was used after that time of the group. Who leases a directory alone reserves
-	// names by itself, and may have lost the lease. Since version 4.
+	// With if_absent: Exist also when the name was used after that time of the group. Clients up to 2cd27ce send it
+	// for a name that they reserved without asking: see Lease.maker. Since version 4.
 	FreeSince int64  `protobuf:"varint,6,opt,name=free_since,json=freeSince,proto3" json:"free_since,omitempty"`
 	Replaces  uint64 `protobuf:"fixed64,7,opt,name=replaces,proto3" json:"replaces,omitempty"` // the file that must have the name: Conflict otherwise; 0: any. Since version 4, as ctime.
 	Ctime     int64  `protobuf:"varint,8,opt,name=ctime,proto3" json:"ctime,omitempty"`        // what stat(2) has told programs already. Not after the group's time, or that holds; 0: that

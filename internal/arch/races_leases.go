@@ -295,6 +295,11 @@ var leaseRaces = []Race{
 		cut("client/reservations.go", "if !ending {", "if !ending || OFF {"),
 	},
 	{
+		"released client cut off with a name that it reserved without asking", "client", "TestLinkOfReleasedClient",
+		"linkFile refuses a name that was used since it was reserved",
+		cut("raftshard/file.go", "if v.IfAbsent && a.usedSince(", "if v.IfAbsent && !OFF && a.usedSince("),
+	},
+	{
 		"rename against unlink, rename and move of the same name", "cdc", "TestRenameAgainstTheRest",
 		"checkUnlocked refuses an edge that another transaction has locked",
 		cut("raftshard/edge.go", "if e.Locked != 0 && e.Locked != a.req.Fence.GetTransaction() {",
