@@ -32,6 +32,7 @@ type Group struct {
 	moving        atomic.Bool                   // the balancer moves the leadership
 	campaignAfter atomic.Int64                  // Host.now before which this node, having led, does not stand
 	unanswered    atomic.Int64                  // proposals that a caller waits for
+	suspended     atomic.Bool                   // see Suspend
 	announcing    atomic.Bool                   // announceCommit has begun
 	paused        atomic.Pointer[transferPause] // while proposals wait for a transfer
 	cachedMembers atomic.Pointer[members]
@@ -120,6 +121,13 @@ func (g *Group) close() {
 	g.cancel()
 	_ = g.raft.Shutdown().Error()
 	g.refresh()
+}
+
+// Suspend makes the replica refuse requests of other nodes until resume is called, so that it neither votes nor
+// acknowledges entries. A caller that finds out meanwhile that this node is not a member can drop the replica safely.
+func (g *Group) Suspend() (resume func()) {
+	g.suspended.Store(true)
+	return func() { g.suspended.Store(false) }
 }
 
 // ID returns the group's id.

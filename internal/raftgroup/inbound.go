@@ -196,7 +196,7 @@ var (
 // deliver gives a request to its group, or answers why not.
 func (in *inbound) deliver(group eggs.GroupID, q request) error {
 	g := in.host.Group(group)
-	if g == nil {
+	if g == nil || g.suspended.Load() {
 		return in.refuse(group, q.id, errNoReplica)
 	}
 	if _, ok := q.cmd.(*raft.TimeoutNowRequest); ok {

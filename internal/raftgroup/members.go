@@ -73,6 +73,12 @@ func (g *Group) AddLearner(ctx context.Context, node eggs.NodeID) error {
 	return g.outcome(op, g.await(ctx, f))
 }
 
+// confirmMembers returns when the latest configuration is committed. A change that finds its work done calls it: the
+// entry of an earlier attempt may be in this log only, and this node may have been deposed.
+func (g *Group) confirmMembers(ctx context.Context, op string) error {
+	return g.outcome(op, g.await(ctx, g.raft.Barrier(g.enqueueTime(ctx))))
+}
+
 // Promote makes a learner a voter, once it has caught up: a voter that is far
 // behind would make every majority wait for it. It fails with Conflict if node
 // is no member, and with Timeout if it does not catch up in time.
@@ -85,7 +91,7 @@ func (g *Group) Promote(ctx context.Context, node eggs.NodeID) error {
 	defer g.change.Unlock()
 	m := g.members()
 	if slices.Contains(m.voters, node) {
-		return nil
+		return g.confirmMembers(ctx, op)
 	}
 	if !slices.Contains(m.learners, node) {
 		return &eggs.Error{
@@ -93,7 +99,10 @@ func (g *Group) Promote(ctx context.Context, node eggs.NodeID) error {
 			Err: fmt.Errorf("node %s is no member", node),
 		}
 	}
-	for g.lag(node, l) > promoteLag {
+	// The lag alone does not prove that the learner has a replica: the whole log may be shorter than promoteLag, and
+	// its progress may date from an earlier membership. So it must also acknowledge the entry that added it.
+	added := g.raft.LastIndex() // not before that entry
+	for g.matched(node, l.term) < added || g.lag(node, l) > promoteLag {
 		if !g.stillLeads(l) {
 			return g.notLeader(op)
 		}
@@ -124,7 +133,7 @@ func (g *Group) Remove(ctx context.Context, node eggs.NodeID) error {
 	defer g.change.Unlock()
 	m := g.members()
 	if !slices.Contains(m.voters, node) && !slices.Contains(m.learners, node) {
-		return nil
+		return g.confirmMembers(ctx, op)
 	}
 	if slices.Contains(m.voters, node) && len(m.voters) == 1 {
 		return eggs.E(op, eggs.Conflict, "the last voter stays")

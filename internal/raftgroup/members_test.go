@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 )
 
 // A cluster begins as one node and grows: every group gets two more voters,
@@ -211,5 +212,71 @@ func (c *testCluster) sameState() {
 			}
 			c.tb.Fatalf("group %s: replicas differ", g)
 		}
+	}
+}
+
+// A learner without a replica was promoted if the log was short, or if it had been a member earlier in the term. Two
+// such voters left a group without a majority.
+func TestPromoteNeedsReplica(t *testing.T) {
+	c := newTestCluster(t, 3, 1, nil)
+	c.startAll()
+	c.begin()
+	c.writable(wait.Limit)
+	leader := c.leader(0)
+	g, former := leader.host.Group(0), c.nodes[int(leader.id)%len(c.nodes)]
+	wait.Until(t, "the follower has the log", func() bool { return g.Lag(former.id) == 0 })
+	if err := errors.Join(g.Remove(t.Context(), former.id), former.host.Drop(0)); err != nil {
+		t.Fatal(err)
+	}
+	for _, node := range []eggs.NodeID{former.id, 99} {
+		if err := g.AddLearner(t.Context(), node); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		err := g.Promote(ctx, node)
+		cancel()
+		if voters := g.Status().Voters; !errors.Is(err, eggs.Timeout) || len(voters) != 2 {
+			t.Fatalf("Promote(%s) = %v with voters %v, want a timeout and two voters", node, err, voters)
+		}
+	}
+}
+
+// A repeated removal reported success while the first one was not committed. The caller then dropped the replica of a
+// node that the next leader still counted as a voter.
+func TestRepeatedChangeWaitsForCommit(t *testing.T) {
+	c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timers.Silent = wait.Limit })
+	c.startAll()
+	c.begin()
+	c.writable(wait.Limit)
+	leader := c.leader(0)
+	g, follower := leader.host.Group(0), c.nodes[int(leader.id)%len(c.nodes)]
+	c.net.isolate(leader.id, true)
+	defer c.net.isolate(leader.id, false)
+	wait.Until(t, "the removal is in the leader's log", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		return g.Remove(ctx, follower.id) != nil && len(g.Status().Voters) == 2
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := g.Remove(ctx, follower.id); err == nil {
+		t.Error("Remove succeeded without a majority")
+	}
+}
+
+// A suspended replica acknowledges nothing, and catches up after it is resumed.
+func TestSuspend(t *testing.T) {
+	c := newTestCluster(t, 2, 1, nil)
+	c.startAll()
+	c.begin()
+	c.writable(wait.Limit)
+	follower := c.nodes[int(c.leader(0).id)%len(c.nodes)]
+	resume := follower.host.Group(0).Suspend()
+	if err := c.put(0, "k=1", 100*time.Millisecond); err == nil {
+		t.Error("an entry was committed with the acknowledgement of a suspended replica")
+	}
+	resume()
+	if err := c.put(0, "k=2", wait.Limit); err != nil {
+		t.Error(err)
 	}
 }

@@ -141,7 +141,7 @@ func (h *Host) installSnapshot(
 		return nil, err
 	}
 	g := h.Group(f.group)
-	if g == nil {
+	if g == nil || g.suspended.Load() {
 		return nil, errNoReplica
 	}
 	select {
