@@ -34,7 +34,7 @@
 # nodes that can fail together carry one name (default: the node)
 #failure-domain: rack1
 
-# what this node does (default meta,block,upkeep)
+# meta: holds replicas; block: has disks; upkeep: no effect (default meta,block,upkeep)
 #roles: [meta, block, upkeep]
 
 # first node only: voters of each group once there are nodes enough

@@ -33,6 +33,9 @@ file that --config names (listen: …). A flag wins over the environment, that
 over the file, that over what the data folder remembers. --check prints what
 that amounts to, without starting.
 
+A node with the role meta holds replicas of the metadata. The leader of a shard
+always repairs, scrubs and collects for it, with or without the role upkeep.
+
 Exit codes: 0 stopped, 1 failure, 2 usage. A node also ends with 1 when others
 could have taken its leaderships and did not within 10 s of SIGTERM. Nothing is
 lost then, but requests wait until the groups have elected new leaders. Under
@@ -59,7 +62,7 @@ func addFlags(f *pflag.FlagSet) {
 	add("int", "block-services", strconv.Itoa(node.DefaultBlockServices), "disks simulated as folders DATA/blocks/00 …")
 	add("strings", "disk", "", "a real disk, PATH[,class=hdd|flash]; once for each, instead of --block-services")
 	add("string", "failure-domain", "", "nodes that can fail together carry one name (default: the node)")
-	add("string", "roles", "", "what this node does (default meta,block,upkeep)")
+	add("string", "roles", "", "meta: holds replicas; block: has disks; upkeep: no effect (default meta,block,upkeep)")
 	add("int", "replicas", "", fmt.Sprintf("first node only: voters of each group once there are nodes enough "+
 		"(default %d)", node.DefaultReplicas))
 	f.String("restore", "", "make DATA the first node's of a cluster that goes on from this backup, and end; "+

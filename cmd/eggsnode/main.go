@@ -1,5 +1,5 @@
-// Command eggsnode is a server of EggsFS: any mix of the roles meta, block and
-// upkeep. It reads its flags, starts a node, waits for a signal and stops it.
+// Command eggsnode is a server of EggsFS, for metadata, for blocks or for
+// both. It reads its flags, starts a node, waits for a signal and stops it.
 package main
 
 import (

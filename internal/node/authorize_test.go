@@ -19,6 +19,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -99,20 +100,22 @@ func refusedMessages(role auth.Role, t protoreflect.MessageType, rules map[proto
 	return all
 }
 
-// oneNode starts a node that is a cluster by itself.
-func oneNode(t *testing.T) *Node {
+// startNode starts a node that is a cluster by itself, and waits until it is ready.
+func startNode(t *testing.T, cfg Config) *Node {
 	t.Helper()
-	n, err := Start(Config{
-		Data: t.TempDir(), Listen: "127.0.0.1:0", HTTP: "off", BlockServices: 3, Reserve: 1 << 20, BlockTLS: "on",
-	})
+	cfg.Data, cfg.Listen, cfg.HTTP, cfg.Reserve = t.TempDir(), "127.0.0.1:0", "off", 1<<20
+	n, err := Start(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(n.Close)
 	select {
 	case <-n.Ready():
-	case <-time.After(time.Minute):
+	case <-time.After(wait.Limit):
 		t.Fatal(n.Waiting())
+	}
+	if groups := len(n.cdcState.Facts().Groups); groups != eggs.Groups {
+		t.Fatalf("the node is ready with %d of %d groups placed", groups, eggs.Groups)
 	}
 	return n
 }
@@ -133,15 +136,19 @@ func keyFor(t *testing.T, n *Node, role auth.Role, name string) (*auth.Key, stri
 
 // TestRoles asks a real node for all that a reader and a client may not, and then works with their keys as people do.
 func TestRoles(t *testing.T) {
-	n := oneNode(t)
+	n := startNode(t, Config{BlockServices: 3, BlockTLS: "on"})
 	for _, role := range []auth.Role{auth.Reader, auth.Client} {
 		k, _ := keyFor(t, n, role, "asks-as-"+role.String())
 		entry, sum := n.host.Group(0).HashAt()
-		facts := n.cdcState.Facts().Version
+		facts := n.cdcState.Facts()
 		askForbidden(t, n, k)
 		askForbiddenBlocks(t, n, k)
-		if e, s := n.host.Group(0).HashAt(); e != entry || s != sum || n.cdcState.Facts().Version != facts {
-			t.Errorf("a %s has changed something: entry %d, before %d", role, e, entry)
+		if e, s := n.host.Group(0).HashAt(); e != entry || s != sum {
+			t.Errorf("a %s changed shard 0: entry %d with hash %x, before %d with %x", role, e, s, entry, sum)
+		}
+		if now := n.cdcState.Facts(); now.Version != facts.Version {
+			t.Errorf("a %s changed the facts: version %d with %d groups, before %d with %d",
+				role, now.Version, len(now.Groups), facts.Version, len(facts.Groups))
 		}
 	}
 	workWithRoles(t, n)
@@ -299,9 +306,10 @@ func revokeInUse(t *testing.T, n *Node, r *client.Client, file string) {
 		t.Fatal(err)
 	}
 	var err error
-	for end := time.Now().Add(20 * time.Second); err == nil && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	wait.Until(t, "the revoked key is refused", func() bool {
 		_, err = r.Stat(t.Context(), eggs.Root)
-	}
+		return err != nil
+	})
 	if !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), says) {
 		t.Errorf("an open connection: %v", err)
 	}
@@ -315,10 +323,8 @@ func revokeInUse(t *testing.T, n *Node, r *client.Client, file string) {
 	if _, next := keyFor(t, n, auth.Reader, "ci"); os.Rename(next, file) != nil {
 		t.Fatal("the key file is not replaced")
 	}
-	for end := time.Now().Add(20 * time.Second); err != nil && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		_, err = r.Stat(t.Context(), eggs.Root)
-	}
-	if err != nil {
-		t.Errorf("with another key in its file: %v", err)
-	}
+	wait.NoError(t, "the client uses the new key in its file", func() error {
+		_, err := r.Stat(t.Context(), eggs.Root)
+		return err
+	})
 }

@@ -13,13 +13,6 @@ import (
 	"eggsfs/wire"
 )
 
-// Roles of a node, as bits.
-const (
-	RoleMeta   uint32 = 1 // holds replicas of groups
-	RoleBlock  uint32 = 2 // serves blocks
-	RoleUpkeep uint32 = 4 // collects garbage
-)
-
 // Limits and defaults of the configuration.
 const (
 	MaxBlockServices = 100     // simulated disks a node; gossip carries as many
@@ -170,35 +163,6 @@ func checkHostPort(flag, addr string, listens bool) error {
 		return invalid("%s %s: no host", flag, addr)
 	}
 	return nil
-}
-
-// ParseRoles reads "meta,block,upkeep".
-func ParseRoles(s string) (uint32, error) {
-	var roles uint32
-	for _, r := range strings.Split(s, ",") {
-		switch strings.TrimSpace(r) {
-		case "meta":
-			roles |= RoleMeta
-		case "block":
-			roles |= RoleBlock
-		case "upkeep":
-			roles |= RoleUpkeep
-		default:
-			return 0, invalid("--roles %s: %q is none of meta, block, upkeep", s, r)
-		}
-	}
-	return roles, nil
-}
-
-// RolesText is what ParseRoles reads; "" for none.
-func RolesText(roles uint32) string {
-	var names []string
-	for i, name := range []string{"meta", "block", "upkeep"} {
-		if roles&(1<<i) != 0 {
-			names = append(names, name)
-		}
-	}
-	return strings.Join(names, ",")
 }
 
 // ParseDisk reads "PATH[,class=hdd|flash]".

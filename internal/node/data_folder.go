@@ -34,6 +34,9 @@ func (n *Node) takeFolder() error {
 	if err := n.remember(id); err != nil {
 		return err
 	}
+	for _, text := range roleWarnings(id, &n.cfg) {
+		n.events.add("warn", text)
+	}
 	n.identity, n.id = id, id.node()
 	n.version.Store(id.Protocol)
 	if n.key, err = n.takeKey(id); err != nil {

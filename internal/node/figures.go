@@ -28,9 +28,6 @@ func (n *Node) measureSelf(to metrics.Sink) {
 }
 
 func (n *Node) measureUpkeep(to metrics.Sink) {
-	if n.migrator == nil {
-		return
-	}
 	st := n.migrator.Stats()
 	to.Value(metrics.RepairedBlocks, float64(st.Blocks))
 	to.Value(metrics.RepairedBytes, float64(st.Bytes))

@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/internal/testing/whole"
 )
 
@@ -59,10 +61,12 @@ func TestRevokeUnderLoad(t *testing.T) {
 	defer mount.Close()
 	stop, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
-	done := 0
+	defer load.Wait()
+	defer cancel()
+	var done atomic.Int64
 	load.Go(func() {
-		for ; stop.Err() == nil; done++ {
-			name := fmt.Sprint("f", done)
+		for ; stop.Err() == nil; done.Add(1) {
+			name := fmt.Sprint("f", done.Load())
 			w, err := mount.Create(t.Context(), eggs.Root, name, client.CreateOptions{Mode: 0o644})
 			if err == nil {
 				_, err = w.Write([]byte(name))
@@ -84,20 +88,17 @@ func TestRevokeUnderLoad(t *testing.T) {
 		return errors.Is(err, eggs.Permission) && strings.Contains(err.Error(), "the key ci was revoked")
 	}
 	for i, r := range readers {
-		for end := time.Now().Add(30 * time.Second); err == nil && time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		wait.Until(t, "the revoked key is refused", func() bool {
 			_, err = r.NodeStatus(t.Context(), eggs.NodeID(r.Routes().Nodes[i].Id))
-		}
+			return err != nil && !errors.Is(err, eggs.Timeout) // a busy machine exceeds the limit of a status call
+		})
 		if !refused(err) {
 			t.Errorf("an open connection to node %d: %v", i+1, err)
 		}
 		if _, err = open("ci", i+1); !refused(err) {
 			t.Errorf("a new connection to node %d: %v", i+1, err)
 		}
-		err = nil
 	}
-	cancel()
-	load.Wait()
-	if done == 0 {
-		t.Error("the others did nothing meanwhile")
-	}
+	before := done.Load()
+	wait.Until(t, "the client with another key still works", func() bool { return done.Load() > before || t.Failed() })
 }

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/internal/testing/whole"
 )
 
@@ -105,6 +106,8 @@ func TestRotateUnderLoad(t *testing.T) {
 	must(err)
 	stop, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
+	defer load.Wait()
+	defer cancel()
 	var done atomic.Int64
 	for name, data := range map[string][]byte{"small": small, "large": large} {
 		load.Go(func() {
@@ -134,9 +137,7 @@ func TestRotateUnderLoad(t *testing.T) {
 	_, err = operator.RotateKey(t.Context(), true)
 	must(err)
 	before := done.Load()
-	for end := time.Now().Add(time.Minute); done.Load() < before+10 && time.Now().Before(end); {
-		time.Sleep(10 * time.Millisecond)
-	}
+	wait.Until(t, "ten files are written with the new key", func() bool { return done.Load() >= before+10 || t.Failed() })
 	cancel()
 	load.Wait()
 	_, err = long.Write(large)

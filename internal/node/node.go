@@ -59,7 +59,7 @@ type Node struct {
 	holders     lease.Streams // of leases
 	hosting     chan struct{} // holds a token while replicas come or go
 	web         *web.Server
-	migrator    *repair.Migrator // nil without that role
+	migrator    *repair.Migrator
 	scrubber    atomic.Pointer[repair.Scrubber]
 	usage       atomic.Pointer[usage.Reporter]
 	requests    requests
@@ -115,6 +115,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.learnCluster, // a joining node asks a seed which cluster it is
 		n.openClient,   // our own way to the cluster, ourselves included
 		n.openStores,
+		n.openMigrator,
 		n.openGossip,
 		n.serve, // from here on others can ask
 		n.openWeb,
@@ -129,14 +130,13 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.Close()
 		return nil, ctx.Err()
 	}
-	n.makeMigrator()
 	n.background(n.watchClocks)
 	close(n.serving)
 	n.background(n.watchMembers)
 	n.background(n.enrol)
 	n.background(n.collect)
 	n.background(n.reportUsage)
-	n.background(n.repair)
+	n.background(n.migrator.Run)
 	n.background(n.scrub)
 	n.background(n.retire)
 	n.background(n.watchReady)

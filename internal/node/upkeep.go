@@ -10,6 +10,9 @@ import (
 	"eggsfs/wire"
 )
 
+// Upkeep is garbage collection, usage reports, repair and scrubbing. Only a shard's leader does them for the shard, so
+// they run on every node, whatever its roles.
+
 // leads reports whether this node leads a shard's group, as far as it knows.
 func (n *Node) leads(s eggs.ShardID) bool {
 	g := n.host.Group(s.Group())
@@ -18,9 +21,6 @@ func (n *Node) leads(s eggs.ShardID) bool {
 
 // collect runs the collector on the shards that this node leads.
 func (n *Node) collect(ctx context.Context) {
-	if n.identity.Roles&RoleUpkeep == 0 {
-		return
-	}
 	gc.NewCollector(gc.Config{
 		Client: n.client, Interval: n.cfg.GCInterval, Logger: n.log, Event: n.events.add,
 		Leads: func(s eggs.ShardID) bool { return n.leads(s) && !n.clockVerdict().pauses() },
@@ -30,9 +30,6 @@ func (n *Node) collect(ctx context.Context) {
 
 // reportUsage reports the usage of directories to their parents, for the shards that this node leads.
 func (n *Node) reportUsage(ctx context.Context) {
-	if n.identity.Roles&RoleUpkeep == 0 {
-		return
-	}
 	u := usage.NewReporter(usage.Config{
 		Client: n.client, Logger: n.log,
 		Changed: func(s eggs.ShardID) bool {
@@ -44,11 +41,8 @@ func (n *Node) reportUsage(ctx context.Context) {
 	u.Run(ctx)
 }
 
-// makeMigrator makes the migrator, which repairs blocks, if this node has the role.
-func (n *Node) makeMigrator() {
-	if n.identity.Roles&RoleUpkeep == 0 {
-		return
-	}
+// openMigrator makes the migrator, which repairs blocks.
+func (n *Node) openMigrator() error {
 	n.migrator = repair.NewMigrator(repair.MigratorConfig{
 		Client: n.client, Rate: n.cfg.RepairRate, Logger: n.log, Event: n.events.add,
 		Leads: n.leads, Facts: n.router.Facts,
@@ -59,23 +53,14 @@ func (n *Node) makeMigrator() {
 			return nil
 		},
 	})
+	return nil
 }
 
 // scrub verifies the blocks of the shards that this node leads, slowly.
 func (n *Node) scrub(ctx context.Context) {
-	if n.migrator == nil {
-		return
-	}
 	s := repair.NewScrubber(repair.ScrubberConfig{
 		Client: n.client, Rate: n.cfg.ScrubRate, Logger: n.log, Leads: n.leads, Bad: n.migrator.Report,
 	})
 	n.scrubber.Store(s)
 	s.Run(ctx)
-}
-
-// repair runs the migrator on the shards that this node leads.
-func (n *Node) repair(ctx context.Context) {
-	if n.migrator != nil {
-		n.migrator.Run(ctx)
-	}
 }
