@@ -25,6 +25,7 @@ type diagnosis struct {
 	answers map[uint64]*wire.NodeStatus
 	servers map[uint64]uint64             // by disk: the node that serves it
 	gossip  map[uint64]*wire.MemberStatus // silent nodes, as the others see them
+	lacking map[uint32][]uint64           // by group: the voters that answer and have no replica
 }
 
 // run fills in Problems, Health and the actual leaders. It is the only place that decides what is a problem. Each
@@ -34,6 +35,7 @@ func (e *diagnosis) run() {
 	e.Routes = e.actualRoutes()
 	e.Problems = nil
 	needed := e.stuckGroups()
+	e.missingReplicas()
 	e.silentNodes(needed)
 	e.blockedUDP()
 	e.leavingNodes()
@@ -86,6 +88,7 @@ func (e *diagnosis) index() {
 			}
 		}
 	}
+	e.lacking = e.votersWithoutReplica()
 }
 
 // replicas says who votes in which group. It goes by the facts, or by the replicas themselves where a node that has
@@ -160,10 +163,11 @@ func (s *ClusterStatus) leaderless() int {
 func (e *diagnosis) stuckGroups() (needed map[uint64]bool) {
 	needed = make(map[uint64]bool)
 	e.stuck = 0
+	lost := 0 // groups that no start of a node helps; missingReplicas reports them
 	for _, g := range e.replicas() {
 		up := 0
 		for _, v := range g.Voters {
-			if e.up(v) {
+			if e.up(v) && !slices.Contains(e.lacking[g.Group], v) {
 				up++
 			}
 		}
@@ -172,17 +176,22 @@ func (e *diagnosis) stuckGroups() (needed map[uint64]bool) {
 		}
 		e.stuck++
 		e.Routes.Leaders[g.Group%eggs.Groups] = 0 // it may not know yet that it leads no more
+		if e.lostMajority(g) {
+			lost++
+			continue
+		}
 		for _, v := range g.Voters {
 			if !e.up(v) {
 				needed[v] = true
 			}
 		}
 	}
-	if e.stuck > 0 {
+	if e.stuck > lost {
 		e.problem(true, "they serve again when enough of their nodes do: start "+e.nodeNames(needed)+
 			"; what no majority has can't be replaced, so declare none of them lost",
-			"%d of %d groups have no majority of their replicas up, and can't be read or written", e.stuck, eggs.Groups)
-	} else if n := e.leaderless(); n > 0 {
+			"%d of %d groups have no majority of their replicas up, and can't be read or written",
+			e.stuck-lost, eggs.Groups)
+	} else if n := e.leaderless() - lost; n > 0 {
 		e.problem(true, "their replicas elect one within seconds", "%d of %d groups have no leader", n, eggs.Groups)
 	}
 	return needed
@@ -332,7 +341,8 @@ func (e *diagnosis) leavingNodes() {
 // derivedProblems are the sentences of nodes that this package finds itself. Nodes say them for /api/node and for older
 // commands.
 var derivedProblems = regexp.MustCompile(`^node \S+ \(\S*\) is down since|^\d+ groups .*(no majority|fewer replicas)|` +
-	`^node \S+ (is lost|can't drain)|^disk .* of node \S+ (does not serve|was retired)`)
+	`^node \S+ (is lost|can't drain)|^disk .* of node \S+ (does not serve|was retired)|` +
+	`^node \S+ is not ready: group \S+ (has this node as a voter, but|is not open yet)`)
 
 // nodeProblems adds what only a node itself can tell, such as that it is not ready.
 func (e *diagnosis) nodeProblems() {

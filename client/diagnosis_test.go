@@ -82,6 +82,14 @@ func (s scene) kill(nodes ...int) {
 	}
 }
 
+// dropReplicas deletes a node's replicas of some groups. The node then reports that it is not ready.
+func (s scene) dropReplicas(node int, groups ...uint32) {
+	st := s.Nodes[node-1]
+	st.Groups = slices.DeleteFunc(st.Groups, func(g *wire.GroupStatus) bool { return slices.Contains(groups, g.Group) })
+	st.Problems = []*wire.Problem{{What: fmt.Sprintf(
+		"node %s is not ready: group %d has this node as a voter, but its replica is missing", shortID(st.Id), groups[0])}}
+}
+
 func (s scene) disk(n, d int) *wire.DiskStatus { return s.Nodes[n-1].Disks[d] }
 func (s scene) lose(n, d int) {
 	s.Nodes[n-1].Disks = slices.Delete(s.Nodes[n-1].Disks, d, d+1)
@@ -122,6 +130,30 @@ func TestDiagnosis(t *testing.T) {
 			}
 			s.Routes.Nodes, s.Silent = s.Routes.Nodes[:1], nil
 		}, Unavailable, []string{"257 of 257 groups have no majority → start node 00000002, node 00000003;"}},
+		{"a voter has no replica", 3, func(s scene) { s.dropReplicas(3, 0, 4) }, Degraded, []string{
+			"2 groups have a voter without a replica: node 00000003 lacks 0, 4 → the coordinator removes these voters",
+		}},
+		{"most voters have no replica", 3, func(s scene) {
+			s.dropReplicas(2, 0)
+			s.dropReplicas(3, 0, 4)
+		}, Unavailable, []string{
+			"1 group has no majority, because voters have no replica: node 00000002 lacks 0; node 00000003 lacks 0 → " +
+				"replica-missing.md",
+			"1 group has a voter without a replica: node 00000003 lacks 4",
+		}},
+		{"one voter has no replica, and another is down", 3, func(s scene) {
+			s.dropReplicas(2, 0)
+			s.kill(3)
+		}, Unavailable, []string{
+			"1 of 257 groups have no majority → start node 00000003 at 10.0.0.3:3447;",
+			"1 group has a voter without a replica: node 00000002 lacks 0",
+			"node 00000003 → start it: groups wait for it",
+		}},
+		{"a node answered before a replica moved to it", 3, func(s scene) {
+			s.dropReplicas(3, 0)
+			s.Nodes[2].Problems = nil
+			s.Nodes[2].Facts = &wire.Facts{Version: 8, Groups: []*wire.PutReplicas{{Voters: []uint64{id(1), id(2)}}}}
+		}, Healthy, nil},
 		{"a group elects", 3, func(s scene) {
 			for _, n := range s.Nodes {
 				n.Groups[7].State, n.Groups[7].Leader = "candidate", 0

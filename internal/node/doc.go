@@ -5,6 +5,7 @@
 // Other packages decide about files, blocks and groups. What this one decides for the cluster is where things are:
 //
 //	plan.go    which nodes hold which replicas; placer.go carries that out, where the CDC leads
+//	hosting.go when a node may start or delete a replica
 //	choose.go  which disks get the blocks of a new span
 //	retire.go  when a silent disk is given up
 //

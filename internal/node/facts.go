@@ -48,10 +48,15 @@ func recordOf(f *wire.Facts, group uint32) *wire.PutReplicas {
 	return f.Groups[i]
 }
 
+// names reports whether a group's record names a node.
+func names(g *wire.PutReplicas, node uint64) bool {
+	return slices.Contains(g.Voters, node) || slices.Contains(g.Learners, node) || slices.Contains(g.Leaving, node)
+}
+
 // holdings counts the groups whose record names a node.
 func holdings(f *wire.Facts, node uint64) (count int) {
 	for _, g := range f.GetGroups() {
-		if slices.Contains(g.Voters, node) || slices.Contains(g.Learners, node) || slices.Contains(g.Leaving, node) {
+		if names(g, node) {
 			count++
 		}
 	}

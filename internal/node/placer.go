@@ -33,7 +33,7 @@ const (
 //	a voter; remove leaving members from the group; record that; drop their replicas
 //
 // The next placer can repeat each step, and finds all that it needs in the record. A crash may leave a group with other
-// members than recorded, or a replica that no record names. audit finds both.
+// members than recorded, or a replica that no record names. audit finds both, and voters without a replica.
 type placer struct {
 	n   *Node
 	ctx context.Context
@@ -41,10 +41,10 @@ type placer struct {
 	wake chan struct{} // holds a token when there may be something to do
 
 	mu         sync.Mutex
-	busy       map[uint32]bool        // groups whose record is being executed
-	hosting    map[uint64]bool        // nodes that are being asked to host replicas
-	hosts      map[hostedReplica]bool // replicas that their nodes host
-	moved      int                    // replicas placed since the last event
+	busy       map[uint32]bool          // groups whose record is being executed
+	hosting    map[uint64]bool          // nodes that are being asked to host replicas
+	hosts      map[hostedReplica]uint64 // version of the facts at which a node agreed to host a replica
+	moved      int                      // replicas placed since the last event
 	since      time.Time
 	audited    time.Time
 	mismatched map[uint32]string // what the last audit found, by group
@@ -70,7 +70,7 @@ func (n *Node) placeReplicas(ctx context.Context) {
 	}
 	p := &placer{
 		n: n, ctx: ctx, wake: make(chan struct{}, 1), busy: map[uint32]bool{}, hosting: map[uint64]bool{},
-		hosts: map[hostedReplica]bool{}, mismatched: map[uint32]string{}, audited: time.Now(),
+		hosts: map[hostedReplica]uint64{}, mismatched: map[uint32]string{}, audited: time.Now(),
 	}
 	for ctx.Err() == nil {
 		changed := n.cdcState.FactsChanged()
@@ -119,7 +119,7 @@ func (p *placer) round() error {
 	}
 	facts = n.cdcState.Facts()
 	p.start(facts, alive)
-	if err := p.markPlaced(facts, alive); err != nil {
+	if err := p.markPlaced(placedNodes(planned, facts, alive)); err != nil {
 		return err
 	}
 	if err := p.removeLost(facts); err != nil {
@@ -192,16 +192,13 @@ func (p *placer) start(facts *wire.Facts, alive map[uint64]bool) {
 		if p.busy[g.Group] {
 			continue
 		}
-		hosted := true
-		for _, l := range g.Learners {
-			if !p.hosts[hostedReplica{l, g.Group}] {
-				hosted = false
-				if alive[l] && !p.hosting[l] {
-					ask[l] = append(ask[l], g.Group)
-				}
+		unhosted := p.unhosted(g)
+		for _, l := range unhosted {
+			if alive[l] && !p.hosting[l] {
+				ask[l] = append(ask[l], g.Group)
 			}
 		}
-		if !hosted || len(p.busy) >= placeAtOnce {
+		if len(unhosted) > 0 || len(p.busy) >= placeAtOnce {
 			continue
 		}
 		p.busy[g.Group] = true
@@ -218,14 +215,17 @@ func (p *placer) start(facts *wire.Facts, alive map[uint64]bool) {
 	}
 }
 
+// unhosted returns the learners of a record that must be asked to host their replica. An answer from before the record
+// does not count: the node may have dropped the replica since. The caller holds mu.
+func (p *placer) unhosted(g *wire.PutReplicas) []uint64 {
+	return slices.DeleteFunc(slices.Clone(g.Learners), func(l uint64) bool {
+		return p.hosts[hostedReplica{l, g.Group}] >= g.Version
+	})
+}
+
 // host asks one node to host replicas.
 func (p *placer) host(node uint64, groups []uint32, version uint64) {
-	reply := &wire.HostGroupReply{}
-	req := &wire.HostGroup{Groups: groups, Version: version}
-	err := p.n.callNode(p.ctx, eggs.NodeID(node), wire.MethodHostGroup, req, reply)
-	if err == nil {
-		err = reply.Error.AsError()
-	}
+	err := p.askHost(node, &wire.HostGroup{Groups: groups, Version: version})
 	if err != nil && p.ctx.Err() == nil {
 		p.n.log.Warn("a node does not host replicas", "node", eggs.NodeID(node), "err", err)
 		time.Sleep(placePause)
@@ -235,10 +235,19 @@ func (p *placer) host(node uint64, groups []uint32, version uint64) {
 	delete(p.hosting, node)
 	if err == nil {
 		for _, g := range groups {
-			p.hosts[hostedReplica{node, g}] = true
+			p.hosts[hostedReplica{node, g}] = version
 		}
 		p.notify()
 	}
+}
+
+// askHost asks a node to start or drop replicas.
+func (p *placer) askHost(node uint64, req *wire.HostGroup) error {
+	reply := &wire.HostGroupReply{}
+	if err := p.n.callNode(p.ctx, eggs.NodeID(node), wire.MethodHostGroup, req, reply); err != nil {
+		return err
+	}
+	return reply.Error.AsError()
 }
 
 func (p *placer) notify() {
@@ -312,8 +321,8 @@ func (p *placer) execute(ctx context.Context, g *wire.PutReplicas) error {
 	if err := p.record(next); err != nil {
 		return err
 	}
-	if p.recorded(next) != nil {
-		p.drop(g.Leaving, g.Group)
+	if now := p.recorded(next); now != nil {
+		p.drop(g.Leaving, now)
 	}
 	return nil
 }
@@ -339,20 +348,15 @@ func (p *placer) recorded(want *wire.PutReplicas) *wire.PutReplicas {
 
 // drop has nodes delete a replica that was removed from its group. If a node does not answer, a later audit asks it
 // again.
-func (p *placer) drop(nodes []uint64, group uint32) {
-	alive, version := p.n.aliveNodes(), p.n.cdcState.Facts().Version
+func (p *placer) drop(nodes []uint64, g *wire.PutReplicas) {
+	alive := p.n.aliveNodes()
 	for _, id := range nodes {
 		if !alive[id] {
 			continue
 		}
-		reply := &wire.HostGroupReply{}
-		req := &wire.HostGroup{Groups: []uint32{group}, Drop: true, Version: version}
-		err := p.n.callNode(p.ctx, eggs.NodeID(id), wire.MethodHostGroup, req, reply)
-		if err == nil {
-			err = reply.Error.AsError()
-		}
+		err := p.askHost(id, &wire.HostGroup{Groups: []uint32{g.Group}, Drop: true, Version: g.Version})
 		if err != nil && p.ctx.Err() == nil {
-			p.n.log.Info("a replica is not dropped yet", "node", eggs.NodeID(id), "group", eggs.GroupID(group),
+			p.n.log.Info("a replica is not dropped yet", "node", eggs.NodeID(id), "group", eggs.GroupID(g.Group),
 				"err", err)
 		}
 	}
@@ -398,20 +402,28 @@ func (p *placer) askLeader(ctx context.Context, group uint32, member uint64, cha
 	}
 }
 
-// markPlaced records which nodes have all replicas that they are to have. They are ready then.
-func (p *placer) markPlaced(facts *wire.Facts, alive map[uint64]bool) error {
+// placedNodes returns the nodes that have just received all their replicas. planned are the facts that the planner
+// saw, and now those with its decisions. A node that enrolled in between has no learners yet, and is not placed.
+func placedNodes(planned, now *wire.Facts, alive map[uint64]bool) (placed []uint64) {
 	learns := map[uint64]bool{}
-	for _, g := range facts.Groups {
+	for _, g := range now.Groups {
 		for _, l := range g.Learners {
 			learns[l] = true
 		}
 	}
-	for _, x := range facts.Nodes {
-		if x.Placed || x.Removed || x.Lost || !alive[x.Id] || learns[x.Id] {
-			continue
+	for _, x := range planned.Nodes {
+		if !x.Placed && !x.Removed && !x.Lost && alive[x.Id] && !learns[x.Id] {
+			placed = append(placed, x.Id)
 		}
+	}
+	return placed
+}
+
+// markPlaced records that nodes have all their replicas. They are ready then.
+func (p *placer) markPlaced(nodes []uint64) error {
+	for _, id := range nodes {
 		if err := p.n.record(p.ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
-			Node: &wire.NodeFact{Id: x.Id, Placed: true}, Mask: 2,
+			Node: &wire.NodeFact{Id: id, Placed: true}, Mask: 2,
 		}}}); err != nil {
 			return err
 		}

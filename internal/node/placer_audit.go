@@ -1,40 +1,36 @@
 package node
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
-const auditAsk = 2 * time.Second // for one node's status
-
-// audit compares the records with what the nodes hold. A late request of a deposed placer may leave a group with other
-// members than recorded, or a node with a replica that no record names. If two audits see the same members, these are
-// recorded as they are, and the planner goes on from there. The replicas are dropped.
+// audit compares the records with what the nodes hold, and corrects the differences. facts must be older than the
+// nodes' answers.
 func (p *placer) audit(facts *wire.Facts, alive map[uint64]bool) error {
-	all := p.statuses(alive)
-	leads := map[uint32]*wire.GroupStatus{}
-	stray := map[uint64][]uint32{}
+	all := p.n.statuses(p.ctx, alive)
+	leaders := leaderViews(all)
+	err := errors.Join(p.recordRealMembers(facts, leaders), p.restoreVoters(facts, all, leaders))
 	for _, st := range all {
-		for _, g := range st.Groups {
-			if l := leads[g.Group]; g.State == "leader" && (l == nil || l.Term < g.Term) {
-				leads[g.Group] = g
-			}
-			r := recordOf(facts, g.Group)
-			if r != nil && !slices.Contains(r.Voters, st.Id) && !slices.Contains(r.Learners, st.Id) &&
-				!slices.Contains(r.Leaving, st.Id) {
-				stray[st.Id] = append(stray[st.Id], g.Group)
-			}
+		if groups := strayReplicas(facts, st, leaders); len(groups) > 0 {
+			err := p.askHost(st.Id, &wire.HostGroup{Groups: groups, Drop: true, Version: facts.Version})
+			p.n.log.Info("replicas that no record names are dropped", "node", eggs.NodeID(st.Id),
+				"groups", len(groups), "err", err)
 		}
 	}
+	return err
+}
+
+// recordRealMembers finds groups with other members than recorded, which a late request of a deposed placer can cause.
+// If two audits see the same members, these are recorded as they are, and the planner goes on from there.
+func (p *placer) recordRealMembers(facts *wire.Facts, leaders map[uint32]*wire.GroupStatus) (errs error) {
 	busy, mismatched := p.busyGroups(), map[uint32]string{}
-	var errs error
 	for _, r := range facts.Groups {
-		l := leads[r.Group]
+		l := leaders[r.Group]
 		if l == nil || busy[r.Group] || len(r.Learners)+len(r.Leaving) > 0 {
 			continue
 		}
@@ -52,17 +48,19 @@ func (p *placer) audit(facts *wire.Facts, alive map[uint64]bool) error {
 		}
 	}
 	p.mismatched = mismatched
-	for node, groups := range stray {
-		reply := &wire.HostGroupReply{}
-		req := &wire.HostGroup{Groups: groups, Drop: true, Version: facts.Version}
-		err := p.n.callNode(p.ctx, eggs.NodeID(node), wire.MethodHostGroup, req, reply)
-		if err == nil {
-			err = reply.Error.AsError()
-		}
-		p.n.log.Info("replicas that no record names are dropped", "node", eggs.NodeID(node), "groups", len(groups),
-			"err", err)
-	}
 	return errs
+}
+
+// strayReplicas returns the groups of which a node has a replica, although neither the record nor the leader names it.
+// Nodes check that themselves, but those of older releases do not.
+func strayReplicas(facts *wire.Facts, st *wire.NodeStatus, leaders map[uint32]*wire.GroupStatus) (groups []uint32) {
+	for _, g := range st.Groups {
+		r := recordOf(facts, g.Group)
+		if r != nil && !names(r, st.Id) && checkRemoved(st.Id, g, leaders[g.Group]) == nil {
+			groups = append(groups, g.Group)
+		}
+	}
+	return groups
 }
 
 // realMembers returns a record of the members that a group's leader reports, nil when they are as recorded.
@@ -86,30 +84,4 @@ func realMembers(facts *wire.Facts, r *wire.PutReplicas, l *wire.GroupStatus) *w
 		real.Leader = r.Leader
 	}
 	return real
-}
-
-// statuses asks all nodes that are up. It leaves out those that do not answer in time.
-func (p *placer) statuses(alive map[uint64]bool) []*wire.NodeStatus {
-	var ids []eggs.NodeID
-	for id, up := range alive {
-		if up {
-			ids = append(ids, eggs.NodeID(id))
-		}
-	}
-	answers := make(chan *wire.NodeStatus, len(ids))
-	_ = forEach(ids, func(id eggs.NodeID) error {
-		ctx, cancel := context.WithTimeout(p.ctx, auditAsk)
-		defer cancel()
-		st := &wire.NodeStatus{}
-		if err := p.n.callNode(ctx, id, wire.MethodNodeStatus, &wire.GetNodeStatus{}, st); err == nil {
-			answers <- st
-		}
-		return nil
-	})
-	close(answers)
-	var all []*wire.NodeStatus
-	for st := range answers {
-		all = append(all, st)
-	}
-	return all
 }

@@ -83,14 +83,72 @@ func TestRemovedFromCluster(t *testing.T) {
 	}
 }
 
-// TestLateDrop: a drop that was decided before the replica was last hosted is refused. It would make a voter forget its
-// votes.
-func TestLateDrop(t *testing.T) {
-	n := &Node{identity: &identity{Groups: []int{3}, Hosted: map[int]uint64{3: 20}}, hosting: make(chan struct{}, 1)}
-	for _, version := range []uint64{0, 19, 20} {
-		err := n.hostGroups(t.Context(), &wire.HostGroup{Groups: []uint32{3}, Drop: true, Version: version})
-		if eggs.KindOf(err) != eggs.Stale || !slices.Equal(n.identity.Groups, []int{3}) {
-			t.Errorf("a drop of version %d: %v, groups %v", version, err, n.identity.Groups)
+// TestPlacedNodes: a node that enrolled while the planner ran was marked as placed, since no record had it as a learner
+// yet. It then reported that it was ready, before it had any replica.
+func TestPlacedNodes(t *testing.T) {
+	planned := &wire.Facts{Nodes: []*wire.NodeFact{{Id: 1}, {Id: 2}}}
+	now := &wire.Facts{
+		Nodes:  []*wire.NodeFact{{Id: 1}, {Id: 2}, {Id: 3}},
+		Groups: []*wire.PutReplicas{{Voters: []uint64{1}, Learners: []uint64{2}}},
+	}
+	if got := placedNodes(planned, now, map[uint64]bool{1: true, 2: true, 3: true}); !slices.Equal(got, []uint64{1}) {
+		t.Errorf("placed nodes are %v, want only node 1", got)
+	}
+}
+
+// TestLearnerIsHostedAgain: a learner that was cancelled and then chosen again was not asked to host its replica again.
+func TestLearnerIsHostedAgain(t *testing.T) {
+	p := &placer{hosts: map[hostedReplica]uint64{{node: 2, group: 7}: 10, {node: 3, group: 7}: 12}}
+	got := p.unhosted(&wire.PutReplicas{Group: 7, Learners: []uint64{2, 3, 4}, Version: 12})
+	if !slices.Equal(got, []uint64{2, 4}) {
+		t.Errorf("learners to ask are %v, want 2 and 4", got)
+	}
+}
+
+// TestStrayReplicas: the audit drops a replica only if the group's leader agrees with the record.
+func TestStrayReplicas(t *testing.T) {
+	facts, st := &wire.Facts{}, &wire.NodeStatus{Id: 2}
+	for g := range uint32(6) {
+		facts.Groups = append(facts.Groups, &wire.PutReplicas{Group: g, Voters: []uint64{1}})
+		st.Groups = append(st.Groups, &wire.GroupStatus{Group: g, Committed: 10})
+	}
+	facts.Groups[1].Learners = []uint64{2}
+	leaders := map[uint32]*wire.GroupStatus{ // group 5 has no leader
+		0: {Voters: []uint64{1}, Committed: 11},
+		1: {Voters: []uint64{1}, Committed: 11},
+		2: {Voters: []uint64{1, 2}, Committed: 11},
+		3: {Voters: []uint64{1}, Learners: []uint64{2}, Committed: 11},
+		4: {Voters: []uint64{1}, Committed: 9}, // deposed
+	}
+	if got := strayReplicas(facts, st, leaders); !slices.Equal(got, []uint32{0}) {
+		t.Errorf("stray replicas are %v, want only group 0", got)
+	}
+}
+
+// TestTieBreaker: a voter gets an empty replica only if no election with its vote can lose a committed entry.
+func TestTieBreaker(t *testing.T) {
+	type views = map[uint64]*wire.GroupStatus
+	of := func(voters ...uint64) *wire.GroupStatus { return &wire.GroupStatus{Voters: voters} }
+	three, four := of(1, 2, 3), of(1, 2, 3, 4)
+	facts := &wire.Facts{Nodes: []*wire.NodeFact{{Id: 1}, {Id: 2}, {Id: 3}, {Id: 4}, {Id: 5}, {Id: 6, Removed: true}}}
+	for _, c := range []struct {
+		name   string
+		voters []uint64
+		views  views
+		want   uint64
+	}{
+		{"two of four are missing", []uint64{4, 3, 2, 1}, views{1: four, 2: four, 3: nil, 4: nil, 5: nil}, 3},
+		{"a learner waits", four.Voters, views{1: four, 2: four, 3: nil, 4: nil, 5: of()}, 3},
+		{"one of them has its empty replica", four.Voters, views{1: four, 2: four, 3: of(), 4: nil, 5: nil}, 0},
+		{"one of three is missing", three.Voters, views{1: three, 2: three, 3: nil, 4: nil, 5: nil}, 0},
+		{"two of three are missing", three.Voters, views{1: three, 2: nil, 3: nil, 4: nil, 5: nil}, 0},
+		{"a survivor is empty", four.Voters, views{1: four, 2: of(), 3: nil, 4: nil, 5: nil}, 0},
+		{"the survivors disagree", four.Voters, views{1: four, 2: three, 3: nil, 4: nil, 5: nil}, 0},
+		{"a former voter could be elected", four.Voters, views{1: four, 2: four, 3: nil, 4: nil, 5: of(1, 3, 5)}, 0},
+		{"a node does not answer", four.Voters, views{1: four, 2: four, 3: nil, 4: nil}, 0},
+	} {
+		if got := tieBreaker(facts, &wire.PutReplicas{Voters: c.voters}, c.views); got != c.want {
+			t.Errorf("%s: got node %d, want %d", c.name, got, c.want)
 		}
 	}
 }

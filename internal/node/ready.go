@@ -134,7 +134,7 @@ func (n *Node) waitingFor(g *wire.PutReplicas) string {
 		}
 		here := n.host.Group(id)
 		if here == nil {
-			return fmt.Sprintf("group %s is not open yet", id)
+			return fmt.Sprintf("group %s has this node as a voter, but its replica is missing", id)
 		}
 		if st := here.Status(); st.Leader == 0 {
 			return fmt.Sprintf("group %s has no leader", id)

@@ -2,9 +2,7 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"eggsfs/eggs"
@@ -200,85 +198,6 @@ func (n *Node) watchRecalls(ctx context.Context, body []byte, _ *wire.Hello, sen
 		return &eggs.Error{Op: "node.WatchRecalls", Kind: eggs.Invalid, Err: err}
 	}
 	return n.holders.Serve(ctx, q.Holder, send)
-}
-
-// hostGroups starts or drops replicas here, durably, for one caller at a time. Other requests go on meanwhile: a
-// replica may take seconds to close when other nodes do not answer.
-func (n *Node) hostGroups(ctx context.Context, r *wire.HostGroup) error {
-	select {
-	case n.hosting <- struct{}{}:
-		defer func() { <-n.hosting }()
-	case <-ctx.Done():
-		return &eggs.Error{Op: "node.HostGroup", Kind: eggs.Busy, Err: ctx.Err()}
-	}
-	add, drop, err := n.toHost(r)
-	if err != nil {
-		return err
-	}
-	gone := make([]int, 0, len(drop))
-	for _, g := range drop {
-		// One that is not there was dropped by an earlier call that failed later.
-		if err = n.dropGroup(eggs.GroupID(g)); err != nil && eggs.KindOf(err) != eggs.NotExist {
-			break
-		}
-		gone, err = append(gone, g), nil
-	}
-	if err = errors.Join(err, n.rememberGroups(add, gone)); err != nil {
-		return err
-	}
-	return n.addGroups(add)
-}
-
-// toHost returns the replicas that a request starts and drops. It refuses a drop that was decided before the replica
-// was last hosted. Such a request comes from a deposed placer, and would make a voter forget its votes.
-func (n *Node) toHost(r *wire.HostGroup) (add, drop []int, err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.identity.Hosted == nil {
-		n.identity.Hosted = map[int]uint64{}
-	}
-	for _, g := range r.Groups {
-		g := int(g)
-		held := slices.Contains(n.identity.Groups, g)
-		switch {
-		case g >= eggs.Groups:
-			text := fmt.Sprintf("group %d: there are %d", g, eggs.Groups)
-			return nil, nil, eggs.E("node.HostGroup", eggs.Invalid, text)
-		case r.Drop && r.Version <= n.identity.Hosted[g]:
-			return nil, nil, &eggs.Error{
-				Op: "node.HostGroup", Name: "group " + eggs.GroupID(g).String(), Kind: eggs.Stale,
-				Err: fmt.Errorf("a drop decided at version %d, hosted at %d", r.Version, n.identity.Hosted[g]),
-			}
-		case r.Drop && held && !slices.Contains(drop, g):
-			drop = append(drop, g)
-		case !r.Drop:
-			if !held && !slices.Contains(add, g) {
-				add = append(add, g)
-			}
-			n.identity.Hosted[g] = max(n.identity.Hosted[g], r.Version)
-		}
-	}
-	return add, drop, nil
-}
-
-// rememberGroups writes into node.json which replicas this node has.
-func (n *Node) rememberGroups(add, gone []int) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	held := slices.Concat(n.identity.Groups, add)
-	held = slices.DeleteFunc(held, func(g int) bool { return slices.Contains(gone, g) })
-	slices.Sort(held)
-	n.identity.Groups = held
-	return n.identity.save(n.cfg.Data)
-}
-
-func (n *Node) dropGroup(g eggs.GroupID) error {
-	if g == eggs.CDCGroup {
-		n.cdc.Store(nil)
-	} else {
-		n.shards[g].Store(nil)
-	}
-	return n.host.Drop(g)
 }
 
 // changeMembers changes the members of a group that this node leads.

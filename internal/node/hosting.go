@@ -1,0 +1,168 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// hostGroups starts or drops replicas here, durably, for one caller at a time. Other requests go on meanwhile: a
+// replica may take seconds to close when other nodes do not answer.
+func (n *Node) hostGroups(ctx context.Context, r *wire.HostGroup) error {
+	select {
+	case n.hosting <- struct{}{}:
+		defer func() { <-n.hosting }()
+	case <-ctx.Done():
+		return &eggs.Error{Op: "node.HostGroup", Kind: eggs.Busy, Err: ctx.Err()}
+	}
+	add, drop, err := n.toHost(r, n.router.Facts())
+	if err != nil {
+		return err
+	}
+	drop, resume, refused := n.releasable(ctx, drop)
+	defer resume()
+	gone := make([]int, 0, len(drop))
+	for _, g := range drop {
+		if err = n.dropGroup(eggs.GroupID(g)); err != nil && eggs.KindOf(err) != eggs.NotExist {
+			break
+		}
+		gone, err = append(gone, g), nil
+	}
+	if err = errors.Join(err, n.rememberGroups(add, gone)); err != nil {
+		return err
+	}
+	return errors.Join(refused, n.addGroups(add))
+}
+
+// toHost returns the replicas that a request starts and drops. It refuses late requests: a drop that was decided before
+// the replica was last hosted, and a start that would give a voter an empty replica and so erase its votes.
+func (n *Node) toHost(r *wire.HostGroup, facts *wire.Facts) (add, drop []int, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.identity.Hosted == nil {
+		n.identity.Hosted = map[int]uint64{}
+	}
+	for _, g := range r.Groups {
+		g := int(g)
+		held, record := slices.Contains(n.identity.Groups, g), recordOf(facts, uint32(g))
+		switch {
+		case g >= eggs.Groups:
+			text := fmt.Sprintf("group %d: there are %d", g, eggs.Groups)
+			return nil, nil, eggs.E("node.HostGroup", eggs.Invalid, text)
+		case r.Drop && r.Version <= n.identity.Hosted[g]:
+			return nil, nil, &eggs.Error{
+				Op: "node.HostGroup", Name: "group " + eggs.GroupID(g).String(), Kind: eggs.Stale,
+				Err: fmt.Errorf("a drop decided at version %d, hosted at %d", r.Version, n.identity.Hosted[g]),
+			}
+		case !r.Drop && !held && record.GetVersion() > r.Version && slices.Contains(record.Voters, uint64(n.id)):
+			return nil, nil, &eggs.Error{
+				Op: "node.HostGroup", Name: "group " + eggs.GroupID(g).String(), Kind: eggs.Stale,
+				Err: fmt.Errorf("a start decided at version %d, recorded as a voter at %d", r.Version, record.Version),
+			}
+		case r.Drop && held && !slices.Contains(drop, g):
+			drop = append(drop, g)
+		case !r.Drop:
+			if !held && !slices.Contains(add, g) {
+				add = append(add, g)
+			}
+			n.identity.Hosted[g] = max(n.identity.Hosted[g], r.Version)
+		}
+	}
+	return add, drop, nil
+}
+
+// rememberGroups writes into node.json which replicas this node has.
+func (n *Node) rememberGroups(add, gone []int) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	held := slices.Concat(n.identity.Groups, add)
+	held = slices.DeleteFunc(held, func(g int) bool { return slices.Contains(gone, g) })
+	slices.Sort(held)
+	n.identity.Groups = held
+	return n.identity.save(n.cfg.Data)
+}
+
+func (n *Node) dropGroup(g eggs.GroupID) error {
+	if g == eggs.CDCGroup {
+		n.cdc.Store(nil)
+	} else {
+		n.shards[g].Store(nil)
+	}
+	return n.host.Drop(g)
+}
+
+// releasable returns those of the groups whose replica this node may delete, and an error for the others. A request to
+// drop can arrive arbitrarily late, so the node relies on two current answers instead: neither the coordinator's record
+// nor the group's leader may name it as a member.
+//
+// The replicas that it returns are suspended, so they can't rejoin before they are deleted. The caller calls resume.
+func (n *Node) releasable(ctx context.Context, groups []int) (free []int, resume func(), refused error) {
+	var resumes []func()
+	resume = func() {
+		for _, r := range resumes {
+			r()
+		}
+	}
+	if len(groups) == 0 {
+		return nil, resume, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, placeAsk)
+	defer cancel()
+	facts, err := n.queryFacts(ctx)
+	if err != nil {
+		return nil, resume, &eggs.Error{Op: "node.DropReplica", Name: "the coordinator's records", Err: err}
+	}
+	suspended := map[int]func(){}
+	for _, g := range groups {
+		switch here, r := n.host.Group(eggs.GroupID(g)), recordOf(facts, uint32(g)); {
+		case r == nil || names(r, uint64(n.id)):
+			refused = keptReplica(uint32(g), eggs.Stale, "the coordinator records this node as a member")
+		case here == nil: // an earlier call dropped it, and failed before it wrote node.json
+			free = append(free, g)
+		default:
+			suspended[g] = here.Suspend()
+		}
+	}
+	leaders := leaderViews(n.statuses(ctx, n.leadersOf(suspended)))
+	for g, resumeOne := range suspended {
+		if err := checkRemoved(uint64(n.id), n.host.Group(eggs.GroupID(g)).Status(), leaders[uint32(g)]); err != nil {
+			resumeOne()
+			refused = err
+			continue
+		}
+		free, resumes = append(free, g), append(resumes, resumeOne)
+	}
+	return free, resume, refused
+}
+
+// leadersOf returns the set of nodes that lead the groups, as far as this node knows.
+func (n *Node) leadersOf(groups map[int]func()) map[uint64]bool {
+	leaders, _ := n.host.Leaders()
+	nodes := map[uint64]bool{}
+	for g := range groups {
+		nodes[uint64(leaders[g])] = leaders[g] != 0
+	}
+	return nodes
+}
+
+// checkRemoved returns nil if a group's leader confirms that a node is not a member. The node's own replica can't
+// tell: it may have missed its removal or its promotion. leader is nil if no leader answered.
+func checkRemoved(node uint64, replica, leader *wire.GroupStatus) error {
+	switch {
+	case leader == nil || leader.Committed < replica.Committed: // the latter is deposed, or has just been elected
+		return keptReplica(replica.Group, eggs.Unavailable, "no current leader confirms that this node was removed")
+	case isMember(leader, node):
+		return keptReplica(replica.Group, eggs.Stale, "the group's leader has this node as a member")
+	}
+	return nil
+}
+
+func keptReplica(group uint32, kind eggs.Kind, why string) error {
+	return &eggs.Error{
+		Op: "node.DropReplica", Name: "group " + eggs.GroupID(group).String(), Kind: kind, Err: errors.New(why),
+	}
+}

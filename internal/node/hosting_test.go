@@ -1,0 +1,48 @@
+package node
+
+import (
+	"slices"
+	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// TestLateHostRequests: a late request must neither delete a replica nor give a voter an empty one. Both would make a
+// voter forget its votes.
+func TestLateHostRequests(t *testing.T) {
+	n := &Node{id: 1, identity: &identity{Groups: []int{3}, Hosted: map[int]uint64{3: 20}}}
+	facts := &wire.Facts{Groups: []*wire.PutReplicas{{Group: 4, Voters: []uint64{1, 2}, Version: 30}}}
+	for _, r := range []*wire.HostGroup{
+		{Groups: []uint32{3}, Drop: true},
+		{Groups: []uint32{3}, Drop: true, Version: 19},
+		{Groups: []uint32{3}, Drop: true, Version: 20},
+		{Groups: []uint32{4}, Version: 29},
+	} {
+		if add, drop, err := n.toHost(r, facts); eggs.KindOf(err) != eggs.Stale || len(add)+len(drop) > 0 {
+			t.Errorf("%v: starts %v, drops %v, error %v", r, add, drop, err)
+		}
+	}
+}
+
+// TestDropAsksLeader: the record can be wrong after a late request of a deposed placer. A node that the group still has
+// as a voter keeps its replica even if the record does not name it.
+func TestDropAsksLeader(t *testing.T) {
+	const group, absent = 3, 99
+	n := startNode(t, Config{BlockServices: -1})
+	for _, r := range []*wire.CdcRequest{
+		{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
+			Node: &wire.NodeFact{Id: absent, Address: "127.0.0.1:0", Roles: RoleMeta},
+		}}},
+		{Op: &wire.CdcRequest_PutReplicas{PutReplicas: &wire.PutReplicas{Group: group, Voters: []uint64{absent}}}},
+	} {
+		if err := n.record(t.Context(), r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	drop := &wire.HostGroup{Groups: []uint32{group}, Drop: true, Version: n.cdcState.Facts().Version}
+	err := n.hostGroups(t.Context(), drop)
+	if eggs.KindOf(err) != eggs.Stale || n.host.Group(group) == nil || !slices.Contains(n.identity.Groups, group) {
+		t.Errorf("the only voter was asked to drop its replica: error %v, replica kept: %t", err, n.host.Group(group) != nil)
+	}
+}

@@ -1,0 +1,68 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+const statusAsk = 2 * time.Second // for one node's status
+
+// statuses asks the nodes of a set. It leaves out those that do not answer in time.
+func (n *Node) statuses(ctx context.Context, nodes map[uint64]bool) []*wire.NodeStatus {
+	var ids []eggs.NodeID
+	for id, ask := range nodes {
+		if ask {
+			ids = append(ids, eggs.NodeID(id))
+		}
+	}
+	answers := make(chan *wire.NodeStatus, len(ids))
+	_ = forEach(ids, func(id eggs.NodeID) error {
+		ctx, cancel := context.WithTimeout(ctx, statusAsk)
+		defer cancel()
+		st := &wire.NodeStatus{}
+		if err := n.callNode(ctx, id, wire.MethodNodeStatus, &wire.GetNodeStatus{}, st); err == nil {
+			answers <- st
+		}
+		return nil
+	})
+	close(answers)
+	var all []*wire.NodeStatus
+	for st := range answers {
+		all = append(all, st)
+	}
+	return all
+}
+
+// leaderViews returns each group as its leader reports it. Of two leaders, the one with the later term counts.
+func leaderViews(all []*wire.NodeStatus) map[uint32]*wire.GroupStatus {
+	leaders := map[uint32]*wire.GroupStatus{}
+	for _, st := range all {
+		for _, g := range st.Groups {
+			if l := leaders[g.Group]; g.State == "leader" && (l == nil || l.Term < g.Term) {
+				leaders[g.Group] = g
+			}
+		}
+	}
+	return leaders
+}
+
+// replicaViews returns a group as each node reports it, by node. The value is nil for a node without a replica.
+func replicaViews(all []*wire.NodeStatus, group uint32) map[uint64]*wire.GroupStatus {
+	views := make(map[uint64]*wire.GroupStatus, len(all))
+	for _, st := range all {
+		views[st.Id] = nil
+		if i := slices.IndexFunc(st.Groups, func(g *wire.GroupStatus) bool { return g.Group == group }); i >= 0 {
+			views[st.Id] = st.Groups[i]
+		}
+	}
+	return views
+}
+
+// isMember reports whether a replica's configuration has a node as a voter or learner.
+func isMember(g *wire.GroupStatus, node uint64) bool {
+	return slices.Contains(g.Voters, node) || slices.Contains(g.Learners, node)
+}
