@@ -14,17 +14,23 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
-// wait waits until something is so, for 20 s at most.
-func wait(t testing.TB, what string, is func() bool) {
+// unexpired counts a shard's transient files that are not past their deadline.
+func unexpired(t testing.TB, c client.Operator, shard eggs.ShardID) (n int) {
 	t.Helper()
-	for limit := time.Now().Add(20 * time.Second); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatal("waited in vain until ", what)
+	ans, err := c.Query(bg, &wire.ShardQuery{
+		Shard: uint32(shard), Query: &wire.ShardQuery_ListTransient{ListTransient: &wire.ListTransient{Limit: 1000}},
+	})
+	must(t, err)
+	for _, f := range ans.GetListTransient().GetFiles() {
+		if !f.Expired {
+			n++
 		}
 	}
+	return n
 }
 
 // TestNothingLeft is invariant 41: whatever was done to a tree, once it is
@@ -50,15 +56,20 @@ func TestNothingLeft(t *testing.T) {
 			c.Unlink(bg, dir, name, 0)
 		}
 	}
-	wr, err := c.Create(bg, eggs.Root, "given up", client.CreateOptions{Exclusive: true})
-	must(t, err)
-	_, err = wr.Write(make([]byte, 150_000))
-	must(t, err)
+	// A writer that is aborted before the shard has answered cannot scrap its file, so the test waits for its blocks.
+	begin := func(name string, o client.CreateOptions) client.Writer {
+		blocks := w.Blocks()
+		wr, err := c.Create(bg, eggs.Root, name, o)
+		must(t, err)
+		_, err = wr.Write(make([]byte, 150_000))
+		must(t, err)
+		wait.Until(t, "two full spans of 4+2 blocks are stored", func() bool { return w.Blocks() >= blocks+12 })
+		return wr
+	}
+	wr := begin("given up", client.CreateOptions{Exclusive: true})
 	wr.Abort()
-	crashed, err := c.Create(bg, eggs.Root, "crashed", client.CreateOptions{})
-	must(t, err)
-	_, err = crashed.Write(make([]byte, 150_000))
-	must(t, err)
+	wait.Until(t, "the aborted file is scrapped", func() bool { return unexpired(t, c, wr.ID().Shard()) == 0 })
+	crashed := begin("crashed", client.CreateOptions{})
 
 	g := gc.NewCollector(gc.Config{Client: c})
 	r, err := g.CollectAll(bg)
@@ -87,7 +98,6 @@ func TestNothingLeft(t *testing.T) {
 		t.Fatalf("an unexpired file was destroyed, or others were left: %v", h)
 	}
 	memcluster.Empty(t, c, eggs.Root)
-	time.Sleep(50 * time.Millisecond) // the scrap of what was given up goes its own way
 	w.Advance(3 * time.Hour)
 	g = gc.NewCollector(gc.Config{
 		Client: c,
@@ -190,7 +200,7 @@ func TestDirectoryIsLeft(t *testing.T) {
 	few := func(most int32) {
 		t.Helper()
 		began, had := rounds.Load(), looks.Load()
-		wait(t, "ten rounds are over", func() bool { return rounds.Load() > began+10 })
+		wait.Until(t, "ten rounds are over", func() bool { return rounds.Load() > began+10 })
 		if n := looks.Load() - had; n > most {
 			t.Errorf("looked at %d times in ten rounds", n)
 		}
@@ -198,13 +208,13 @@ func TestDirectoryIsLeft(t *testing.T) {
 	past := func(n int) func() bool {
 		return func() bool { p, _ := versions(t, c, eggs.Root); return p == n }
 	}
-	wait(t, "it is looked at", func() bool { return looks.Load() > 0 })
+	wait.Until(t, "it is looked at", func() bool { return looks.Load() > 0 })
 	few(1)
 	memcluster.Put(t, c, eggs.Root, "f", 500)
-	wait(t, "the version that is one too many goes", past(1))
+	wait.Until(t, "the version that is one too many goes", past(1))
 	few(1)
 	must(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0))
-	wait(t, "nothing is kept", past(0))
+	wait.Until(t, "nothing is kept", past(0))
 }
 
 // watcher sees what a collector asks.
@@ -284,13 +294,10 @@ func TestRun(t *testing.T) {
 			done <- struct{}{}
 		}()
 	}
-	deadline := time.Now().Add(20 * time.Second)
-	for time.Now().Before(deadline) {
-		if h := memcluster.Count(t, c); h.Directories == 1 && h.Transient == 0 && w.Blocks() == 0 {
-			break
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	wait.Until(t, "everything is collected", func() bool {
+		h := memcluster.Count(t, c)
+		return h.Directories == 1 && h.Transient == 0 && w.Blocks() == 0
+	})
 	cancel()
 	<-done
 	<-done
@@ -305,21 +312,15 @@ func TestCollectTransient(t *testing.T) {
 	_, err = wr.Write(make([]byte, 100_000))
 	must(t, err)
 	g := gc.NewCollector(gc.Config{Client: c})
-	for w.Blocks() == 0 {
-		time.Sleep(time.Millisecond)
-	}
+	wait.Until(t, "a block is stored", func() bool { return w.Blocks() > 0 })
 	if _, err = g.CollectTransient(bg, wr.ID()); eggs.KindOf(err) != eggs.Conflict {
 		t.Fatal(err)
 	}
 	wr.Abort()
-	deadline := time.Now().Add(30 * time.Second)
-	for {
-		if _, err = g.CollectTransient(bg, wr.ID()); err == nil || time.Now().After(deadline) {
-			break
-		}
-		time.Sleep(time.Millisecond)
-	}
-	must(t, err)
+	wait.NoError(t, "the aborted file is collected", func() error {
+		_, err := g.CollectTransient(bg, wr.ID())
+		return err
+	})
 	w.NothingLeft(c)
 }
 

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -198,7 +199,7 @@ func TestNameIsUsedAgain(t *testing.T) {
 	must(t, c.SetPolicy(bg, dir, snapshot(100*time.Hour, 0), 0))
 	memcluster.Put(t, c, dir, "f", 20_000)
 	was := eggs.TimeOf(time.Now())
-	time.Sleep(time.Millisecond)
+	w.Advance(time.Millisecond)
 	remove(t, c, eggs.Root, "x")
 	for range 2 {
 		memcluster.Put(t, c, eggs.Root, "x", 20_000)
@@ -405,13 +406,13 @@ func TestLeftForTooLong(t *testing.T) {
 	})
 	defer run.Wait()
 	defer cancel()
-	wait(t, "a new collector has looked at all", func() bool { return rounds.Load() > 0 })
+	wait.Until(t, "a new collector has looked at all", func() bool { return rounds.Load() > 0 })
 	if past, _ := versions(t, c, a); past != 1 {
 		t.Fatalf("the name of a directory that is there is kept %d times", past)
 	}
 	_, err = gc.NewCollector(gc.Config{Client: c}).CollectDir(bg, b)
 	must(t, err)
-	wait(t, "nothing is kept", func() bool { past, markers := versions(t, c, a); return past+markers == 0 })
+	wait.Until(t, "nothing is kept", func() bool { past, markers := versions(t, c, a); return past+markers == 0 })
 }
 
 // TestEmptyDirectoriesAreKept: what was removed comes back as it was for as long as the policy says, a directory in which

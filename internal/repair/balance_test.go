@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 )
 
 // newUnbalancedWorld is nodes of four disks of which only the first two could be written
@@ -173,13 +174,7 @@ func TestRunSpreads(t *testing.T) {
 		return strings.Join(events, "\n")
 	}
 	openNodes(w, c, 3)
-	n := unbalanced(t, w, c, ids)
-	for end := time.Now().Add(20 * time.Second); !strings.Contains(told(), "spread "); {
-		if time.Now().After(end) {
-			t.Fatalf("of %d unbalanced spans %d are left; events: %s", n, unbalanced(t, w, c, ids), told())
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	wait.Until(t, "an event says that spans were spread", func() bool { return strings.Contains(told(), "spread ") })
 	spread(t, w, c, ids)
 	for i, id := range ids {
 		reads(t, c, id, want[i])

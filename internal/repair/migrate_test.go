@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/gc"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -109,11 +110,7 @@ func TestLateWriter(t *testing.T) {
 	wg.Go(func() { m.Run(ctx) })
 	defer wg.Wait()
 	defer stop()
-	for limit := time.Now().Add(30 * time.Second); on(t, c, ids, d.ID) > 0; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatalf("%d blocks are still on the disk", on(t, c, ids, d.ID))
-		}
-	}
+	wait.Until(t, "the disk is emptied", func() bool { return on(t, c, ids, d.ID) == 0 })
 }
 
 // order notes the files that get new blocks.

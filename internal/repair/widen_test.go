@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -76,19 +77,15 @@ func TestWidenUnattended(t *testing.T) {
 		Leads: func(s eggs.ShardID) bool { return s == id.Shard() },
 	})
 	ctx, stop := context.WithCancel(bg)
+	defer stop()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
 		m.Run(ctx)
 	}()
 	openNodes(w, c, 3)
-	for end := time.Now().Add(time.Minute); narrowSpans(t, c) > 0 && time.Now().Before(end); {
-		time.Sleep(5 * time.Millisecond)
-	}
+	wait.Until(t, "no span is narrow", func() bool { return narrowSpans(t, c) == 0 })
 	stop()
 	<-ended
-	if n := narrowSpans(t, c); n > 0 {
-		t.Errorf("%d spans are narrow still", n)
-	}
 	reads(t, c, id, data)
 }
