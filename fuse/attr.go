@@ -124,6 +124,7 @@ func (f *fileSystem) Lookup(
 		return statusOf(err)
 	}
 	if e.Target.IsDir() {
+		f.names.put(e.Target, at) // for paths in the log
 		f.entry(out, e.Attr)
 		return gofuse.OK
 	}

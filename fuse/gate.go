@@ -45,8 +45,11 @@ type gated struct {
 	fs *fileSystem
 }
 
-// Read checks the gate after the read, because the shutdown may free a draft's content at any time before.
+// Read checks the gate after the read, too, because the shutdown does not wait for reads before it frees a draft.
 func (g gated) Read(c <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
+	if g.fs.gate.closed.Load() {
+		return nil, refused
+	}
 	result, st := g.RawFileSystem.Read(c, in, buf)
 	if !g.fs.gate.closed.Load() {
 		return result, st
@@ -57,7 +60,7 @@ func (g gated) Read(c <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.Re
 	return nil, refused
 }
 
-// Lseek checks the gate like Read.
+// Lseek checks the gate afterwards, for the same reason.
 func (g gated) Lseek(c <-chan struct{}, in *gofuse.LseekIn, out *gofuse.LseekOut) gofuse.Status {
 	if st := g.RawFileSystem.Lseek(c, in, out); !g.fs.gate.closed.Load() {
 		return st

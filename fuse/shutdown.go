@@ -47,25 +47,17 @@ func (f *fileSystem) OnUnmount() {
 // file that lost data. Call it through f.shutdown, which runs it once.
 func (f *fileSystem) saveAll() error {
 	defer f.cancel()
+	limit := cmp.Or(f.config.shutdownLimit, shutdownLimit)
+	defer time.AfterFunc(limit, f.cancel).Stop()
 	open := f.drafts.unpublishedSet()
 	idle := f.gate.close()
-	synced := make(chan error, 1)
-	done := inBackground(func() {
+	waitFor(inBackground(func() {
 		waitFor(idle, drainLimit)
 		f.saveDrafts(open)
 		<-idle
 		f.saveDrafts(nil) // those that a slow request has created since
-		synced <- f.sync()
-	})
-	if !waitFor(done, cmp.Or(f.config.shutdownLimit, shutdownLimit)) {
-		f.cancel()
-		waitFor(done, cancelLimit)
-	}
-	err := errTooLate
-	select {
-	case err = <-synced:
-	default:
-	}
+	}), limit+cancelLimit)
+	err := f.sync() // after the limit it only names what is still pending
 	if err != nil {
 		err = fmt.Errorf("shutdown: send pending changes: %w", err)
 		f.log.Error("pending changes may be lost", "err", err)
@@ -127,6 +119,8 @@ func (d *draft) save(wasOpen bool) {
 		} else if !d.state.unpublished() {
 			d.fs.log.Info("published an open file", "path", d.fs.describe(d.info().at))
 		}
+	case s.unpublished && !s.pending && s.linked && d.body.size == 0:
+		d.fs.log.Info("discarded an empty open file", "path", d.fs.describe(s.at))
 	}
 	d.unreserve() // Abort would release the name in the background, which the process does not outlive
 	d.fs.drafts.dropHandles(d)
