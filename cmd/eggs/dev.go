@@ -27,6 +27,8 @@ const (
 	devFirstPort = 3447
 	devFirstWeb  = 5000
 	devMountWait = 30 * time.Second
+	devMountPoll = 10 * time.Millisecond // between two looks at the log of a mount that is starting
+	devMountStop = 70 * time.Second      // eggsfuse exits within 60 s of SIGTERM
 )
 
 type devCluster struct {
@@ -39,6 +41,8 @@ type devCluster struct {
 	web   int
 	bin   string // folder of the binaries
 	procs []*procs.Process
+
+	daemon *procs.Process // eggsfuse; nil: nothing is mounted
 
 	s3      bool
 	gateway *devS3 // nil: none runs
@@ -109,11 +113,10 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 		return err
 	}
 	if d.mount != "" {
-		unmount, err := d.mountIt(ctx)
-		if err != nil {
+		defer func() { err = errors.Join(err, d.unmount()) }() // while the nodes still run
+		if err := d.mountIt(ctx); err != nil {
 			return err
 		}
-		defer unmount()
 	}
 	if d.s3 {
 		if err := d.startS3(ctx); err != nil {
@@ -197,34 +200,63 @@ func (d *devCluster) ownRoot(ctx context.Context) error {
 	return err
 }
 
-func (d *devCluster) mountIt(ctx context.Context) (unmount func(), err error) {
-	mnt, err := filepath.Abs(d.mount)
-	if err != nil {
-		return nil, err
+func (d *devCluster) mountLog() string { return filepath.Join(d.data, "mount.log") }
+
+// mountIt starts eggsfuse as a child, so that unmount can wait for it, and returns when the mount answers.
+func (d *devCluster) mountIt(ctx context.Context) (err error) {
+	if d.mount, err = filepath.Abs(d.mount); err != nil {
+		return err
 	}
-	d.mount = mnt
-	if err := os.MkdirAll(mnt, 0o755); err != nil && !errors.Is(err, syscall.ENOTCONN) &&
+	if err := os.MkdirAll(d.mount, 0o755); err != nil && !errors.Is(err, syscall.ENOTCONN) &&
 		!errors.Is(err, os.ErrExist) {
-		return nil, err
+		return err
 	}
 	var addrs []string
 	for i := range d.nodes {
 		addrs = append(addrs, d.addr(i))
 	}
+	if err := os.WriteFile(d.mountLog(), nil, 0o644); err != nil { // it has the last start only
+		return err
+	}
+	p, err := procs.Start(procs.Command{
+		Name: "the mount", Path: filepath.Join(d.bin, "eggsfuse"), Log: d.mountLog(),
+		Args: []string{"--foreground", "--key-file", d.key(), strings.Join(addrs, ","), d.mount},
+		Attr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM},
+	})
+	if err != nil {
+		return fmt.Errorf("cannot mount at %s: %w", d.mount, err)
+	}
 	ctx, cancel := context.WithTimeout(ctx, devMountWait)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(d.bin, "eggsfuse"), "--key-file", d.key(),
-		strings.Join(addrs, ","), mnt)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("cannot mount at %s: %w\n%s", mnt, err, out)
-	}
-	return func() {
-		if out, err := exec.Command("fusermount3", "-u", mnt).CombinedOutput(); err != nil {
-			d.o.say("%s is in use (%s): unmounting when it is free", mnt, strings.TrimSpace(string(out)))
-			_ = exec.Command("fusermount3", "-uz", mnt).Run()
+	for !strings.Contains(procs.LogTail(d.mountLog()), "msg=mounted") {
+		select {
+		case <-p.Done():
+			return fmt.Errorf("cannot mount at %s: %v\n%s", d.mount, p.Err(), procs.LogTail(d.mountLog()))
+		case <-ctx.Done():
+			p.Stop(devMountStop)
+			return fmt.Errorf("cannot mount at %s: %w\n%s", d.mount, ctx.Err(), procs.LogTail(d.mountLog()))
+		case <-time.After(devMountPoll):
 		}
-	}, nil
+	}
+	d.daemon = p
+	return nil
+}
+
+// unmount stops eggsfuse, which saves the files that are still open. It fails if that lost data.
+func (d *devCluster) unmount() error {
+	if d.daemon == nil {
+		return nil
+	}
+	d.daemon.Stop(devMountStop)
+	if _, err := os.Stat(filepath.Join(d.mount, "probe")); errors.Is(err, syscall.ENOTCONN) { // eggsfuse was killed
+		if out, err := exec.Command("fusermount3", "-uz", d.mount).CombinedOutput(); err != nil {
+			d.o.say("cannot remove the dead mount at %s: %v: %s", d.mount, err, out)
+		}
+	}
+	if err := d.daemon.Err(); err != nil {
+		return fmt.Errorf("the mount at %s ended with %w\n%s", d.mount, err, procs.LogTail(d.mountLog()))
+	}
+	return nil
 }
 
 func (d *devCluster) advise() {

@@ -1,0 +1,75 @@
+package jepsen
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/cluster"
+)
+
+func freePort(t *testing.T) string {
+	t.Helper()
+	addr, err := cluster.FreeAddr()
+	must(t, err)
+	_, port, err := net.SplitHostPort(addr)
+	must(t, err)
+	return port
+}
+
+// startDev starts "eggs dev" with a mount, and returns a function that ends it like Ctrl-C.
+func startDev(t *testing.T, data, mnt, port string) (interrupt func()) {
+	t.Helper()
+	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
+	must(t, err)
+	defer out.Close()
+	output := func() string {
+		text, _ := os.ReadFile(out.Name())
+		return string(text)
+	}
+	dev := exec.Command(filepath.Join(binaries, "eggs"), "dev", "--nodes", "1", "--data", data, "--mount", mnt,
+		"--port", port, "--http-port", freePort(t))
+	dev.Stdout, dev.Stderr = out, out
+	must(t, dev.Start())
+	interrupt = func() {
+		if dev.ProcessState != nil {
+			return
+		}
+		must(t, dev.Process.Signal(syscall.SIGINT))
+		if err := dev.Wait(); err != nil {
+			t.Errorf("eggs dev: %v\n%s", err, output())
+		}
+	}
+	t.Cleanup(interrupt)
+	wait.Until(t, "eggs dev is ready", func() bool { return strings.Contains(output(), "Ctrl-C stops") })
+	return interrupt
+}
+
+// Ctrl-C of "eggs dev" shuts a busy mount down before the nodes. Open files are saved, and their names are free again.
+func TestDevSavesOpenFiles(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("mounts need root here")
+	}
+	data, mnt, port := t.TempDir(), t.TempDir(), freePort(t)
+	eggs := binaries + "/eggs --key-file " + data + "/cluster.key --cluster 127.0.0.1:" + port
+	interrupt := startDev(t, data, mnt, port)
+	sh(t, "%[1]s mkdir /changeable; %[1]s policy set /changeable files=changeable", eggs)
+	for name, content := range map[string]string{"changeable/f": "published", "once": "unfinished", "empty": ""} {
+		f, err := os.OpenFile(filepath.Join(mnt, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+		must(t, err)
+		defer f.Close()
+		_, err = f.WriteString(content)
+		must(t, err)
+	}
+	interrupt()
+	startDev(t, data, mnt, port)
+	got := sh(t, "cd %s; %s undelete /once &>/dev/null; set -C; echo free > empty; cat changeable/f once empty", mnt, eggs)
+	if want := "publishedunfinishedfree"; got != want {
+		t.Errorf("after the restart the files hold %q, want %q", got, want)
+	}
+}
