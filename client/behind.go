@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -341,7 +342,7 @@ func (c *Client) Sync(ctx context.Context) error {
 		return nil
 	}
 	if err := b.wait(ctx, b.about(nil)); err != nil {
-		return fail("Sync", 0, "", err)
+		return fail("Sync", 0, "", fmt.Errorf("%w: %s", err, describeChanges(b.about(nil))))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -354,6 +355,20 @@ func (c *Client) Sync(ctx context.Context) error {
 		})
 	}
 	return nil
+}
+
+// describeChanges lists changes for an error message, oldest first.
+func describeChanges(list []*late) string {
+	const most = 20 // changes: the message stays within a line of syslog
+	slices.SortFunc(list, func(a, b *late) int { return a.since.Compare(b.since) })
+	var names []string
+	for _, l := range list[:min(len(list), most)] {
+		names = append(names, fmt.Sprintf("%s in directory %v", l.what, l.dir))
+	}
+	if len(list) > most {
+		names = append(names, fmt.Sprintf("and %d more", len(list)-most))
+	}
+	return strings.Join(names, ", ")
 }
 
 // takeLost returns, once, that an earlier change in a directory was lost.
