@@ -28,6 +28,13 @@ type Config struct {
 	NoExec     bool
 	Suid, Dev  bool // honour set-user-id bits and device files; off as with any FUSE mount
 
+	// Sync has the kernel follow each write(2) with an fsync(2). DirSync asks that changes of names are durable when they
+	// return, which they are unless the client writes behind.
+	Sync, DirSync bool
+
+	// Settings are whatever the caller wants ReadSettings to report about the mount.
+	Settings map[string]string
+
 	NoSymFollow bool     // do not follow symlinks on the mount; as root only
 	Labels      []string // options for SELinux, such as context=…; left out where it is not in use
 
@@ -37,7 +44,10 @@ type Config struct {
 	NegativeTimeout time.Duration // absence of names
 	DirTimeout      time.Duration // names and attributes of directories
 
-	ReadAhead     int // bytes the kernel reads ahead of a sequential reader; as root only; default 4 MiB
+	// ReadAhead is the bytes that the kernel reads ahead of a sequential reader. Only root can set it, and Mount fails if
+	// it cannot. The default is 4 MiB where that can be set, and the kernel's own elsewhere.
+	ReadAhead int
+
 	MaxBackground int // requests of the kernel's read-ahead and write-back in flight; default 128
 
 	FileMemory  int64  // bytes of one file under construction kept in memory; default 4 MiB
@@ -66,6 +76,8 @@ const (
 	maxWrite = mib
 	// smallMemory is what each draft keeps when TotalMemory is used up: most files of a source tree fit.
 	smallMemory = 64 << 10
+	// defaultReadAhead keeps several of the largest reads in flight.
+	defaultReadAhead = 4 * mib
 )
 
 func (c *Config) setDefaults() {
@@ -83,9 +95,6 @@ func (c *Config) setDefaults() {
 		c.DirTimeout = time.Second
 	case c.DirTimeout < 0:
 		c.DirTimeout = 0
-	}
-	if c.ReadAhead == 0 {
-		c.ReadAhead = 4 * mib
 	}
 	if c.MaxBackground == 0 {
 		c.MaxBackground = 128

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -77,7 +78,7 @@ func Mount(c Config) (*Mounted, error) {
 		c.Logger.Warn("the mount's device is not known: files are published at every close", "err", err)
 	}
 	m.abortFile, m.abortErr = m.openAbortFile()
-	f.setReadAhead(c.ReadAhead)
+	readAheadErr := f.setReadAhead(c.ReadAhead)
 	go f.cancelDying()
 	go f.follow()
 	go func() {
@@ -85,7 +86,7 @@ func Mount(c Config) (*Mounted, error) {
 		f.forks.close()
 		close(m.served)
 	}()
-	if err := server.WaitMount(); err != nil {
+	if err := cmp.Or(server.WaitMount(), readAheadErr); err != nil {
 		m.Unmount()
 		return nil, &eggs.Error{Op: "fuse.Mount", Name: path, Kind: eggs.IO, Err: err}
 	}
@@ -106,7 +107,7 @@ func serve(f *fileSystem, path string, c *Config) (*gofuse.Server, error) {
 		}
 		c.Logger.Warn("mount(2) failed, trying fusermount3", "err", err)
 	}
-	words, err := fusermountOptions(c)
+	words, err := fusermountOptions(c, os.Geteuid() == 0)
 	if err != nil {
 		return nil, err
 	}
@@ -257,13 +258,18 @@ func (f *fileSystem) findDevice(path string) error {
 	return nil
 }
 
-// setReadAhead raises the kernel's read-ahead above its 128 KiB. Only root may do that. Without it reading is slower,
-// so a failure is no error.
-func (f *fileSystem) setReadAhead(bytes int) {
+// setReadAhead sets the kernel's read-ahead, which only root may do. It is no error if the default, which 0 asks for,
+// cannot be set: reading is only slower then.
+func (f *fileSystem) setReadAhead(bytes int) error {
 	path := fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", f.major, f.minor)
-	if err := os.WriteFile(path, []byte(strconv.Itoa(bytes>>10)), 0o644); err != nil {
+	err := os.WriteFile(path, []byte(strconv.Itoa(cmp.Or(bytes, defaultReadAhead)>>10)), 0o644)
+	switch {
+	case err != nil && bytes != 0:
+		return fmt.Errorf("set read-ahead, which needs root and a writable /sys: %w", err)
+	case err != nil:
 		f.log.Debug("the kernel's read-ahead stays as it is", "err", err)
 	}
+	return nil
 }
 
 // CacheError says why the mount has no cache, though Config.CacheDir asks for one.

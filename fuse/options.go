@@ -2,15 +2,13 @@ package fuse
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
 
-	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
-
-	"eggsfs/eggs"
 )
 
 // Word applies an option of mount(8) that says what a mount allows. It reports false if it does not know the option. Of
@@ -27,6 +25,10 @@ func (c *Config) Word(word string) bool {
 		c.Dev = word == "dev"
 	case "symfollow", "nosymfollow":
 		c.NoSymFollow = word == "nosymfollow"
+	case "sync", "async":
+		c.Sync = word == "sync"
+	case "dirsync":
+		c.DirSync = true
 	default:
 		return false
 	}
@@ -39,7 +41,7 @@ func directFlags(c *Config) uintptr {
 	flags := uintptr(unix.MS_RELATIME)
 	for bit, on := range map[uintptr]bool{
 		unix.MS_RDONLY: c.ReadOnly, unix.MS_NOEXEC: c.NoExec, unix.MS_NOSUID: !c.Suid, unix.MS_NODEV: !c.Dev,
-		unix.MS_NOSYMFOLLOW: c.NoSymFollow,
+		unix.MS_NOSYMFOLLOW: c.NoSymFollow, unix.MS_SYNCHRONOUS: c.Sync, unix.MS_DIRSYNC: c.DirSync,
 	} {
 		if on {
 			flags |= bit
@@ -48,13 +50,22 @@ func directFlags(c *Config) uintptr {
 	return flags
 }
 
-// fusermountOptions are the same for fusermount3, which does not know nosymfollow.
-func fusermountOptions(c *Config) ([]string, error) {
-	if c.NoSymFollow {
+// fusermountOptions are the same for fusermount3. It refuses what that would reject or drop with a mere warning.
+func fusermountOptions(c *Config, root bool) ([]string, error) {
+	switch labels := labels(c); {
+	case c.NoSymFollow:
 		return nil, errors.New("nosymfollow: only root can mount so")
+	case len(labels) > 0:
+		return nil, fmt.Errorf("%s: only root can mount so", labels[0])
+	case c.Suid && !root:
+		return nil, errors.New("suid (--allow-suid): only root can mount so")
+	case c.Dev && !root:
+		return nil, errors.New("dev (--allow-dev): only root can mount so")
 	}
 	var o []string
-	for word, on := range map[string]bool{"ro": c.ReadOnly, "noexec": c.NoExec, "suid": c.Suid, "dev": c.Dev} {
+	for word, on := range map[string]bool{
+		"ro": c.ReadOnly, "noexec": c.NoExec, "suid": c.Suid, "dev": c.Dev, "sync": c.Sync, "dirsync": c.DirSync,
+	} {
 		if on {
 			o = append(o, word)
 		}
@@ -68,38 +79,6 @@ func labels(c *Config) []string {
 		return nil
 	}
 	return c.Labels
-}
-
-// Remount changes what a mount allows, such as to read-only. change gets a Config of what it allows now.
-func Remount(path string, change func(*Config)) error {
-	bad := func(k eggs.Kind, err error) error {
-		return &eggs.Error{Op: "fuse.Remount", Name: path, Kind: k, Err: err}
-	}
-	path, err := mountpoint(path)
-	if err != nil {
-		return err
-	}
-	list, err := mountinfo.GetMounts(mountinfo.SingleEntryFilter(path))
-	if err != nil {
-		return bad(eggs.IO, err)
-	}
-	if len(list) == 0 || list[0].FSType != FSType {
-		return bad(eggs.NotExist, errors.New("no EggsFS is mounted there"))
-	}
-	var c Config
-	for _, word := range append([]string{"suid", "dev"}, strings.Split(list[0].Options, ",")...) {
-		c.Word(word)
-	}
-	change(&c)
-	switch err = unix.Mount("", path, "", unix.MS_REMOUNT|directFlags(&c), ""); {
-	case errors.Is(err, unix.EBUSY):
-		return bad(eggs.InUse, errors.New("a file is open for writing"))
-	case errors.Is(err, unix.EPERM):
-		return bad(eggs.Permission, errors.New("only root can remount"))
-	case err != nil:
-		return bad(eggs.IO, err)
-	}
-	return nil
 }
 
 // captureStderr runs do and returns what it wrote to os.Stderr: fusermount3, which go-fuse starts, gives its reasons

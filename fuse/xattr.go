@@ -20,6 +20,9 @@ func userXattr(name string) bool { return strings.HasPrefix(name, "user.") }
 func (f *fileSystem) GetXAttr(
 	cancel <-chan struct{}, in *gofuse.InHeader, name string, dest []byte,
 ) (uint32, gofuse.Status) {
+	if name == settingsXattr && in.NodeId == gofuse.FUSE_ROOT_ID {
+		return f.getSettings(dest)
+	}
 	if !userXattr(name) {
 		return 0, gofuse.ENOTSUP // the kernel asks at the first write to a file, so this must not cost a request
 	}

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -41,6 +41,7 @@ The mount point of a daemon that died is replaced.
 
 As mount.eggs, and by "mount -t fuse.eggsfs", it takes the options of mount(8), remount
 too; each of the flags below may be given to -o, such as -o key-file=PATH,dir-timeout=5s.
+An option that cannot have its effect is refused, as is a remount that changes a flag.
 
 Deleted and replaced files: DIR/.snapshot/TIME, which no listing shows, is DIR as it was
 then, and --snapshot TIME mounts everything as it was. TIME is 2026-12-17T18:30:00Z,
@@ -69,6 +70,8 @@ type settings struct {
 	helper                            bool     // started by mount(8)
 	remount                           bool     // only change what a mount allows, by words
 	words                             []string // of mount(8) about that
+	owner                             []string // user_id= and group_id=, which must name the mount's owner
+	fsName                            string   // replaces the source in /proc/mounts
 	snapshot                          string
 	at                                eggs.Time // of snapshot; 0: now
 
@@ -139,6 +142,16 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 	if err := s.parseSource(source); err != nil {
 		return err
 	}
+	if s.remount {
+		return nil
+	}
+	if err := s.checkEffects(f); err != nil {
+		return err
+	}
+	s.mount.Settings = fixedFlags(f.VisitAll)
+	if !f.Changed("read-ahead") {
+		s.mount.ReadAhead = 0 // the same default, but no error where it cannot be set
+	}
 	if s.mount.DirTimeout == 0 {
 		s.mount.DirTimeout = -1 // for Config, 0 is the default and this none
 	}
@@ -173,11 +186,6 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 		if s.mount.CacheDir, err = filepath.Abs(s.mount.CacheDir); err != nil {
 			return err
 		}
-	} else if f.Changed("cache-size") {
-		return errors.New("--cache-size: without --cache-dir there is no cache")
-	}
-	if s.mount.CacheSize == 0 {
-		return errors.New("--cache-size: must be more than 0")
 	}
 	if s.log, err = s.logger(); err != nil {
 		return err
@@ -209,7 +217,7 @@ func (s *settings) parseSource(source string) error {
 		}
 		s.addrs = append(s.addrs, net.JoinHostPort(host, port))
 	}
-	s.mount.FsName = source
+	s.mount.FsName = cmp.Or(s.fsName, source)
 	return nil
 }
 
@@ -229,6 +237,9 @@ func (s *settings) logger() (*slog.Logger, error) {
 		w = f
 	case !s.foreground:
 		sys, err := syslog.New(syslog.LOG_DAEMON|syslog.LOG_NOTICE, "eggsfuse")
+		if err != nil && (s.debug || s.debugFuse) {
+			return nil, fmt.Errorf("--debug, --debug-fuse: no syslog, so give --log-file or --foreground: %w", err)
+		}
 		if err != nil {
 			return slog.New(slog.DiscardHandler), nil //nolint:nilerr // no syslog here: then no log
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	_ "net/http/pprof" // only served when --pprof says where
 	"os"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -68,7 +70,7 @@ func run(args []string) int {
 			return err
 		}
 		code = exitFailure
-		err := s.start(args)
+		err := s.start(cmd.Flags(), args)
 		if err == nil {
 			code = exitOK
 		}
@@ -92,14 +94,10 @@ func run(args []string) int {
 }
 
 // start mounts: in the background, in the foreground, or as the process in the background.
-func (s *settings) start(args []string) error {
+func (s *settings) start(f *pflag.FlagSet, args []string) error {
 	switch {
 	case s.remount:
-		return fuse.Remount(s.mount.Mountpoint, func(c *fuse.Config) {
-			for _, word := range s.words {
-				c.Word(word)
-			}
-		})
+		return s.remountWith(f)
 	case report != nil:
 		err := s.serve(report.ok)
 		if err != nil {
@@ -117,7 +115,11 @@ func (s *settings) start(args []string) error {
 func (s *settings) serve(ready func() error) (err error) {
 	s.tune()
 	if s.pprof != "" {
-		go func() { s.log.Warn("the profiler ended", "err", http.ListenAndServe(s.pprof, nil)) }()
+		ln, err := net.Listen("tcp", s.pprof)
+		if err != nil {
+			return fmt.Errorf("--pprof %s: %w", s.pprof, err)
+		}
+		go func() { s.log.Warn("the profiler ended", "err", http.Serve(ln, nil)) }()
 	}
 	monitors, err := s.listenMetrics()
 	if err != nil {

@@ -290,7 +290,7 @@ func TestSettings(t *testing.T) {
 			t.Errorf("%s: %v %q %v", c.source, s.addrs, s.subdir, err)
 		}
 	}
-	s, err := parse("/m", "-o", "attr_timeout=1.5,negative-timeout=2s,allow_other,suid,debug", "--memory", "1GiB")
+	s, err := parse("/m", "-o", "attr_timeout=1.5,negative-timeout=2s,allow_other,suid,debug", "-f", "--memory", "1GiB")
 	m := s.mount
 	if err != nil || m.FileTimeout != 1500*time.Millisecond || m.NegativeTimeout != 2*time.Second || !m.AllowOther ||
 		!m.Suid || !s.debug || m.TotalMemory != 1<<30 || !reflect.DeepEqual(s.addrs, []string{"127.0.0.1:3447"}) {

@@ -1,49 +1,123 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/sys/unix"
 
 	"eggsfs/fuse"
 )
 
-// ignored are words of mount(8) and fstab(5) that say nothing to a mount: what mount(8) and systemd keep to themselves,
-// what EggsFS does anyway, and ACLs, which it does not keep.
-var ignored = map[string]bool{
-	"defaults": true, "auto": true, "noauto": true, "user": true, "nouser": true, "users": true,
-	"nousers": true, "owner": true, "group": true, "_netdev": true, "nofail": true,
-	"atime": true, "noatime": true, "diratime": true, "nodiratime": true,
-	"relatime": true, "norelatime": true, "strictatime": true, "nostrictatime": true, "lazytime": true,
-	"nolazytime": true, "sync": true, "async": true, "dirsync": true, "silent": true,
-	"loud": true, "mand": true, "nomand": true, "iversion": true, "noiversion": true,
-	"default_permissions": true, "nonempty": true, "big_writes": true, "": true,
-	"acl": true, "noacl": true, "user_xattr": true, "nouser_xattr": true, "seclabel": true,
+// accepted are options that need no action.
+var accepted = []string{
+	// mount(8) and systemd act on these themselves.
+	"", "defaults", "auto", "noauto", "user", "nouser", "users", "nousers", "owner", "group", "_netdev", "nofail",
+	// Reading never updates access times. The last five only select the kernel's default, which allows that.
+	"noatime", "nodiratime", "atime", "diratime", "relatime", "norelatime", "nostrictatime",
+	// These describe every mount.
+	"lazytime", "nolazytime", "silent", "loud", "nomand", "noiversion", "noacl", "user_xattr",
+	"default_permissions", "nonempty", "big_writes",
+	// /proc/mounts shows these, so a remount may repeat them.
+	"seclabel", "subtype=eggsfs", "max_read=1048576", "rootmode=40000",
 }
 
-// ignoredValues are the same with a value, and what /proc/mounts says of a mount: a remount repeats it.
-var ignoredValues = map[string]bool{
-	"fsname": true, "subtype": true, "comment": true, "uhelper": true, "helper": true, "max_read": true,
-	"user_id": true, "group_id": true, "rootmode": true, "blksize": true,
+// acceptedNames are options with any value that mount(8) keeps for itself.
+var acceptedNames = []string{"comment", "uhelper", "helper"}
+
+// unsupported are well-known options that cannot have their effect, with the reason.
+var unsupported = map[string]string{
+	"acl":          "EggsFS does not store ACLs",
+	"nouser_xattr": "user.* attributes cannot be turned off",
+	"strictatime":  "reading never updates access times",
+	"iversion":     "files have no change counter",
+	"mand":         "locks are advisory",
+	"uid":          "files keep their own owners",
+	"gid":          "files keep their own groups",
+	"umask":        "files keep their own modes",
+	"allow_root":   "use allow_other",
+	"subtype":      "the type is always " + fuse.FSType,
+	"max_read":     "it is always 1048576",
+	"rootmode":     "the root is always a directory",
+	"blksize":      "it applies to block devices only",
 }
 
 // option applies one word of -o: one of mount(8), one of FUSE, or any long flag.
 func (s *settings) option(f *pflag.FlagSet, word string) error {
 	name, value, valued := strings.Cut(word, "=")
 	switch {
-	case ignored[word], ignoredValues[name], strings.HasPrefix(name, "x-"), strings.HasPrefix(name, "X-"):
+	case slices.Contains(accepted, word), slices.Contains(acceptedNames, name):
+	case strings.HasPrefix(name, "x-"), strings.HasPrefix(name, "X-"):
+	case unsupported[name] != "":
+		return fmt.Errorf("-o %s: not supported: %s", word, unsupported[name])
 	case word == "remount":
 		s.remount = true
+	case name == "fsname" && value != "":
+		s.fsName = value
+	case name == "user_id", name == "group_id":
+		s.owner = append(s.owner, word)
 	case fuse.IsLabel(word):
 		s.mount.Labels = append(s.mount.Labels, word)
 	case s.mount.Word(word):
 		s.words = append(s.words, word)
 	default:
 		return s.flagOption(f, name, value, valued)
+	}
+	return nil
+}
+
+// checkEffects refuses flags and options that would have no effect on a new mount.
+func (s *settings) checkEffects(f *pflag.FlagSet) error {
+	m := &s.mount
+	for _, c := range []struct {
+		flag  string
+		value int64
+	}{ // to fuse.Config, 0 means the default
+		{"read-ahead", int64(m.ReadAhead)},
+		{"max-background", int64(m.MaxBackground)},
+		{"file-memory", m.FileMemory},
+		{"memory", m.TotalMemory},
+		{"spill-max", m.SpillMax},
+		{"change-max", m.ChangeMax},
+		{"cache-size", m.CacheSize},
+	} {
+		if c.value == 0 {
+			return fmt.Errorf("--%s: must be more than 0", c.flag)
+		}
+	}
+	self := []string{fmt.Sprint("user_id=", os.Geteuid()), fmt.Sprint("group_id=", os.Getegid())}
+	for _, word := range s.owner {
+		if !slices.Contains(self, word) {
+			return fmt.Errorf("-o %s: not supported: a mount belongs to the user who starts eggsfuse", word)
+		}
+	}
+	if f.Changed("spill-dir") && !m.ReadOnly {
+		if err := unix.Access(m.SpillDir+"/.", unix.W_OK); err != nil {
+			return fmt.Errorf("--spill-dir %s: %w", m.SpillDir, err)
+		}
+	}
+	switch {
+	case f.Changed("cache-size") && m.CacheDir == "":
+		return errors.New("--cache-size: without --cache-dir there is no cache")
+	case f.Changed("allow-other") && !m.AllowOther && os.Geteuid() == 0:
+		return errors.New("--allow-other=false: a mount of root always lets other users in")
+	}
+	return checkSync(m, s.writeBehind)
+}
+
+// checkSync refuses the options that write-behind contradicts.
+func checkSync(c *fuse.Config, writeBehind bool) error {
+	switch {
+	case writeBehind && c.Sync:
+		return errors.New("-o sync: not supported with --write-behind")
+	case writeBehind && c.DirSync:
+		return errors.New("-o dirsync: not supported with --write-behind")
 	}
 	return nil
 }
@@ -66,8 +140,8 @@ func splitOptions(list string) []string {
 // flagOption sets the flag that an option names. FUSE's own names for time-outs are in seconds.
 func (s *settings) flagOption(f *pflag.FlagSet, name, value string, valued bool) error {
 	flag := strings.ReplaceAll(name, "_", "-")
-	switch flag {
-	case "entry-timeout", "attr-timeout":
+	alias := flag == "entry-timeout" || flag == "attr-timeout"
+	if alias {
 		flag = "file-timeout"
 	}
 	if f.Lookup(flag) == nil || flag == "options" || flag == "help" || flag == "version" {
@@ -84,8 +158,12 @@ func (s *settings) flagOption(f *pflag.FlagSet, name, value string, valued bool)
 		}
 		value = "true"
 	}
+	wasSet, before := f.Changed(flag), f.Lookup(flag).Value.String()
 	if err := f.Set(flag, value); err != nil {
 		return fmt.Errorf("-o %s: %w", name, err)
+	}
+	if alias && wasSet && f.Lookup(flag).Value.String() != before {
+		return fmt.Errorf("-o %s: names and attributes of files have one time-out, which is already %s", name, before)
 	}
 	return nil
 }
@@ -139,8 +217,10 @@ func fromMount(args []string) (out []string, fake bool) {
 				fake = true
 			case 'r':
 				out = append(out, "-o", "ro")
-			case 's', 'n', 'v', 'w': // sloppy, no mtab, verbose, writable
-			case 'o', 't', 'N':
+			case 'w':
+				out = append(out, "-o", "rw")
+			case 's', 'n', 'v': // sloppy, no mtab, verbose
+			case 'o', 't':
 				value := a[j+2:]
 				if value == "" && i+1 < len(args) {
 					i++
@@ -150,7 +230,7 @@ func fromMount(args []string) (out []string, fake bool) {
 					out = append(out, "-o", value)
 				}
 				goto next
-			default:
+			default: // such as -N, for another mount namespace: the flags refuse it
 				out = append(out, "-"+string(c))
 			}
 		}
