@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -322,7 +323,7 @@ func TestList(t *testing.T) {
 	_, err = p.list(d+1, 0)
 	wantKind(t, err, eggs.BadDisk)
 	r.restart()
-	wait(t, "blocks are counted after a restart", func() bool { return r.status(0).Blocks == 60 })
+	wait.Until(t, "blocks are counted after a restart", func() bool { return r.status(0).Blocks == 60 })
 }
 
 // Over TLS the same bytes arrive, though not by sendfile.
@@ -336,37 +337,4 @@ func TestTLS(t *testing.T) {
 	if !bytes.Equal(got, data) {
 		t.Fatal("other bytes")
 	}
-}
-
-// Slow peers, silent peers, and more peers than there is memory for take no more than the limits allow.
-func TestLimits(t *testing.T) {
-	r := newRig(t, 1, func(c *Config) {
-		c.MaxConns, c.Stall, c.Idle = 2, time.Second, 5*time.Second
-	})
-	d := r.disk(0).id
-	slow := r.dial()
-	data := pattern(1, 8*pageSize)
-	c := certFor(d, 1, data)
-	must(t, slow.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data), data[:5000]))
-	silent := r.dial()
-	wait(t, "both are noted", func() bool {
-		r.server.mu.Lock()
-		defer r.server.mu.Unlock()
-		return len(r.server.conns) == 2
-	})
-	_, err := r.dial().receive()
-	wantKind(t, err, eggs.Busy)
-	for _, p := range []*peer{slow, silent} {
-		p.nc.SetDeadline(time.Now().Add(30 * time.Second))
-		if _, err := p.nc.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {
-			t.Fatal("was not put out:", err)
-		}
-	}
-	if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 {
-		t.Fatal("the slow one's file is still there")
-	}
-	p := r.dial() // one that has shown a certificate may pause for longer
-	must(t, p.put(d, 1, data))
-	time.Sleep(1500 * time.Millisecond)
-	must(t, p.put(d, 1, data))
 }

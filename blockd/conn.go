@@ -49,25 +49,28 @@ type conn struct {
 // errHangUp ends a connection on which the error was sent already, or can't be sent.
 var errHangUp = errors.New("hang up")
 
-// ServeConn serves requests until the peer hangs up, sends something that is no request, or is
-// too slow. It closes the connection.
+// ServeConn serves requests until the peer hangs up, sends something that is no request, is too slow, or is evicted
+// (see connTable). It closes the connection.
 func (s *Server) ServeConn(nc net.Conn) {
 	c := &conn{server: s, nc: nc, in: bufio.NewReaderSize(nc, requestBuffer), wake: wire.Wake{Conn: nc}}
 	_, c.secure = nc.(*tls.Conn)
-	if err := s.enter(nc); err != nil {
+	nc.SetDeadline(time.Now().Add(s.config.Stall))
+	if err := s.conns.add(c); err != nil {
 		c.refuse(err)
 		nc.Close()
 		return
 	}
-	defer s.leave(nc)
+	defer s.conns.remove(c)
 	defer nc.Close()
-	for {
-		idle := s.config.Stall // a stranger does not keep a connection for long
-		if c.known {
-			idle = s.config.Idle
+	for first := true; ; first = false {
+		_, err := c.in.Peek(1)
+		if !s.conns.activate(c) {
+			if first {
+				c.refuse(s.conns.errFull())
+			}
+			return
 		}
-		nc.SetDeadline(time.Now().Add(idle))
-		if _, err := c.in.Peek(1); err != nil {
+		if err != nil {
 			return
 		}
 		if admits := s.config.Admits; admits != nil && !admits(nc) {
@@ -84,7 +87,7 @@ func (s *Server) ServeConn(nc net.Conn) {
 		}
 		begin := time.Now()
 		c.failed = false
-		err := c.serve(&req)
+		err = c.serve(&req)
 		s.count(methodOf(&req), time.Since(begin), c.failed)
 		if err != nil {
 			if !errors.Is(err, errHangUp) {
@@ -92,6 +95,12 @@ func (s *Server) ServeConn(nc net.Conn) {
 			}
 			return
 		}
+		idle := s.config.Stall // a peer without a certificate does not keep a connection for long
+		if c.known {
+			idle = s.config.Idle
+		}
+		nc.SetDeadline(time.Now().Add(idle))
+		s.conns.deactivate(c)
 	}
 }
 

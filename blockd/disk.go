@@ -23,6 +23,7 @@ type service struct {
 	journal *journal // nil when it is damaged
 	marks   marks
 	blocks  atomic.Int64
+	slots   *slots
 	stats   counters
 	probe   probe
 
@@ -46,7 +47,8 @@ func openService(c Config, dc DiskConfig, say func(level, text string)) *service
 	s := &service{
 		config: dc, node: c.Node, say: say, id: dc.Want,
 		unlinking: map[eggs.BlockID]int{}, unlinked: map[eggs.ShardID]bool{},
-		lost: map[eggs.BlockID]bool{},
+		lost:  map[eggs.BlockID]bool{},
+		slots: newSlots(max(c.MaxRequests/2, 1)), // a disk that hangs must leave slots to the others
 	}
 	f, err := disk.Open(disk.Options{
 		Path: dc.Path, Want: dc.Want, Cluster: c.Cluster, Node: c.Node, Fault: dc.fault,

@@ -21,6 +21,16 @@
 //	list   disk → ids, sizes, times; in order of (shard, counter) of the ids; over
 //	       TLS only, since it needs no certificate
 //
+// # Overload
+//
+// The limit is on work, not on clients. A request with a valid certificate takes a slot of its disk and one of the node
+// (Config.MaxRequests). If none is free it waits, in order of arrival, and after queueTime it is answered with Kind
+// Busy: the block and the disk are fine, and the client is to ask again. If no slot has been released for hungAfter,
+// the answer is Unavailable, so that clients turn to other disks.
+//
+// Idle connections take no slot. Beyond Config.MaxConns, a new connection replaces the one that has been idle longest.
+// It is refused with Busy only if every connection has a request.
+//
 // # Order of a put
 //
 //	certificate → mark and tombstones → free space → checksums combine to the block's →
@@ -98,6 +108,6 @@
 //	B2  no block is renamed into place below its shard's mark, or with a tombstone
 //	B3  a proof of erasure is given after the journal holds it and the name is gone
 //	B4  nothing is sent that has another id, disk or size than was asked for
-//	B5  what connections hold in memory is bounded: Config.MaxConns × (transferBytes + table), and
-//	    maxHuge large pages
+//	B5  memory is bounded: Config.MaxRequests × (transferBytes + table), maxHuge large pages, and the
+//	    buffers of Config.MaxConns connections
 package blockd

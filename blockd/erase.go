@@ -21,7 +21,7 @@ func (c *conn) erase(wc *wire.Certificate) error {
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer s.done()
+	defer c.server.end(s)
 	if err := s.erase(record{kind: kindErased, id: cert.Block, mark: cert.Mark}); err != nil {
 		return c.fail(err, 0)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 )
 
 // A write that comes after the erase must not bring the block back: neither one that the disk
@@ -69,7 +70,7 @@ func TestEraseDuringPut(t *testing.T) {
 			data := pattern(id, 100*pageSize)
 			cert := certFor(d, id, data)
 			must(t, p.send(putRequest(onWire(cert, r.keys.WriteMAC(cert))), sumsOf(data), data[:50*pageSize]))
-			wait(t, "the put has begun", func() bool {
+			wait.Until(t, "the put has begun", func() bool {
 				names, _ := r.disk(0).folder.Names("tmp")
 				return len(names) == 1
 			})
@@ -134,7 +135,7 @@ func TestUnlinkIsRepeated(t *testing.T) {
 	r.restart()
 	_, _, err = r.dial().get(d, id, pageSize, 0, 1)
 	wantKind(t, err, eggs.NotExist)
-	wait(t, "the count is right", func() bool { return r.status(0).Blocks == 0 })
+	wait.Until(t, "the count is right", func() bool { return r.status(0).Blocks == 0 })
 }
 
 func (r *rig) journalPath() string {

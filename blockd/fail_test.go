@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 )
 
 // faults makes the disk whose Path ends in name fail on demand.
@@ -186,7 +187,7 @@ func TestDiskVanishes(t *testing.T) {
 				} else if use {
 					return // its files are still reached through the open folder
 				}
-				wait(t, "noticed", func() bool { return r.status(0).Error != "" })
+				wait.Until(t, "noticed", func() bool { return r.status(0).Error != "" })
 				wantKind(t, p.put(d, 2, pattern(2, pageSize)), eggs.BadDisk)
 				must(t, p.put(r.disk(1).id, 2, pattern(2, pageSize)))
 				if names, _ := os.ReadDir(dir); len(names) != 0 {
@@ -221,7 +222,7 @@ func TestDiskHangs(t *testing.T) {
 	hang, blocked := make(chan struct{}), atomic.Bool{}
 	r := newRig(t, 2, func(c *Config) {
 		// The stall is long enough for both writes to arrive before the disk is given up.
-		c.MaxConns, c.Stall, c.Look = 4, time.Second, 10*time.Millisecond
+		c.MaxRequests, c.Stall, c.Look = 4, time.Second, 10*time.Millisecond
 		c.Disks[0].fault = hangs(&blocked, hang)
 	})
 	defer close(hang)
@@ -229,16 +230,18 @@ func TestDiskHangs(t *testing.T) {
 	data := pattern(1, pageSize)
 	must(t, r.dial().put(bad, 1, data))
 	blocked.Store(true)
-	for range 2 { // half of the connections
+	for range 2 { // half of the slots
 		p := r.dial()
 		c := certFor(bad, 2, data)
 		must(t, p.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data), data))
 	}
-	wait(t, "both hang", func() bool { return r.server.Stats()[0].Busy == 2 })
+	wait.Until(t, "both hang", func() bool { return r.server.Stats()[0].Busy == 2 })
 	p := r.dial()
-	wantKind(t, p.put(bad, 3, data), eggs.Busy)
+	if err := p.put(bad, 3, data); !errors.Is(err, eggs.Busy) && !errors.Is(err, eggs.Unavailable) {
+		t.Fatalf("a third put: %v", err) // TestHungDiskIsNotBusy checks which of the two
+	}
 	must(t, p.put(good, 3, data))
-	wait(t, "shown", func() bool {
+	wait.Until(t, "shown", func() bool {
 		st := r.status(0)
 		return !st.Writable && strings.Contains(st.Error, "not answered")
 	})
@@ -274,7 +277,7 @@ func TestQuietDiskIsNotWritten(t *testing.T) {
 		t.Fatal(st)
 	}
 	blocked.Store(true)
-	wait(t, "not writable", func() bool { return !r.status(0).Writable })
+	wait.Until(t, "not writable", func() bool { return !r.status(0).Writable })
 	if st := r.status(0); st.Error != "" {
 		t.Fatal(st)
 	}
@@ -515,12 +518,13 @@ func TestKill(t *testing.T) {
 	}
 }
 
-// child puts and erases for ever, and prints what was proved.
+// child puts and erases until it is killed or its output is closed, and prints what was proved.
 func child(t *testing.T) {
 	r := newRig(t, 0, func(c *Config) { c.Disks = []DiskConfig{{Path: os.Getenv("BLOCKD_CHILD")}} })
 	base := uint64(time.Now().UnixNano()) >> 20
+	var writers sync.WaitGroup
 	for w := range uint64(4) {
-		go func() {
+		writers.Go(func() {
 			p := r.dial()
 			for n := uint64(1); ; n++ {
 				id := eggs.MakeBlockID(eggs.ShardID(n%5), base<<16+w<<12+n)
@@ -537,7 +541,7 @@ func child(t *testing.T) {
 					os.Stdout.WriteString("erased " + id.String() + "\n")
 				}
 			}
-		}()
+		})
 	}
-	time.Sleep(time.Minute)
+	writers.Wait()
 }

@@ -43,7 +43,7 @@ func (c *conn) get(req *wire.GetBlock) error {
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer s.done()
+	defer c.server.end(s)
 	s.stats.gets.Add(1)
 	first := req.Offset / pageSize
 	end := (req.Offset + req.Length + pageSize - 1) / pageSize
@@ -155,7 +155,7 @@ func (c *conn) check(wc *wire.Certificate) error {
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer s.done()
+	defer c.server.end(s)
 	if err := s.verify(cert, c.progress); err != nil {
 		return c.fail(s.readError(cert.Block, err), 0)
 	}

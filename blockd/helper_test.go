@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"eggsfs/eggs"
@@ -44,6 +45,24 @@ var testKey = sync.OnceValue(func() *auth.Key {
 
 func newRig(t testing.TB, disks int, change ...func(*Config)) *rig {
 	t.Helper()
+	r := configureRig(t, disks, change)
+	r.start()
+	t.Cleanup(r.stop)
+	return r
+}
+
+// newPipeRig returns a server without a listener, for a synctest bubble. Peers connect with pipe.
+func newPipeRig(t testing.TB, disks int, change ...func(*Config)) *rig {
+	t.Helper()
+	r := configureRig(t, disks, change)
+	var err error
+	r.server, err = Open(r.config)
+	must(t, err)
+	t.Cleanup(r.server.Close)
+	return r
+}
+
+func configureRig(t testing.TB, disks int, change []func(*Config)) *rig {
 	r := &rig{t: t, keys: testKey().Blocks()}
 	dir := t.TempDir()
 	for i := range disks {
@@ -53,8 +72,6 @@ func newRig(t testing.TB, disks int, change ...func(*Config)) *rig {
 	for _, f := range change {
 		f(&r.config)
 	}
-	r.start()
-	t.Cleanup(r.stop)
 	return r
 }
 
@@ -119,6 +136,15 @@ func (r *rig) dial() *peer {
 	}
 	r.t.Cleanup(func() { nc.Close() })
 	return &peer{r.t, nc, r.keys}
+}
+
+// pipe is a client's connection in a synctest bubble. The server has seen it when pipe returns.
+func (r *rig) pipe() *peer {
+	here, there := net.Pipe()
+	r.t.Cleanup(func() { here.Close() })
+	go r.server.ServeConn(there)
+	synctest.Wait()
+	return &peer{r.t, here, r.keys}
 }
 
 // secure is a client's connection over TLS.
@@ -286,14 +312,5 @@ func wantKind(t testing.TB, err error, k eggs.Kind) {
 	t.Helper()
 	if !errors.Is(err, k) {
 		t.Fatalf("%v, want kind %q", err, k)
-	}
-}
-
-func wait(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("never: " + what)
-		}
 	}
 }

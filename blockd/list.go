@@ -38,7 +38,7 @@ func (c *conn) list(req *wire.ListBlocks) error {
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer s.done()
+	defer c.server.end(s)
 	limit := int(req.Limit)
 	if limit == 0 || limit > maxListed {
 		limit = maxListed

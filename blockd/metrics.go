@@ -31,7 +31,6 @@ type DiskStats struct {
 // counters is what DiskStats is made of.
 type counters struct {
 	puts, gets, erases, checks, in, out, corrupt, unreadable atomic.Uint64
-	busy                                                     atomic.Int64
 }
 
 // Stats returns each served disk's counters, in the order of the configuration.
@@ -45,7 +44,7 @@ func (s *Server) Stats() []DiskStats {
 		out = append(out, DiskStats{
 			Disk: d.id, Puts: c.puts.Load(), Gets: c.gets.Load(), Erases: c.erases.Load(),
 			Checks: c.checks.Load(), BytesIn: c.in.Load(), BytesOut: c.out.Load(),
-			Corrupt: c.corrupt.Load(), Busy: int(c.busy.Load()), Unreadable: c.unreadable.Load(),
+			Corrupt: c.corrupt.Load(), Busy: d.slots.inUse(), Unreadable: c.unreadable.Load(),
 			Class: d.config.Class, Calls: d.folder.Calls(),
 		})
 	}
@@ -105,7 +104,5 @@ func (s *Server) Requests() (all []RequestStats, conns int) {
 			Method: m, Took: s.requests[i].took.Counts(), Failed: s.requests[i].failed.Load(),
 		})
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return all, len(s.conns)
+	return all, s.conns.count()
 }

@@ -36,7 +36,7 @@ func (c *conn) put(wc *wire.Certificate) error {
 	if err != nil {
 		return c.fail(err, left)
 	}
-	defer s.done()
+	defer c.server.end(s)
 	if err := s.marks.refuse(cert.Block); err != nil {
 		return c.fail(err, left)
 	}

@@ -1,6 +1,7 @@
 package blockd
 
 import (
+	"container/list"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -25,10 +26,12 @@ type Config struct {
 
 	Admits func(net.Conn) bool // asked before each request; false ends the connection. nil: all are good
 
-	MaxConns int           // connections at a time; more are told Busy
-	Stall    time.Duration // without progress in the middle of a request
-	Idle     time.Duration // between requests
-	Look     time.Duration // how often the disks are looked at
+	MaxRequests int // requests in progress, at most half of them on one disk; more wait, and then get Busy
+	MaxConns    int // open connections; one more replaces the one that has been idle longest
+
+	Stall time.Duration // without progress in the middle of a request
+	Idle  time.Duration // between requests
+	Look  time.Duration // how often the disks are looked at
 }
 
 // DiskConfig is one disk. Want 0 takes whatever disk is there, and formats an
@@ -43,9 +46,11 @@ type DiskConfig struct {
 
 // Defaults of Config.
 const (
-	// DefaultMaxConns bounds memory: a connection in the middle of a request
-	// holds transferBytes and a table, at most 640 KiB.
-	DefaultMaxConns = 512
+	// DefaultMaxRequests bounds memory: a request in progress holds transferBytes and a table, at most 640 KiB.
+	DefaultMaxRequests = 512
+	// DefaultMaxConns bounds memory too: a connection that is idle or waits holds a goroutine and its buffers, some
+	// tens of KiB with TLS.
+	DefaultMaxConns = 8192
 	// DefaultStall is longer than any disk takes for one transfer that ever ends.
 	DefaultStall = 30 * time.Second
 	// DefaultIdle lets clients keep connections over a pause of their user.
@@ -62,12 +67,11 @@ type Server struct {
 	byID     map[eggs.DiskID]*service
 	requests [len(methods)]requestCounter
 
+	slots *slots
+	conns connTable
+
 	stop chan struct{}
 	work sync.WaitGroup
-
-	mu     sync.Mutex
-	conns  map[net.Conn]struct{}
-	closed bool
 }
 
 // Open opens all disks at once. A disk that cannot be opened is shown by Disks with its
@@ -79,14 +83,15 @@ func Open(c Config) (*Server, error) {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	setDefault(&c.MaxConns, DefaultMaxConns)
+	setDefault(&c.MaxRequests, DefaultMaxRequests)
+	setDefault(&c.MaxConns, connLimit())
 	setDefault(&c.Stall, DefaultStall)
 	setDefault(&c.Idle, DefaultIdle)
 	setDefault(&c.Look, DefaultLook)
 	s := &Server{
 		config: c, log: c.Logger, services: make([]*service, len(c.Disks)),
-		byID: map[eggs.DiskID]*service{}, conns: map[net.Conn]struct{}{},
-		stop: make(chan struct{}),
+		byID: map[eggs.DiskID]*service{}, stop: make(chan struct{}),
+		slots: newSlots(c.MaxRequests), conns: connTable{limit: c.MaxConns, open: map[*conn]*list.Element{}},
 	}
 	var opening sync.WaitGroup
 	for i, dc := range c.Disks {
@@ -170,8 +175,8 @@ func (s *Server) Disks() []*wire.DiskStatus {
 	return out
 }
 
-// begin finds the disk of a request and counts the request. Kinds: BadDisk,
-// Busy. Without an error, done must be called when the request is over.
+// begin finds the disk of a request and takes a slot of the disk and one of the node. Kinds: BadDisk, Busy,
+// Unavailable. Without an error, end must be called when the request is over.
 func (s *Server) begin(id uint64, write bool) (*service, error) {
 	d := s.byID[eggs.DiskID(id)]
 	if d == nil {
@@ -183,41 +188,25 @@ func (s *Server) begin(id uint64, write bool) (*service, error) {
 	if err := d.serving(write); err != nil {
 		return nil, err
 	}
-	// A disk that hangs may take half of the connections with it, not all.
-	if n := d.stats.busy.Add(1); n > max(int64(s.config.MaxConns)/2, 1) {
-		d.done()
-		return nil, &eggs.Error{
-			Op: "blockd.Disk", Name: d.name(), Kind: eggs.Busy,
-			Err: fmt.Errorf("%d requests are being served", n-1),
-		}
+	deadline := time.Now().Add(queueTime)
+	if err := d.slots.acquire(deadline, s.stop); err != nil {
+		return nil, &eggs.Error{Op: "blockd.Disk", Name: d.name(), Err: err}
+	}
+	if err := s.slots.acquire(deadline, s.stop); err != nil {
+		d.slots.release()
+		return nil, &eggs.Error{Op: "blockd.Node", Err: err}
+	}
+	if err := d.serving(write); err != nil { // it may have failed during the wait
+		s.end(d)
+		return nil, err
 	}
 	return d, nil
 }
 
-// done ends what begin began.
-func (s *service) done() { s.stats.busy.Add(-1) }
-
-// enter notes a connection, or fails with Kind Busy or Unavailable.
-func (s *Server) enter(nc net.Conn) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.closed:
-		return eggs.E("blockd.ServeConn", eggs.Unavailable, "the node is stopping")
-	case len(s.conns) >= s.config.MaxConns:
-		return eggs.E("blockd.ServeConn", eggs.Busy, fmt.Sprintf(
-			"%d block connections are open", len(s.conns)))
-	}
-	s.conns[nc] = struct{}{}
-	s.work.Add(1)
-	return nil
-}
-
-func (s *Server) leave(nc net.Conn) {
-	s.mu.Lock()
-	delete(s.conns, nc)
-	s.mu.Unlock()
-	s.work.Done()
+// end releases the slots that begin took.
+func (s *Server) end(d *service) {
+	s.slots.release()
+	d.slots.release()
 }
 
 // closeTime bounds how long Close waits for what is going on: a disk that hangs
@@ -226,19 +215,13 @@ const closeTime = 5 * time.Second
 
 // Close ends all connections and gives the disks up.
 func (s *Server) Close() {
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
+	if !s.conns.close() {
 		return
 	}
-	s.closed = true
 	close(s.stop)
-	for nc := range s.conns {
-		nc.Close()
-	}
-	s.mu.Unlock()
 	quiet := make(chan struct{})
 	go func() {
+		s.conns.serving.Wait()
 		s.work.Wait()
 		for _, d := range s.services {
 			d.probe.work.Wait()

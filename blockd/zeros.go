@@ -24,6 +24,11 @@ func (c *conn) putZeros(wc *wire.Certificate) error {
 		return forbidden("blockd.PutZeros", cert)
 	}
 	c.known = true
+	s, err := c.server.begin(wc.Disk, true)
+	if err != nil {
+		return c.fail(err, 0)
+	}
+	defer c.server.end(s)
 	sums := table(int(tableSize(cert.Size)))
 	defer tables.Put(sums)
 	for at := 0; at < len(*sums); at += crcBytes {
@@ -32,11 +37,6 @@ func (c *conn) putZeros(wc *wire.Certificate) error {
 	if zeros := combine(*sums); zeros != cert.CRC {
 		return c.fail(badPage(cert.Disk, cert.Block, 0, cert.CRC, zeros), 0)
 	}
-	s, err := c.server.begin(wc.Disk, true)
-	if err != nil {
-		return c.fail(err, 0)
-	}
-	defer s.done()
 	if err := s.marks.refuse(cert.Block); err != nil {
 		return c.fail(err, 0)
 	}
