@@ -46,6 +46,9 @@ const (
 // If it fails or the program ends, the same call, with the same parts, goes on where it stopped, within two hours, by
 // whichever client. Up to 300 parts and 4 GiB are joined all or none. When several clients do it at the same time, they
 // all get the file.
+//
+// Between the requests of a larger join, no snapshot policy protects the parts. With a key of the role client it
+// therefore fails with Kind Permission, before it changes any part, unless dir's own snapshot policy keeps nothing.
 func (c *Client) Join(ctx context.Context, dir eggs.InodeID, name string, parts []Part, o JoinOptions) (Attr, error) {
 	a, err := c.join(ctx, dir, name, parts, o)
 	return a, failIn("Join", dir, name, err)

@@ -289,7 +289,7 @@ func (s *Shard) sessionAnswer(g *lazyView, req *wire.ShardRequest) *wire.ShardRe
 	return reply
 }
 
-// prepare makes the entry of a request, or returns the remembered answer.
+// prepare makes the entry of a request, or returns its answer: the remembered one, or a refusal.
 func (s *Shard) prepare(
 	ctx context.Context, term uint64, req *wire.ShardRequest,
 ) (*wire.ShardReply, []byte, error) {
@@ -302,7 +302,13 @@ func (s *Shard) prepare(
 	}
 	defer p.view.close()
 	if reply := s.sessionAnswer(&p.view, req); reply != nil {
+		s.stats.answered.Add(1)
 		return reply, nil, nil
+	}
+	if wire.Guarded(ctx) { // the cluster's own key may destroy anything
+		if refusal, err := p.checkJoins(); refusal != nil || err != nil {
+			return refusal, nil, err
+		}
 	}
 	p.run()
 	if p.err != nil {

@@ -216,7 +216,6 @@ func (s *Shard) replicate(ctx context.Context, term uint64, req *wire.ShardReque
 	}
 	reply, data, err := s.prepare(ctx, term, req)
 	if reply != nil {
-		s.stats.answered.Add(1)
 		return signReply(s.key, reply), false, nil
 	}
 	if eggs.KindOf(err) == eggs.TooLarge {

@@ -179,6 +179,7 @@ func (sc *serverConn) hello(r *frameReader) error {
 	sc.peer = peer
 	if sc.s.cfg.Guard != nil {
 		sc.guard = sc.s.cfg.Guard(sc.conn)
+		sc.ctx = WithGuard(sc.ctx, sc.guard)
 	}
 	if err := writeHello(sc.conn, mine); err != nil {
 		sc.fail(err)

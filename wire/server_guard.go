@@ -1,12 +1,26 @@
 package wire
 
-import "net"
+import (
+	"context"
+	"net"
+)
 
 // Guard decides what one peer may ask.
 type Guard interface {
 	// Allow returns why a request is refused, or nil. It is called before the handler; body is valid during the call.
 	Allow(m Method, body []byte) error
 }
+
+type guardKey struct{}
+
+// WithGuard returns the context for the requests of a peer that has the guard g, which may be nil.
+func WithGuard(ctx context.Context, g Guard) context.Context {
+	return context.WithValue(ctx, guardKey{}, g)
+}
+
+// Guarded reports whether a handler's context belongs to a peer that has a guard. It serves rules that depend on state,
+// which Guard.Allow does not see.
+func Guarded(ctx context.Context) bool { return ctx.Value(guardKey{}) != nil }
 
 // guarded asks the connection's guard, if it has one, about a request.
 func (sc *serverConn) guarded(m Method, body []byte) error {
