@@ -24,6 +24,13 @@ const (
 	refusalTime = 200 * time.Millisecond
 )
 
+// Pauses before a request is repeated that was answered with Busy. They double, and vary by half so that clients do not
+// return together.
+const (
+	busyPauseFirst = 10 * time.Millisecond
+	busyPauseLast  = time.Second
+)
+
 // exchange sends a request without data and reads the answer's header.
 func (b *blockConn) exchange(req *wire.BlockRequest, wait time.Duration) (*wire.BlockReply, error) {
 	b.writeBy(writeStall)
@@ -65,7 +72,7 @@ func (c *Client) putBlock(ctx context.Context, cert *wire.Certificate, pages []b
 	}
 	var proof *wire.Proof
 	disk := eggs.DiskID(cert.Disk)
-	err := c.onDisk(ctx, "PutBlock", disk, func(b *blockConn) (bool, error) {
+	err := c.onDisk(ctx, diskRequest{op: "PutBlock", disk: disk}, func(b *blockConn) (bool, error) {
 		head, err := wire.AppendBlockFrame(nil, &wire.BlockRequest{
 			Op: &wire.BlockRequest_Put{Put: &wire.PutBlock{Certificate: cert}},
 		})
@@ -139,11 +146,11 @@ func intoBuffer(buf []byte, from uint32) target {
 }
 
 // getBlock reads the pages of a block that [offset, offset+length) touches, and checks them. Kind Corrupt when a
-// checksum is wrong.
+// checksum is wrong. It waits for a busy disk only as long as for a silent one, since other blocks can replace this one.
 func (c *Client) getBlock(ctx context.Context, cert *wire.Certificate, offset, length uint32, t target) error {
-	disk := eggs.DiskID(cert.Disk)
+	r := diskRequest{op: "GetBlock", disk: certOf(cert), busyWait: min(readStall, c.o.Timeout)}
 	from, to := erasure.PageRange(offset, length)
-	return c.onDisk(ctx, "GetBlock", disk, func(b *blockConn) (bool, error) {
+	return c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Get{Get: &wire.GetBlock{
 			Certificate: cert, Offset: offset, Length: length,
 		}}}, readStall)
@@ -208,7 +215,7 @@ func (b *blockConn) receive(cert *wire.Certificate, from, to uint32, t target) e
 // EraseBlock erases one block and returns the proof.
 func (c *Client) EraseBlock(ctx context.Context, cert *wire.Certificate) (*wire.Proof, error) {
 	var proof *wire.Proof
-	err := c.onDisk(ctx, "EraseBlock", eggs.DiskID(cert.Disk), func(b *blockConn) (bool, error) {
+	err := c.onDisk(ctx, diskRequest{op: "EraseBlock", disk: certOf(cert)}, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Erase{
 			Erase: &wire.EraseBlock{Certificate: cert},
 		}}, proofStall)
@@ -229,7 +236,7 @@ func (c *Client) EraseBlock(ctx context.Context, cert *wire.Certificate) (*wire.
 func (c *Client) ListBlocks(ctx context.Context, d eggs.DiskID, after eggs.BlockID, limit int) (
 	blocks []*wire.BlockInfo, end bool, err error,
 ) {
-	err = c.onDiskOver(ctx, "ListBlocks", d, true, func(b *blockConn) (bool, error) {
+	err = c.onDisk(ctx, diskRequest{op: "ListBlocks", disk: d, secure: true}, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_List{
 			List: &wire.ListBlocks{Disk: uint64(d), After: uint64(after), Limit: uint32(limit)},
 		}},
@@ -245,7 +252,7 @@ func (c *Client) ListBlocks(ctx context.Context, d eggs.DiskID, after eggs.Block
 
 // CheckBlock has a disk verify every page of one block. Kind Corrupt, NotExist.
 func (c *Client) CheckBlock(ctx context.Context, cert *wire.Certificate) error {
-	return c.onDisk(ctx, "CheckBlock", eggs.DiskID(cert.Disk), func(b *blockConn) (bool, error) {
+	return c.onDisk(ctx, diskRequest{op: "CheckBlock", disk: certOf(cert)}, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Check{
 			Check: &wire.CheckBlock{Certificate: cert},
 		}}, proofStall)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -16,6 +17,8 @@ import (
 
 // blockConns keeps unused connections to block services, by address. Each connection carries one request at a time.
 type blockConns struct {
+	busyWait time.Duration // for tests: replaces diskRequest.busyWait
+
 	mu     sync.Mutex
 	idle   map[string][]*blockConn
 	busy   map[*blockConn]struct{}
@@ -207,26 +210,59 @@ func (c *Client) plainTo(addr string) bool {
 	return c.o.BlockTLS == "off" || c.o.BlockTLS == "auto" && loopback(addr)
 }
 
-// onDisk runs one request with a disk. do reports whether the connection may be used again. The server may have closed
-// an idle connection meanwhile, so the first failure of one says nothing about the disk.
-func (c *Client) onDisk(ctx context.Context, op string, d eggs.DiskID,
-	do func(b *blockConn) (good bool, err error),
-) error {
-	return c.onDiskOver(ctx, op, d, false, do)
+// diskRequest says where and how a request to a block service is sent.
+type diskRequest struct {
+	op       string
+	disk     eggs.DiskID
+	secure   bool          // use TLS even where the client would do without
+	busyWait time.Duration // how long it is repeated while the answer is Busy; 0: Options.Timeout
 }
 
-// onDiskOver is onDisk; secure asks for TLS where the client would do without.
-func (c *Client) onDiskOver(ctx context.Context, op string, d eggs.DiskID, secure bool,
-	do func(b *blockConn) (good bool, err error),
-) error {
+// onDisk runs one request with a disk. do reports whether the connection may be used again. While the block service
+// answers Busy, the request is repeated with growing pauses. If it ends without another answer, for whatever reason,
+// isBusy is true of the error.
+func (c *Client) onDisk(ctx context.Context, r diskRequest, do func(b *blockConn) (good bool, err error)) error {
+	begin := time.Now()
+	var busy error
+	for pause := busyPauseFirst; ; pause = min(2*pause, busyPauseLast) {
+		err := c.tryDisk(ctx, r, do)
+		switch {
+		case isBusy(err):
+			busy = err
+		case err != nil && busy != nil && ctx.Err() != nil:
+			return &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(ctx.Err(), busy)}
+		default:
+			return err
+		}
+		if time.Since(begin) >= cmp.Or(c.blocks.busyWait, r.busyWait, c.o.Timeout) {
+			return busy
+		}
+		select {
+		case <-time.After(pause/2 + time.Duration(c.o.Random()%uint64(pause))):
+		case <-ctx.Done():
+			return &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(ctx.Err(), busy)}
+		case <-c.ctx.Done():
+			return busy
+		}
+	}
+}
+
+// isBusy reports whether a request failed because the block service is overloaded. That says nothing about the block
+// or the disk.
+func isBusy(err error) bool { return errors.Is(err, eggs.Busy) }
+
+// tryDisk sends a request until it is answered, or fails on a new connection. The server may have closed an idle
+// connection, so the failure of one says nothing about the disk.
+func (c *Client) tryDisk(ctx context.Context, r diskRequest, do func(b *blockConn) (good bool, err error)) error {
+	d := r.disk
 	wrap := func(kind eggs.Kind, err error) error {
-		return &eggs.Error{Op: "client." + op, Kind: kind, Disks: []eggs.DiskID{d}, Err: err}
+		return &eggs.Error{Op: "client." + r.op, Kind: kind, Disks: []eggs.DiskID{d}, Err: err}
 	}
 	addr, err := c.diskAddr(d)
 	if err != nil {
 		return err
 	}
-	secure = secure || !c.plainTo(addr)
+	secure := r.secure || !c.plainTo(addr)
 	for {
 		b := c.blocks.take(addr, secure)
 		if b == nil {

@@ -167,7 +167,7 @@ func (r *reader) readUncached(ctx context.Context, p []byte, off int64) (int, er
 
 // readSpan fills p from in on of a span. When the span's blocks have moved, it reads on at their new place. When disks
 // are out of reach it waits: until ctx is over while a node is down, since they may come back with it, and for
-// goneAfter when no node is.
+// goneAfter when no node is. For busy disks it waits until ctx is over.
 func (r *reader) readSpan(ctx context.Context, s *span, in int64, p []byte) error {
 	pause := 20 * time.Millisecond
 	moved := 0
@@ -185,16 +185,21 @@ func (r *reader) readSpan(ctx context.Context, s *span, in int64, p []byte) erro
 			continue
 		}
 		sr.report()
-		if eggs.KindOf(err) != eggs.Unavailable {
+		final := &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
+		switch eggs.KindOf(err) {
+		case eggs.Busy:
+			begin, final.Kind = time.Now(), eggs.Timeout
+		case eggs.Unavailable:
+			whole := r.c.currentMap().allUpSince
+			if !whole.IsZero() && time.Since(whole) > goneAfter && time.Since(begin) > goneAfter {
+				return final
+			}
+		default:
 			return err
-		}
-		whole := r.c.currentMap().allUpSince
-		if !whole.IsZero() && time.Since(whole) > goneAfter && time.Since(begin) > goneAfter {
-			return &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
 		}
 		select {
 		case <-ctx.Done():
-			return &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
+			return final
 		case <-time.After(pause):
 		}
 		pause = min(2*pause, time.Second)

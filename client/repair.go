@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -80,7 +79,7 @@ func (r *Recovered) Release() {
 
 // RecoverBlocks gets the bytes of blocks of a span by their positions, from their own disks if those have them, or else
 // rebuilt from others. Every block is checked as a whole. Kind Corrupt when fewer than D blocks are good, Unavailable
-// when that is so because disks are out of reach.
+// when that is so because disks are out of reach, Busy when they are overloaded.
 func (c *Client) RecoverBlocks(ctx context.Context, b *BlockSpan, want []int) (*Recovered, error) {
 	rec := &Recovered{Blocks: make(map[int][]byte)}
 	sr := &spanRead{
@@ -260,17 +259,17 @@ func (m *blockMove) write(ctx context.Context) ([]*wire.Proof, error) {
 		if err := m.initiate(ctx); err != nil {
 			return nil, err
 		}
-		proofs, bad, err := m.put(ctx)
-		if err == nil {
+		proofs, failures := m.put(ctx)
+		if failures.err == nil {
 			return proofs, nil
 		}
 		if ctx.Err() != nil {
 			return nil, &eggs.Error{Op: "client.PutBlock", Kind: eggs.Canceled, Err: ctx.Err()}
 		}
 		if try == replaceTries {
-			return nil, &eggs.Error{Op: "client.PutBlock", Kind: eggs.BadDisk, Disks: bad, Err: errors.New(err.Error())}
+			return nil, failures.final("client.PutBlock")
 		}
-		m.avoid = append(m.avoid, bad...)
+		m.avoid = append(m.avoid, failures.bad...)
 	}
 }
 
@@ -345,8 +344,8 @@ func (m *blockMove) initiate(ctx context.Context) error {
 	return nil
 }
 
-// put writes all blocks at the same time. bad are the disks that failed.
-func (m *blockMove) put(ctx context.Context) (proofs []*wire.Proof, bad []eggs.DiskID, err error) {
+// put writes all blocks at the same time.
+func (m *blockMove) put(ctx context.Context) (proofs []*wire.Proof, failures putFailures) {
 	proofs = make([]*wire.Proof, len(m.certs))
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -357,11 +356,10 @@ func (m *blockMove) put(ctx context.Context) (proofs []*wire.Proof, bad []eggs.D
 			if perr != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				bad = append(bad, certOf(cert))
-				err = errors.Join(err, perr)
+				failures.add(certOf(cert), perr)
 			}
 		})
 	}
 	wg.Wait()
-	return proofs, bad, err
+	return proofs, failures
 }

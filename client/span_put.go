@@ -37,10 +37,33 @@ type blockPuts struct {
 	timer *time.Timer
 }
 
-// putBlocks writes all blocks at the same time. bad are the disks that failed, and those that hold the others up while
-// there are disks to go to.
+// putFailures are the failed writes of one attempt at a span.
+type putFailures struct {
+	bad  []eggs.DiskID // they failed, or held up the others
+	busy []eggs.DiskID // they are overloaded, and may get the span again
+	err  error         // nil: all blocks were written
+}
+
+func (f *putFailures) add(d eggs.DiskID, err error) {
+	if isBusy(err) {
+		f.busy = append(f.busy, d)
+	} else {
+		f.bad = append(f.bad, d)
+	}
+	f.err = errors.Join(f.err, err)
+}
+
+// final returns the error of the last attempt: Kind BadDisk, or Timeout if the disks were only busy.
+func (f *putFailures) final(op string) error {
+	if len(f.bad) == 0 {
+		return &eggs.Error{Op: op, Kind: eggs.Timeout, Disks: f.busy, Err: errors.New(f.err.Error())}
+	}
+	return &eggs.Error{Op: op, Kind: eggs.BadDisk, Disks: f.bad, Err: errors.New(f.err.Error())}
+}
+
+// putBlocks writes all blocks at the same time. A write that holds up the others fails if there are disks to go to.
 func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
-	proofs []*wire.Proof, bad []eggs.DiskID, err error,
+	proofs []*wire.Proof, failures putFailures,
 ) {
 	proofs = make([]*wire.Proof, len(certs))
 	p := &blockPuts{u: u, certs: certs, begun: time.Now(), left: make(map[int]context.CancelCauseFunc)}
@@ -54,7 +77,7 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 		wg.Go(func() {
 			proof, perr := u.w.c.putBlock(own[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i])
 			proofs[i] = proof
-			if perr != nil && context.Cause(own[i]) == errStalled {
+			if perr != nil && context.Cause(own[i]) == errStalled && !isBusy(perr) {
 				perr = &eggs.Error{
 					Op: "client.PutBlock", Kind: eggs.Unavailable, Disks: []eggs.DiskID{certOf(cert)},
 					Err: fmt.Errorf("%w: %w", errStalled, os.ErrDeadlineExceeded),
@@ -66,18 +89,17 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			bad = append(bad, certOf(cert))
-			err = errors.Join(err, perr)
-			if ctx.Err() == nil {
+			failures.add(certOf(cert), perr)
+			if ctx.Err() == nil && !isBusy(perr) {
 				u.w.c.badDisks.avoidWrite(certOf(cert), perr)
 			}
 		})
 	}
 	wg.Wait()
-	if err == nil {
+	if failures.err == nil {
 		u.w.c.badDisks.times.moves.earn()
 	}
-	return proofs, bad, err
+	return proofs, failures
 }
 
 // ended notes that a block is written, or has failed. Half of them tell how long the others may take.

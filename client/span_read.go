@@ -37,8 +37,8 @@ type piece struct {
 	from, to uint32
 }
 
-// run reads what is wanted into dst. Kinds: Unavailable when so many disks are out of reach that waiting may help,
-// Corrupt or IO when fewer than D blocks are good.
+// run reads what is wanted into dst. Kinds: Busy or Unavailable when so many disks are overloaded or out of reach that
+// waiting may help, Corrupt or IO when fewer than D blocks are good.
 func (sr *spanRead) run(ctx context.Context) error {
 	missing := sr.readData(ctx, sr.wanted())
 	if ctx.Err() != nil && len(missing) > 0 {
@@ -148,6 +148,7 @@ func (sr *spanRead) get(ctx context.Context, q piece, t target) error {
 	sr.bad[q.block] = err
 	sr.mu.Unlock()
 	switch kind := eggs.KindOf(err); {
+	case isBusy(err): // the block is fine, and avoiding its disk would multiply the load on the others
 	case kind == eggs.Unavailable:
 		sr.reader.c.badDisks.avoidRead(certOf(cert))
 	case kind == eggs.Permission: // the cluster's key was replaced since
@@ -234,6 +235,8 @@ func (sr *spanRead) tooFew(missing int) error {
 	for _, err := range sr.bad {
 		all = errors.Join(all, err)
 		switch k := eggs.KindOf(err); {
+		case k == eggs.Busy || kind == eggs.Busy:
+			kind = eggs.Busy
 		case k == eggs.Unavailable || kind == eggs.Unavailable:
 			kind = eggs.Unavailable
 		case k == eggs.Corrupt || kind == eggs.Corrupt:

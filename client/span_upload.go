@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -165,17 +164,17 @@ func (u *spanUpload) failedToBegin() bool {
 // transfer initiates the span and writes its blocks. When disks fail it begins anew on others.
 func (u *spanUpload) transfer() error {
 	ctx := u.w.ctx
-	var failed []eggs.DiskID
+	var failed, busy []eggs.DiskID
 	for try := 0; ; try++ {
-		certs, err := u.initiate(ctx, failed, try > 0)
+		certs, err := u.initiate(ctx, failed, busy, try > 0)
 		if err != nil {
 			return err
 		}
 		if try == 0 {
 			close(u.begun)
 		}
-		proofs, bad, err := u.putBlocks(ctx, certs)
-		if err == nil {
+		proofs, failures := u.putBlocks(ctx, certs)
+		if failures.err == nil {
 			u.proofs = proofs
 			return nil
 		}
@@ -183,24 +182,26 @@ func (u *spanUpload) transfer() error {
 			return &eggs.Error{Op: "client.Write", Kind: eggs.Canceled, Err: ctx.Err()}
 		}
 		if try == maxReplace {
-			return &eggs.Error{Op: "client.Write", Kind: eggs.BadDisk, Disks: bad, Err: errors.New(err.Error())}
+			return failures.final("client.Write")
 		}
 		u.w.c.count.replaced.Add(1)
 		u.w.c.log.Warn("a span's disks failed, others are chosen", "file", u.w.ID(),
-			"offset", u.off, "disks", bad, "err", err)
-		failed = append(failed, bad...)
+			"offset", u.off, "disks", failures.bad, "busy", failures.busy, "err", failures.err)
+		failed, busy = append(failed, failures.bad...), failures.busy
 	}
 }
 
 // initiate asks for the span's disks. failed are the disks that this span has met. When there are too few disks for the
-// policy, the span waits as long as a restart takes. After that it makes do with those that there are.
-func (u *spanUpload) initiate(ctx context.Context, failed []eggs.DiskID, replace bool) (
+// policy, the span waits as long as a restart takes. After that it makes do with those that there are. The busy
+// disks are avoided only if enough others remain.
+func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, replace bool) (
 	[]*wire.Certificate, error,
 ) {
 	c := u.w.c
 	for try := 0; ; try++ {
 		all := c.badDisks.unwritable()
 		own := slices.DeleteFunc(slices.Clone(failed), func(d eggs.DiskID) bool { return !slices.Contains(all, d) })
+		all = append(all, busy...)
 		avoid := own
 		if try%2 == 0 { // disks on which other spans failed are avoided, too, unless that leaves too few
 			avoid = all

@@ -40,7 +40,7 @@ func onlyZeros(pages []byte, cells [][]byte) bool {
 // release.
 func (c *Client) putZeros(ctx context.Context, cert *wire.Certificate) (*wire.Proof, error) {
 	var proof *wire.Proof
-	err := c.onDisk(ctx, "PutZeros", eggs.DiskID(cert.Disk), func(b *blockConn) (bool, error) {
+	err := c.onDisk(ctx, diskRequest{op: "PutZeros", disk: certOf(cert)}, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Zeros{
 			Zeros: &wire.PutZeros{Certificate: cert},
 		}}, proofStall)

@@ -76,6 +76,9 @@ func (n *Node) request(conn net.Conn, r *bufio.Reader) error {
 		}
 		return errors.New("stalled")
 	}
+	if err == nil {
+		err = d.takeBusy()
+	}
 	if err != nil {
 		refuse(conn, err)
 		return err
@@ -212,6 +215,9 @@ func (d *Disk) list(conn net.Conn, l *wire.ListBlocks) error {
 	}
 	if d == nil {
 		return refuse(conn, eggs.E("memcluster.List", eggs.NotExist, "no such disk"))
+	}
+	if err := d.takeBusy(); err != nil {
+		return refuse(conn, err)
 	}
 	d.mu.Lock()
 	reply := &wire.BlockReply{End: true}

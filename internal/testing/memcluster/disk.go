@@ -19,6 +19,7 @@ type Disk struct {
 	blocks map[eggs.BlockID]*block
 	gone   map[eggs.BlockID]bool // erased
 	err    error                 // the answer to every request, if set
+	busy   int                   // so many more requests are answered with Busy
 	stall  bool                  // neither reads nor answers
 	slow   time.Duration         // before each answer
 	old    bool                  // a disk of the first release
@@ -72,6 +73,31 @@ func (d *Disk) Fail(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.err = err
+}
+
+// Busy has the disk answer its next n requests with Busy, and close their connections.
+func (d *Disk) Busy(n int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.busy = n
+}
+
+// BusyLeft returns how many more requests the disk answers with Busy.
+func (d *Disk) BusyLeft() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.busy
+}
+
+// takeBusy returns the answer of a disk that is still busy, or nil.
+func (d *Disk) takeBusy() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.busy == 0 {
+		return nil
+	}
+	d.busy--
+	return eggs.E("memcluster.Block", eggs.Busy, "too many requests are in progress")
 }
 
 // Stall has the disk not answer at all, or answer again.
