@@ -15,7 +15,7 @@
 //	a past version of a name    when the directory's snapshot policy, in the group's time, no
 //	                            longer keeps it: replaced or deleted at least KeepFor ago, and
 //	                            at least KeepVersions newer versions exist
-//	a thin version              when another one was replaced before it in the same minute, and it was
+//	a thin version              when the version before it is thin and was replaced in the same minute, and it was
 //	                            replaced at least 10 minutes ago (eggs.ThinTo and ThinAfter). When the
 //	                            policy keeps nothing, any thin version goes after these 10 minutes
 //	the name of a removed       when the directory is there no more, and the above holds

@@ -42,7 +42,7 @@ func (t *thinned) set(n nameOf, to eggs.Time) {
 // thinning goes through the edges of one name, from the oldest.
 type thinning struct {
 	*history
-	minute eggs.Time // in which the last thin version that stays was replaced; -1: none since the name was new
+	minute eggs.Time // in which the last thin version that stays was replaced; -1: the last edge was not thin
 	to     eggs.Time // there is nothing left to do before this minute
 	done   bool      // none of the later edges is due
 }
@@ -97,7 +97,7 @@ func (t *thinning) long(ctx context.Context, name nameOf, oldest eggs.Time) erro
 // remove removes thin versions among successive edges. It leaves the last one, as it does not know when that ended.
 func (t *thinning) remove(ctx context.Context, edges []*wire.SnapshotEdge) (stay []*wire.SnapshotEdge, err error) {
 	for i, e := range edges {
-		if e.Target == 0 {
+		if !e.Thin { // the next version may be an unrelated file that was renamed to this name
 			t.minute = -1
 		}
 		if i == len(edges)-1 {

@@ -82,6 +82,7 @@ func (x *changes) stay(now eggs.Time) (ids []eggs.InodeID) {
 		if !v.thin || over != minute || v.over+eggs.Time(eggs.ThinAfter) > now {
 			ids = append(ids, v.id)
 		}
+		minute = -1
 		if v.thin {
 			minute = over
 		}
@@ -162,6 +163,26 @@ func TestThin(t *testing.T) {
 			}
 			memcluster.Check(t, c)
 		})
+	}
+}
+
+// TestThinKeepsRenamedFile: a file that is renamed onto a name that is being changed, and is then changed itself, is no
+// intermediate version of that name. It used to be thinned out like one, whatever the snapshot policy.
+func TestThinKeepsRenamedFile(t *testing.T) {
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(100*time.Hour, 0))
+	other := &changes{t: t, c: c, dir: eggs.Root, name: "other"}
+	other.replace(1, false)
+	x := &changes{t: t, c: c, dir: eggs.Root, name: "db"}
+	w.Advance(time.Duration(eggs.Time(time.Minute) - x.groupTime()%eggs.Time(time.Minute)))
+	x.replace(2, true)
+	must(t, c.Rename(bg, eggs.Root, other.name, eggs.Root, x.name, false))
+	x.all = append(x.all, other.all[0])
+	x.replace(1, true)
+	w.Advance(eggs.ThinAfter + time.Minute)
+	_, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg)
+	must(t, err)
+	if !slices.Contains(x.left(), other.all[0].id) {
+		t.Error("the renamed file was collected")
 	}
 }
 
