@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -115,11 +115,11 @@ func TestBusy(t *testing.T) {
 	for i := range verbs {
 		verbs[i] = inlineVerb(1, nil, 0, large)
 	}
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	results := make(chan error, 64)
 	for range 64 {
 		req := b.request(verbs...)
-		wait.Go(func() {
+		wg.Go(func() {
 			_, err := b.s.Do(context.Background(), req)
 			results <- err
 		})
@@ -132,7 +132,7 @@ func TestBusy(t *testing.T) {
 		busy++
 	}
 	close(g.let)
-	wait.Wait()
+	wg.Wait()
 	if s := b.s.Stats(); s.Busy != uint64(busy) || s.Underway != 0 || b.s.bytes.Load() != 0 {
 		t.Fatalf("%d busy, %+v", busy, s)
 	}
@@ -145,14 +145,12 @@ func TestBusyByNumber(t *testing.T) {
 	b := newBench(t)
 	g := &blockedGroup{soloGroup: b.g, let: make(chan struct{})}
 	b.s.group = g
-	var wait sync.WaitGroup
+	var wg sync.WaitGroup
 	for range maxChanges {
 		req := b.request()
-		wait.Go(func() { b.s.Do(context.Background(), req) })
+		wg.Go(func() { b.s.Do(context.Background(), req) })
 	}
-	for b.s.changes.Load() < maxChanges {
-		time.Sleep(time.Millisecond)
-	}
+	wait.Until(t, "all requests are in progress", func() bool { return b.s.changes.Load() == maxChanges })
 	large := b.request(inlineVerb(1, nil, 0, strings.Repeat("x", eggs.MaxInline)))
 	for range 100 {
 		if _, err := b.s.Do(context.Background(), large); !errors.Is(err, eggs.Busy) {
@@ -160,7 +158,7 @@ func TestBusyByNumber(t *testing.T) {
 		}
 	}
 	close(g.let)
-	wait.Wait()
+	wg.Wait()
 	if n := b.s.bytes.Load(); n != 0 {
 		t.Fatalf("nothing is under way, and has %d bytes", n)
 	}
