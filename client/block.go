@@ -146,7 +146,7 @@ func intoBuffer(buf []byte, from uint32) target {
 }
 
 // getBlock reads the pages of a block that [offset, offset+length) touches, and checks them. Kind Corrupt when a
-// checksum is wrong. It waits for a busy disk only as long as for a silent one, since other blocks can replace this one.
+// checksum is wrong. It waits for a busy disk only as long as for a silent one, since parity can replace the block.
 func (c *Client) getBlock(ctx context.Context, cert *wire.Certificate, offset, length uint32, t target) error {
 	r := diskRequest{op: "GetBlock", disk: certOf(cert), busyWait: min(readStall, c.o.Timeout)}
 	from, to := erasure.PageRange(offset, length)

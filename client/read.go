@@ -186,16 +186,14 @@ func (r *reader) readSpan(ctx context.Context, s *span, in int64, p []byte) erro
 		}
 		sr.report()
 		final := &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
-		switch eggs.KindOf(err) {
-		case eggs.Busy:
+		if eggs.KindOf(err) == eggs.Busy {
 			begin, final.Kind = time.Now(), eggs.Timeout
-		case eggs.Unavailable:
-			whole := r.c.currentMap().allUpSince
-			if !whole.IsZero() && time.Since(whole) > goneAfter && time.Since(begin) > goneAfter {
-				return final
-			}
-		default:
+		} else if eggs.KindOf(err) != eggs.Unavailable {
 			return err
+		}
+		whole := r.c.currentMap().allUpSince
+		if !whole.IsZero() && time.Since(whole) > goneAfter && time.Since(begin) > goneAfter {
+			return final
 		}
 		select {
 		case <-ctx.Done():
