@@ -175,10 +175,11 @@ func (s *settings) firstStart(cfg *node.Config) error {
 		return nil // the folder is damaged, which the start reports
 	}
 	if known != nil {
+		s.noteReplicas(cfg.Replicas, known["replicas"])
 		for _, odd := range s.odd {
 			cfg.Logger.Warn(odd)
 		}
-		return s.checkReplicas(cfg.Replicas, known["replicas"])
+		return nil
 	}
 	if len(s.odd) > 0 {
 		return errors.New(s.odd[0])

@@ -28,13 +28,13 @@ func (s *settings) checkRestore() error {
 	return nil
 }
 
-// checkReplicas fails if a later start changes --replicas, which only the cluster's first start uses.
-func (s *settings) checkReplicas(replicas int, remembered string) error {
-	if replicas == 0 || strconv.Itoa(replicas) == remembered {
-		return nil
+// noteReplicas notes that a later start changes --replicas, which only the cluster's first start uses. The start goes
+// on: the configuration may only have been updated to match 'eggs cluster set'.
+func (s *settings) noteReplicas(replicas int, remembered string) {
+	if replicas != 0 && strconv.Itoa(replicas) != remembered {
+		s.odd = append(s.odd, fmt.Sprintf("replicas (%s) has no effect after the first start: leave it out, and run "+
+			"'eggs cluster set replicas=%d'", s.given["replicas"].from, replicas))
 	}
-	return fmt.Errorf("replicas (%s) has no effect after the first start: leave it out, and run "+
-		"'eggs cluster set replicas=%d'", s.given["replicas"].from, replicas)
 }
 
 // ignored returns a warning for each valid setting that another one overrides. They are not refused, since scripts give

@@ -220,19 +220,21 @@ func TestKnownFolder(t *testing.T) {
 }
 
 // TestReplicasOnLaterStart: --replicas has an effect at the first start only. Later it may stay as it was, and another
-// value is refused.
+// value gets a warning. It must not prevent the start, which it did not in released versions.
 func TestReplicasOnLaterStart(t *testing.T) {
 	data := t.TempDir()
 	identity := `{"format": 1, "node": "00000000000000a0", "replicas": 3}`
 	if err := os.WriteFile(filepath.Join(data, "node.json"), []byte(identity), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := given(t, "replicas: 3", nil, []string{"--data", data}); err != nil {
-		t.Error("the same value:", err)
-	}
-	_, _, err := given(t, "replicas: 5", nil, []string{"--data", data})
-	if err == nil || !strings.Contains(err.Error(), "eggs cluster set replicas=5") {
-		t.Error("another value:", err)
+	for text, warns := range map[string]bool{"replicas: 3": false, "replicas: 5": true} {
+		_, s, err := given(t, text, nil, []string{"--data", data})
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		if got := strings.Contains(strings.Join(s.odd, " "), "eggs cluster set replicas="); got != warns {
+			t.Errorf("%s: the warnings are %q", text, s.odd)
+		}
 	}
 }
 
