@@ -57,7 +57,7 @@ func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (
 		return 0, statusOf(err)
 	}
 	// The kernel follows a synchronous write by FSYNC, unless the file is open with FOPEN_DIRECT_IO.
-	if in.Flags&unix.O_DSYNC != 0 && in.WriteFlags&gofuse.WRITE_CACHE == 0 && f.passthrough.writesDirectly(in.NodeId) {
+	if in.Flags&unix.O_DSYNC != 0 && in.WriteFlags&gofuse.WRITE_CACHE == 0 && h.direct.Load() {
 		if err := h.draft.makeDurable(); err != nil {
 			return 0, statusOf(err)
 		}

@@ -20,6 +20,7 @@ type handle struct {
 	publishes bool                  // its close may publish
 	counted   bool                  // it is counted in draft.unclosed; under draft.io
 	changed   uint64                // the number of the publish that its last change belongs to; under draft.io
+	direct    atomic.Bool           // its writes bypass the kernel's pages (FOPEN_DIRECT_IO)
 	reader    *lazyReader           // of a finished file
 	version   eggs.InodeID          // what its node was when the reader was opened; 0: it reads past the node's pages
 	joined    atomic.Pointer[draft] // read instead of reader, since the file has changed

@@ -233,6 +233,7 @@ func (f *fileSystem) reopen(
 	f.attach(d, h, out)
 	if a.Size > 0 {
 		out.OpenFlags = gofuse.FOPEN_DIRECT_IO // the pages of the inode are the finished file's
+		h.direct.Store(true)
 	}
 	return gofuse.OK
 }

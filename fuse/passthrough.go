@@ -126,18 +126,11 @@ func (p *passthrough) opened(node uint64, h *handle, out *gofuse.OpenOut) {
 	switch {
 	case h.reader == nil || h.reader.id != n.content: // another version: read and written through the daemon
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO
+		h.direct.Store(true)
 		n.second = true
 	case h.flags&unix.O_DIRECT != 0:
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO
 	}
-}
-
-// writesDirectly reports whether the handles that may write to a node have FOPEN_DIRECT_IO.
-func (p *passthrough) writesDirectly(node uint64) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n := p.nodes[node]
-	return n != nil && n.backing != 0
 }
 
 // register gives the kernel a copy, if there is one that may be read without a check. mu is held. With O_DIRECT the

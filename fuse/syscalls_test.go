@@ -143,3 +143,16 @@ func TestCopyRangeAndAppendFlag(t *testing.T) {
 	r.ok(errors.Join(err, f.Close()))
 	r.reads("f", "copied, appended")
 }
+
+// A finished file that is truncated after its open is written past the kernel's pages. O_SYNC holds there, too.
+func TestSynchronousWriteAfterTruncate(t *testing.T) {
+	r := newTestMount(t)
+	r.ok(os.WriteFile(r.path("f"), []byte("old"), 0o644))
+	f := r.open("f", os.O_WRONLY|os.O_SYNC)
+	r.ok(f.Truncate(0))
+	r.write(f, "durable")
+	if got := r.mem.Unfinished("f"); got != "durable" {
+		t.Errorf("%q was saved", got)
+	}
+	r.ok(f.Close())
+}
