@@ -42,6 +42,9 @@ func (d *draft) mergeAttr(theirs *client.Attr) {
 
 // mergeReplacedAttr is mergeAttr for a write-once draft, with the file that it is about to replace. A failed look-up
 // must not cost the content, and is left to mergeLateAttr. io is held.
+//
+// If the name has a newer file, nothing tells an overwrite from an unrelated file. Its attributes are merged only if
+// they cannot disclose the draft's content.
 func (d *draft) mergeReplacedAttr() {
 	if d.change.attr.ID == 0 {
 		return
@@ -49,10 +52,17 @@ func (d *draft) mergeReplacedAttr() {
 	at := d.info().at
 	switch e, err := d.fs.client.Lookup(d.fs.ctx, at.dir, at.name); {
 	case err == nil && e.Attr != nil && e.Target.Kind() == eggs.KindFile:
-		d.mergeAttr(e.Attr)
+		if e.Target == d.change.attr.ID || !grantsMore(e.Attr, &d.change.attr) {
+			d.mergeAttr(e.Attr)
+		}
 	case err == nil || eggs.KindOf(err) == eggs.NotExist:
 		d.change.attr = client.Attr{}
 	}
+}
+
+// grantsMore reports whether a file may be accessible to a user to whom another one is not.
+func grantsMore(a, than *client.Attr) bool {
+	return a.UID != than.UID || a.GID != than.GID || a.Mode&^than.Mode != 0
 }
 
 // visibleVersion returns the version that other mounts see of a file with unpublished changes, or 0, and merges its
