@@ -77,3 +77,16 @@ func TestRenameNoReplaceOfOpenFiles(t *testing.T) {
 		r.ok(r.open("first", exclusiveFlags).Close())
 	}
 }
+
+// The writer that repeats an expired construction is not refused the name by an earlier writer of the same file.
+func TestExclusiveNameSurvivesExpiry(t *testing.T) {
+	r := newTestMount(t)
+	f := r.open("lock", exclusiveFlags)
+	r.write(f, "1")
+	r.ok(f.Sync())
+	_, err := f.WriteAt([]byte("2"), 0)
+	r.ok(err)
+	r.before("Close", func() error { return eggs.E("test", eggs.Expired, "") })
+	r.ok(f.Close())
+	r.reads("lock", "2")
+}

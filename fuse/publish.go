@@ -86,6 +86,7 @@ func (d *draft) send() (client.Writer, error) {
 		}
 		if d.writer != old {
 			d.writer.Abort()
+			d.writer = old // it may hold the reservation of the name, which the next writer has to share
 		}
 		fresh = true
 	}
