@@ -135,11 +135,8 @@ func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 	if !end || slices.ContainsFunc(entries, other) {
 		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, name)
 	}
-	for _, uploads := range entries {
-		if err = g.c.RemoveAll(ctx, uploads.Target); err == nil {
-			err = g.c.Rmdir(ctx, bucket, hidden)
-		}
-		if err != nil && !errors.Is(err, eggs.NotExist) {
+	if len(entries) > 0 {
+		if err := g.removeUploads(ctx, name, bucket, entries[0].Target); err != nil {
 			return g.fail(err)
 		}
 	}
@@ -156,6 +153,24 @@ func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 		err = g.dropSettings(ctx, bucket)
 	}
 	return g.fail(err)
+}
+
+// removeUploads removes all uploads of a bucket that is being deleted. base is its .eggss3, in which anything else, such
+// as the accounts of another gateway, keeps the bucket from being deleted.
+func (g *Gateway) removeUploads(ctx context.Context, name string, bucket, base eggs.InodeID) error {
+	uploads, err := g.c.Subdirectories(ctx, base)
+	if err != nil {
+		return unlessGone(err)
+	}
+	if slices.ContainsFunc(uploads, func(e client.Entry) bool { return !isUploadID(e.Name) }) {
+		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, name)
+	}
+	for _, e := range uploads {
+		if err := g.removeUpload(ctx, &upload{id: e.Name, dir: e.Target, base: base, bucket: bucket}); err != nil {
+			return err
+		}
+	}
+	return g.dropHidden(ctx, bucket, base)
 }
 
 // namedBucket is a bucket in a list of them.

@@ -110,19 +110,15 @@ func (g *Gateway) DeleteBucketCors(ctx context.Context, name string) error {
 	return g.PutBucketCors(ctx, name, nil)
 }
 
-// GetBucketWebsite returns the website configuration as it was put.
+// GetBucketWebsite returns the website configuration that an earlier release stored. None can be put, since the gateway
+// serves no websites.
 func (g *Gateway) GetBucketWebsite(ctx context.Context, name string) ([]byte, error) {
 	return g.text(ctx, name, func(s *settings) string { return s.Website }, s3err.ErrNoSuchWebsiteConfiguration)
 }
 
-// PutBucketWebsite replaces the website configuration.
-func (g *Gateway) PutBucketWebsite(ctx context.Context, name string, website []byte) error {
-	return g.change(ctx, name, func(s *settings) { s.Website = string(website) })
-}
-
 // DeleteBucketWebsite removes the website configuration, if there is one.
 func (g *Gateway) DeleteBucketWebsite(ctx context.Context, name string) error {
-	return g.PutBucketWebsite(ctx, name, nil)
+	return g.change(ctx, name, func(s *settings) { s.Website = "" })
 }
 
 // GetBucketOwnershipControls returns who owns what others put into the bucket.

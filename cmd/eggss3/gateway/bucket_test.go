@@ -144,7 +144,7 @@ func TestBuckets(t *testing.T) {
 	must(t, c.Rmdir(bg, id, "dir"))
 	uploads, err := c.Mkdir(bg, id, hidden, client.CreateOptions{})
 	must(t, err)
-	_, err = c.Mkdir(bg, uploads.ID, "upload", client.CreateOptions{})
+	_, err = c.Mkdir(bg, uploads.ID, "019b5757-0000-7000-8000-000000000000", client.CreateOptions{})
 	must(t, err)
 	must(t, other.DeleteBucket(bg, "first"))
 	wantCode(t, g.DeleteBucket(bg, "first"), s3err.ErrNoSuchBucket)
@@ -170,6 +170,9 @@ func TestSettings(t *testing.T) {
 	g, other := gatewayTo(w, "/"), gatewayTo(w, "/")
 	const name = "bucket"
 	makeBucket(t, g, name, auth.Account{Access: "ann"})
+	storeWebsite := func(ctx context.Context, name string, text []byte) error { // as an earlier release did
+		return g.change(ctx, name, func(s *settings) { s.Website = string(text) })
+	}
 	for _, x := range []struct {
 		put  func(context.Context, string, []byte) error
 		get  func(context.Context, string) ([]byte, error)
@@ -178,7 +181,7 @@ func TestSettings(t *testing.T) {
 	}{
 		{g.PutBucketPolicy, other.GetBucketPolicy, g.DeleteBucketPolicy, s3err.ErrNoSuchBucketPolicy},
 		{g.PutBucketCors, other.GetBucketCors, g.DeleteBucketCors, s3err.ErrNoSuchCORSConfiguration},
-		{g.PutBucketWebsite, other.GetBucketWebsite, g.DeleteBucketWebsite, s3err.ErrNoSuchWebsiteConfiguration},
+		{storeWebsite, other.GetBucketWebsite, g.DeleteBucketWebsite, s3err.ErrNoSuchWebsiteConfiguration},
 	} {
 		_, err := x.get(bg, name)
 		wantCode(t, err, x.none)

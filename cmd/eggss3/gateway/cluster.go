@@ -45,6 +45,10 @@ func (c cluster) Rename(
 	return c.Client.Rename(ctx, fromDir, strings.Clone(from), toDir, strings.Clone(to), noReplace)
 }
 
+func (c cluster) Replace(ctx context.Context, dir eggs.InodeID, from, to string, old eggs.InodeID) error {
+	return c.Client.Replace(ctx, dir, strings.Clone(from), strings.Clone(to), old)
+}
+
 func (c cluster) Create(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (client.Writer, error) {

@@ -8,10 +8,12 @@
 //
 //	TOP/BUCKET/a/b                       the object a/b
 //	TOP/BUCKET/.eggss3/UPLOAD/           an upload in parts, a file each: see multipart.go
+//	TOP/BUCKET/a/.eggss3-UPLOAD          an object that is about to replace another: see multipart_publish.go
 //	TOP/.eggss3/buckets/ID               the settings of the bucket whose directory has this inode
 //	TOP/.eggss3/users/ACCESSKEY          an account: see package users
 //
-// TOP is the directory that --dir names, the root by default. No key may begin with ".eggss3/", and no list shows it.
+// TOP is the directory that --dir names, the root by default. No part of a key may be ".eggss3" or ".eggss3-UPLOAD", and
+// no list shows these names. The TOP of one gateway may lie in a bucket of another.
 //
 // # Attributes of objects
 //

@@ -28,11 +28,11 @@ func placeOf(key string) (place, error) {
 	}
 	key, folder := strings.CutSuffix(key, "/")
 	parts := strings.Split(key, "/")
-	for i, part := range parts {
+	for _, part := range parts {
 		switch err := eggs.CheckName(part); {
 		case errors.Is(err, eggs.NameTooLong):
 			return place{}, s3err.GetKeyTooLongErr(int64(len(part)), eggs.MaxName)
-		case err != nil, i == 0 && part == hidden:
+		case err != nil, isReserved(part):
 			return place{}, badKey(part)
 		}
 	}
@@ -40,14 +40,18 @@ func placeOf(key string) (place, error) {
 	return place{dirs: parts[:n], name: parts[n], folder: folder}, nil
 }
 
+// isReserved reports whether a name belongs to a gateway. That holds at any depth, since any directory may be the top
+// directory or a bucket of another gateway.
+func isReserved(name string) bool { return name == hidden || isStaged(name) }
+
 // badKey is the error of a key with a part that no directory can have.
 func badKey(part string) error {
 	e := s3err.GetAPIError(s3err.ErrInvalidRequest)
-	switch part {
-	case "":
+	switch {
+	case part == "":
 		e.Description = "A key is a path of files here, so it has no empty part: no slash in front and no \"//\"."
-	case hidden:
-		e.Description = "A key does not begin with " + hidden + "/, where the gateway keeps uploads."
+	case isReserved(part):
+		e.Description = "No part of a key can be " + part + ": gateways keep uploads and accounts under this name."
 	default:
 		e.Description = "A key is a path of files here, so no part of it is \".\" or \"..\" or has a NUL."
 	}

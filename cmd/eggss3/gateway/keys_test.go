@@ -11,7 +11,7 @@ func TestPlaceOf(t *testing.T) {
 		"a":         {name: "a"},
 		"a/b/c":     {dirs: []string{"a", "b"}, name: "c"},
 		"a/b/":      {dirs: []string{"a"}, name: "b", folder: true},
-		"a/.eggss3": {dirs: []string{"a"}, name: ".eggss3"},
+		".eggss3-x": {name: ".eggss3-x"},
 		" /…/x y":   {dirs: []string{" ", "…"}, name: "x y"},
 	} {
 		p, err := placeOf(key)
@@ -22,7 +22,8 @@ func TestPlaceOf(t *testing.T) {
 	long := strings.Repeat("x", 256)
 	for _, key := range []string{
 		"", "/", "/a", "a//b", "a//", ".", "a/../b", "a/.", ".eggss3", ".eggss3/x", "a\x00b", long, "a/" + long,
-		strings.Repeat("abc/", 256) + "d",
+		strings.Repeat("abc/", 256) + "d", "a/.eggss3", "a/.eggss3/users/ann",
+		"a/.eggss3-019b5757-0000-7000-8000-000000000000",
 	} {
 		if p, err := placeOf(key); err == nil {
 			t.Errorf("%.40q is a key: %+v", key, p)

@@ -129,7 +129,7 @@ func (c *cursor) descend(key string) (there bool, err error) {
 			return true, nil
 		}
 		d.after = name[:min(len(name), longest)] + "/"
-		if d.path == "" && name == hidden || eggs.CheckName(name) != nil {
+		if isReserved(name) || eggs.CheckName(name) != nil {
 			return false, nil
 		}
 		dirs, err := c.lookupDir(c.ctx, d.dirs, name)
@@ -154,7 +154,7 @@ func (c *cursor) next() (key string, f *found, err error) {
 		case len(d.read) > 0:
 			f, d.read = &d.read[0], d.read[1:]
 			d.after = f.name
-			if (f.object || len(f.dirs) > 0) && (d.path != "" || strings.TrimSuffix(f.name, "/") != hidden) {
+			if (f.object || len(f.dirs) > 0) && !isReserved(strings.TrimSuffix(f.name, "/")) {
 				return d.path + d.after, f, nil
 			}
 		case d.end:

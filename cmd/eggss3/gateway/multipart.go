@@ -21,7 +21,7 @@ import (
 //	00001 …      the parts, each a file with an ETag and a checksum as an object has them
 //	attributes   an empty file with the attributes that the object will have
 //	plan         of which parts the object is made: see multipart_complete.go
-//	object       the object, until it moves to its place
+//	object       the object, until it moves to its place: see multipart_publish.go
 const (
 	uploadAttr = "user.s3.upload" // a URL's query with the fields below
 	uploadHead = "attributes"
@@ -44,6 +44,13 @@ type upload struct {
 	algorithm         types.ChecksumAlgorithm
 	sumType           types.ChecksumType
 	begun             eggs.Time
+}
+
+// isUploadID reports whether a name can be that of an upload. A bucket's .eggss3 may contain other things: if the bucket
+// is another gateway's top directory, it has that gateway's accounts and settings.
+func isUploadID(name string) bool {
+	id, err := uuid.Parse(name)
+	return err == nil && id.Version() == uploadVersion && id.String() == name
 }
 
 // uploadOf returns the upload that a directory is, or nil.
@@ -69,7 +76,7 @@ func (g *Gateway) upload(ctx context.Context, bucket, key, id string) (*upload, 
 	if err != nil {
 		return nil, err
 	}
-	if eggs.CheckName(id) != nil {
+	if !isUploadID(id) {
 		return nil, s3err.GetNoSuchUploadErr(id)
 	}
 	base, err := g.c.Lookup(ctx, dir, hidden)
@@ -203,6 +210,9 @@ func (g *Gateway) removeUpload(ctx context.Context, u *upload) error {
 	var err error = eggs.NotEmpty
 	for try := 0; try < uploadTries && errors.Is(err, eggs.NotEmpty); try++ { // a late part may come
 		if err = g.c.RemoveAll(ctx, u.dir); err == nil {
+			err = g.removeStaged(ctx, u)
+		}
+		if err == nil {
 			err = g.c.Rmdir(ctx, u.base, u.id)
 		}
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -34,7 +35,7 @@ func (g *Gateway) removeAbandoned(ctx context.Context, now eggs.Time) error {
 	}
 	buckets, err := g.c.Subdirectories(ctx, top)
 	for _, b := range buckets {
-		if b.Name != hidden {
+		if isBucketName(b.Name) {
 			err = errors.Join(err, g.cleanBucket(ctx, b.Target, now))
 		}
 	}
@@ -49,16 +50,17 @@ func (g *Gateway) cleanBucket(ctx context.Context, bucket eggs.InodeID, now eggs
 	uploads, err := g.c.Subdirectories(ctx, base.Target)
 	for _, e := range uploads {
 		if isAbandoned(&e, now) {
-			u := &upload{id: e.Name, dir: e.Target, base: base.Target, bucket: bucket}
+			u := cmp.Or(uploadOf(bucket, base.Target, &e),
+				&upload{id: e.Name, dir: e.Target, base: base.Target, bucket: bucket})
 			err = errors.Join(err, g.removeUpload(ctx, u))
 		}
 	}
 	return errors.Join(err, g.dropHidden(ctx, bucket, base.Target))
 }
 
-// isAbandoned reports whether an upload has not changed for long.
+// isAbandoned reports whether an entry is an upload that has not changed for long.
 func isAbandoned(e *client.Entry, now eggs.Time) bool {
-	if e.Attr == nil {
+	if e.Attr == nil || !isUploadID(e.Name) {
 		return false
 	}
 	after := abandonedAfter

@@ -127,43 +127,62 @@ func (g *Gateway) complete(ctx context.Context, bucket eggs.InodeID, p place, in
 	if err != nil {
 		return nil, err
 	}
-	if err := g.mayReplace(ctx, bucket, p, in); err != nil {
+	a, err := g.publish(ctx, u, p, in)
+	if err != nil && !again(err) {
+		if err := g.unstage(ctx, u, p); err != nil {
+			g.log.Warn("a temporary file remains until its upload ends", "upload", u.id, "err", err)
+		}
+	}
+	return a, err
+}
+
+// publish assembles the object of an upload and gives it its key. The cluster enforces the request's condition in the
+// same step, so that only one of several concurrent requests succeeds.
+func (g *Gateway) publish(ctx context.Context, u *upload, p place, in *s3.CompleteMultipartUploadInput) (
+	*client.Attr, error,
+) {
+	if _, err := g.mayReplace(ctx, u.bucket, p, in); err != nil {
 		return nil, err
 	}
 	what, err := g.plan(ctx, u, in)
 	if err != nil {
 		return nil, err
 	}
-	a, err := g.join(ctx, u, what)
+	o, err := g.assemble(ctx, u, p, what)
 	if err != nil {
 		return nil, err
 	}
-	dir, err := g.makeParent(ctx, bucket, p, owned(ctx, 0o755))
-	if err == nil {
-		err = g.mayReplace(ctx, bucket, p, in)
+	old, err := g.mayReplace(ctx, u.bucket, p, in) // joining may have taken seconds
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = g.c.Rename(ctx, u.dir, uploadObject, dir, p.name, in.IfNoneMatch != nil)
+	dir, err := g.makeParent(ctx, u.bucket, p, owned(ctx, 0o755))
+	switch {
+	case err != nil:
+		return nil, err
+	case in.IfMatch != nil:
+		return o.attr, g.replace(ctx, u, o, dir, p.name, old)
 	}
-	return a, err
+	return o.attr, g.c.Rename(ctx, o.dir, o.name, dir, p.name, in.IfNoneMatch != nil)
 }
 
-// mayReplace checks the conditions of a request for what is at a place, and that an object can be there.
+// mayReplace checks the conditions of a request for what is at a place, and that an object can be there. It returns the
+// inode that it checked, or 0.
 func (g *Gateway) mayReplace(
 	ctx context.Context, bucket eggs.InodeID, p place, in *s3.CompleteMultipartUploadInput,
-) error {
+) (eggs.InodeID, error) {
 	dir, old, err := g.at(ctx, bucket, p)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	if old.Target.IsDir() && !g.removeEmpty(ctx, dir, p.name) {
-		return s3err.GetAPIError(s3err.ErrExistingObjectIsDirectory)
+		return 0, s3err.GetAPIError(s3err.ErrExistingObjectIsDirectory)
 	}
 	there, etag := old.Attr != nil && isObject(old.Attr), ""
 	if there {
 		etag = etagOf(old.Attr)
 	}
-	return backend.EvaluateObjectPutPreconditions(etag, in.IfMatch, in.IfNoneMatch, there)
+	return old.Target, backend.EvaluateObjectPutPreconditions(etag, in.IfMatch, in.IfNoneMatch, there)
 }
 
 // plan returns the plan of an upload, and makes it if there is none.

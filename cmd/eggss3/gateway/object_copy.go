@@ -18,6 +18,16 @@ import (
 
 // CopyObject copies an object, or gives it other attributes when it is copied to itself.
 func (g *Gateway) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (
+	s3response.CopyObjectOutput, error,
+) {
+	return g.CopyObjectIf(ctx, in, Conditions{})
+}
+
+// Conditions are the headers If-Match and If-None-Match of a request, without quotes; nil: not sent.
+type Conditions struct{ IfMatch, IfNoneMatch *string }
+
+// CopyObjectIf is CopyObject with conditions on the target, for which versitygw's request has no fields.
+func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInput, target Conditions) (
 	out s3response.CopyObjectOutput, err error,
 ) {
 	if in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn {
@@ -33,7 +43,7 @@ func (g *Gateway) CopyObject(ctx context.Context, in s3response.CopyObjectInput)
 	}); err != nil {
 		return out, err
 	}
-	o := newObject{bucket: value(in.Bucket)}
+	o := newObject{bucket: value(in.Bucket), ifMatch: target.IfMatch, ifNoneMatch: target.IfNoneMatch}
 	if o.at, err = placeOf(value(in.Key)); err != nil {
 		return out, err
 	}
@@ -46,7 +56,8 @@ func (g *Gateway) CopyObject(ctx context.Context, in s3response.CopyObjectInput)
 		if in.MetadataDirective != types.MetadataDirectiveReplace && value(in.WebsiteRedirectLocation) == "" {
 			return out, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
 		}
-		if version == "" && (in.ChecksumAlgorithm == "" || in.ChecksumAlgorithm == sum.Algorithm) {
+		// Only a new file can be published under a condition.
+		if version == "" && target == (Conditions{}) && (in.ChecksumAlgorithm == "" || in.ChecksumAlgorithm == sum.Algorithm) {
 			a, err = g.renew(ctx, from, o.xattrs)
 		}
 	}

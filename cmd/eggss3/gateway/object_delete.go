@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -20,6 +21,12 @@ import (
 // deletesAtOnce is how many objects of one request are deleted at a time: as many as share a commit or two.
 const deletesAtOnce = 32
 
+// errConditionalVersion is the error of a delete that has both a version id and a condition.
+var errConditionalVersion = s3err.APIError{
+	Code: "NotImplemented", HTTPStatusCode: http.StatusNotImplemented,
+	Description: "A delete with a version id cannot have a condition.",
+}
+
 // deleted is what a request has deleted.
 type deleted struct {
 	s3.DeleteObjectOutput
@@ -28,7 +35,7 @@ type deleted struct {
 }
 
 // DeleteObject deletes an object, and the directories above it that are empty then. An object that is not there is
-// deleted already.
+// deleted already, unless the request has If-Match: only one of several such requests succeeds.
 func (g *Gateway) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
 	d, err := g.delete(ctx, in)
 	if err != nil {
@@ -100,11 +107,14 @@ func (g *Gateway) delete(ctx context.Context, in *s3.DeleteObjectInput) (d delet
 	}
 	versioned := set.versioningNow() != ""
 	if id := value(in.VersionId); id != "" && (versioned || id != noVersion) {
+		if in.IfMatch != nil || in.IfMatchSize != nil || in.IfMatchLastModifiedTime != nil {
+			return d, errConditionalVersion
+		}
 		return g.deleteVersion(ctx, d, in)
 	}
 	for range putTries {
 		e, err := g.current(ctx, d.bucket, value(in.Key))
-		if errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchKey)) {
+		if errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchKey)) && in.IfMatch == nil {
 			if err = nil; versioned {
 				err = g.addMarker(ctx, &d, value(in.Key))
 			}
@@ -120,7 +130,7 @@ func (g *Gateway) delete(ctx context.Context, in *s3.DeleteObjectInput) (d delet
 		if err == nil {
 			err = g.remove(ctx, d.bucket, p, e)
 		}
-		if errors.Is(err, eggs.Conflict) { // it was replaced just now
+		if again(err) { // it was replaced or deleted just now
 			continue
 		}
 		if d.dirs = p.dirs; err == nil && versioned && !p.folder {
@@ -143,7 +153,8 @@ func mayDelete(a *client.Attr, in *s3.DeleteObjectInput) error {
 	return backend.EvaluateObjectDeletePreconditions(etagOf(a), modified(a), a.Size, c)
 }
 
-// remove removes what was found at a place. Kind Conflict when there is something else now.
+// remove removes what was found at a place. Kind Conflict when there is something else now, NotExist or ReadOnly when
+// there is nothing.
 func (g *Gateway) remove(ctx context.Context, bucket eggs.InodeID, p place, e client.Entry) error {
 	dir, err := g.parent(ctx, bucket, p)
 	if err == nil && p.folder { // its ETag goes last, so that the client can repeat what fails on the way
@@ -154,9 +165,6 @@ func (g *Gateway) remove(ctx context.Context, bucket eggs.InodeID, p place, e cl
 		g.removeEmpty(ctx, dir, p.name)
 	} else if err == nil {
 		err = g.c.Unlink(ctx, dir, p.name, e.Target)
-	}
-	if errors.Is(err, eggs.NotExist) || errors.Is(err, eggs.ReadOnly) {
-		return nil
 	}
 	return err
 }
