@@ -28,7 +28,7 @@ var limitText = controllers.WrapMiddleware(func(ctx fiber.Ctx) error {
 
 // isObject reports whether the body of a request is an object or a part of one, which is streamed.
 func isObject(ctx fiber.Ctx) bool {
-	switch operationOf(ctx) {
+	switch operationOf(ctx).name {
 	case "PutObject", "UploadPart":
 		return true
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -19,6 +18,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/cluster"
 )
 
 func TestMain(m *testing.M) {
@@ -36,53 +37,62 @@ func called(ctx context.Context, args ...string) error {
 // freeAddress returns one where nobody listens.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := cluster.FreeAddr() // not an ephemeral port, which an outgoing connection could take first
+	must(t, err)
+	return addr
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer ln.Close()
-	return ln.Addr().String()
+}
+
+// The admin account of a server.
+const testAccess, testSecret = "ann", "a secret of ann"
+
+// server is a gateway that runs in the test's process.
+type server struct {
+	w      *memcluster.World
+	listen string
+}
+
+// startServer starts a gateway on a cluster in memory, and then adds its account. The gateway must stop without an
+// error when the test ends.
+func startServer(t *testing.T, args ...string) *server {
+	s := &server{w: memcluster.New(t, memcluster.Config{}), listen: freeAddress(t)}
+	key, secret := filepath.Join(t.TempDir(), "cluster.key"), filepath.Join(t.TempDir(), "secret")
+	must(t, os.WriteFile(key, s.w.Key.Text(), 0o600))
+	must(t, os.WriteFile(secret, []byte(testSecret+"\n"), 0o600))
+	t.Setenv("EGGS_CLUSTER", s.w.Nodes[0].Addr)
+	t.Setenv("EGGS_KEY_FILE", key)
+	ended := make(chan error, 1)
+	go func() { ended <- called(t.Context(), append(args, "--listen", s.listen)...) }()
+	t.Cleanup(func() { must(t, <-ended) })
+	wait.Until(t, "the gateway responds", func() bool {
+		r, err := http.Get("http://" + s.listen)
+		if err == nil {
+			r.Body.Close()
+		}
+		return err == nil || len(ended) > 0
+	})
+	if len(ended) > 0 {
+		t.Fatal("the gateway stopped")
+	}
+	must(t, called(t.Context(), "user", "add", testAccess, "--admin", "--secret-file", secret))
+	return s
 }
 
 // TestProgram: an account that was made while the gateway runs makes a bucket; the requests that manage accounts are
 // closed, also to admins; the gateway stops when it is told to.
 func TestProgram(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	key := filepath.Join(t.TempDir(), "cluster.key")
-	if err := os.WriteFile(key, w.Key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("EGGS_CLUSTER", w.Nodes[0].Addr)
-	t.Setenv("EGGS_KEY_FILE", key)
-	listen, monitor := freeAddress(t), freeAddress(t)
-	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- called(ctx, "--listen", listen, "--http", monitor) }()
-	ready := func() bool {
-		r, err := http.Get("http://" + listen)
-		if err == nil {
-			r.Body.Close()
-		}
-		return err == nil
-	}
-	for !ready() {
-		select {
-		case err := <-ended:
-			t.Fatal(err)
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
-
-	secret := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte("a secret of ann\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := called(ctx, "user", "add", "ann", "--admin", "--secret-file", secret); err != nil {
-		t.Fatal(err)
-	}
+	monitor := freeAddress(t)
+	s := startServer(t, "--http", monitor)
+	ctx, w, listen := t.Context(), s.w, s.listen
 	c := s3.New(s3.Options{
 		BaseEndpoint: aws.String("http://" + listen), Region: "us-east-1", UsePathStyle: true,
-		Credentials: credentials.NewStaticCredentialsProvider("ann", "a secret of ann", ""),
+		Credentials: credentials.NewStaticCredentialsProvider(testAccess, testSecret, ""),
 	})
 	if _, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: aws.String("photos")}); err != nil {
 		t.Error(err)
@@ -104,10 +114,6 @@ func TestProgram(t *testing.T) {
 		if got := get(t, "http://"+monitor+path); !strings.Contains(got, want) {
 			t.Errorf("%s has no %q:\n%s", path, want, got)
 		}
-	}
-	stop()
-	if err := <-ended; err != nil {
-		t.Error(err)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -51,7 +50,7 @@ func (m *meter) count(ctx fiber.Ctx) error {
 	m.running.Add(1)
 	defer func() {
 		m.running.Add(-1)
-		t := m.by[operationOf(ctx)]
+		t := m.by[operationOf(ctx).name]
 		t.took.Observe(time.Since(began))
 		outcome := 0
 		switch {
@@ -121,75 +120,4 @@ func (m *meter) listen(addr string, c *client.Client) (net.Listener, error) {
 	server := &http.Server{Handler: mux, ReadTimeout: monitorTime, WriteTimeout: monitorTime}
 	go func() { _ = server.Serve(ln) }()
 	return ln, nil
-}
-
-// depth is what a path names.
-type depth int
-
-const (
-	allBuckets depth = iota
-	oneBucket
-	oneObject
-)
-
-// Names of requests that are counted together.
-const (
-	settingsOf = "Settings" // reads and changes of ACLs, policies, tags and the like
-	unknown    = "Unknown"
-)
-
-// operations are the requests by S3's names for them. Those with a word in the query come first.
-var operations = []struct {
-	method, query string
-	of            depth
-	name          string
-}{
-	{"GET", "versions", oneBucket, "ListObjectVersions"},
-	{"GET", "uploads", oneBucket, "ListMultipartUploads"},
-	{"POST", "delete", oneBucket, "DeleteObjects"},
-	{"GET", "uploadId", oneObject, "ListParts"},
-	{"POST", "uploads", oneObject, "CreateMultipartUpload"},
-	{"PUT", "uploadId", oneObject, "UploadPart"},
-	{"POST", "uploadId", oneObject, "CompleteMultipartUpload"},
-	{"DELETE", "uploadId", oneObject, "AbortMultipartUpload"},
-	{"GET", "", allBuckets, "ListBuckets"},
-	{"GET", "", oneBucket, "ListObjects"},
-	{"HEAD", "", oneBucket, "HeadBucket"},
-	{"PUT", "", oneBucket, "CreateBucket"},
-	{"DELETE", "", oneBucket, "DeleteBucket"},
-	{"GET", "", oneObject, "GetObject"},
-	{"HEAD", "", oneObject, "HeadObject"},
-	{"PUT", "", oneObject, "PutObject"},
-	{"DELETE", "", oneObject, "DeleteObject"},
-}
-
-// parts are the words in a query that ask for something of a bucket or object beside its content.
-var parts = []string{
-	"acl", "attributes", "cors", "encryption", "legal-hold", "lifecycle", "location", "logging", "notification",
-	"object-lock", "ownershipControls", "policy", "policyStatus", "publicAccessBlock", "replication",
-	"requestPayment", "retention", "tagging", "versioning", "website",
-}
-
-// operationOf returns S3's name of a request, as far as it has a count of its own.
-func operationOf(ctx fiber.Ctx) string {
-	query := ctx.Request().URI().QueryArgs()
-	bucket, key, _ := strings.Cut(strings.TrimPrefix(ctx.Path(), "/"), "/")
-	of := oneObject
-	switch {
-	case bucket == "":
-		of = allBuckets
-	case key == "":
-		of = oneBucket
-	}
-	for _, part := range parts {
-		if query.Has(part) {
-			return settingsOf
-		}
-	}
-	for _, o := range operations {
-		if o.of == of && o.method == ctx.Method() && (o.query == "" || query.Has(o.query)) {
-			return o.name
-		}
-	}
-	return unknown
 }

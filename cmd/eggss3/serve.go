@@ -87,7 +87,7 @@ func (s *settings) serve(ctx context.Context) (err error) {
 	defer stop()
 	g := gateway.New(c, s.dir, s.log)
 	go g.RemoveAbandoned(ctx)
-	err = embedgw.RunVersityGW(ctx, g, &embedgw.Config{
+	err = embedgw.RunVersityGW(ctx, backend{g}, &embedgw.Config{
 		// It wants an account that may do everything. Nobody knows this one.
 		RootUserAccess: rand.Text(), RootUserSecret: rand.Text(),
 		IAMService: users.New(c, s.dir).Service(s.log),
@@ -98,8 +98,10 @@ func (s *settings) serve(ctx context.Context) (err error) {
 		S3Options: []s3api.Option{
 			// Without this option the requests that manage accounts are answered beside S3's.
 			func(server *s3api.S3ApiServer) { server.Router.WithAdmSrv = false },
-			s3api.WithMiddleware("/", m.count),
+			s3api.WithMiddleware("/", identify(s.domain)), s3api.WithMiddleware("/", m.count),
 			s3api.WithMiddleware("/", linger), s3api.WithMiddleware("/", limitText),
+			s3api.WithMiddleware("/", refuseUnsupported(s.domain, s.region)),
+			s3api.WithMiddleware("/", keepOmitted), s3api.WithMiddleware("/", quietDeletes),
 			s3api.WithOnListen(s.ready),
 		},
 	})

@@ -179,7 +179,7 @@ func TestOperations(t *testing.T) {
 		raw.Request.Header.SetMethod(method)
 		raw.Request.SetRequestURI(uri)
 		ctx := app.AcquireCtx(raw)
-		got := operationOf(ctx)
+		got := classify(ctx, "").name
 		app.ReleaseCtx(ctx)
 		if got != want {
 			t.Errorf("%s is %s, want %s", request, got, want)

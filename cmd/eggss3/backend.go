@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"maps"
+	"strings"
+
+	"github.com/gofiber/fiber/v3"
+	"github.com/versity/versitygw/s3api/middlewares"
+	"github.com/versity/versitygw/s3api/utils"
+	"github.com/versity/versitygw/s3response"
+
+	"eggsfs/cmd/eggss3/gateway"
+)
+
+// backend gives the gateway those parts of a request that versitygw does not pass on.
+type backend struct{ *gateway.Gateway }
+
+// omitted is what versitygw does not pass on of a PUT of an object. A request keeps it under omittedKey.
+type omitted struct {
+	target   gateway.Conditions // of a copy
+	metadata map[string]string  // from the query, where SDKs put it in a presigned URL
+}
+
+type omittedKey struct{}
+
+// keepOmitted is a middleware that keeps these parts for the backend.
+func keepOmitted(ctx fiber.Ctx) error {
+	if operationOf(ctx).name != "PutObject" {
+		return ctx.Next()
+	}
+	o := omitted{metadata: make(map[string]string)}
+	o.target.IfMatch, o.target.IfNoneMatch = utils.ParsePreconditionMatchHeaders(ctx)
+	for k, v := range ctx.Request().URI().QueryArgs().All() {
+		if name, ok := strings.CutPrefix(strings.ToLower(string(k)), "x-amz-meta-"); ok {
+			o.metadata[name] = string(v)
+		}
+	}
+	ctx.Locals(omittedKey{}, o)
+	return ctx.Next()
+}
+
+// PutObject also serves POST uploads, whose form versitygw has parsed by now.
+func (b backend) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3response.PutObjectOutput, error) {
+	if form, ok := ctx.Value(string(utils.ContextKeyObjectPostResult)).(middlewares.PostObjectResult); ok {
+		if err := checkForm(form.Fields); err != nil {
+			return s3response.PutObjectOutput{}, err
+		}
+	}
+	o, _ := ctx.Value(omittedKey{}).(omitted)
+	maps.Copy(in.Metadata, o.metadata)
+	return b.Gateway.PutObject(ctx, in)
+}
+
+// CopyObject applies If-Match and If-None-Match to the target.
+func (b backend) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (s3response.CopyObjectOutput, error) {
+	o, _ := ctx.Value(omittedKey{}).(omitted)
+	maps.Copy(in.Metadata, o.metadata)
+	return b.CopyObjectIf(ctx, in, o.target)
+}
