@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -20,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -66,7 +66,7 @@ func TestBadRequests(t *testing.T) {
 	dir := s.bucket(t, "bad-requests")
 	defer s.drop(t, "bad-requests")
 	before := g.memory(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Limit)
 	defer cancel()
 	const without = "UNSIGNED-PAYLOAD"
 	for _, test := range []struct {
@@ -151,14 +151,14 @@ func TestBadRequests(t *testing.T) {
 // garbage sends bytes that are no HTTP.
 func garbage(t *testing.T, g *gate) {
 	t.Helper()
-	random := rand.NewChaCha8([32]byte{3})
+	random := randomBytes(t, 3)
 	for range 50 {
 		c, err := net.Dial("tcp", g.addr)
 		must(t, err)
 		b := make([]byte, 10_000)
 		_, _ = random.Read(b)
 		_, _ = c.Write(b) // it may hang up before it has all
-		must(t, c.SetDeadline(time.Now().Add(10*time.Second)))
+		must(t, c.SetDeadline(time.Now().Add(wait.Limit)))
 		answer, err := io.ReadAll(c)
 		c.Close()
 		if os.IsTimeout(err) || len(answer) > 0 && !codeOf.Match(answer) {

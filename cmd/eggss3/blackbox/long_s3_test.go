@@ -10,7 +10,6 @@ import (
 	"hash/fnv"
 	"io"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
@@ -18,6 +17,9 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 )
 
 // pattern is a long body of which no two pieces are the same, and which costs little to make.
@@ -26,9 +28,9 @@ type pattern struct {
 	at, size int64
 }
 
-func newPattern(size int64) *pattern {
+func newPattern(t *testing.T, size int64) *pattern {
 	p := &pattern{size: size}
-	_, _ = rand.NewChaCha8([32]byte{3}).Read(p.block[:])
+	_, _ = randomBytes(t, 3).Read(p.block[:])
 	return p
 }
 
@@ -49,7 +51,7 @@ func (p *pattern) Read(b []byte) (int, error) {
 // equal fails unless r has the bytes of the pattern.
 func equal(t *testing.T, r io.Reader, size int64) {
 	t.Helper()
-	want, a, b := newPattern(size), make([]byte, 1<<20), make([]byte, 1<<20)
+	want, a, b := newPattern(t, size), make([]byte, 1<<20), make([]byte, 1<<20)
 	for {
 		n, err := io.ReadFull(r, a)
 		_, _ = io.ReadFull(want, b[:n])
@@ -72,7 +74,7 @@ func TestLarge(t *testing.T) {
 	s := use(t)
 	dir := s.bucket(t, "large")
 	begin := time.Now()
-	_, err := s.minio(t, s.gates[0]).Client.PutObject(t.Context(), "large", "by-s3", newPattern(size), size,
+	_, err := s.minio(t, s.gates[0]).Client.PutObject(t.Context(), "large", "by-s3", newPattern(t, size), size,
 		minio.PutObjectOptions{PartSize: 64 << 20, NumThreads: 4, DisableContentSha256: true})
 	must(t, err)
 	t.Logf("put: %.0f MB/s", size/1e6/time.Since(begin).Seconds())
@@ -93,15 +95,15 @@ func TestLarge(t *testing.T) {
 }
 
 // bodyOf is what is put to a key, so that whoever reads it knows whether it is whole.
-func bodyOf(key string) []byte {
+func bodyOf(t *testing.T, key string) []byte {
 	h := fnv.New64a()
 	_, _ = io.WriteString(h, key)
-	random := rand.New(rand.NewPCG(h.Sum64(), 1))
+	random := seed.Rand(t, h.Sum64())
 	b := make([]byte, random.IntN(100_000))
 	if random.IntN(4) == 0 {
 		b = make([]byte, 5<<20+random.IntN(10<<20)) // in two or three parts
 	}
-	_, _ = rand.NewChaCha8([32]byte([]byte(fmt.Sprintf("%-32x", h.Sum64()))[:32])).Read(b)
+	_, _ = randomBytes(t, h.Sum64()).Read(b)
 	return b
 }
 
@@ -130,11 +132,11 @@ func TestKilled(t *testing.T) {
 	put := make(map[string]bool)
 	var wg sync.WaitGroup
 	for w := range 6 {
-		random := rand.New(rand.NewPCG(6, uint64(w)))
+		random := seed.Rand(t, uint64(w))
 		wg.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
 				key := fmt.Sprintf("%d/%d", w, i)
-				body := bodyOf(key)
+				body := bodyOf(t, key)
 				limit := time.Minute
 				if random.IntN(4) == 0 { // this client gives up on the way
 					limit = time.Duration(random.IntN(200)) * time.Millisecond
@@ -149,10 +151,16 @@ func TestKilled(t *testing.T) {
 			}
 		})
 	}
-	random := rand.New(rand.NewPCG(5, 5))
+	random := seed.Rand(t, 6)
+	finished := func() int {
+		mu.Lock()
+		defer mu.Unlock()
+		return len(put)
+	}
 	kills := 0
 	for ; ctx.Err() == nil; kills++ {
-		time.Sleep(time.Duration(random.IntN(3000)) * time.Millisecond)
+		next := finished() + 1 + random.IntN(20)
+		wait.Until(t, "more uploads finish", func() bool { return finished() >= next || ctx.Err() != nil })
 		if kills%3 == 0 {
 			n := s.Node(random.IntN(3))
 			n.Kill()
@@ -175,7 +183,7 @@ func TestKilled(t *testing.T) {
 		}
 		b, err := os.ReadFile(path)
 		key, _ := filepath.Rel(dir, path)
-		if err == nil && !bytes.Equal(b, bodyOf(key)) {
+		if err == nil && !bytes.Equal(b, bodyOf(t, key)) {
 			t.Errorf("%s has %d bytes that nobody put", key, len(b))
 		}
 		if put[key] {

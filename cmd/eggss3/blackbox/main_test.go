@@ -2,6 +2,7 @@ package blackbox
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"eggsfs/internal/procs"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -226,11 +228,19 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// randomBytes returns an endless reader. Different streams give independent bytes.
+func randomBytes(t *testing.T, stream uint64) *rand.ChaCha8 {
+	t.Helper()
+	var key [32]byte
+	binary.LittleEndian.PutUint64(key[:], seed.Rand(t, stream).Uint64())
+	return rand.NewChaCha8(key)
+}
+
 // tree makes a folder of files: empty, small, and in parts, with names that people give them.
 func tree(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	random := rand.NewChaCha8([32]byte{7})
+	random := randomBytes(t, 7)
 	for name, size := range map[string]int{
 		"empty": 0, "a/b/c/small": 100, "a/b c/ä ö+%20&=.txt": 5000, "a/b.large": 17 << 20, "a/b0": 1, "z/(1)~'!*": 70_000,
 	} {

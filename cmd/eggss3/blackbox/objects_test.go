@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/minio/minio-go/v7"
+
+	"eggsfs/internal/testing/seed"
 )
 
 // bucket makes a bucket that goes with the test, and returns its directory.
@@ -127,7 +128,7 @@ func TestParts(t *testing.T) {
 	clients := []*minio.Core{s.minio(t, s.gates[0]), s.minio(t, s.gates[1])}
 	id, err := clients[0].NewMultipartUpload(t.Context(), "in-parts", "a/b", minio.PutObjectOptions{})
 	must(t, err)
-	random := rand.NewChaCha8([32]byte{1})
+	random := randomBytes(t, 1)
 	var whole []byte
 	var parts []minio.CompletePart
 	for i := range 4 {
@@ -174,7 +175,7 @@ func TestAtOnce(t *testing.T) {
 	s := use(t)
 	s.bucket(t, "at-once")
 	clients := []*minio.Core{s.minio(t, s.gates[0]), s.minio(t, s.gates[1])}
-	random := rand.New(rand.NewPCG(1, 2))
+	random := seed.Rand(t, 2)
 	any := func() *minio.Core { return clients[random.IntN(2)] }
 	list := func(i int, want int) {
 		t.Helper()

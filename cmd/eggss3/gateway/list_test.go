@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 )
 
 // put makes a file with content.
@@ -107,12 +108,12 @@ func (m *model) some(r *rand.Rand) string {
 // TestListsAsModel compares lists of random trees, a few names a page, with a plain sorted list of keys.
 func TestListsAsModel(t *testing.T) {
 	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
-	for seed := range uint64(8) {
-		r := rand.New(rand.NewPCG(seed, 1))
-		bucket := makeBucket(t, g, fmt.Sprint("bucket-", seed), auth.Account{})
+	for run := range seed.Runs(t, 8) {
+		r := rand.New(rand.NewPCG(run, 1))
+		bucket := makeBucket(t, g, fmt.Sprint("bucket-", run), auth.Account{})
 		var m model
 		m.grow(t, g.c, r, bucket, "")
-		if seed == 0 { // a mount can make this
+		if run%8 == 0 { // a mount can make this
 			put(t, g.c, bucket, hidden, "")
 		} else {
 			a, err := g.c.Mkdir(bg, bucket, hidden, client.CreateOptions{})
@@ -128,7 +129,7 @@ func TestListsAsModel(t *testing.T) {
 			want := m.list(q)
 			got, err := pages(g, bucket, q)
 			if err != nil || !slices.Equal(got, want) {
-				t.Fatalf("seed %d, %+v: %v\n got %q\nwant %q", seed, q, err, got, want)
+				t.Fatalf("run %d, %+v: %v\n got %q\nwant %q", run, q, err, got, want)
 			}
 		}
 	}

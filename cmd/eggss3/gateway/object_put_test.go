@@ -31,7 +31,7 @@ func TestBrokenBodies(t *testing.T) {
 		return h
 	}
 	for _, size := range []int{100, heldBody + 100} {
-		whole := contentsOf(size)
+		whole := contentsOf(t, size)
 		for name, change := range map[string]func(in *s3response.PutObjectInput){
 			"short": func(in *s3response.PutObjectInput) { in.Body = strings.NewReader(whole[1:]) },
 			"long":  func(in *s3response.PutObjectInput) { in.Body = strings.NewReader(whole + "x") },
@@ -218,7 +218,7 @@ func TestFolders(t *testing.T) {
 func TestDirectoryRemoved(t *testing.T) {
 	s := newStore(t)
 	s.put("a/b", "x")
-	in := putting("a/c", contentsOf(heldBody+1))
+	in := putting("a/c", contentsOf(t, heldBody+1))
 	in.Body = io.MultiReader(in.Body, readerFunc(func([]byte) (int, error) {
 		s.delete("a/b")
 		return 0, io.EOF
@@ -374,7 +374,7 @@ func TestLentStrings(t *testing.T) {
 		_, err := other.PutObject(s.ctx, putting("dir/other", "x")) // so that the cluster decides who is first
 		must(t, err)
 		lent := []byte("bkt dir/key")
-		in := putting(unsafe.String(&lent[4], 7), contentsOf(heldBody + 1)[1:])
+		in := putting(unsafe.String(&lent[4], 7), contentsOf(t, heldBody+1)[1:])
 		in.Bucket, in.IfNoneMatch, *in.ContentLength = pointer(unsafe.String(&lent[0], 3)), pointer("*"), heldBody+1
 		_, err = s.PutObject(s.ctx, in)
 		wantCode(t, err, s3err.ErrIncompleteBody)

@@ -23,6 +23,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 )
 
 // store is a bucket "bkt" in a cluster in memory, and a gateway to it.
@@ -109,9 +110,9 @@ func (s *store) tree() string {
 	return strings.Join(all, " ")
 }
 
-func contentsOf(size int) string {
+func contentsOf(t testing.TB, size int) string {
 	b := make([]byte, size)
-	rand.New(rand.NewSource(int64(size))).Read(b)
+	rand.New(rand.NewSource(seed.Rand(t, uint64(size)).Int64())).Read(b)
 	return string(b)
 }
 
@@ -119,7 +120,7 @@ func contentsOf(size int) string {
 func TestObjects(t *testing.T) {
 	s := newStore(t)
 	for _, size := range []int{0, 1, 16 << 10, heldBody, heldBody + 1, 5<<20 + 1} {
-		want, key := contentsOf(size), fmt.Sprintf("some/dir/%d.csv", size)
+		want, key := contentsOf(t, size), fmt.Sprintf("some/dir/%d.csv", size)
 		in := putting(key, want)
 		in.ContentType, in.Metadata = pointer("text/x"), map[string]string{"color": "red"}
 		out, err := s.PutObject(s.ctx, in)
@@ -164,7 +165,7 @@ func TestMountedFile(t *testing.T) {
 func TestRanges(t *testing.T) {
 	s := newStore(t)
 	size := 3<<20 + 10
-	all := contentsOf(size)
+	all := contentsOf(t, size)
 	s.put("a", all)
 	s.put("none", "")
 	for _, c := range []struct {

@@ -19,6 +19,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
 )
 
 // line is a version of a key as the model has it, newest first.
@@ -104,9 +105,9 @@ func read(t *testing.T, g *Gateway, file eggs.InodeID) string {
 func TestVersionsAsModel(t *testing.T) {
 	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
 	keys := []string{"a", "a/x", "a/y/z", "a-b", "b/c/d", "b/c/e", "b/f", "c"}
-	for seed := range uint64(6) {
-		r := rand.New(rand.NewPCG(seed, 2))
-		name := fmt.Sprint("bucket-", seed)
+	for run := range seed.Runs(t, 6) {
+		r := rand.New(rand.NewPCG(run, 2))
+		name := fmt.Sprint("bucket-", run)
 		bucket := makeBucket(t, g, name, auth.Account{})
 		m := versionModel{keys: map[string][]line{}}
 		for i := range 90 {
@@ -141,7 +142,7 @@ func TestVersionsAsModel(t *testing.T) {
 				slices.Sort(want)
 			}
 			if !slices.Equal(got, want) {
-				t.Fatalf("seed %d, step %d, %+v, %q\n got %s\nwant %s", seed, i, q, m.status,
+				t.Fatalf("run %d, step %d, %+v, %q\n got %s\nwant %s", run, i, q, m.status,
 					strings.Join(got, "\n     "), strings.Join(want, "\n     "))
 			}
 		}
