@@ -103,7 +103,7 @@ func refuseUnsupported(domain, region string) fiber.Handler {
 		case o.name == unknown || o.method == http.MethodOptions: // versitygw refuses it, or it is a CORS preflight
 			return nil
 		case o.name == settingsOf && !slices.Contains(strings.Fields(subresources[o.of][o.selector]), o.method):
-			return notImplemented("%s ?%s", o.method, o.selector)
+			return s3err.GetAPIError(s3err.ErrNotImplemented) // as versitygw does for those that it knows
 		case o.method == http.MethodGet || o.method == http.MethodHead:
 			return checkRead(ctx, o, region)
 		}
@@ -174,7 +174,8 @@ func checkWriteHeaders(ctx fiber.Ctx, o *operation) error {
 			}
 		case value == "":
 		case neutralValues[name] != nil:
-			return notImplemented("values of the header %s other than %s", name, strings.Join(neutralValues[name], ", "))
+			allowed := strings.Join(neutralValues[name], ", ")
+			return notImplemented("values of the header %s other than %s", name, allowed)
 		default:
 			return notImplemented("the header %s in this request", name)
 		}

@@ -155,8 +155,8 @@ func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 	return g.fail(err)
 }
 
-// removeUploads removes all uploads of a bucket that is being deleted. base is its .eggss3, in which anything else, such
-// as the accounts of another gateway, keeps the bucket from being deleted.
+// removeUploads removes all uploads of a bucket that is being deleted. base is its .eggss3, in which anything else,
+// such as the accounts of another gateway, keeps the bucket from being deleted.
 func (g *Gateway) removeUploads(ctx context.Context, name string, bucket, base eggs.InodeID) error {
 	uploads, err := g.c.Subdirectories(ctx, base)
 	if err != nil {

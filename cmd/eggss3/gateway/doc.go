@@ -12,8 +12,8 @@
 //	TOP/.eggss3/buckets/ID               the settings of the bucket whose directory has this inode
 //	TOP/.eggss3/users/ACCESSKEY          an account: see package users
 //
-// TOP is the directory that --dir names, the root by default. No part of a key may be ".eggss3" or ".eggss3-UPLOAD", and
-// no list shows these names. The TOP of one gateway may lie in a bucket of another.
+// TOP is the directory that --dir names, the root by default. No part of a key may be ".eggss3" or ".eggss3-UPLOAD",
+// and no list shows these names. The TOP of one gateway may lie in a bucket of another.
 //
 // # Attributes of objects
 //

@@ -46,8 +46,8 @@ type upload struct {
 	begun             eggs.Time
 }
 
-// isUploadID reports whether a name can be that of an upload. A bucket's .eggss3 may contain other things: if the bucket
-// is another gateway's top directory, it has that gateway's accounts and settings.
+// isUploadID reports whether a name can be that of an upload. A bucket's .eggss3 may contain other things: if the
+// bucket is another gateway's top directory, it has that gateway's accounts and settings.
 func isUploadID(name string) bool {
 	id, err := uuid.Parse(name)
 	return err == nil && id.Version() == uploadVersion && id.String() == name

@@ -56,8 +56,8 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 		if in.MetadataDirective != types.MetadataDirectiveReplace && value(in.WebsiteRedirectLocation) == "" {
 			return out, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
 		}
-		// Only a new file can be published under a condition.
-		if version == "" && target == (Conditions{}) && (in.ChecksumAlgorithm == "" || in.ChecksumAlgorithm == sum.Algorithm) {
+		inPlace := version == "" && target == (Conditions{}) // only a new file can be published under a condition
+		if inPlace && (in.ChecksumAlgorithm == "" || in.ChecksumAlgorithm == sum.Algorithm) {
 			a, err = g.renew(ctx, from, o.xattrs)
 		}
 	}
