@@ -1,8 +1,6 @@
 package fuse
 
 import (
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -78,15 +76,4 @@ func (t *handles) remove(fh uint64) *handle {
 	h := s.m[fh]
 	delete(s.m, fh)
 	return h
-}
-
-// all lists the open handles.
-func (t *handles) all() (list []*handle) {
-	for i := range t.shards {
-		s := &t.shards[i]
-		s.mu.RLock()
-		list = slices.AppendSeq(list, maps.Values(s.m))
-		s.mu.RUnlock()
-	}
-	return list
 }

@@ -48,15 +48,20 @@ func (d *draft) settlePagesSoon() {
 	}
 }
 
-func (f *fileSystem) dropPages(id eggs.InodeID) {
-	if f.server == nil {
-		return
-	}
+// nodesOf returns the nodes under which the kernel may have pages of a file.
+func (f *fileSystem) nodesOf(id eggs.InodeID) []uint64 {
 	nodes := []uint64{f.node(id)}
 	if second := secondNode(nodes[0]); f.passthrough.server != nil && isSecondNode(second) {
 		nodes = append(nodes, second)
 	}
-	for _, node := range nodes {
+	return nodes
+}
+
+func (f *fileSystem) dropPages(id eggs.InodeID) {
+	if f.server == nil {
+		return
+	}
+	for _, node := range f.nodesOf(id) {
 		st := f.server.InodeNotify(node, 0, 0)
 		if !st.Ok() && st != gofuse.ENOENT && st != gofuse.Status(syscall.ENODEV) {
 			f.log.Warn("the kernel may show an old version", "inode", id, "err", st)

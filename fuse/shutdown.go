@@ -73,7 +73,6 @@ func (f *fileSystem) saveDrafts(open map[*draft]bool) {
 		all[d] = false
 	}
 	maps.Copy(all, open)
-	mappable := f.mappable()
 	var wg sync.WaitGroup
 	for d, wasOpen := range all {
 		f.outcome.setUnsaved(d, true)
@@ -81,24 +80,15 @@ func (f *fileSystem) saveDrafts(open map[*draft]bool) {
 			defer f.outcome.setUnsaved(d, false)
 			// The kernel writes dirty pages back before it drops them. A later access is refused, and so raises
 			// SIGBUS. The call fails only if the kernel has no such node or has disconnected.
-			if node, ok := mappable[d]; ok {
-				f.server.InodeNotify(node, 0, 0)
+			if d.mappable.Load() {
+				for _, node := range f.nodesOf(d.node) {
+					f.server.InodeNotify(node, 0, 0)
+				}
 			}
 			d.save(wasOpen)
 		})
 	}
 	wg.Wait()
-}
-
-// mappable returns the drafts that a program may have mapped for writing, with their nodes.
-func (f *fileSystem) mappable() map[*draft]uint64 {
-	nodes := map[*draft]uint64{}
-	for _, h := range f.handles.all() {
-		if h.draft != nil && h.flags&unix.O_ACCMODE == unix.O_RDWR {
-			nodes[h.draft] = f.node(h.node)
-		}
-	}
-	return nodes
 }
 
 // save ends a draft whose handles are still open. It publishes a changeable file, and content that close(2) has

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/fstest"
 )
 
 // openWith opens a file of the first mount, writes to it, and leaves it open.
@@ -85,19 +86,41 @@ func TestShutdownPublishesAcknowledgedContent(t *testing.T) {
 func TestShutdownWritesBackMappedPages(t *testing.T) {
 	r := newChangeable(t)
 	r.ok(os.WriteFile(r.path("f"), []byte("old"), 0o644))
+	r.storeByMapping()
+	r.reads("f", "old")
+	r.ok(r.m.Unmount())
+	r.reads("f", "new")
+}
+
+// A file that the kernel reads from the cache is mapped through its second node. The shutdown saves those pages, too.
+func TestShutdownWritesBackSecondNode(t *testing.T) {
+	r := newTestMount(t, withCache(t, true), func(c *Config) { c.followEvery = time.Hour })
+	old := fstest.Pattern(copySize, 1)
+	r.ok(os.WriteFile(r.path("f"), old, 0o644))
+	r.eventually("the first draft has ended", r.m.fs.drafts.empty)
+	r.warm("f")
+	r.open("f", os.O_RDONLY)
+	r.allowChanges(true)
+	r.storeByMapping()
+	r.ok(r.m.Unmount())
+	r.reads("f", "new"+string(old[3:]))
+}
+
+// storeByMapping starts helpStore on the file f, and returns when it has stored.
+func (r *testMount) storeByMapping() {
+	r.Helper()
 	c := r.helper("store", "f")
 	in, err := c.StdinPipe()
 	r.ok(err)
 	out, err := c.StdoutPipe()
 	r.ok(err)
 	r.ok(c.Start())
-	defer c.Wait()
-	defer in.Close()
+	r.Cleanup(func() {
+		in.Close()
+		_ = c.Wait()
+	})
 	_, err = out.Read(make([]byte, 1))
 	r.ok(err)
-	r.reads("f", "old")
-	r.ok(r.m.Unmount())
-	r.reads("f", "new")
 }
 
 // helpStore changes a file through a mapping, says so, and keeps the mapping until its input ends.
