@@ -47,7 +47,7 @@ func benchGroup(b *testing.B, callers, groups int, f func(*Group) error) {
 	}
 	c.startAll()
 	c.begin()
-	c.writable(20 * time.Second)
+	c.writable()
 	leaders := make([]*Group, groups)
 	for i, g := range c.groups {
 		leaders[i] = c.leader(g).host.Group(g)

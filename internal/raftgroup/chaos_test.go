@@ -28,7 +28,7 @@ func TestReadsAndWritesUnderFaults(t *testing.T) {
 		})
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		x := &chaos{c: c, over: make(chan struct{})}
 		for i, n := range c.nodes {
 			x.hosts[i].Store(n.host)
@@ -45,7 +45,7 @@ func TestReadsAndWritesUnderFaults(t *testing.T) {
 		x.trouble(seed.Rand(t, 1000), time.Duration(secs)*time.Second)
 		close(x.over)
 		all.Wait()
-		c.writable(10 * time.Second)
+		c.writable()
 		c.sameState()
 		t.Logf("%d writes, %d reads, %d faults", x.writes.Load(), x.reads.Load(), x.faults)
 		if x.writes.Load() == 0 || x.reads.Load() == 0 {

@@ -28,7 +28,7 @@ func TestGarbageClosesTheConnectionAndNothingElse(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.startAll()
 		c.begin()
-		c.writable(30 * time.Second)
+		c.writable()
 		target := c.nodes[0]
 		good := greeting{version: uint16(wire.MaxVersion), cluster: testClusterID, from: 77, to: target.id}
 		for name, bytes := range garbage(good) {
@@ -62,7 +62,7 @@ func TestGarbageClosesTheConnectionAndNothingElse(t *testing.T) {
 			_, _ = conn.Write(out)
 			conn.Close()
 		}
-		c.writable(30 * time.Second)
+		c.writable()
 	})
 }
 
@@ -185,7 +185,7 @@ func TestLargeAppendsTravelInPieces(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		c.begin()
-		c.writable(30 * time.Second)
+		c.writable()
 		l := c.leader(0).host.Group(0)
 		big := bytes.Repeat([]byte("x"), MaxEntry-10)
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

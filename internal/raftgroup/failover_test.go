@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/wait"
 )
 
 // A node that is gone is certain: its groups are all taken over at once, by both
@@ -22,11 +23,11 @@ func TestKilledNodeIsReplacedAtOnceAndGetsItsShareBack(t *testing.T) {
 		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Settle = 500 * time.Millisecond })
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		dead := c.nodes[1]
 		start := time.Now()
 		dead.stop()
-		c.writable(5 * time.Second)
+		c.writable()
 		t.Logf("all writable after %v, leaders %v", time.Since(start), c.spread())
 		for id, n := range c.spread() {
 			if n < 20 || n > 40 {
@@ -34,11 +35,11 @@ func TestKilledNodeIsReplacedAtOnceAndGetsItsShareBack(t *testing.T) {
 			}
 		}
 		dead.start(c.groups)
-		c.eventually(15*time.Second, "its share of leaders is back", func() bool {
+		wait.Until(t, "its share of leaders is back", func() bool {
 			s := c.spread()
 			return s[1] == 20 && s[2] == 20 && s[3] == 20
 		})
-		c.writable(5 * time.Second)
+		c.writable()
 	})
 }
 
@@ -50,10 +51,10 @@ func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 		c := newTestCluster(t, 3, 12, nil)
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		const g = eggs.GroupID(4)
 		old := c.leader(g)
-		if err := c.put(g, "k=old", leastPatience); err != nil {
+		if err := c.put(g, "k=old", wait.Limit); err != nil {
 			t.Fatal(err)
 		}
 		// A reader that never stops asking the old leader, through the cut and after.
@@ -87,22 +88,22 @@ func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 				survivors.nodes = append(survivors.nodes, x)
 			}
 		}
-		c.eventually(20*time.Second, "the old leader says Unavailable", func() bool {
+		wait.Until(t, "the old leader says Unavailable", func() bool {
 			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 			defer cancel()
 			_, err := old.host.Group(g).Propose(ctx, []byte("k=lost"))
 			return errors.Is(err, eggs.Unavailable) || errors.Is(err, eggs.NotLeader)
 		})
 		t.Logf("unavailable after %v", time.Since(start))
-		survivors.writable(8 * time.Second) // 2 on a machine that has nothing else to do; raft's own timers take 10
+		survivors.writable()
 		t.Logf("all writable after %v", time.Since(start))
-		if err := survivors.put(g, "k=new", leastPatience); err != nil {
+		if err := survivors.put(g, "k=new", wait.Limit); err != nil {
 			t.Fatal(err)
 		}
 		close(newer)
 		time.Sleep(300 * time.Millisecond)
 		c.net.isolate(old.id, false)
-		c.eventually(10*time.Second, "the old leader follows", func() bool {
+		wait.Until(t, "the old leader follows", func() bool {
 			_ = c.put(g, "x=1", time.Second) // tells followers what is committed
 			return !old.host.Group(g).Leads() && old.host.Group(g).raft.CommitIndex()+2 >=
 				c.leader(g).host.Group(g).raft.CommitIndex()
@@ -110,7 +111,7 @@ func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 		cancel()
 		all.Wait()
 		stale.Range(func(k, _ any) bool { t.Errorf("stale read of %v", k); return true })
-		c.eventually(10*time.Second, "the leader, whoever it is by now, serves reads", func() bool {
+		wait.Until(t, "the leader, whoever it is by now, serves reads", func() bool {
 			v, err := c.leader(g).get(g, "k", time.Second)
 			if err == nil && v != "new" {
 				t.Errorf("read %q", v)
@@ -127,7 +128,7 @@ func TestTwoThatLostEachOtherLiveOn(t *testing.T) {
 		c := newTestCluster(t, 3, 30, func(cfg *Config) { cfg.Timers.Settle = time.Minute })
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		terms := func() (sum uint64) {
 			_, ts := c.nodes[2].host.Leaders()
 			for _, x := range ts {
@@ -140,7 +141,7 @@ func TestTwoThatLostEachOtherLiveOn(t *testing.T) {
 		deadline := time.Now().Add(3 * time.Second)
 		for time.Now().Before(deadline) {
 			for _, g := range c.groups {
-				if err := c.put(g, "x=1", leastPatience); err != nil {
+				if err := c.put(g, "x=1", wait.Limit); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -150,7 +151,7 @@ func TestTwoThatLostEachOtherLiveOn(t *testing.T) {
 			t.Errorf("terms rose by %d while one link of three was cut", after-before)
 		}
 		c.net.cut(1, 2, false)
-		c.writable(5 * time.Second)
+		c.writable()
 	})
 }
 
@@ -161,7 +162,7 @@ func TestHandoverLosesNothing(t *testing.T) {
 		c := newTestCluster(t, 3, 60, nil)
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		ctx, cancel := context.WithCancel(context.Background())
 		var all sync.WaitGroup
 		var mu sync.Mutex
@@ -208,7 +209,7 @@ func TestBalance(t *testing.T) {
 		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Settle = time.Second })
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()
 		var all sync.WaitGroup
@@ -225,7 +226,7 @@ func TestBalance(t *testing.T) {
 		all.Wait()
 		t.Logf("after transfers %v", c.spread())
 		start := time.Now()
-		c.eventually(20*time.Second, "balance", func() bool {
+		wait.Until(t, "balance", func() bool {
 			s := c.spread()
 			return s[1] == 20 && s[2] == 20 && s[3] == 20
 		})
@@ -239,19 +240,19 @@ func TestFiveNodesLoseTwo(t *testing.T) {
 		c := newTestCluster(t, 5, 50, nil)
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		start := time.Now()
 		var all sync.WaitGroup
 		for _, x := range c.nodes[1:3] {
 			all.Go(x.stop)
 		}
 		all.Wait()
-		c.writable(10 * time.Second)
+		c.writable()
 		t.Logf("all writable after %v, leaders %v", time.Since(start), c.spread())
 		for _, x := range c.up() {
 			leaders, _ := x.host.Leaders()
 			for _, g := range c.groups {
-				c.eventually(5*time.Second, "the table names the leader", func() bool {
+				wait.Until(t, "the table names the leader", func() bool {
 					leaders, _ = x.host.Leaders()
 					return leaders[g] == c.leader(g).id
 				})
@@ -294,12 +295,12 @@ func TestAbstainingNodeLeadsNothing(t *testing.T) {
 		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Settle = 300 * time.Millisecond })
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		c.nodes[0].host.Abstain(true)
-		c.eventually(10*time.Second, "no leaderships", func() bool { return c.spread()[1] == 0 })
-		c.writable(5 * time.Second)
+		wait.Until(t, "no leaderships", func() bool { return c.spread()[1] == 0 })
+		c.writable()
 		c.nodes[0].host.Abstain(false)
-		c.eventually(15*time.Second, "its share is back", func() bool { return c.spread()[1] == 4 })
+		wait.Until(t, "its share is back", func() bool { return c.spread()[1] == 4 })
 	})
 }
 
@@ -339,15 +340,15 @@ func TestDeposedLeaderOfReaders(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		const g = eggs.GroupID(1)
-		if err := c.put(g, "k=v", leastPatience); err != nil {
+		if err := c.put(g, "k=v", wait.Limit); err != nil {
 			t.Fatal(err)
 		}
 		old := c.leader(g)
 		group := old.host.Group(g)
 		term := group.raft.CurrentTerm()
-		c.eventually(5*time.Second, "both followers have answered for the last entry", func() bool {
+		wait.Until(t, "both followers have answered for the last entry", func() bool {
 			return !slices.ContainsFunc(c.nodes, func(x *testNode) bool {
 				return x != old && group.matched(x.id, term) < group.raft.LastIndex()
 			})
@@ -360,7 +361,7 @@ func TestDeposedLeaderOfReaders(t *testing.T) {
 				RPCHeader: newRaftName(x.id).header, Term: term + 1, LeadershipTransfer: true,
 			})
 		}
-		c.eventually(5*time.Second, "the voters are of another term", func() bool {
+		wait.Until(t, "the voters are of another term", func() bool {
 			return !slices.ContainsFunc(c.nodes, func(x *testNode) bool {
 				return x != old && x.host.Group(g).raft.CurrentTerm() == term
 			})
@@ -368,7 +369,7 @@ func TestDeposedLeaderOfReaders(t *testing.T) {
 		if group.raft.State() != raft.Leader || group.raft.CurrentTerm() != term {
 			t.Fatal("the old leader knows already")
 		}
-		c.eventually(5*time.Second, "it can be read again", func() bool {
+		wait.Until(t, "it can be read again", func() bool {
 			v := ""
 			for _, x := range c.nodes {
 				if got, err := x.get(g, "k", time.Second); err == nil {

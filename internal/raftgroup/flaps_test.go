@@ -3,6 +3,8 @@ package raftgroup
 import (
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/wait"
 )
 
 // TestFlaps: a node that falls silent again and again is taken over within a second more each time, and waits
@@ -45,22 +47,22 @@ func TestFlappingNodeLeadsNothing(t *testing.T) {
 		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Settle = 300 * time.Millisecond })
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		balanced := func() bool {
 			s := c.spread()
 			return s[1] == 4 && s[2] == 4 && s[3] == 4
 		}
-		c.eventually(10*time.Second, "leaderships are balanced", balanced)
+		wait.Until(t, "leaderships are balanced", balanced)
 		cut := func() {
 			c.net.isolate(1, true)
-			c.eventually(20*time.Second, "the others have taken over", func() bool {
+			wait.Until(t, "the others have taken over", func() bool {
 				s := c.nodes[1].led() + c.nodes[2].led()
 				return s == 12
 			})
 			c.net.isolate(1, false)
 		}
 		cut()
-		c.eventually(10*time.Second, "it has its share back", balanced)
+		wait.Until(t, "it has its share back", balanced)
 		time.Sleep(moveAgain) // what keeps them where they are for this long is not what is tested
 		cut()
 		for end := time.Now().Add(2 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
@@ -68,7 +70,7 @@ func TestFlappingNodeLeadsNothing(t *testing.T) {
 				t.Fatalf("the others lead %d of 12: it was trusted again at once", n)
 			}
 		}
-		c.writable(5 * time.Second)
+		c.writable()
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 )
 
 // Starting is what a user waits for: all groups of three nodes writable well
@@ -16,16 +17,16 @@ func TestAllGroupsStartSoonAndSpread(t *testing.T) {
 		c := newTestCluster(t, 3, eggs.Groups, nil)
 		c.startAll()
 		c.begin()
-		t.Logf("first start: all writable after %v", c.writable(60*time.Second))
+		t.Logf("first start: all writable after %v", c.writable())
 		for _, x := range c.nodes {
 			x.stop()
 		}
 		start := time.Now()
 		c.startAll()
 		opened := time.Since(start)
-		c.writable(60 * time.Second)
+		c.writable()
 		t.Logf("restart: open after %v, all writable after %v", opened, time.Since(start))
-		c.eventually(60*time.Second, "even leaders", func() bool {
+		wait.Until(t, "even leaders", func() bool {
 			s := c.spread()
 			return s[1] == 86 && s[2] == 86 && s[3] == 85
 		})
@@ -39,7 +40,7 @@ func TestWaitingProposalIsTakenBack(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.startAll()
 		c.begin()
-		c.writable(10 * time.Second)
+		c.writable()
 		const g = eggs.GroupID(1)
 		old := c.leader(g)
 		c.net.isolate(old.id, true)
@@ -50,7 +51,7 @@ func TestWaitingProposalIsTakenBack(t *testing.T) {
 			_, err := old.host.Group(g).Propose(ctx, []byte("k=first"))
 			first <- err
 		}()
-		c.eventually(time.Second, "the first is under way", func() bool {
+		wait.Until(t, "the first is under way", func() bool {
 			return old.host.Group(g).unanswered.Load() == 1
 		})
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
@@ -62,8 +63,8 @@ func TestWaitingProposalIsTakenBack(t *testing.T) {
 			t.Errorf("the first ended with %v, though nobody can know", err)
 		}
 		c.net.isolate(old.id, false)
-		c.writable(10 * time.Second)
-		c.eventually(10*time.Second, "the second never happened", func() bool {
+		c.writable()
+		wait.Until(t, "the second never happened", func() bool {
 			v, err := c.leader(g).get(g, "k", time.Second)
 			return err == nil && v != "second"
 		})

@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -278,18 +279,14 @@ func (c *testCluster) put(g eggs.GroupID, entry string, limit time.Duration) err
 	return fmt.Errorf("group %s: %w, last %v", g, ctx.Err(), err)
 }
 
-// leastPatience is how long to wait for what must come: a busy machine says nothing of the product.
-const leastPatience = time.Minute
-
 // writable waits until every group took a write, and returns how long that took.
-func (c *testCluster) writable(limit time.Duration) time.Duration {
+func (c *testCluster) writable() time.Duration {
 	c.tb.Helper()
-	limit = max(limit, leastPatience)
 	start := time.Now()
 	var all sync.WaitGroup
 	for _, g := range c.groups {
 		all.Go(func() {
-			if err := c.put(g, "w=1", limit); err != nil {
+			if err := c.put(g, "w=1", wait.Limit); err != nil {
 				c.tb.Errorf("not writable: %v", err)
 			}
 		})
@@ -311,24 +308,11 @@ func (c *testCluster) spread() map[eggs.NodeID]int {
 	return n
 }
 
-// eventually waits until f is true.
-func (c *testCluster) eventually(limit time.Duration, what string, f func() bool) {
-	c.tb.Helper()
-	limit = max(limit, leastPatience)
-	deadline := time.Now().Add(limit)
-	for !f() {
-		if time.Now().After(deadline) {
-			c.tb.Fatalf("not after %v: %s", limit, what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
 // leader returns the one node that leads a group.
 func (c *testCluster) leader(g eggs.GroupID) *testNode {
 	c.tb.Helper()
 	var found *testNode
-	c.eventually(5*time.Second, fmt.Sprintf("a leader of group %s", g), func() bool {
+	wait.Until(c.tb, fmt.Sprintf("a leader of group %s", g), func() bool {
 		for _, x := range c.up() {
 			if grp := x.host.Group(g); grp != nil && grp.Leads() {
 				found = x
@@ -360,7 +344,7 @@ func TestViewAt(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		c.begin()
-		c.writable(time.Minute)
+		c.writable()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		gone, leave := context.WithCancel(ctx)

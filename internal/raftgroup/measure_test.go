@@ -21,7 +21,7 @@ func TestIdleCost(t *testing.T) {
 	}
 	ps := newProcesses(t, 3, eggs.Groups)
 	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
+	ps.writable()
 	time.Sleep(5 * time.Second)
 	var cpu, rss int64
 	for _, c := range ps.nodes {
@@ -45,7 +45,7 @@ func TestLoadCost(t *testing.T) {
 	}
 	ps := newProcesses(t, 3, eggs.Groups)
 	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
+	ps.writable()
 	time.Sleep(5 * time.Second)
 	var cpu time.Duration
 	for _, c := range ps.nodes {

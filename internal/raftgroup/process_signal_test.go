@@ -19,7 +19,7 @@ func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
 	ps := newProcesses(t, 3, eggs.Groups)
 	start := time.Now()
 	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
+	ps.writable()
 	t.Logf("first start: writable after %v", time.Since(start))
 
 	var mu sync.Mutex
@@ -56,7 +56,7 @@ func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
 	awaitWrites()
 	victim := ps.nodes[1]
 	victim.kill()
-	t.Logf("one killed: writable after %v", ps.writable(10*time.Second))
+	t.Logf("one killed: writable after %v", ps.writable())
 	ps.start(victim)
 	wait.Until(t, "the killed node is back", func() bool { return victim.stat(false).Terms > 0 })
 	awaitWrites()
@@ -70,7 +70,7 @@ func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
 	all.Wait()
 	start = time.Now()
 	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
+	ps.writable()
 	t.Logf("all killed: writable after %v; %d writes acknowledged", time.Since(start), len(acked))
 	lost := 0
 	for key, g := range acked {
@@ -92,7 +92,7 @@ func TestStoppedProcessIsReplaced(t *testing.T) {
 		c.conf.Timers.Settle = time.Hour // a leadership that moves back raises a term, too
 	}
 	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
+	ps.writable()
 	leader := -1
 	wait.Until(t, "group 0 takes a write", func() bool {
 		leader = slices.IndexFunc(ps.nodes, func(c *child) bool { return c.ask("put 0 k=old", wait.Limit) == "ok" })
@@ -102,9 +102,9 @@ func TestStoppedProcessIsReplaced(t *testing.T) {
 	_ = victim.cmd.Process.Signal(syscall.SIGSTOP)
 	start := time.Now()
 	rest := &processes{t: t, nodes: slices.Delete(slices.Clone(ps.nodes), leader, leader+1)}
-	rest.writable(10 * time.Second)
+	rest.writable()
 	t.Logf("writable after %v", time.Since(start))
-	if !rest.put(0, "k=new", leastPatience) {
+	if !rest.put(0, "k=new", wait.Limit) {
 		t.Fatal("no write")
 	}
 	before := rest.nodes[0].stat(false).Terms
@@ -114,10 +114,10 @@ func TestStoppedProcessIsReplaced(t *testing.T) {
 			t.Fatal("a stale read")
 		}
 	}
-	ps.writable(5 * time.Second) // a write brings each group's term to the node
+	ps.writable() // a write brings each group's term to the node
 	wait.Until(t, "the node has learnt of its successors", func() bool { return victim.stat(false).Terms >= before })
 	if after := rest.nodes[0].stat(false).Terms; after > before+10 {
 		t.Errorf("terms rose by %d when it went on", after-before)
 	}
-	ps.writable(5 * time.Second)
+	ps.writable()
 }

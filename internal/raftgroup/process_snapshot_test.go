@@ -21,7 +21,7 @@ func TestKilledWhileInstallingSnapshot(t *testing.T) {
 		c.conf.Truncate = TruncateLimits{Limit: 100 << 10, Tail: 20 << 10}
 	}
 	ps.start(ps.nodes...)
-	ps.writable(20 * time.Second)
+	ps.writable()
 	victim := ps.nodes[2]
 	rest := &processes{t: t, nodes: ps.nodes[:2]}
 	acked := 0

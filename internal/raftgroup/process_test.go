@@ -370,9 +370,8 @@ func (ps *processes) put(g int, entry string, limit time.Duration) bool {
 }
 
 // writable writes to every group and returns how long that took.
-func (ps *processes) writable(limit time.Duration) time.Duration {
+func (ps *processes) writable() time.Duration {
 	ps.t.Helper()
-	limit = max(limit, leastPatience)
 	start := time.Now()
 	var all sync.WaitGroup
 	slots := make(chan struct{}, 64)
@@ -380,7 +379,7 @@ func (ps *processes) writable(limit time.Duration) time.Duration {
 		all.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			if !ps.put(g, "w=1", limit) {
+			if !ps.put(g, "w=1", wait.Limit) {
 				ps.t.Errorf("group %d is not writable", g)
 			}
 		})
@@ -403,8 +402,8 @@ func (ps *processes) get(g int, key string) (value string) {
 func (ps *processes) sameHashes() {
 	ps.t.Helper()
 	wait.NoError(ps.t, "equal replicas", func() error {
-		ps.writable(5 * time.Second) // the last entry tells what the one before it was
-		ps.writable(5 * time.Second)
+		ps.writable() // the last entry tells what the one before it was
+		ps.writable()
 		first := ps.nodes[0].stat(true).Hashes
 		for _, c := range ps.nodes[1:] {
 			if other := c.stat(true).Hashes; len(other) != c.conf.Groups || !slices.Equal(first, other) {

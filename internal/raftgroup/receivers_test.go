@@ -11,7 +11,7 @@ func TestNeededLog(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		c.begin()
-		c.writable(time.Minute)
+		c.writable()
 		h := c.nodes[0].host
 		g := h.Group(0)
 		for range promoteLag + 20 {

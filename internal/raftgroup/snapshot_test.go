@@ -19,7 +19,7 @@ func TestOlderSnapshotIsPassedOver(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		c.begin()
-		c.writable(time.Minute)
+		c.writable()
 		h := c.nodes[0].host
 		g := h.Group(0)
 		for _, term := range []uint64{g.raft.CurrentTerm(), g.raft.CurrentTerm() + 1} {

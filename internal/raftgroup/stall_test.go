@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/wait"
 )
 
 func TestStall(t *testing.T) {
@@ -56,7 +57,7 @@ func TestNodeThatCannotApplyIsLeft(t *testing.T) {
 		})
 		c.startAll()
 		c.begin()
-		c.writable(time.Minute)
+		c.writable()
 		one := c.nodes[0]
 		leads := func(n int) func() bool { return func() bool { return c.spread()[1] == n } }
 		told := func(kind eggs.Kind, text string) {
@@ -72,19 +73,19 @@ func TestNodeThatCannotApplyIsLeft(t *testing.T) {
 				}
 			}
 		}
-		c.eventually(time.Minute, "node 1 leads", leads(1))
+		wait.Until(t, "node 1 leads", leads(1))
 		full.Store(true)
 		flushed := make(chan error, 1)
 		go func() { flushed <- one.host.store.state.Flush() }()
 		told(eggs.NoSpace, "in a row failed")
-		c.eventually(time.Minute, "the others lead", leads(0))
-		c.writable(time.Minute)
+		wait.Until(t, "the others lead", leads(0))
+		c.writable()
 		full.Store(false)
 		if err := <-flushed; err != nil {
 			t.Fatal(err)
 		}
 
-		c.eventually(time.Minute, "node 1 leads again", leads(1))
+		wait.Until(t, "node 1 leads again", leads(1))
 		i := slices.IndexFunc(one.host.Groups(), (*Group).Leads)
 		g := one.host.Groups()[i]
 		open := one.held.shut() // as a disk that answers nothing
@@ -103,7 +104,7 @@ func TestContactIsLookedAtAgain(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		c.begin()
-		c.writable(time.Minute)
+		c.writable()
 		c.leader(0).host.Group(0).noQuorum.Store(true)
 		if err := c.put(0, "k=v", time.Minute); err != nil {
 			t.Fatal(err)
