@@ -7,11 +7,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/wait"
 )
 
 // join starts one more node, with the data folder given.
@@ -31,7 +31,7 @@ func (w *world) join(data string) *node.Node {
 // spread waits until each of n nodes has a replica of each group.
 func (w *world) spread(n int) {
 	w.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+	wait.NoError(w, fmt.Sprint(n, " replicas of each group"), func() error {
 		s, err := w.c.ClusterStatus(w.ctx)
 		w.must(err)
 		voters := 0
@@ -40,13 +40,11 @@ func (w *world) spread(n int) {
 				voters += len(g.Voters)
 			}
 		}
-		if voters == n*n*eggs.Groups {
-			return
+		if voters != n*n*eggs.Groups {
+			return fmt.Errorf("the nodes report %d voters", voters)
 		}
-		if time.Now().After(end) {
-			w.Fatalf("the groups do not come to have %d replicas: %d", n, voters)
-		}
-	}
+		return nil
+	})
 }
 
 // TestReplicas: replicas with the same log must have the same state, or a change of leader would change files. While

@@ -13,6 +13,7 @@ import (
 	"eggsfs/internal/backup"
 	"eggsfs/internal/node"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -90,11 +91,7 @@ func (w *world) drain(disk uint64, file eggs.InodeID) {
 	}
 	put(true)
 	repair.NewMigrator(repair.MigratorConfig{Client: w.c, Rate: -1}).Once(w.ctx, nil) // the node does the same
-	for end := time.Now().Add(time.Minute); slices.Contains(w.disksOf(file), disk); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			w.Fatal("the disk is not emptied")
-		}
-	}
+	wait.Until(w, "the disk is emptied", func() bool { return !slices.Contains(w.disksOf(file), disk) })
 	w.collect() // the blocks that were moved
 	put(false)
 }

@@ -3,9 +3,9 @@ package fsck_test
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -26,16 +26,11 @@ func TestUsage(t *testing.T) {
 	if r := w.check(true); r.Repaired() != 1 || r.Found() != 1 {
 		t.Fatalf("repair: %v", faults(r))
 	}
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+	wait.Until(t, "the parent has the right count", func() bool {
 		a, err := w.c.Stat(w.ctx, top)
 		w.must(err)
-		if a.Usage == (eggs.Usage{Directories: 1}) {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("after the repair: %+v", a.Usage)
-		}
-	}
+		return a.Usage == eggs.Usage{Directories: 1}
+	})
 	if r := w.check(false); r.Found() > 0 {
 		t.Errorf("after the repair: %v", faults(r))
 	}

@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/promtool"
 )
 
@@ -64,22 +66,19 @@ func (c *cluster) scrape() promtool.Scrape {
 // await scrapes until a metric, added up over all nodes, has a value, or more.
 func (c *cluster) await(m *metrics.Metric, least float64) {
 	c.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		got := c.scrape().Sum(m.Name)
-		if got >= least {
-			return
+	wait.NoError(c, fmt.Sprint(m, " reaches ", least), func() error {
+		if got := c.scrape().Sum(m.Name); got < least {
+			return fmt.Errorf("it is %v", got)
 		}
-		if time.Now().After(end) {
-			c.Fatalf("%s comes to %v, not to %v", m, got, least)
-		}
-	}
+		return nil
+	})
 }
 
 // second returns what the nodes say before and after a second.
 func (c *cluster) second() (before, after promtool.Scrape) {
 	c.Helper()
 	before = c.scrape()
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) // the scrape interval
 	return before, c.scrape()
 }
 
