@@ -28,8 +28,8 @@ type Config struct {
 	NoExec     bool
 	Suid, Dev  bool // honour set-user-id bits and device files; off as with any FUSE mount
 
-	// Sync has the kernel follow each write(2) with an fsync(2). DirSync asks that changes of names are durable when they
-	// return, which they are unless the client writes behind.
+	// Sync has the kernel follow each write(2) with an fsync(2). DirSync asks that changes of names are durable when
+	// they return, which they are unless the client writes behind.
 	Sync, DirSync bool
 
 	// Settings are whatever the caller wants ReadSettings to report about the mount.
@@ -44,8 +44,8 @@ type Config struct {
 	NegativeTimeout time.Duration // absence of names
 	DirTimeout      time.Duration // names and attributes of directories
 
-	// ReadAhead is the bytes that the kernel reads ahead of a sequential reader. Only root can set it, and Mount fails if
-	// it cannot. The default is 4 MiB where that can be set, and the kernel's own elsewhere.
+	// ReadAhead is the bytes that the kernel reads ahead of a sequential reader. Only root can set it, and Mount fails
+	// if it cannot. The default is 4 MiB where that can be set, and the kernel's own elsewhere.
 	ReadAhead int
 
 	MaxBackground int // requests of the kernel's read-ahead and write-back in flight; default 128

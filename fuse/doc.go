@@ -85,17 +85,17 @@
 //
 // # Shutdown
 //
-// Mounted.Unmount does not wait for programs or for the kernel's connection, which a bind mount keeps alive. It detaches
-// the mount and closes a gate (gate.go) that refuses reads and changes with ENOTCONN. That includes FLUSH, so that a
-// file which lacks a refused write is not published as complete. Then it saves each draft (shutdown.go):
+// Mounted.Unmount does not wait for programs or for the kernel's connection, which a bind mount keeps alive. It
+// detaches the mount and closes a gate (gate.go) that refuses reads and changes with ENOTCONN. That includes FLUSH, so
+// that a file which lacks a refused write is not published as complete. Then it saves each draft (shutdown.go):
 //
 //  1. The kernel writes back the dirty pages of mappings.
 //  2. A changeable file, or one in the state acknowledged, is published.
 //  3. A name that O_EXCL reserved is released.
 //  4. Content that is still unpublished becomes an unfinished version.
 //
-// Last it waits for write-behind and aborts the connection (connection.go). When umount(8) ends the connection, the same
-// steps run, except the first.
+// Last it waits for write-behind and aborts the connection (connection.go). When umount(8) ends the connection, the
+// same steps run, except the first.
 //
 // # Files that may change
 //

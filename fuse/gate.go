@@ -135,7 +135,9 @@ func (g gated) Mknod(c <-chan struct{}, in *gofuse.MknodIn, name string, out *go
 	return g.fs.gate.run(func() gofuse.Status { return g.RawFileSystem.Mknod(c, in, name, out) })
 }
 
-func (g gated) Symlink(c <-chan struct{}, in *gofuse.InHeader, target, name string, out *gofuse.EntryOut) gofuse.Status {
+func (g gated) Symlink(
+	c <-chan struct{}, in *gofuse.InHeader, target, name string, out *gofuse.EntryOut,
+) gofuse.Status {
 	return g.fs.gate.run(func() gofuse.Status { return g.RawFileSystem.Symlink(c, in, target, name, out) })
 }
 

@@ -22,7 +22,11 @@ var Rules = []Rule{
 	{"internal/testing/mutants/...", []string{"internal/testing/mutants", "internal/testing/patch"}, "planted bugs"},
 	{"internal/testing/whole", []string{"*"}, "a whole cluster on a false clock, for tests"},
 	{"internal/testing/sim", []string{"*"}, "the metadata's real code, on a false clock"},
-	{"internal/testing/fstest", []string{"eggs", "client", "wire", "internal/testing/wait"}, "a file system in memory, for tests"},
+	{
+		"internal/testing/fstest",
+		[]string{"eggs", "client", "wire", "internal/testing/wait"},
+		"a file system in memory, for tests",
+	},
 	{
 		"internal/testing/released",
 		[]string{".", "client", "eggs", "wire", "internal/auth"},

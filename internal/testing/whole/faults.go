@@ -63,7 +63,8 @@ var faults = []struct {
 		for _, c := range t.clients {
 			side[c] = rng.IntN(2) == 0
 		}
-		return t.paths(fmt.Sprint(side), memnet.Path{Cut: true}, func(from, to string) bool { return side[from] != side[to] })
+		apart := func(from, to string) bool { return side[from] != side[to] }
+		return t.paths(fmt.Sprint(side), memnet.Path{Cut: true}, apart)
 	}},
 	{"slow", func(t *target, rng *rand.Rand) (string, func() error) {
 		s, p := t.leader(rng), memnet.Path{Delay: time.Duration(10+rng.IntN(400)) * time.Millisecond}
