@@ -137,6 +137,8 @@ func keyFor(t *testing.T, n *Node, role auth.Role, name string) (*auth.Key, stri
 // TestRoles asks a real node for all that a reader and a client may not, and then works with their keys as people do.
 func TestRoles(t *testing.T) {
 	n := startNode(t, Config{BlockServices: 3, BlockTLS: "on"})
+	// A new shard's leader writes its first entry in the background, possibly after the node is ready.
+	wait.Until(t, "shard 0 has its first entry", func() bool { return n.host.Group(0).Hash() != 0 })
 	for _, role := range []auth.Role{auth.Reader, auth.Client} {
 		k, _ := keyFor(t, n, role, "asks-as-"+role.String())
 		entry, sum := n.host.Group(0).HashAt()
