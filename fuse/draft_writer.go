@@ -75,8 +75,8 @@ func (d *draft) reserve(ctx context.Context, at dentry) error {
 	return nil
 }
 
-// unreserve releases the name that the draft has reserved. The writer stays, since the kernel knows the open file by its
-// id. io is held.
+// unreserve releases the name that the draft has reserved. The writer stays, since the kernel knows the open file by
+// its id. io is held.
 func (d *draft) unreserve() {
 	d.exclusive = false
 	if d.writer != nil {
