@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/erasure"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
@@ -391,6 +392,9 @@ func TestReadOnce(t *testing.T) {
 // TestMemory: a stream of many spans holds what doc.go says, not the file.
 func TestMemory(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
+	for _, d := range w.Disks() {
+		d.Discard() // the disks share the heap with the client
+	}
 	c := w.Client()
 	wr, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
 	if err != nil {
@@ -399,23 +403,22 @@ func TestMemory(t *testing.T) {
 	defer wr.Abort()
 	p := content(1 << 20)
 	var before, m runtime.MemStats
+	erasure.FreeIdle(time.Now()) // the stream would reuse the buffers of earlier tests unnoticed
+	runtime.GC()
 	runtime.ReadMemStats(&before)
 	var high uint64
-	for i := range 128 {
+	for i := range 256 {
 		if _, err := wr.Write(p); err != nil {
 			t.Fatal(err)
 		}
 		if i%16 == 15 {
-			for _, d := range w.Disks() {
-				d.Lose() // what the disks hold is not the client's
-			}
 			runtime.GC()
 			runtime.ReadMemStats(&m)
 			high = max(high, m.HeapAlloc-min(before.HeapAlloc, m.HeapAlloc))
 		}
 	}
 	t.Logf("%d MiB at most", high>>20)
-	if high > 160<<20 { // the disks' share of a span under way included
+	if high > 144<<20 {
 		t.Fatalf("%d MiB for one stream", high>>20)
 	}
 }

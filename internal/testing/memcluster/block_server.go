@@ -126,10 +126,18 @@ func (d *Disk) put(conn net.Conn, r io.Reader, c auth.BlockCert, mac []byte) err
 		refuse(conn, denied())
 		return denied()
 	}
-	b := &block{
-		data: make([]byte, c.Size), crc: c.CRC, written: time.Now(),
-		pages: make([]byte, 4*((c.Size+eggs.PageSize-1)/eggs.PageSize)),
+	proof := &wire.BlockReply{Proof: &wire.Proof{Disk: uint64(d.ID), Block: uint64(c.Block), Mac: keys.WriteProof(c)}}
+	pageBytes := 4 * ((c.Size + eggs.PageSize - 1) / eggs.PageSize)
+	d.mu.Lock()
+	discard := d.discard
+	d.mu.Unlock()
+	if discard {
+		if _, err := io.CopyN(io.Discard, r, int64(pageBytes)+int64(c.Size)); err != nil {
+			return err
+		}
+		return wire.WriteBlockFrame(conn, proof)
 	}
+	b := &block{data: make([]byte, c.Size), crc: c.CRC, written: time.Now(), pages: make([]byte, pageBytes)}
 	if _, err := io.ReadFull(r, b.pages); err != nil {
 		return err
 	}
@@ -149,9 +157,7 @@ func (d *Disk) put(conn net.Conn, r io.Reader, c auth.BlockCert, mac []byte) err
 	d.blocks[c.Block] = b
 	d.puts++
 	d.mu.Unlock()
-	return wire.WriteBlockFrame(conn, &wire.BlockReply{Proof: &wire.Proof{
-		Disk: uint64(d.ID), Block: uint64(c.Block), Mac: keys.WriteProof(c),
-	}})
+	return wire.WriteBlockFrame(conn, proof)
 }
 
 func (d *Disk) get(conn net.Conn, c auth.BlockCert, mac []byte, offset, length uint32) error {

@@ -15,16 +15,17 @@ type Disk struct {
 	Node *Node
 	w    *World
 
-	mu     sync.Mutex
-	blocks map[eggs.BlockID]*block
-	gone   map[eggs.BlockID]bool // erased
-	err    error                 // the answer to every request, if set
-	busy   int                   // so many more requests are answered with Busy
-	stall  bool                  // neither reads nor answers
-	slow   time.Duration         // before each answer
-	old    bool                  // a disk of the first release
-	puts   int
-	gets   int
+	mu      sync.Mutex
+	blocks  map[eggs.BlockID]*block
+	gone    map[eggs.BlockID]bool // erased
+	err     error                 // the answer to every request, if set
+	busy    int                   // so many more requests are answered with Busy
+	stall   bool                  // neither reads nor answers
+	slow    time.Duration         // before each answer
+	old     bool                  // a disk of the first release
+	discard bool                  // acknowledges blocks without storing them
+	puts    int
+	gets    int
 }
 
 type block struct {
@@ -126,6 +127,13 @@ func (d *Disk) wait() {
 	case <-time.After(by):
 	case <-d.w.ctx.Done():
 	}
+}
+
+// Discard has the disk acknowledge blocks without checking or storing them, so that they take no memory.
+func (d *Disk) Discard() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.discard = true
 }
 
 // Lose deletes all blocks.
