@@ -144,6 +144,7 @@ func (r *testMount) mount(mem client.API, change ...func(*Config)) (*Mounted, st
 		r.Fatal(err)
 	}
 	r.Cleanup(func() {
+		r.mem.SetHook(nil) // the shutdown saves files whose RELEASE has not come yet
 		if err := m.Unmount(); err != nil {
 			r.Error(err)
 		}
