@@ -25,7 +25,7 @@ func readOptions(list string) error {
 // An option that cannot have its effect is refused by an error that names it.
 func TestOptionsWithoutEffectAreRefused(t *testing.T) {
 	for list, named := range map[string]string{
-		"acl": "acl", "nouser_xattr": "nouser_xattr", "strictatime": "strictatime", "mand": "mand",
+		"nouser_xattr": "nouser_xattr", "strictatime": "strictatime", "mand": "mand",
 		"iversion": "iversion", "uid=5": "uid=5", "gid=5": "gid=5", "umask=022": "umask", "allow_root": "allow_root",
 		"subtype=other": "subtype", "max_read=4096": "max_read", "blksize=512": "blksize", "rootmode=100000": "rootmode",
 		"user_id=54321": "user_id", "group_id=54321": "group_id",
@@ -45,6 +45,7 @@ func TestHarmlessOptionsAreAccepted(t *testing.T) {
 	for _, list := range []string{
 		"defaults,noauto,user,_netdev,nofail,x-systemd.automount,comment=a",
 		"noatime,nodiratime,relatime,lazytime,async,noacl,user_xattr,default_permissions,nonempty,big_writes",
+		"acl", // documented by a release
 		"sync,dirsync", "sync,async,write_behind", "attr_timeout=5,entry_timeout=5s",
 		fmt.Sprintf("user_id=%d,group_id=%d,max_read=1048576,subtype=eggsfs", os.Geteuid(), os.Getegid()),
 	} {

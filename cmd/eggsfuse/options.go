@@ -33,7 +33,6 @@ var acceptedNames = []string{"comment", "uhelper", "helper"}
 
 // unsupported are well-known options that cannot have their effect, with the reason.
 var unsupported = map[string]string{
-	"acl":          "EggsFS does not store ACLs",
 	"nouser_xattr": "user.* attributes cannot be turned off",
 	"strictatime":  "reading never updates access times",
 	"iversion":     "files have no change counter",
@@ -56,6 +55,8 @@ func (s *settings) option(f *pflag.FlagSet, word string) error {
 	case strings.HasPrefix(name, "x-"), strings.HasPrefix(name, "X-"):
 	case unsupported[name] != "":
 		return fmt.Errorf("-o %s: not supported: %s", word, unsupported[name])
+	case word == "acl": // version 0.1 documents it as accepted, so it may be in fstab
+		fmt.Fprintln(os.Stderr, "eggsfuse: -o acl has no effect: EggsFS does not store ACLs, and setfacl(1) fails")
 	case word == "remount":
 		s.remount = true
 	case name == "fsname" && value != "":
