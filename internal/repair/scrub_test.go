@@ -3,10 +3,10 @@ package repair_test
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -61,11 +61,11 @@ func TestReaderReports(t *testing.T) {
 	m := repair.NewMigrator(repair.MigratorConfig{
 		Client: c, Rate: -1, Bad: func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(s).TakeBad() },
 	})
-	deadline := time.Now().Add(10 * time.Second)
-	for m.Stats().Blocks == 0 && time.Now().Before(deadline) {
+	wait.Until(t, "the block is repaired", func() bool {
 		_, err = m.Once(bg, []eggs.DiskID{})
 		must(t, err)
-	}
+		return m.Stats().Blocks > 0
+	})
 	spans, _, err = c.BlockSpans(bg, id, 0)
 	must(t, err)
 	if spans[0].Blocks[0].Block == b.Block {
