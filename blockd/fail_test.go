@@ -229,6 +229,8 @@ func TestDiskHangs(t *testing.T) {
 	bad, good := r.disk(0).id, r.disk(1).id
 	data := pattern(1, pageSize)
 	must(t, r.dial().put(bad, 1, data))
+	// A request replies before it releases its slot, which must not be counted as one of the two below.
+	wait.Until(t, "the first put is over", func() bool { return r.server.Stats()[0].Busy == 0 })
 	blocked.Store(true)
 	for range 2 { // half of the slots
 		p := r.dial()
