@@ -123,6 +123,7 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 
 // read puts flags, options and words together.
 func (s *settings) read(f *pflag.FlagSet, words []string) error {
+	readOnly := s.mount.ReadOnly // --read-only overrides "rw", which mount helpers pass by default
 	for _, list := range s.options {
 		for _, o := range splitOptions(list) {
 			if err := s.option(f, o); err != nil {
@@ -130,6 +131,7 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 			}
 		}
 	}
+	s.mount.ReadOnly = s.mount.ReadOnly || readOnly
 	source := strings.Trim(os.Getenv("EGGS_CLUSTER"), "\"' \r") // as files of variables leave it
 	switch len(words) {
 	case 1:

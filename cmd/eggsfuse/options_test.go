@@ -33,6 +33,8 @@ func TestOptions(t *testing.T) {
 		{[]string{"-o", "dev,suid", "h", "/m"}, fuse.Config{Dev: true, Suid: true}},
 		{[]string{"-o", "suid,nosuid,ro,rw,noexec,exec", "h", "/m"}, fuse.Config{}},
 		{[]string{"-o", "nosuid,suid,rw,ro", "h", "/m"}, fuse.Config{Suid: true, ReadOnly: true}},
+		{[]string{"-o", "rw", "--read-only", "h", "/m"}, fuse.Config{ReadOnly: true}},
+		{[]string{"--read-only", "h", "/m", "-o", "rw,noexec"}, fuse.Config{ReadOnly: true, NoExec: true}},
 		{[]string{"-o", "nosymfollow,noacl,user_xattr,_netdev,x-a=b,comment=c", "h", "/m"}, fuse.Config{NoSymFollow: true}},
 		{
 			[]string{"h", "/m", "-o", `rw,context="a:b:c0,c1",ro,dev,suid`},
