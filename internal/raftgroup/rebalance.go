@@ -52,29 +52,37 @@ func (mon *monitor) rebalance(now int64) {
 			continue
 		}
 		m := g.members()
+		if moves < maxMoves && mon.moveToPreferred(g, l, m, now) {
+			moves++
+		}
 		mon.resumeReplication(g, l, m, now)
-		first := h.preferred(g.id, m)
-		if first < 0 {
-			continue
-		}
-		to := m.voters[first]
-		if moves >= maxMoves || to == h.cfg.Node || now < g.moveAfter || h.givesLeadershipsAway() ||
-			!mon.mayLead(to, now) || g.lag(to, l) > closeEnough || g.moving.Swap(true) {
-			continue
-		}
-		moves++
-		g.moveAfter = now + int64(moveAgain)
-		go func() {
-			defer g.moving.Store(false)
-			ctx, cancel := context.WithTimeout(h.ctx, 2*transferTime)
-			defer cancel()
-			if err := g.Transfer(ctx, to); err != nil {
-				h.log.Debug("leadership did not move", "group", g.id, "to", to, "err", err)
-			} else {
-				h.counters.moved.Add(1)
-			}
-		}()
 	}
+}
+
+// moveToPreferred starts to move a leadership to its preferred node, and reports whether it did.
+func (mon *monitor) moveToPreferred(g *Group, l *leadership, m *members, now int64) bool {
+	h := mon.host
+	first := h.preferred(g.id, m)
+	if first < 0 {
+		return false
+	}
+	to := m.voters[first]
+	if to == h.cfg.Node || now < g.moveAfter || h.givesLeadershipsAway() ||
+		!mon.mayLead(to, now) || g.lag(to, l) > closeEnough || g.moving.Swap(true) {
+		return false
+	}
+	g.moveAfter = now + int64(moveAgain)
+	go func() {
+		defer g.moving.Store(false)
+		ctx, cancel := context.WithTimeout(h.ctx, 2*transferTime)
+		defer cancel()
+		if err := g.Transfer(ctx, to); err != nil {
+			h.log.Debug("leadership did not move", "group", g.id, "to", to, "err", err)
+		} else {
+			h.counters.moved.Add(1)
+		}
+	}()
+	return true
 }
 
 // moveAgain is the least time between two attempts to move one leadership.
@@ -112,7 +120,8 @@ func (mon *monitor) resumeReplication(g *Group, l *leadership, m *members, now i
 		g.stuckWait = 0
 		return
 	}
-	if now < g.stuckAfter || g.paused.Load() != nil { // the target of a transfer has to have all entries
+	// The target of a transfer must have all entries. Without this one it would depose the leader, and lose.
+	if now < g.stuckAfter || g.moving.Load() || g.paused.Load() != nil {
 		return
 	}
 	g.stuckWait = min(max(2*g.stuckWait, checkInterval), 16*checkInterval)
