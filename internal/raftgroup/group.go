@@ -32,6 +32,7 @@ type Group struct {
 	moving        atomic.Bool                   // the balancer moves the leadership
 	campaignAfter atomic.Int64                  // Host.now before which this node, having led, does not stand
 	unanswered    atomic.Int64                  // proposals that a caller waits for
+	emptyEntries  atomic.Int64                  // calls of proposeEmpty in progress
 	suspended     atomic.Bool                   // see Suspend
 	announcing    atomic.Bool                   // announceCommit has begun
 	paused        atomic.Pointer[transferPause] // while proposals wait for a transfer

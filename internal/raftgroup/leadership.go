@@ -136,9 +136,8 @@ func (g *Group) announceCommit() {
 	}
 	time.AfterFunc(announceDelay, func() {
 		g.announcing.Store(false)
-		// A transfer waits until the other node has all entries, and would miss this one.
-		if l := g.leadership.Load(); l != nil && g.paused.Load() == nil {
-			_ = g.await(l.ctx, g.raft.Barrier(enqueueTime)) // if it fails, Timers.Commit does the same later
+		if l := g.leadership.Load(); l != nil {
+			g.proposeEmpty(l) // if it fails, Timers.Commit does the same later
 		}
 	})
 }

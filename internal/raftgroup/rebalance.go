@@ -127,5 +127,5 @@ func (mon *monitor) resumeReplication(g *Group, l *leadership, m *members, now i
 	g.stuckWait = min(max(2*g.stuckWait, checkInterval), 16*checkInterval)
 	g.stuckAfter = now + int64(g.stuckWait)
 	mon.host.counters.unstuck.Add(1)
-	go func() { _ = g.await(l.ctx, g.raft.Barrier(enqueueTime)) }()
+	go g.proposeEmpty(l)
 }

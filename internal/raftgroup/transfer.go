@@ -42,7 +42,7 @@ func (g *Group) Transfer(ctx context.Context, node eggs.NodeID) error {
 		g.paused.Store(nil)
 		close(held.over)
 	}()
-	for g.unanswered.Load() > 0 || g.lag(node, l) > 0 {
+	for g.unanswered.Load() > 0 || g.emptyEntries.Load() > 0 || g.lag(node, l) > 0 {
 		if !g.stillLeads(l) {
 			return g.notLeader(op)
 		}
@@ -81,3 +81,13 @@ func (g *Group) transferFailed(op, why string) error {
 // transferPause makes new proposals wait while the leadership is being moved, so that none is on its way when
 // it goes.
 type transferPause struct{ over chan struct{} }
+
+// proposeEmpty appends an empty entry, unless the leadership is being moved. A transfer waits for it as for any other
+// proposal: a target that lacked the entry would lose its election, and leave the group without a leader for a while.
+func (g *Group) proposeEmpty(l *leadership) {
+	g.emptyEntries.Add(1)
+	defer g.emptyEntries.Add(-1)
+	if g.paused.Load() == nil {
+		_ = g.await(l.ctx, g.raft.Barrier(enqueueTime))
+	}
+}
