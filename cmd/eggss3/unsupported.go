@@ -108,7 +108,7 @@ func refuseUnsupported(domain, region string) fiber.Handler {
 			return checkRead(ctx, o, region)
 		}
 		if _, key := bucketAndKey(ctx, domain); o.of != oneObject && key != "" { // it would apply to the bucket
-			return invalidArgument("A key cannot consist only of slashes.")
+			return s3err.GetAPIError(s3err.ErrBadRequest) // as versitygw does for other keys that are no paths
 		}
 		if err := checkWriteParams(ctx, o); err != nil {
 			return err
