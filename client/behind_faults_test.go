@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -56,170 +57,180 @@ func (c cableConn) Read(b []byte) (n int, err error) {
 // TestCutOffBehind: a client is cut off while it has changes that it has answered. Others go on in time, and find none
 // of its files or whole ones. When it is back it says what it has lost.
 func TestCutOffBehind(t *testing.T) {
-	x := newBehindTest(t)
-	c := &cable{Network: wire.Machine}
-	x.late = x.w.ClientWith(client.Options{WriteBehind: true, Network: c})
-	d, err := x.late.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
-	x.ok(err)
-	x.dir = d.ID
-	x.put("first")
-	x.ok(x.late.Sync(bg))
-	c.cut.Store(true)
-	for i := range 10 {
-		x.put(fmt.Sprint("pending", i))
-	}
-	x.behind(11)
-	ctx, cancel := context.WithTimeout(bg, 5*time.Second) // it would be 30 if they waited for the client
-	defer cancel()
-	a := memcluster.Put(t, x.other, x.dir, "pending3", 100)
-	list, _, _, err := x.other.ReadDir(ctx, x.dir, 0, 100, true)
-	x.ok(err)
-	if len(list) != 2 {
-		t.Errorf("others find %v", list)
-	}
-	c.cut.Store(false)
-	err = x.late.Sync(bg)
-	if eggs.KindOf(err) != eggs.IO {
-		t.Errorf("Sync does not say that a name was taken: %v", err)
-	}
-	for _, c := range []*client.Client{x.late, x.other} {
-		list, _, _, err = c.ReadDir(bg, x.dir, 0, 100, true)
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		c := &cable{Network: x.w.Network}
+		x.late = x.w.ClientWith(client.Options{WriteBehind: true, Network: c})
+		d, err := x.late.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
 		x.ok(err)
-		if len(list) != 11 {
-			t.Errorf("there are %d names after all", len(list))
+		x.dir = d.ID
+		x.put("first")
+		x.ok(x.late.Sync(bg))
+		c.cut.Store(true)
+		for i := range 10 {
+			x.put(fmt.Sprint("pending", i))
 		}
-		for _, e := range list {
-			data, err := contentOf(c, e.Target)
-			if x.ok(err); e.Name == "pending3" && e.Target != a || e.Name != "pending3" && string(data) != e.Name {
-				t.Errorf("%s is %v with %q", e.Name, e.Target, data)
+		x.behind(11)
+		ctx, cancel := context.WithTimeout(bg, 5*time.Second) // it would be 30 if they waited for the client
+		defer cancel()
+		a := memcluster.Put(t, x.other, x.dir, "pending3", 100)
+		list, _, _, err := x.other.ReadDir(ctx, x.dir, 0, 100, true)
+		x.ok(err)
+		if len(list) != 2 {
+			t.Errorf("others find %v", list)
+		}
+		c.cut.Store(false)
+		err = x.late.Sync(bg)
+		if eggs.KindOf(err) != eggs.IO {
+			t.Errorf("Sync does not say that a name was taken: %v", err)
+		}
+		for _, c := range []*client.Client{x.late, x.other} {
+			list, _, _, err = c.ReadDir(bg, x.dir, 0, 100, true)
+			x.ok(err)
+			if len(list) != 11 {
+				t.Errorf("there are %d names after all", len(list))
+			}
+			for _, e := range list {
+				data, err := contentOf(c, e.Target)
+				if x.ok(err); e.Name == "pending3" && e.Target != a || e.Name != "pending3" && string(data) != e.Name {
+					t.Errorf("%s is %v with %q", e.Name, e.Target, data)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestEndWithoutMajority: a client that ends while the cluster takes nothing says that changes are lost. No file is
 // there in part.
 func TestEndWithoutMajority(t *testing.T) {
-	x := newBehindTest(t)
-	x.late = x.w.ClientWith(client.Options{WriteBehind: true, Timeout: time.Second})
-	d, err := x.late.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
-	x.ok(err)
-	x.dir = d.ID
-	x.put("first")
-	x.ok(x.late.Sync(bg))
-	release := x.hold()
-	for i := range 10 {
-		x.put(fmt.Sprint("pending", i))
-	}
-	if err := x.late.Close(); eggs.KindOf(err) != eggs.IO || !strings.Contains(err.Error(), "lost") {
-		t.Errorf("Close: %v", err)
-	}
-	release()
-	list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 100, true)
-	x.ok(err)
-	for _, e := range list {
-		f, err := x.other.Open(bg, e.Target)
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.late = x.w.ClientWith(client.Options{WriteBehind: true, Timeout: time.Second})
+		d, err := x.late.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
 		x.ok(err)
-		data, err := io.ReadAll(io.NewSectionReader(f, 0, f.Size()))
-		if x.ok(err); string(data) != e.Name {
-			t.Errorf("%s has %q", e.Name, data)
+		x.dir = d.ID
+		x.put("first")
+		x.ok(x.late.Sync(bg))
+		release := x.hold()
+		for i := range 10 {
+			x.put(fmt.Sprint("pending", i))
 		}
-	}
+		if err := x.late.Close(); eggs.KindOf(err) != eggs.IO || !strings.Contains(err.Error(), "lost") {
+			t.Errorf("Close: %v", err)
+		}
+		release()
+		list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 100, true)
+		x.ok(err)
+		for _, e := range list {
+			f, err := x.other.Open(bg, e.Target)
+			x.ok(err)
+			data, err := io.ReadAll(io.NewSectionReader(f, 0, f.Size()))
+			if x.ok(err); string(data) != e.Name {
+				t.Errorf("%s has %q", e.Name, data)
+			}
+		}
+	})
 }
 
 // TestLockedNameBehind: a transaction of the coordinator holds a name of a directory, for as long as it takes. The client
 // that writes behind in that directory goes on, lists it, and finds what became of the name.
 func TestLockedNameBehind(t *testing.T) {
-	x := newBehindTest(t)
-	target := x.put("held")
-	x.ok(x.late.Sync(bg))
-	step := uint32(0)
-	do := func(v *wire.Verb) {
-		t.Helper()
-		step++
-		r, err := x.w.Shard(x.dir.Shard()).Do(bg, &wire.ShardRequest{
-			Shard: uint32(x.dir.Shard()), Fence: &wire.Fence{Transaction: 1 << 40, Step: step}, Verbs: []*wire.Verb{v},
-		})
-		if x.ok(err); r.Error != nil {
-			t.Fatal(r.Error)
-		}
-	}
-	do(&wire.Verb{Verb: &wire.Verb_LockEdge{
-		LockEdge: &wire.LockEdge{Dir: uint64(x.dir), Name: "held", Target: uint64(target)},
-	}})
-	ctx, cancel := context.WithTimeout(bg, 10*time.Second)
-	defer cancel()
-	for i := range 20 {
-		x.put(fmt.Sprint(i))
-		for _, c := range []*client.Client{x.late, x.other} {
-			list, _, _, err := c.ReadDir(ctx, x.dir, 0, 100, true)
-			if x.ok(x.count(i+2, len(list), err)); i%3 > 0 {
-				break // so that the client gets its lease again
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		target := x.put("held")
+		x.ok(x.late.Sync(bg))
+		step := uint32(0)
+		do := func(v *wire.Verb) {
+			t.Helper()
+			step++
+			r, err := x.w.Shard(x.dir.Shard()).Do(bg, &wire.ShardRequest{
+				Shard: uint32(x.dir.Shard()), Fence: &wire.Fence{Transaction: 1 << 40, Step: step}, Verbs: []*wire.Verb{v},
+			})
+			if x.ok(err); r.Error != nil {
+				t.Fatal(r.Error)
 			}
 		}
-	}
-	do(&wire.Verb{Verb: &wire.Verb_UnlockEdge{
-		UnlockEdge: &wire.UnlockEdge{Dir: uint64(x.dir), Name: "held", Target: uint64(target), Moved: true},
-	}})
-	for _, c := range []*client.Client{x.late, x.other} {
-		if _, err := c.Lookup(ctx, x.dir, "held"); !errors.Is(err, eggs.NotExist) {
-			t.Errorf("the name has moved: %v", err)
+		do(&wire.Verb{Verb: &wire.Verb_LockEdge{
+			LockEdge: &wire.LockEdge{Dir: uint64(x.dir), Name: "held", Target: uint64(target)},
+		}})
+		ctx, cancel := context.WithTimeout(bg, 10*time.Second)
+		defer cancel()
+		for i := range 20 {
+			x.put(fmt.Sprint(i))
+			for _, c := range []*client.Client{x.late, x.other} {
+				list, _, _, err := c.ReadDir(ctx, x.dir, 0, 100, true)
+				if x.ok(x.count(i+2, len(list), err)); i%3 > 0 {
+					break // so that the client gets its lease again
+				}
+			}
 		}
-		list, _, _, err := c.ReadDir(ctx, x.dir, 0, 100, true)
-		x.ok(x.count(20, len(list), err))
-	}
+		do(&wire.Verb{Verb: &wire.Verb_UnlockEdge{
+			UnlockEdge: &wire.UnlockEdge{Dir: uint64(x.dir), Name: "held", Target: uint64(target), Moved: true},
+		}})
+		for _, c := range []*client.Client{x.late, x.other} {
+			if _, err := c.Lookup(ctx, x.dir, "held"); !errors.Is(err, eggs.NotExist) {
+				t.Errorf("the name has moved: %v", err)
+			}
+			list, _, _, err := c.ReadDir(ctx, x.dir, 0, 100, true)
+			x.ok(x.count(20, len(list), err))
+		}
+	})
 }
 
 // TestManyFilesBehind: one shard takes nothing, which delays all rounds. Meanwhile another one gets more files than a
 // session may have ids.
 func TestManyFilesBehind(t *testing.T) {
-	x := newBehindTest(t)
-	stuck := x.dir
-	for stuck.Shard() == x.dir.Shard() {
-		d, err := x.late.Mkdir(bg, eggs.Root, fmt.Sprint("stuck", stuck), client.CreateOptions{Mode: 0o755})
-		x.ok(err)
-		stuck = d.ID
-	}
-	free := x.dir
-	x.dir = stuck
-	x.put("before")
-	x.ok(x.late.Sync(bg))
-	x.put("behind")
-	x.w.Lead(stuck.Shard().Group(), memcluster.Nobody)
-	x.dir = free
-	for i := range 6000 {
-		x.put(fmt.Sprint(i))
-	}
-	x.w.Lead(stuck.Shard().Group(), 0)
-	x.ok(x.late.Sync(bg))
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		stuck := x.dir
+		for stuck.Shard() == x.dir.Shard() {
+			d, err := x.late.Mkdir(bg, eggs.Root, fmt.Sprint("stuck", stuck), client.CreateOptions{Mode: 0o755})
+			x.ok(err)
+			stuck = d.ID
+		}
+		free := x.dir
+		x.dir = stuck
+		x.put("before")
+		x.ok(x.late.Sync(bg))
+		x.put("behind")
+		x.w.Lead(stuck.Shard().Group(), memcluster.Nobody)
+		x.dir = free
+		for i := range 6000 {
+			x.put(fmt.Sprint(i))
+		}
+		x.w.Lead(stuck.Shard().Group(), 0)
+		x.ok(x.late.Sync(bg))
+	})
 }
 
 // TestOneShardStuck: a shard has no majority. Programs go on as fast as before in all other directories, whatever is
 // behind in that one, and what is behind stays bounded.
 func TestOneShardStuck(t *testing.T) {
-	x := newBehindTest(t)
-	x.put("first")
-	x.ok(x.late.Sync(bg))
-	stuck, g := x.dir, x.dir.Shard().Group()
-	leader := x.w.Leader(g)
-	x.w.Lead(g, memcluster.Nobody)
-	for i := range 50 { // a client has so many unused ids
-		x.put(fmt.Sprint("stuck", i))
-	}
-	memcluster.Apart(t, x.late, stuck) // the next directory is in another shard
-	for d := range 10 {
-		a, err := x.late.Mkdir(bg, eggs.Root, fmt.Sprint("dir", d), client.CreateOptions{Mode: 0o755})
-		x.ok(err)
-		x.dir = a.ID
-		for i := range 300 {
-			x.put(fmt.Sprint(i))
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.put("first")
+		x.ok(x.late.Sync(bg))
+		stuck, g := x.dir, x.dir.Shard().Group()
+		leader := x.w.Leader(g)
+		x.w.Lead(g, memcluster.Nobody)
+		for i := range 50 { // a client has so many unused ids
+			x.put(fmt.Sprint("stuck", i))
 		}
-		list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 1000, true)
-		x.ok(x.count(300, len(list), err))
-	}
-	x.behind(3051)
-	x.w.Lead(g, leader)
-	x.ok(x.late.Sync(bg))
-	list, _, _, err := x.other.ReadDir(bg, stuck, 0, 1000, true)
-	x.ok(x.count(51, len(list), err))
+		memcluster.Apart(t, x.late, stuck) // the next directory is in another shard
+		for d := range 10 {
+			a, err := x.late.Mkdir(bg, eggs.Root, fmt.Sprint("dir", d), client.CreateOptions{Mode: 0o755})
+			x.ok(err)
+			x.dir = a.ID
+			for i := range 300 {
+				x.put(fmt.Sprint(i))
+			}
+			list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 1000, true)
+			x.ok(x.count(300, len(list), err))
+		}
+		x.behind(3051)
+		x.w.Lead(g, leader)
+		x.ok(x.late.Sync(bg))
+		list, _, _, err := x.other.ReadDir(bg, stuck, 0, 1000, true)
+		x.ok(x.count(51, len(list), err))
+	})
 }

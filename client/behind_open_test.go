@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"eggsfs/client"
+	"eggsfs/internal/testing/bubble"
 )
 
 // TestRemovedBehindStaysReadable: a file that loses its name before it was sent is still found by its id, as it is
@@ -18,21 +19,23 @@ func TestRemovedBehindStaysReadable(t *testing.T) {
 		},
 	} {
 		t.Run(how, func(t *testing.T) {
-			x := newBehindTest(t)
-			x.put("first")
-			x.ok(x.late.Sync(bg))
-			release := x.hold()
-			id := x.put("file")
-			remove(x)
-			release()
-			for _, c := range []*client.Client{x.late, x.other} {
-				a, err := c.Stat(bg, id)
-				x.ok(err)
-				data, err := contentOf(c, id)
-				if x.ok(err); string(data) != "file" || a.Size != 4 {
-					t.Fatalf("the file has %q and size %d", data, a.Size)
+			bubble.Run(t, func(t *testing.T) {
+				x := newBehindTest(t)
+				x.put("first")
+				x.ok(x.late.Sync(bg))
+				release := x.hold()
+				id := x.put("file")
+				remove(x)
+				release()
+				for _, c := range []*client.Client{x.late, x.other} {
+					a, err := c.Stat(bg, id)
+					x.ok(err)
+					data, err := contentOf(c, id)
+					if x.ok(err); string(data) != "file" || a.Size != 4 {
+						t.Fatalf("the file has %q and size %d", data, a.Size)
+					}
 				}
-			}
+			})
 		})
 	}
 }
@@ -40,33 +43,35 @@ func TestRemovedBehindStaysReadable(t *testing.T) {
 // TestDirectoryCtimeBehind: each change of a directory advances its ctime at once, and the directory shows the
 // committed attributes afterwards.
 func TestDirectoryCtimeBehind(t *testing.T) {
-	x := newBehindTest(t)
-	x.put("first")
-	mode := uint32(0o700)
-	for what, change := range map[string]func(){
-		"create": func() { x.put("file") },
-		"unlink": func() { x.ok(x.late.Unlink(bg, x.dir, "first", 0)) },
-		"chmod": func() {
-			_, err := x.late.SetAttr(bg, x.dir, client.SetAttr{Mode: &mode})
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.put("first")
+		mode := uint32(0o700)
+		for what, change := range map[string]func(){
+			"create": func() { x.put("file") },
+			"unlink": func() { x.ok(x.late.Unlink(bg, x.dir, "first", 0)) },
+			"chmod": func() {
+				_, err := x.late.SetAttr(bg, x.dir, client.SetAttr{Mode: &mode})
+				x.ok(err)
+			},
+		} {
+			x.ok(x.late.Sync(bg))
+			before, err := x.late.Stat(bg, x.dir)
 			x.ok(err)
-		},
-	} {
-		x.ok(x.late.Sync(bg))
-		before, err := x.late.Stat(bg, x.dir)
-		x.ok(err)
-		release := x.hold()
-		change()
-		after, err := x.late.Stat(bg, x.dir)
-		if x.ok(err); after.Ctime <= before.Ctime {
-			t.Errorf("%s: ctime was %d and is %d", what, before.Ctime, after.Ctime)
+			release := x.hold()
+			change()
+			after, err := x.late.Stat(bg, x.dir)
+			if x.ok(err); after.Ctime <= before.Ctime {
+				t.Errorf("%s: ctime was %d and is %d", what, before.Ctime, after.Ctime)
+			}
+			release()
 		}
-		release()
-	}
-	x.ok(x.late.Sync(bg))
-	shown, err := x.late.Stat(bg, x.dir)
-	x.ok(err)
-	committed, err := x.other.Stat(bg, x.dir)
-	if x.ok(err); shown.Ctime != committed.Ctime || shown.Mode != committed.Mode {
-		t.Errorf("the client shows %+v, the cluster has %+v", shown, committed)
-	}
+		x.ok(x.late.Sync(bg))
+		shown, err := x.late.Stat(bg, x.dir)
+		x.ok(err)
+		committed, err := x.other.Stat(bg, x.dir)
+		if x.ok(err); shown.Ctime != committed.Ctime || shown.Mode != committed.Mode {
+			t.Errorf("the client shows %+v, the cluster has %+v", shown, committed)
+		}
+	})
 }

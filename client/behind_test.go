@@ -9,7 +9,10 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -22,8 +25,12 @@ type behindTest struct {
 	dir         eggs.InodeID
 }
 
+// inMemory returns the network of a test in a bubble. Tests of leases and write-behind run in one: on the real clock a
+// busy machine lets leases lapse, and the client then rightly takes other paths than those under test.
+func inMemory(t *testing.T) wire.Network { return memnet.New(seed.Get(t)).Host("127.0.0.1") }
+
 func newBehindTest(t *testing.T) *behindTest {
-	w := memcluster.New(t, memcluster.Config{})
+	w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
 	x := &behindTest{T: t, w: w, other: w.ClientWith(client.Options{Lease: true})}
 	x.late = w.ClientWith(client.Options{Lease: true, WriteBehind: true, Timeout: 5 * time.Second})
 	d, err := x.late.Mkdir(bg, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
@@ -76,81 +83,87 @@ func (x *behindTest) hold() (release func()) {
 // TestBehind: a program that changes names and attributes right after it has made files finds all as it left it, and so
 // does everybody else.
 func TestBehind(t *testing.T) {
-	x := newBehindTest(t)
-	kept, moved, removed := x.put("kept"), x.put("moved"), x.put("removed")
-	mode, then := uint32(0o600), eggs.Time(77)
-	a, err := x.late.SetAttr(bg, kept, client.SetAttr{Mode: &mode, Mtime: &then})
-	x.ok(err)
-	x.ok(x.late.Rename(bg, x.dir, "moved", x.dir, "new", false))
-	x.ok(x.late.Unlink(bg, x.dir, "removed", removed))
-	x.put("temporary")
-	x.ok(x.late.Rename(bg, x.dir, "temporary", x.dir, "kept too", false))
-	x.put("newer")
-	x.ok(x.late.Rename(bg, x.dir, "newer", x.dir, "kept too", false))
-	x.ok(x.late.Unlink(bg, x.dir, "kept too", 0))
-	x.behind(10) // SetAttr joined the birth of its file
-	for _, c := range []*client.Client{x.late, x.other} {
-		list, _, _, err := c.ReadDir(bg, x.dir, 0, 10, true)
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		kept, moved, removed := x.put("kept"), x.put("moved"), x.put("removed")
+		mode, then := uint32(0o600), eggs.Time(77)
+		a, err := x.late.SetAttr(bg, kept, client.SetAttr{Mode: &mode, Mtime: &then})
 		x.ok(err)
-		found := map[string]client.Entry{}
-		for _, e := range list {
-			found[e.Name] = e
+		x.ok(x.late.Rename(bg, x.dir, "moved", x.dir, "new", false))
+		x.ok(x.late.Unlink(bg, x.dir, "removed", removed))
+		x.put("temporary")
+		x.ok(x.late.Rename(bg, x.dir, "temporary", x.dir, "kept too", false))
+		x.put("newer")
+		x.ok(x.late.Rename(bg, x.dir, "newer", x.dir, "kept too", false))
+		x.ok(x.late.Unlink(bg, x.dir, "kept too", 0))
+		x.behind(10) // SetAttr joined the birth of its file
+		for _, c := range []*client.Client{x.late, x.other} {
+			list, _, _, err := c.ReadDir(bg, x.dir, 0, 10, true)
+			x.ok(err)
+			found := map[string]client.Entry{}
+			for _, e := range list {
+				found[e.Name] = e
+			}
+			if len(found) != 2 || found["new"].Target != moved || found["kept"].Target != kept {
+				t.Fatalf("the directory has %v", list)
+			}
+			if got := found["kept"].Attr; got.Mode != mode || got.Mtime != then || got.Ctime != a.Ctime || got.Size != 4 {
+				t.Fatalf("the file has %+v, and the program was told %+v", got, a)
+			}
+			data, err := contentOf(c, kept)
+			if x.ok(err); string(data) != "kept" {
+				t.Fatalf("the file has %q", data)
+			}
 		}
-		if len(found) != 2 || found["new"].Target != moved || found["kept"].Target != kept {
-			t.Fatalf("the directory has %v", list)
-		}
-		if got := found["kept"].Attr; got.Mode != mode || got.Mtime != then || got.Ctime != a.Ctime || got.Size != 4 {
-			t.Fatalf("the file has %+v, and the program was told %+v", got, a)
-		}
-		data, err := contentOf(c, kept)
-		if x.ok(err); string(data) != "kept" {
-			t.Fatalf("the file has %q", data)
-		}
-	}
+	})
 }
 
 // TestAttributesBehind: changes of attributes that come one after the other all count, those of a directory after what
 // was made in it.
 func TestAttributesBehind(t *testing.T) {
-	x := newBehindTest(t)
-	x.put("file")
-	x.ok(x.late.Sync(bg))
-	mode, uid, gid, then := uint32(0o700), uint32(7), uint32(8), eggs.Time(77)
-	idle := x.w.Count(wire.MethodShard)
-	release := x.hold()
-	x.put("on its way")
-	wait.Until(t, "the first round is sent", func() bool { return x.w.Count(wire.MethodShard) > idle })
-	x.put("another")
-	for _, s := range []client.SetAttr{{Mode: &mode}, {UID: &uid}, {GID: &gid}, {Mtime: &then}} {
-		_, err := x.late.SetAttr(bg, x.dir, s)
-		x.ok(err)
-	}
-	x.behind(4) // the four are one
-	release()
-	a, err := x.other.Stat(bg, x.dir)
-	if x.ok(err); a.Mode != mode || a.UID != uid || a.GID != gid || a.Mtime != then {
-		t.Fatalf("the directory has %+v", a)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.put("file")
+		x.ok(x.late.Sync(bg))
+		mode, uid, gid, then := uint32(0o700), uint32(7), uint32(8), eggs.Time(77)
+		idle := x.w.Count(wire.MethodShard)
+		release := x.hold()
+		x.put("on its way")
+		wait.Until(t, "the first round is sent", func() bool { return x.w.Count(wire.MethodShard) > idle })
+		x.put("another")
+		for _, s := range []client.SetAttr{{Mode: &mode}, {UID: &uid}, {GID: &gid}, {Mtime: &then}} {
+			_, err := x.late.SetAttr(bg, x.dir, s)
+			x.ok(err)
+		}
+		x.behind(4) // the four are one
+		release()
+		a, err := x.other.Stat(bg, x.dir)
+		if x.ok(err); a.Mode != mode || a.UID != uid || a.GID != gid || a.Mtime != then {
+			t.Fatalf("the directory has %+v", a)
+		}
+	})
 }
 
 // TestRounds: a round leaves when the one before has landed, so that a crash tears the last one only.
 func TestRounds(t *testing.T) {
-	x := newBehindTest(t)
-	x.put("file")
-	x.ok(x.late.Sync(bg))
-	idle := x.w.Count(wire.MethodShard)
-	release := x.hold()
-	sent := time.Now() // not later than the first round leaves
-	x.put("first round")
-	wait.Until(t, "the first round is sent", func() bool { return x.w.Count(wire.MethodShard) > idle })
-	before := x.w.Count(wire.MethodShard)
-	x.put("second round")
-	time.Sleep(2 * client.GatherTime)
-	if n := x.w.Count(wire.MethodShard); n != before && time.Since(sent) < client.LateAfter/2 {
-		t.Errorf("%d requests left before the first round had landed", n-before)
-	}
-	release()
-	x.ok(x.late.Sync(bg))
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.put("file")
+		x.ok(x.late.Sync(bg))
+		idle := x.w.Count(wire.MethodShard)
+		release := x.hold()
+		sent := time.Now() // not later than the first round leaves
+		x.put("first round")
+		wait.Until(t, "the first round is sent", func() bool { return x.w.Count(wire.MethodShard) > idle })
+		before := x.w.Count(wire.MethodShard)
+		x.put("second round")
+		time.Sleep(2 * client.GatherTime)
+		if n := x.w.Count(wire.MethodShard); n != before && time.Since(sent) < client.LateAfter/2 {
+			t.Errorf("%d requests left before the first round had landed", n-before)
+		}
+		release()
+		x.ok(x.late.Sync(bg))
+	})
 }
 
 // TestBehindIsWaitedFor: whoever asks for what is behind waits until the cluster has it: another client, Sync, and the
@@ -203,22 +216,24 @@ func TestBehindIsWaitedFor(t *testing.T) {
 		"Close": func(x *behindTest) error { return x.late.Close() },
 	} {
 		t.Run(what, func(t *testing.T) {
-			x := newBehindTest(t)
-			x.put("file")
-			x.ok(x.late.Sync(bg))
-			release := x.hold()
-			x.put("file")
-			done := make(chan error, 1)
-			go func() { done <- ask(x) }()
-			select {
-			case err := <-done:
-				t.Fatalf("it did not wait: %v", err)
-			case <-time.After(50 * time.Millisecond):
-			}
-			release()
-			x.ok(<-done)
-			_, err := x.other.Lookup(bg, x.dir, "file")
-			x.ok(err)
+			bubble.Run(t, func(t *testing.T) {
+				x := newBehindTest(t)
+				x.put("file")
+				x.ok(x.late.Sync(bg))
+				release := x.hold()
+				x.put("file")
+				done := make(chan error, 1)
+				go func() { done <- ask(x) }()
+				select {
+				case err := <-done:
+					t.Fatalf("it did not wait: %v", err)
+				case <-time.After(50 * time.Millisecond):
+				}
+				release()
+				x.ok(<-done)
+				_, err := x.other.Lookup(bg, x.dir, "file")
+				x.ok(err)
+			})
 		})
 	}
 }
@@ -246,22 +261,24 @@ func TestLargeFileBehind(t *testing.T) {
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
-			w := memcluster.New(t, memcluster.Config{Disks: 4})
-			late, other := w.ClientWith(client.Options{Lease: true, WriteBehind: true}), w.ClientWith(client.Options{Lease: true})
-			x := &behindTest{T: t, w: w, late: late, other: other}
-			x.ok(other.SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0))
-			d, err := late.Mkdir(bg, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-			x.ok(err)
-			for n := range 10 {
-				f, err := late.Create(bg, d.ID, fmt.Sprint(n), client.CreateOptions{Mode: 0o644})
+			bubble.Run(t, func(t *testing.T) {
+				w := memcluster.New(t, memcluster.Config{Disks: 4, Network: inMemory(t)})
+				late, other := w.ClientWith(client.Options{Lease: true, WriteBehind: true}), w.ClientWith(client.Options{Lease: true})
+				x := &behindTest{T: t, w: w, late: late, other: other}
+				x.ok(other.SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0))
+				d, err := late.Mkdir(bg, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
 				x.ok(err)
-				_, err = f.Write(make([]byte, 100_000))
-				x.ok(err)
-				_, err = f.Close(bg)
-				x.ok(err)
-				x.ok(ask(other, f.ID()))
-			}
-			x.behind(10)
+				for n := range 10 {
+					f, err := late.Create(bg, d.ID, fmt.Sprint(n), client.CreateOptions{Mode: 0o644})
+					x.ok(err)
+					_, err = f.Write(make([]byte, 100_000))
+					x.ok(err)
+					_, err = f.Close(bg)
+					x.ok(err)
+					x.ok(ask(other, f.ID()))
+				}
+				x.behind(10)
+			})
 		})
 	}
 }
@@ -269,56 +286,62 @@ func TestLargeFileBehind(t *testing.T) {
 // TestNameUsedAgainBehind: programs make a lock file, rename or remove it, and make it anew at once. Their own earlier
 // use of the name, which lands later, is not somebody else's.
 func TestNameUsedAgainBehind(t *testing.T) {
-	x := newBehindTest(t)
-	for what, free := range map[string]func() error{
-		"unlink": func() error { return x.late.Unlink(bg, x.dir, "lock", 0) },
-		"rename": func() error { return x.late.Rename(bg, x.dir, "lock", x.dir, "file", false) },
-	} {
-		x.ok(x.late.Sync(bg))
-		x.put("lock")
-		x.ok(x.late.Sync(bg))
-		x.ok(free())
-		w, err := x.late.Create(bg, x.dir, "lock", client.CreateOptions{Mode: 0o644, Exclusive: true})
-		x.ok(err)
-		if _, err := w.Close(bg); err != nil {
-			t.Errorf("after %s: %v", what, err)
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		for what, free := range map[string]func() error{
+			"unlink": func() error { return x.late.Unlink(bg, x.dir, "lock", 0) },
+			"rename": func() error { return x.late.Rename(bg, x.dir, "lock", x.dir, "file", false) },
+		} {
+			x.ok(x.late.Sync(bg))
+			x.put("lock")
+			x.ok(x.late.Sync(bg))
+			x.ok(free())
+			w, err := x.late.Create(bg, x.dir, "lock", client.CreateOptions{Mode: 0o644, Exclusive: true})
+			x.ok(err)
+			if _, err := w.Close(bg); err != nil {
+				t.Errorf("after %s: %v", what, err)
+			}
+			x.ok(x.late.Unlink(bg, x.dir, "lock", 0))
 		}
-		x.ok(x.late.Unlink(bg, x.dir, "lock", 0))
-	}
+	})
 }
 
 // TestLostChangeIsReported: what was answered and can't be done any more fails the next Sync, once.
 func TestLostChangeIsReported(t *testing.T) {
-	x := newBehindTest(t)
-	x.put("file")
-	x.ok(x.late.Sync(bg))
-	x.late.CutLeases() // then it does not hear that others use the name
-	x.put("name")
-	x.w.Refuse(wire.MethodShard, 1, eggs.E("test", eggs.Conflict, "somebody else has the name"))
-	err := x.late.Sync(bg)
-	if !errors.Is(err, eggs.IO) {
-		t.Fatalf("Sync: %v", err)
-	}
-	x.ok(x.late.Sync(bg))
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.put("file")
+		x.ok(x.late.Sync(bg))
+		x.late.CutLeases() // then it does not hear that others use the name
+		x.put("name")
+		x.w.Refuse(wire.MethodShard, 1, eggs.E("test", eggs.Conflict, "somebody else has the name"))
+		err := x.late.Sync(bg)
+		if !errors.Is(err, eggs.IO) {
+			t.Fatalf("Sync: %v", err)
+		}
+		x.ok(x.late.Sync(bg))
+	})
 }
 
 // TestBehindIsBounded: when the cluster takes nothing, programs wait, and memory does not grow.
 func TestBehindIsBounded(t *testing.T) {
-	x := newBehindTest(t)
-	x.put("first")
-	x.ok(x.late.Sync(bg))
-	release := x.hold()
-	defer release()
-	ctx, cancel := context.WithTimeout(bg, 2*time.Second)
-	defer cancel()
-	for i := range 100_000 {
-		w, err := x.late.Create(ctx, x.dir, fmt.Sprint(i), client.CreateOptions{})
-		if err == nil {
-			_, err = w.Close(ctx)
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.put("first")
+		x.ok(x.late.Sync(bg))
+		release := x.hold()
+		defer release()
+		ctx, cancel := context.WithTimeout(bg, 2*time.Second)
+		defer cancel()
+		for i := range 100_000 {
+			w, err := x.late.Create(ctx, x.dir, fmt.Sprint(i), client.CreateOptions{})
+			if err == nil {
+				_, err = w.Close(ctx)
+			}
+			if err != nil {
+				return
+			}
 		}
-		if err != nil {
-			return
-		}
-	}
-	t.Fatal("100,000 files were made while the cluster did not answer")
+		t.Fatal("100,000 files were made while the cluster did not answer")
+	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -15,51 +16,53 @@ import (
 
 // TestLeasesSeeEachOther: what one client changes, another one that answers from its leases must see at once.
 func TestLeasesSeeEachOther(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	a, b := w.ClientWith(client.Options{Lease: true}), w.ClientWith(client.Options{Lease: true})
-	ctx := context.Background()
-	dir, err := a.Mkdir(ctx, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range 50 {
-		name := fmt.Sprint(i % 7)
-		for _, c := range []*client.Client{a, b} {
-			if _, err := c.Lookup(ctx, dir.ID, name); err != nil && !errors.Is(err, eggs.NotExist) {
-				t.Fatal(err)
-			}
-		}
-		from, to := a, b
-		if i%2 == 1 {
-			from, to = b, a
-		}
-		made, err := from.Symlink(ctx, dir.ID, name, fmt.Sprint("target", i), client.CreateOptions{})
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		a, b := w.ClientWith(client.Options{Lease: true}), w.ClientWith(client.Options{Lease: true})
+		ctx := context.Background()
+		dir, err := a.Mkdir(ctx, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
 		if err != nil {
 			t.Fatal(err)
 		}
-		e, err := to.Lookup(ctx, dir.ID, name)
-		if err != nil || e.Target != made.ID {
-			t.Fatalf("%d: %v, %v; %v was made", i, e.Target, err, made.ID)
+		for i := range 50 {
+			name := fmt.Sprint(i % 7)
+			for _, c := range []*client.Client{a, b} {
+				if _, err := c.Lookup(ctx, dir.ID, name); err != nil && !errors.Is(err, eggs.NotExist) {
+					t.Fatal(err)
+				}
+			}
+			from, to := a, b
+			if i%2 == 1 {
+				from, to = b, a
+			}
+			made, err := from.Symlink(ctx, dir.ID, name, fmt.Sprint("target", i), client.CreateOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			e, err := to.Lookup(ctx, dir.ID, name)
+			if err != nil || e.Target != made.ID {
+				t.Fatalf("%d: %v, %v; %v was made", i, e.Target, err, made.ID)
+			}
+			mtime := eggs.Time(i) * 1e9
+			if _, err := to.SetAttr(ctx, e.Target, client.SetAttr{Mtime: &mtime}); err != nil {
+				t.Fatal(err)
+			}
+			if at, err := from.Stat(ctx, e.Target); err != nil || at.Mtime != mtime {
+				t.Fatalf("%d: %v, %v", i, at.Mtime, err)
+			}
+			if err := to.Unlink(ctx, dir.ID, name, 0); err != nil {
+				t.Fatal(err)
+			}
+			if e, err := from.Lookup(ctx, dir.ID, name); !errors.Is(err, eggs.NotExist) {
+				t.Fatalf("%d: %v is still there: %v", i, e, err)
+			}
 		}
-		mtime := eggs.Time(i) * 1e9
-		if _, err := to.SetAttr(ctx, e.Target, client.SetAttr{Mtime: &mtime}); err != nil {
-			t.Fatal(err)
-		}
-		if at, err := from.Stat(ctx, e.Target); err != nil || at.Mtime != mtime {
-			t.Fatalf("%d: %v, %v", i, at.Mtime, err)
-		}
-		if err := to.Unlink(ctx, dir.ID, name, 0); err != nil {
-			t.Fatal(err)
-		}
-		if e, err := from.Lookup(ctx, dir.ID, name); !errors.Is(err, eggs.NotExist) {
-			t.Fatalf("%d: %v is still there: %v", i, e, err)
-		}
-	}
+	})
 }
 
 // leasing returns a world with two clients that lease, and a directory that the first one has leased.
 func leasing(t *testing.T) (w *memcluster.World, a, b *client.Client, dir eggs.InodeID) {
-	w = memcluster.New(t, memcluster.Config{})
+	w = memcluster.New(t, memcluster.Config{Network: inMemory(t)})
 	a, b = w.ClientWith(client.Options{Lease: true}), w.ClientWith(client.Options{Lease: true})
 	dir = memcluster.Mkdir(t, a, eggs.Root, "dir")
 	if _, err := a.Lookup(bg, dir, "none"); !errors.Is(err, eggs.NotExist) {
@@ -146,24 +149,26 @@ func TestLeaseAhead(t *testing.T) {
 // TestLookUpsOfLargeDirectory: a program that looks at many files of a large directory asks for some names, and finds
 // the others listed.
 func TestLookUpsOfLargeDirectory(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	a := w.ClientWith(client.Options{WriteBehind: true})
-	dir := memcluster.Mkdir(t, a, eggs.Root, "dir")
-	const files = 3000
-	for i := range files {
-		memcluster.Put(t, a, dir, fmt.Sprint(i), 0)
-	}
-	b := w.ClientWith(client.Options{Lease: true})
-	if _, err := b.Lookup(bg, dir, "0"); err != nil {
-		t.Fatal(err)
-	}
-	before := w.Count(wire.MethodShardQuery)
-	for i := range files {
-		if _, err := b.Lookup(bg, dir, fmt.Sprint(i)); err != nil {
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		a := w.ClientWith(client.Options{WriteBehind: true})
+		dir := memcluster.Mkdir(t, a, eggs.Root, "dir")
+		const files = 3000
+		for i := range files {
+			memcluster.Put(t, a, dir, fmt.Sprint(i), 0)
+		}
+		b := w.ClientWith(client.Options{Lease: true})
+		if _, err := b.Lookup(bg, dir, "0"); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if n := w.Count(wire.MethodShardQuery) - before; n > files/10 {
-		t.Errorf("%d questions for %d names", n, files)
-	}
+		before := w.Count(wire.MethodShardQuery)
+		for i := range files {
+			if _, err := b.Lookup(bg, dir, fmt.Sprint(i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if n := w.Count(wire.MethodShardQuery) - before; n > files/10 {
+			t.Errorf("%d questions for %d names", n, files)
+		}
+	})
 }

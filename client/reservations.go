@@ -28,8 +28,9 @@ type reservation struct {
 	reservedName
 	removed chan struct{} // closed when another writer of this client may reserve the name
 
-	// requestMu is held during a request about the reservation, so that no renewal follows the release.
-	requestMu sync.Mutex
+	// requesting holds a token during a request about the reservation, so that no renewal follows the release. It is no
+	// mutex, since waiting for one stops the false clock of tests.
+	requesting chan struct{}
 
 	// Under reservations.mu.
 	sess    *session // that holds the reservation at the shard; nil: none does
@@ -50,7 +51,8 @@ func (t *reservations) add(ctx context.Context, n reservedName) (*reservation, e
 		t.mu.Lock()
 		r := t.byName[n]
 		if r == nil {
-			r = &reservation{reservedName: n, removed: make(chan struct{}), writers: 1}
+			r = &reservation{reservedName: n, removed: make(chan struct{}), requesting: make(chan struct{}, 1)}
+			r.writers = 1
 			if t.byName == nil {
 				t.byName = map[reservedName]*reservation{}
 			}
@@ -148,8 +150,8 @@ func (n reservedName) releaseVerb() *wire.Verb {
 // the next writer.
 func (c *Client) release(ctx context.Context, r *reservation) {
 	c.reserved.beginEnd(r)
-	r.requestMu.Lock()
-	defer r.requestMu.Unlock()
+	r.requesting <- struct{}{}
+	defer func() { <-r.requesting }()
 	defer c.reserved.remove(r)
 	if s := c.reserved.session(r); s != nil {
 		c.sendRelease(ctx, s, r.reservedName)

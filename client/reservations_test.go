@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -40,22 +41,24 @@ func (x *behindTest) wantFree(dir eggs.InodeID, name string) {
 func TestExclusiveOutlivesLease(t *testing.T) {
 	for name, o := range map[string]client.Options{"lease": {Lease: true}, "write-behind": {WriteBehind: true}} {
 		t.Run(name, func(t *testing.T) {
-			x := newBehindTest(t)
-			x.late = x.w.ClientWith(o)
-			x.put("first")
-			_, _, _, err := x.late.ReadDir(bg, x.dir, 0, 10, true)
-			x.ok(err)
-			w := x.create("lock", exclusively)
-			x.late.CutLeases()
-			x.wantReserved(x.dir, "lock")
-			_, err = x.other.Mkdir(bg, x.dir, "lock", client.CreateOptions{})
-			wantKind(t, err, eggs.Exist)
-			_, err = x.other.Symlink(bg, x.dir, "lock", "target", client.CreateOptions{})
-			wantKind(t, err, eggs.Exist)
-			wantKind(t, x.other.Rename(bg, x.dir, "first", x.dir, "lock", true), eggs.Exist)
-			_, err = w.Close(bg)
-			x.ok(err)
-			x.ok(x.late.Sync(bg))
+			bubble.Run(t, func(t *testing.T) {
+				x := newBehindTest(t)
+				x.late = x.w.ClientWith(o)
+				x.put("first")
+				_, _, _, err := x.late.ReadDir(bg, x.dir, 0, 10, true)
+				x.ok(err)
+				w := x.create("lock", exclusively)
+				x.late.CutLeases()
+				x.wantReserved(x.dir, "lock")
+				_, err = x.other.Mkdir(bg, x.dir, "lock", client.CreateOptions{})
+				wantKind(t, err, eggs.Exist)
+				_, err = x.other.Symlink(bg, x.dir, "lock", "target", client.CreateOptions{})
+				wantKind(t, err, eggs.Exist)
+				wantKind(t, x.other.Rename(bg, x.dir, "first", x.dir, "lock", true), eggs.Exist)
+				_, err = w.Close(bg)
+				x.ok(err)
+				x.ok(x.late.Sync(bg))
+			})
 		})
 	}
 }
@@ -63,104 +66,118 @@ func TestExclusiveOutlivesLease(t *testing.T) {
 // TestNoReplaceIsNotBehind: a rename that must not replace is used as a lock, so it has to be committed before it
 // returns: a client that stalls afterwards loses its lease, and with it what it has not sent.
 func TestNoReplaceIsNotBehind(t *testing.T) {
-	x := newBehindTest(t)
-	x.put("file")
-	x.ok(x.late.Rename(bg, x.dir, "file", x.dir, "lock", true))
-	if n := x.late.Pending(); n != 0 {
-		t.Errorf("%d changes are not committed", n)
-	}
-	x.behind(1)
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.put("file")
+		x.ok(x.late.Rename(bg, x.dir, "file", x.dir, "lock", true))
+		if n := x.late.Pending(); n != 0 {
+			t.Errorf("%d changes are not committed", n)
+		}
+		x.behind(1)
+	})
 }
 
 // TestBehindBesideReservation: a client does not write behind in a directory in which another one has reserved a name,
 // since the shard would refuse a change that has been answered.
 func TestBehindBesideReservation(t *testing.T) {
-	x := newBehindTest(t)
-	_, err := x.w.Client().Create(bg, x.dir, "lock", exclusively)
-	x.ok(err)
-	x.put("lock")
-	x.ok(x.late.Sync(bg))
-	x.behind(0)
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		_, err := x.w.Client().Create(bg, x.dir, "lock", exclusively)
+		x.ok(err)
+		x.put("lock")
+		x.ok(x.late.Sync(bg))
+		x.behind(0)
+	})
 }
 
 // TestReserveAfterAbort: Abort releases a name in the background. The same client can reserve it again at once.
 func TestReserveAfterAbort(t *testing.T) {
-	x := newBehindTest(t)
-	for range 20 {
-		x.create("lock", exclusively).Abort()
-	}
-	x.create("lock", exclusively)
-	x.wantReserved(x.dir, "lock")
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		for range 20 {
+			x.create("lock", exclusively).Abort()
+		}
+		x.create("lock", exclusively)
+		x.wantReserved(x.dir, "lock")
+	})
 }
 
 // TestCloseReleasesNames: the names of a client's open and aborted files are free when its Close has returned.
 func TestCloseReleasesNames(t *testing.T) {
-	x := newBehindTest(t)
-	x.create("open", exclusively)
-	x.create("aborted", exclusively).Abort()
-	x.ok(x.late.Close())
-	x.wantFree(x.dir, "open")
-	x.wantFree(x.dir, "aborted")
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.create("open", exclusively)
+		x.create("aborted", exclusively).Abort()
+		x.ok(x.late.Close())
+		x.wantFree(x.dir, "open")
+		x.wantFree(x.dir, "aborted")
+	})
 }
 
 // TestContinuedReservation: a reservation passes from writer to writer without a gap, also when the client has begun
 // another session.
 func TestContinuedReservation(t *testing.T) {
-	x := newBehindTest(t)
-	first := x.create("lock", exclusively)
-	x.late.RetireSession(x.dir.Shard().Group())
-	x.create("lock", client.CreateOptions{Continues: first}).Abort()
-	second := x.create("lock", client.CreateOptions{Continues: first})
-	first.Abort()
-	_, err := x.late.Create(bg, x.dir, "lock", exclusively) // it would wait for a release, and succeed
-	wantKind(t, err, eggs.Exist)
-	x.wantReserved(x.dir, "lock")
-	_, err = second.Close(bg)
-	x.ok(err)
-	x.ok(x.late.Sync(bg))
-	x.ok(x.other.Unlink(bg, x.dir, "lock", second.ID()))
-	x.wantFree(x.dir, "lock")
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		first := x.create("lock", exclusively)
+		x.late.RetireSession(x.dir.Shard().Group())
+		x.create("lock", client.CreateOptions{Continues: first}).Abort()
+		second := x.create("lock", client.CreateOptions{Continues: first})
+		first.Abort()
+		_, err := x.late.Create(bg, x.dir, "lock", exclusively) // it would wait for a release, and succeed
+		wantKind(t, err, eggs.Exist)
+		x.wantReserved(x.dir, "lock")
+		_, err = second.Close(bg)
+		x.ok(err)
+		x.ok(x.late.Sync(bg))
+		x.ok(x.other.Unlink(bg, x.dir, "lock", second.ID()))
+		x.wantFree(x.dir, "lock")
+	})
 }
 
 // TestMovedReservation: a writer reserves another name, in its own directory or in another one.
 func TestMovedReservation(t *testing.T) {
-	x := newBehindTest(t)
-	elsewhere := memcluster.Mkdir(t, x.other, eggs.Root, "elsewhere")
-	_, err := x.other.Create(bg, x.dir, "taken", exclusively)
-	x.ok(err)
-	w := x.create("first", exclusively).(client.Reserver)
-	wantKind(t, w.Reserve(bg, x.dir, "taken"), eggs.Exist)
-	x.wantReserved(x.dir, "first")
-	x.ok(w.Reserve(bg, x.dir, "second"))
-	x.wantFree(x.dir, "first")
-	x.wantReserved(x.dir, "second")
-	x.ok(w.Reserve(bg, eggs.Root, "third"))
-	x.ok(w.Reserve(bg, elsewhere, "last"))
-	x.wantFree(eggs.Root, "third")
-	next, err := x.late.Create(bg, elsewhere, "last", client.CreateOptions{Continues: w})
-	x.ok(err)
-	w.Abort()
-	x.wantReserved(elsewhere, "last")
-	_, err = next.Close(bg)
-	x.ok(err)
-	x.ok(x.late.Sync(bg))
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		elsewhere := memcluster.Mkdir(t, x.other, eggs.Root, "elsewhere")
+		_, err := x.other.Create(bg, x.dir, "taken", exclusively)
+		x.ok(err)
+		w := x.create("first", exclusively).(client.Reserver)
+		wantKind(t, w.Reserve(bg, x.dir, "taken"), eggs.Exist)
+		x.wantReserved(x.dir, "first")
+		x.ok(w.Reserve(bg, x.dir, "second"))
+		x.wantFree(x.dir, "first")
+		x.wantReserved(x.dir, "second")
+		x.ok(w.Reserve(bg, eggs.Root, "third"))
+		x.ok(w.Reserve(bg, elsewhere, "last"))
+		x.wantFree(eggs.Root, "third")
+		next, err := x.late.Create(bg, elsewhere, "last", client.CreateOptions{Continues: w})
+		x.ok(err)
+		w.Abort()
+		x.wantReserved(elsewhere, "last")
+		_, err = next.Close(bg)
+		x.ok(err)
+		x.ok(x.late.Sync(bg))
+	})
 }
 
 // TestLinkOfReleasedClient: a released client may have reserved a name without asking, under the lease of a released
 // leader. The shard refuses its file if the name has been used since.
 func TestLinkOfReleasedClient(t *testing.T) {
-	x := newBehindTest(t)
-	dir, err := x.other.Stat(bg, x.dir)
-	x.ok(err)
-	x.ok(x.late.Unlink(bg, x.dir, "used", x.put("used")))
-	link := func(name string) error {
-		_, err := x.other.Shard(bg, x.dir.Shard(),
-			&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}},
-			&wire.Verb{Verb: &wire.Verb_LinkFile{LinkFile: &wire.LinkFile{
-				Dir: uint64(x.dir), Name: name, IfAbsent: true, FreeSince: int64(dir.Ctime),
-			}}})
-		return err
-	}
-	wantKind(t, link("used"), eggs.Exist)
-	x.ok(link("unused"))
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		dir, err := x.other.Stat(bg, x.dir)
+		x.ok(err)
+		x.ok(x.late.Unlink(bg, x.dir, "used", x.put("used")))
+		link := func(name string) error {
+			_, err := x.other.Shard(bg, x.dir.Shard(),
+				&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}},
+				&wire.Verb{Verb: &wire.Verb_LinkFile{LinkFile: &wire.LinkFile{
+					Dir: uint64(x.dir), Name: name, IfAbsent: true, FreeSince: int64(dir.Ctime),
+				}}})
+			return err
+		}
+		wantKind(t, link("used"), eggs.Exist)
+		x.ok(link("unused"))
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -193,14 +194,16 @@ func TestArchiveBesideExclusive(t *testing.T) {
 
 // TestArchiveOverWhatIsBehind: a file that this client has not sent yet keeps its name, too.
 func TestArchiveOverWhatIsBehind(t *testing.T) {
-	x := newBehindTest(t)
-	x.put("f")
-	x.ok(archive(t, x.late, x.dir, "f", []byte("half")))
-	x.put("g")
-	if got := tree(t, x.late, x.dir, "") + "\n" + tree(t, x.other, x.dir, ""); got != "f=f\ng=g\nf=f\ng=g" {
-		t.Fatalf("both see\n%s", got)
-	}
-	x.behind(2)
+	bubble.Run(t, func(t *testing.T) {
+		x := newBehindTest(t)
+		x.put("f")
+		x.ok(archive(t, x.late, x.dir, "f", []byte("half")))
+		x.put("g")
+		if got := tree(t, x.late, x.dir, "") + "\n" + tree(t, x.other, x.dir, ""); got != "f=f\ng=g\nf=f\ng=g" {
+			t.Fatalf("both see\n%s", got)
+		}
+		x.behind(2)
+	})
 }
 
 // TestArchiveThatCannot: without its directory, or without room in a quota, an unfinished file stays one under

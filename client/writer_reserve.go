@@ -54,8 +54,8 @@ func (w *writer) reserve(ctx context.Context, n reservedName) error {
 
 // sendReserve makes or renews a reservation at the shard.
 func (w *writer) sendReserve(ctx context.Context, r *reservation) error {
-	r.requestMu.Lock()
-	defer r.requestMu.Unlock()
+	r.requesting <- struct{}{}
+	defer func() { <-r.requesting }()
 	if w.c.reserved.inUse(r.reservedName) != r {
 		return eggs.E("client.Reserve", eggs.Canceled, "the reservation has been released")
 	}

@@ -32,7 +32,7 @@ func (n *Node) start() {
 	if err != nil {
 		n.w.TB.Fatal(err)
 	}
-	l, err := wire.Listen(wire.Machine, n.Addr, cfg, true, nil)
+	l, err := wire.Listen(n.w.Network, n.Addr, cfg, true, nil)
 	if err != nil {
 		n.w.TB.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,6 +23,8 @@ import (
 // Config is the size of a cluster. Zero values mean 3 nodes with 2 disks each.
 type Config struct {
 	Nodes, Disks int // disks of each node
+	// Network carries all connections of nodes and clients; nil means loopback TCP. A test in a bubble needs memnet.
+	Network wire.Network
 }
 
 // World is a cluster in memory.
@@ -30,6 +33,7 @@ type World struct {
 	Key     *auth.Key
 	Cluster eggs.ClusterID
 	Nodes   []*Node
+	Network wire.Network
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -63,6 +67,9 @@ func New(tb testing.TB, cfg Config) *World {
 	if cfg.Disks == 0 {
 		cfg.Disks = 2
 	}
+	if cfg.Network == nil {
+		cfg.Network = wire.Machine
+	}
 	key, err := auth.NewKey()
 	if err != nil {
 		tb.Fatal(err)
@@ -72,7 +79,8 @@ func New(tb testing.TB, cfg Config) *World {
 		tb.Fatal(err)
 	}
 	w := &World{
-		TB: tb, Key: key, Cluster: 0xc1, state: state, changed: make(chan struct{}), calm: make(chan struct{}),
+		TB: tb, Key: key, Cluster: 0xc1, Network: cfg.Network, state: state,
+		changed: make(chan struct{}), calm: make(chan struct{}),
 		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int),
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
@@ -175,7 +183,7 @@ func (w *World) Shard(id eggs.ShardID) *raftshard.Shard {
 		if found || w.ctx.Err() != nil {
 			break
 		}
-		time.Sleep(100 * time.Microsecond)
+		runtime.Gosched() // no sleep: with a mutex held it would stop the clock of a bubble
 	}
 	w.shards[id].Store(s)
 	return s
@@ -195,6 +203,9 @@ func (w *World) Client() *client.Client { return w.ClientWith(client.Options{}) 
 func (w *World) ClientWith(o client.Options) *client.Client {
 	w.TB.Helper()
 	o.Router, o.Key = w, w.Key
+	if o.Network == nil {
+		o.Network = w.Network
+	}
 	if o.Timeout == 0 {
 		o.Timeout = 30 * time.Second // enough on a busy machine
 	}
