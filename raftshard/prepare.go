@@ -305,6 +305,9 @@ func (s *Shard) prepare(
 		s.stats.answered.Add(1)
 		return reply, nil, nil
 	}
+	if err := p.checkFilesPolicy(); err != nil {
+		return nil, nil, err
+	}
 	if wire.Guarded(ctx) { // the cluster's own key may destroy anything
 		if refusal, err := p.checkJoins(); refusal != nil || err != nil {
 			return refusal, nil, err
