@@ -114,6 +114,9 @@ func startNode(t *testing.T, cfg Config) *Node {
 	case <-time.After(wait.Limit):
 		t.Fatal(n.Waiting())
 	}
+	if v := n.writes(); v != wire.MaxVersion { // it would refuse the verbs of later versions
+		t.Fatalf("the node is ready, but writes entries of version %d", v)
+	}
 	if groups := len(n.cdcState.Facts().Groups); groups != eggs.Groups {
 		t.Fatalf("the node is ready with %d of %d groups placed", groups, eggs.Groups)
 	}

@@ -41,6 +41,9 @@ func (n *Node) waiting() string {
 	if me == nil || !me.Placed {
 		return "replicas are being placed"
 	}
+	if n.version.Load() < facts.Protocol && n.mayLag() == 0 { // its shards would refuse the newer verbs
+		return fmt.Sprintf("protocol %d of the cluster is not in use here yet", facts.Protocol)
+	}
 	for _, g := range facts.GetGroups() {
 		if why := n.waitingFor(g); why != "" {
 			return why
