@@ -119,6 +119,14 @@ func (s *script) send(a *args, req *wire.ShardRequest, syms []string) string {
 		s.held[name] = data
 		return "held"
 	}
+	if a.has("unchecked") { // as a released leader, which proposes what prepare refuses today
+		entry := &wire.ShardEntry{Clock: int64(s.it.clock()), Version: s.it.version(), Request: req}
+		result, err := s.group.Propose(context.Background(), encode(entry))
+		if err != nil {
+			return "failed: " + err.Error()
+		}
+		return s.reply(result.(*wire.ShardReply), req, syms)
+	}
 	reply, err := s.it.Do(context.Background(), req)
 	switch {
 	case err != nil:
