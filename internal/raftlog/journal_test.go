@@ -355,7 +355,7 @@ func TestMoverFails(t *testing.T) {
 		fatal := make(chan error, 1)
 		l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
 			NoSync: true, moveStart: 1, Fatal: func(err error) { fatal <- err },
-			move: func(func() error) error { return fmt.Errorf("no room: %w", eggs.NoSpace) },
+			move: func(func() error) error { return fmt.Errorf("disk full: %w", eggs.NoSpace) },
 		})
 		if err := storeNumbered(l, 1, 10); err != nil {
 			t.Fatal(err)
