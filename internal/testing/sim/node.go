@@ -59,8 +59,8 @@ const spread = 200 * time.Microsecond
 func (w *World) pause(transaction uint64, d time.Duration) time.Duration {
 	apart := time.Duration(1) // odd, and those of known transactions are even: they never meet
 	if transaction > 0 {
-		// The low part is the transaction's own. The random high part keeps the pauses of two transactions, of which one
-		// starts the other, from adding up to that of a third.
+		// The low part is the transaction's own. The random high part keeps the pauses of two transactions, of which
+		// one starts the other, from adding up to that of a third.
 		apart = 2 * time.Duration(1+transaction%1024+1024*(w.seed.of('a', transaction)%64))
 	}
 	if d == 0 {
