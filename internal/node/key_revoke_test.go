@@ -90,7 +90,10 @@ func TestRevokeUnderLoad(t *testing.T) {
 	for i, r := range readers {
 		wait.Until(t, "the revoked key is refused", func() bool {
 			_, err = r.NodeStatus(t.Context(), eggs.NodeID(r.Routes().Nodes[i].Id))
-			return err != nil && !errors.Is(err, eggs.Timeout) // a busy machine exceeds the limit of a status call
+			// The node closes the connection, so a call that meets that moment has no answer. The next one dials again.
+			unanswered := errors.Is(err, eggs.Timeout) || errors.Is(err, eggs.Indeterminate) ||
+				errors.Is(err, eggs.Unavailable)
+			return refused(err) || err != nil && !unanswered
 		})
 		if !refused(err) {
 			t.Errorf("an open connection to node %d: %v", i+1, err)
