@@ -104,6 +104,8 @@ func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted)
 		var st state
 		st.decode(v)
 		a.now = max(a.now, st.time)
+	} else if s.id == eggs.Root.Shard() { // onLead is about to create the root; the client retries
+		return nil, eggs.E(queryOp, eggs.Unavailable, "the root directory is being created")
 	}
 	if b := q.GetBrowse(); b != nil {
 		err = a.browse(ctx, b, leased)
