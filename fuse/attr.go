@@ -213,6 +213,9 @@ func (f *fileSystem) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *
 		drops = d.drops.Load()
 	}
 	a, err := f.attrOf(cancel, &in.InHeader)
+	if f.isStaleNode(f.inode(in.NodeId), err) {
+		return gofuse.Status(syscall.ESTALE)
+	}
 	if err != nil {
 		return statusOf(err)
 	}
@@ -221,6 +224,13 @@ func (f *fileSystem) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *
 	}
 	f.attrOut(out, &a)
 	return gofuse.OK
+}
+
+// isStaleNode reports whether err means that the kernel has resolved a path to a file that no longer exists under that
+// id. The name may still exist: when two mounts create a file at once, one of them publishes its data as a version of
+// the other's file. After ESTALE the kernel resolves the path again, whereas ENOENT would fail even open(O_CREAT).
+func (f *fileSystem) isStaleNode(node eggs.InodeID, err error) bool {
+	return eggs.KindOf(err) == eggs.NotExist && !node.IsDir() && f.openFiles.named(node) == nil
 }
 
 func (f *fileSystem) attrOut(out *gofuse.AttrOut, a *client.Attr) {

@@ -255,3 +255,44 @@ func TestStreamKept(t *testing.T) {
 	r.ok(errors.Join(err, f.Close()))
 	r.reads("f", "new")
 }
+
+// TestStaleNodeIsLookedUpAgain: the file behind a node may be gone between the kernel's LOOKUP and its GETATTR, while the
+// name exists all the time. When two mounts created one file at once, open(O_CREAT) failed with ENOENT for that reason.
+func TestStaleNodeIsLookedUpAgain(t *testing.T) {
+	r := newChangeable(t)
+	r.ok(r.succeed("log", "line\n"))
+	var injected atomic.Bool
+	r.mem.SetHook(func(c fstest.Call) error {
+		if c.Op == "Stat" && !c.Inode.IsDir() && !injected.Swap(true) {
+			return eggs.NotExist
+		}
+		return nil
+	})
+	var st unix.Statx_t
+	r.ok(unix.Statx(unix.AT_FDCWD, r.path("log"), unix.AT_STATX_FORCE_SYNC, unix.STATX_SIZE, &st))
+	if !injected.Load() || st.Size != 5 {
+		t.Fatalf("fault injected: %v, size %d; want true and 5", injected.Load(), st.Size)
+	}
+}
+
+// TestChangeableByNameOfVersion: a file is changeable even if the name cache has only its newest version. Otherwise it
+// was opened as a write-once file, and appending to it failed with EROFS.
+func TestChangeableByNameOfVersion(t *testing.T) {
+	r := newChangeable(t)
+	r.ok(r.succeed("log", "one\n"))
+	r.ok(r.succeed("log", "two\n"))
+	var st unix.Stat_t
+	r.ok(unix.Stat(r.path("log"), &st))
+	f, node := r.m.fs, eggs.InodeID(st.Ino)
+	for other := node + 1000; ; other++ {
+		if _, cached := f.names.get(node); !cached {
+			break
+		}
+		if f.names.set(other) == f.names.set(node) {
+			f.names.put(other, dentry{eggs.Root, "other"})
+		}
+	}
+	if at, is, err := f.isChangeable(r.Context(), node, true); !is || at.name != "log" || err != nil {
+		t.Fatalf("isChangeable: %q, %v, %v; want log, true", at.name, is, err)
+	}
+}

@@ -36,8 +36,11 @@ func (f *fileSystem) mayChangeNow(ctx context.Context, dir eggs.InodeID) (bool, 
 // isChangeable reports whether a node is a changeable file, and its name. changes: the caller wants to change it in
 // place. A draft that was begun before the directory got the policy becomes changeable.
 func (f *fileSystem) isChangeable(ctx context.Context, node eggs.InodeID, changes bool) (dentry, bool, error) {
+	d := f.drafts.node(node) // first: a draft records its name and version before it ends
 	at, named := f.names.get(node)
-	d := f.drafts.node(node)
+	if !named { // the cache evicts a file's node and its newest version independently
+		at, named = f.names.get(f.versions.of(node))
+	}
 	if d != nil {
 		s := d.info()
 		if d.changeable.Load() {
