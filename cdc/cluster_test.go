@@ -25,6 +25,7 @@ type testCluster struct {
 	session  uint64
 	sequence uint64
 	open     map[uint64]bool // sequences without an answer
+	made     []uint64        // the directories that mkdir has created, in order
 }
 
 // tick is how often the tests look again. It is such that no timer of the CDC ends at the same instant, when the order
@@ -178,6 +179,9 @@ func (w *testCluster) mkdir(dir uint64, name string) uint64 {
 	if reply.Error != nil {
 		w.t.Fatalf("mkdir %x/%s: %v", dir, name, reply.Error)
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.made = append(w.made, reply.Id)
 	return reply.Id
 }
 

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -261,18 +262,26 @@ func (sc scenario) run(t *testing.T, w *testCluster, f fault, step int) (dump st
 	w.checkInvariants()
 	again()
 	w.checkInvariants()
-	return numbered(w.contents().dump()), w.steps(before)
+	return numbered(w.contents().dump(), w.made), w.steps(before)
 }
 
-// numbered gives the directories of a dump the numbers 1, 2, 3: their ids depend on how often a request was begun.
-func numbered(dump string) string {
+// numbered replaces the directory ids of a dump with 1, 2, 3, those of made first and in that order, and sorts its
+// lines. Ids and their order differ between runs: they depend on how often a request was begun, and on whether a
+// preallocated id was ready.
+func numbered(dump string, made []uint64) string {
 	known := map[string]string{}
-	return regexp.MustCompile("2[0-9a-f]{15}").ReplaceAllStringFunc(dump, func(id string) string {
+	number := func(id string) string {
 		if known[id] == "" {
 			known[id] = strconv.Itoa(len(known) + 1)
 		}
 		return known[id]
-	})
+	}
+	for _, id := range append([]uint64{root}, made...) {
+		number(strconv.FormatUint(id, 16))
+	}
+	lines := slices.Collect(strings.Lines(regexp.MustCompile("2[0-9a-f]{15}").ReplaceAllStringFunc(dump, number)))
+	slices.Sort(lines)
+	return strings.Join(lines, "")
 }
 
 // TestCrash runs every transaction and every refusal with every fault at every step. The outcome must be that of the
