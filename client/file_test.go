@@ -459,6 +459,8 @@ func TestKeepAlive(t *testing.T) {
 		t.Fatal(err)
 	}
 	large.Write(content(300_000))
+	// The first span is sent in the background. The clock must not jump by hours while its request awaits the reply.
+	wait.Until(t, "the first span reaches the disks", func() bool { return w.Blocks() > 0 })
 	small, err := c.Create(bg, eggs.Root, "small", client.CreateOptions{Exclusive: true})
 	if err != nil {
 		t.Fatal(err)
