@@ -16,7 +16,8 @@ import (
 
 // replicasEqual compares the state hashes of all replicas at the same index (invariant 32). A follower applies an entry
 // when it hears of the next one, and an idle leader sends nothing for up to 40 s. So replicasEqual makes more entries,
-// until all replicas were seen at the same one.
+// until all replicas were seen at the same one. Clients must be idle: under load, samples of three nodes may never
+// hit the same entry.
 func replicasEqual(t *testing.T, c *cluster.Cluster, l *client.Client) {
 	t.Helper()
 	for g := range eggs.GroupID(eggs.Groups) {

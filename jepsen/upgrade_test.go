@@ -62,11 +62,11 @@ func TestUpgrade(t *testing.T) {
 	must(t, last.Start())
 	must(t, last.WaitReady(t.Context()))
 
+	l.end()
 	replicasEqual(t, c, library(t, c))
 	stranger, err := c.Add()
 	must(t, err)
 	refusedStart(t, stranger, "the cluster has come to version")
-	l.end()
 	nothingIsLeft(t, c, l.one)
 }
 
