@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"bufio"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -50,6 +51,26 @@ func (g *gate) memory(t *testing.T) int {
 	kib, err := strconv.Atoi(string(m[1]))
 	must(t, err)
 	return kib / 1024
+}
+
+// send sends a request on a connection of its own and returns the response, even if the gateway responds and closes the
+// connection before the request is fully written. In that case net/http's client may report the failed write instead.
+func (g *gate) send(r *http.Request) (status string, body []byte, err error) {
+	conn, err := net.Dial("tcp", g.addr)
+	if err != nil {
+		return "", nil, err
+	}
+	defer conn.Close()
+	if err := conn.SetDeadline(time.Now().Add(wait.Limit)); err != nil {
+		return "", nil, err
+	}
+	go r.Write(conn)
+	answer, err := http.ReadResponse(bufio.NewReader(conn), r)
+	if err != nil {
+		return "", nil, err
+	}
+	body, err = io.ReadAll(answer.Body)
+	return answer.Status, body, err
 }
 
 var codeOf = regexp.MustCompile("<Code>(.*?)</Code>")
@@ -128,15 +149,13 @@ func TestBadRequests(t *testing.T) {
 		if test.change != nil {
 			test.change(r)
 		}
-		answer, err := http.DefaultTransport.RoundTrip(r)
+		status, text, err := g.send(r)
 		if err != nil {
 			t.Errorf("%s: %v", test.name, err)
 			continue
 		}
-		text, _ := io.ReadAll(answer.Body)
-		answer.Body.Close()
 		if code := codeOf.FindSubmatch(text); code == nil || string(code[1]) != test.want {
-			t.Errorf("%s: %s %s", test.name, answer.Status, text)
+			t.Errorf("%s: %s %s", test.name, status, text)
 		}
 	}
 	garbage(t, g)
