@@ -33,14 +33,15 @@ func TestCompactionMeetsDamage(t *testing.T) {
 	}
 	defer s.Close()
 	g := openTestGroup(t, s, 3)
-	more := func(from uint64) {
+	flush := func() {
 		t.Helper()
-		g.ApplyBatch(putLogs(from, from+3999))
 		if err := s.Flush(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	more(1)
+	g.ApplyBatch(putLogs(1, 4000))
+	flush()
+	g.ApplyBatch(putLogs(4001, 8000)) // before the damage, since these entries read the table
 	tables, _ := filepath.Glob(filepath.Join(dir, "*.sst"))
 	if len(tables) != 1 {
 		t.Fatal(tables)
@@ -53,14 +54,19 @@ func TestCompactionMeetsDamage(t *testing.T) {
 	for at := len(b) / 8; at < len(b)/2; at += 500 {
 		b[at] ^= 0x55
 	}
-	if err := os.WriteFile(tables[0], b, 0o600); err != nil {
+	table, err := os.OpenFile(tables[0], os.O_WRONLY, 0) // not truncated: Pebble reads new tables in the background
+	if err != nil {
 		t.Fatal(err)
 	}
-	more(4001)
+	defer table.Close()
+	if _, err := table.WriteAt(b, 0); err != nil {
+		t.Fatal(err)
+	}
+	flush()
 	compacted := make(chan error, 1)
 	go func() { compacted <- s.db.Compact(t.Context(), []byte{0}, []byte{0xff}, false) }()
 	defer func() { // the compaction is tried again for as long as the process lives
-		if err := os.WriteFile(tables[0], good, 0o600); err != nil {
+		if _, err := table.WriteAt(good, 0); err != nil {
 			t.Error(err)
 		}
 		<-compacted
