@@ -21,6 +21,8 @@ import (
 //	5  2026-12-21  a directory may keep its names in byte order, and files be joined: see package raftshard
 //	6  2026-12-21  files may change: a directory's policy says where, and a change names the version that it began
 //	               from, of which the shard makes a thin past edge: see packages raftshard and gc
+//	7  2026-12-26  shards index unsafe files and damaged blocks, and a span can be rewritten in any layout: see packages
+//	               raftshard and safety
 //
 // A change that raises it adds a line, and follows these rules:
 //
@@ -33,7 +35,7 @@ import (
 //   - Entries and records of earlier versions are understood for ever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 6
+const newest = 7
 
 // oldest is the version of the last release.
 const oldest = 2
