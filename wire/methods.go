@@ -33,13 +33,14 @@ const (
 	MethodKeepLeases    Method = 17 // KeepLeases, KeptLeases
 	MethodChangeKey     Method = 18 // ChangeKey, ChangeKeyReply
 	MethodRenewKey      Method = 19 // RenewKey, RenewKeyReply
+	MethodListClients   Method = 20 // ListClients, ListClientsReply
 )
 
 var methodNames = [...]string{
 	"none", "Shard", "ShardQuery", "Cdc", "CdcQuery", "WatchRoutes", "NodeStatus",
 	"HostGroup", "ChangeMembers", "Ping", "Quiet", "HoldViews", "SurveyGroup", "CopyGroup", "EraseLeaked",
 	"HashGroups", "WatchRecalls", "KeepLeases", "ChangeKey",
-	"RenewKey",
+	"RenewKey", "ListClients",
 }
 
 // String returns the method's name, or its number when it has none here.

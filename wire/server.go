@@ -94,9 +94,11 @@ type serverConn struct {
 	s      *Server
 	peer   *Hello
 	guard  Guard
+	since  time.Time
 	ctx    context.Context
 	cancel context.CancelFunc
 	calls  map[uint64]*serverCall // link.mu
+	latest map[Method]time.Time   // when the last request came; link.mu
 	held   int                    // bytes of requests in handlers; link.mu
 	lastID uint64                 // the reader's
 }
@@ -120,7 +122,10 @@ func (s *Server) Serve(l net.Listener) error {
 
 // ServeConn answers one connection and returns when it is over.
 func (s *Server) ServeConn(conn net.Conn) {
-	sc := &serverConn{link: newLink(conn, s.cfg.Ping), s: s, calls: map[uint64]*serverCall{}}
+	sc := &serverConn{
+		link: newLink(conn, s.cfg.Ping), s: s, since: time.Now(),
+		calls: map[uint64]*serverCall{}, latest: map[Method]time.Time{},
+	}
 	sc.ctx, sc.cancel = context.WithCancel(context.Background())
 	sc.onDead = sc.cancel
 	defer sc.cancel()
@@ -359,8 +364,10 @@ func (sc *serverConn) enter(
 	if stream {
 		k.window = &window{opens: make(chan struct{}, 1)}
 	}
+	now := time.Now()
 	sc.mu.Lock()
 	sc.calls[h.id] = k
+	sc.latest[h.method] = now
 	sc.held += h.size
 	sc.mu.Unlock()
 	return ctx, k

@@ -32,13 +32,7 @@ func (sc *serverConn) guarded(m Method, body []byte) error {
 
 // End ends each connection for which why returns an error. The peer gets that.
 func (s *Server) End(why func(net.Conn) error) {
-	s.mu.Lock()
-	var conns []*serverConn
-	for sc := range s.conns {
-		conns = append(conns, sc)
-	}
-	s.mu.Unlock()
-	for _, sc := range conns {
+	for _, sc := range s.connections() {
 		if err := why(sc.conn); err != nil {
 			sc.finish(err)
 		}
