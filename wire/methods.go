@@ -34,13 +34,14 @@ const (
 	MethodChangeKey     Method = 18 // ChangeKey, ChangeKeyReply
 	MethodRenewKey      Method = 19 // RenewKey, RenewKeyReply
 	MethodListClients   Method = 20 // ListClients, ListClientsReply
+	MethodAddDisk       Method = 21 // AddDisk, AddDiskReply
 )
 
 var methodNames = [...]string{
 	"none", "Shard", "ShardQuery", "Cdc", "CdcQuery", "WatchRoutes", "NodeStatus",
 	"HostGroup", "ChangeMembers", "Ping", "Quiet", "HoldViews", "SurveyGroup", "CopyGroup", "EraseLeaked",
 	"HashGroups", "WatchRecalls", "KeepLeases", "ChangeKey",
-	"RenewKey", "ListClients",
+	"RenewKey", "ListClients", "AddDisk",
 }
 
 // String returns the method's name, or its number when it has none here.

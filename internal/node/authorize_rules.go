@@ -46,6 +46,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodEraseLeaked:   {least: auth.Operator},
 	wire.MethodHashGroups:    {least: auth.Operator},
 	wire.MethodChangeKey:     {least: auth.Operator},
+	wire.MethodAddDisk:       {least: auth.Operator},
 }
 
 // shardVerbs are the changes of a shard. Readers have none, not even a session.
