@@ -29,7 +29,7 @@ func disk(d *wire.DiskStatus) string {
 // missingDisks reports disks that a node should serve and does not, though it answers. The disks of a node that is down
 // are part of the problem about the node.
 func (e *diagnosis) missingDisks() {
-	const renew = "put an empty disk in its place and restart the node, or start it without this one"
+	const replace = "replace the disk or start the node without it only when status lists no blocks on it any more"
 	facts := make(map[uint64]*wire.DiskFact, len(e.facts.Disks))
 	for _, f := range e.facts.Disks {
 		facts[f.Id] = f
@@ -41,8 +41,8 @@ func (e *diagnosis) missingDisks() {
 			switch {
 			case f.GetRetired():
 				if !strings.HasPrefix(f.Why, "asked for") {
-					e.problem(false, "its blocks were or are made anew elsewhere; "+renew,
-						"disk %s of node %s was retired (%s) and is not used", disk(d), shortID(n.Id), f.Why)
+					e.problem(false, "it may hold the only copy of blocks that are not rebuilt yet: "+replace,
+						"disk %s of node %s was retired (%s) and takes no new blocks", disk(d), shortID(n.Id), f.Why)
 				}
 			case strings.Contains(d.Error, "--disk"): // the disk may be whole: the node was started without it
 				reported[d.Id] = true
@@ -52,7 +52,8 @@ func (e *diagnosis) missingDisks() {
 					nameless[n.Id]++ // it is one of this node's disks that no node serves
 				}
 				e.problem(false, "what was on it is rebuilt when it is read"+e.retires(f.GetSilentSince())+
-					"; mend the disk, or retire it ('eggs disk retire --lost') and "+renew,
+					"; mend the disk, or retire it ('eggs disk retire --lost' first says what that costs); keep its "+
+					"content until its blocks are rebuilt",
 					"disk %s of node %s does not serve: %s", disk(d), shortID(n.Id), PlainCause(d.Error))
 			}
 		}

@@ -96,9 +96,13 @@ func (e *RemovedError) Error() string {
 	if e.asked {
 		was = "was removed from the cluster"
 	}
-	return "this node " + was + ", and its replicas and disks were replaced: " +
-		"start with an empty --data and --join as a new node"
+	return "this node " + was + ": " + joinAsNewNode
 }
+
+// joinAsNewNode is the advice for a node whose identity can't be used any more. Its folder and its disks may hold the
+// only copy of blocks, or the newest replica of a group.
+const joinAsNewNode = "--join as a new node with another --data folder, and keep this folder and the node's disks " +
+	"as they are until 'eggs status' says healthy"
 
 // enrolDisk records a disk that is new or comes from another node. A disk keeps its id, and belongs to the node that
 // serves it.

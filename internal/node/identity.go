@@ -72,7 +72,7 @@ func loadIdentity(data string) (*identity, error) {
 	var id identity
 	if err := json.Unmarshal(b, &id); err != nil {
 		return nil, fail(eggs.Corrupt, "this file says who the node is and cannot be read (%v); "+
-			"restore it, or start with an empty --data and --join as a new node", err)
+			"restore it, or %s", err, joinAsNewNode)
 	}
 	if id.Format != identityFormat {
 		return nil, fail(eggs.Version, "format %d, this binary knows %d", id.Format, identityFormat)
@@ -117,8 +117,7 @@ func refuseOrphan(data string) error {
 		if _, err := os.Stat(filepath.Join(data, name)); err == nil {
 			return &eggs.Error{
 				Op: "node.Identity", Name: data, Kind: eggs.Corrupt,
-				Err: fmt.Errorf("%s is there but node.json is not: restore node.json, "+
-					"or start with an empty --data and --join as a new node", name),
+				Err: fmt.Errorf("%s is there but node.json is not: restore node.json, or %s", name, joinAsNewNode),
 			}
 		}
 	}

@@ -111,16 +111,16 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 		if f := factOfDisk(st.Facts, d.Id); f != nil && f.Retired && d.Error == "" &&
 			!strings.HasPrefix(f.Why, "asked for") {
 			all = append(all, &wire.Problem{
-				What: fmt.Sprintf("disk %s of node %s was retired (%s) and is not used", d.Path, me, f.Why),
-				Doing: "its blocks were or are made anew elsewhere; put an empty disk in its place, or none, " +
-					"and restart the node",
+				What: fmt.Sprintf("disk %s of node %s was retired (%s) and takes no new blocks", d.Path, me, f.Why),
+				Doing: "it may hold the only copy of blocks that are not rebuilt yet: replace it only when " +
+					"'eggs status' lists no blocks on it any more",
 			})
 		}
 		if d.Error != "" {
 			all = append(all, &wire.Problem{
 				What: fmt.Sprintf("disk %s of node %s does not serve: %s", d.Path, me, d.Error),
-				Doing: "reads rebuild what was on it from parity; mend the disk, or retire it and put an empty " +
-					"one in its place, and restart the node",
+				Doing: "reads rebuild what was on it from parity; mend the disk, or retire it; keep its content " +
+					"until its blocks are rebuilt",
 			})
 		}
 	}
