@@ -631,8 +631,12 @@ type SpanRecord struct {
 	Locations [][]byte               `protobuf:"bytes,4,rep,name=locations,proto3" json:"locations,omitempty"` // wire.Location; empty when inline
 	Class     uint32                 `protobuf:"varint,5,opt,name=class,proto3" json:"class,omitempty"`        // storage class asked for
 	// What the policy wanted, when the span is narrower; otherwise 0. Since protocol version 3.
-	WantD         uint32 `protobuf:"varint,6,opt,name=want_d,json=wantD,proto3" json:"want_d,omitempty"`
-	WantP         uint32 `protobuf:"varint,7,opt,name=want_p,json=wantP,proto3" json:"want_p,omitempty"`
+	WantD uint32 `protobuf:"varint,6,opt,name=want_d,json=wantD,proto3" json:"want_d,omitempty"`
+	WantP uint32 `protobuf:"varint,7,opt,name=want_p,json=wantP,proto3" json:"want_p,omitempty"`
+	// Since protocol version 7.
+	Damaged       []uint64 `protobuf:"fixed64,8,rep,packed,name=damaged,proto3" json:"damaged,omitempty"` // ids of its blocks that are known to be missing or corrupt
+	Deliberate    bool     `protobuf:"varint,9,opt,name=deliberate,proto3" json:"deliberate,omitempty"`   // a directory's policy chose its parity, so it is not provisional
+	Risks         uint32   `protobuf:"varint,10,opt,name=risks,proto3" json:"risks,omitempty"`            // the bits of safety.Risks under which it is counted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -716,6 +720,80 @@ func (x *SpanRecord) GetWantP() uint32 {
 	return 0
 }
 
+func (x *SpanRecord) GetDamaged() []uint64 {
+	if x != nil {
+		return x.Damaged
+	}
+	return nil
+}
+
+func (x *SpanRecord) GetDeliberate() bool {
+	if x != nil {
+		return x.Deliberate
+	}
+	return false
+}
+
+func (x *SpanRecord) GetRisks() uint32 {
+	if x != nil {
+		return x.Risks
+	}
+	return 0
+}
+
+// RiskRecord says how many spans of a file have each risk. Since protocol version 7.
+type RiskRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Spans         []uint64               `protobuf:"varint,1,rep,packed,name=spans,proto3" json:"spans,omitempty"` // by the bit of safety.Risks
+	Counted       uint64                 `protobuf:"varint,2,opt,name=counted,proto3" json:"counted,omitempty"`    // the size with which the file is in the shard's totals; 0: it is not linked
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RiskRecord) Reset() {
+	*x = RiskRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RiskRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RiskRecord) ProtoMessage() {}
+
+func (x *RiskRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RiskRecord.ProtoReflect.Descriptor instead.
+func (*RiskRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RiskRecord) GetSpans() []uint64 {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *RiskRecord) GetCounted() uint64 {
+	if x != nil {
+		return x.Counted
+	}
+	return 0
+}
+
 // EdgeRecord is a current edge.
 type EdgeRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -730,7 +808,7 @@ type EdgeRecord struct {
 
 func (x *EdgeRecord) Reset() {
 	*x = EdgeRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[6]
+	mi := &file_raftshard_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +820,7 @@ func (x *EdgeRecord) String() string {
 func (*EdgeRecord) ProtoMessage() {}
 
 func (x *EdgeRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[6]
+	mi := &file_raftshard_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +833,7 @@ func (x *EdgeRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRecord.ProtoReflect.Descriptor instead.
 func (*EdgeRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{6}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *EdgeRecord) GetTarget() uint64 {
@@ -806,7 +884,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[7]
+	mi := &file_raftshard_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +896,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[7]
+	mi := &file_raftshard_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +909,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{7}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SnapshotRecord) GetTarget() uint64 {
@@ -873,7 +951,7 @@ type ReservationRecord struct {
 
 func (x *ReservationRecord) Reset() {
 	*x = ReservationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +963,7 @@ func (x *ReservationRecord) String() string {
 func (*ReservationRecord) ProtoMessage() {}
 
 func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +976,7 @@ func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservationRecord.ProtoReflect.Descriptor instead.
 func (*ReservationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReservationRecord) GetSession() uint64 {
@@ -982,7 +1060,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmtime_given\x18\x06 \x01(\bR\n" +
 	"mtimeGiven\x12\x12\n" +
-	"\x04life\x18\a \x01(\x10R\x04life\"\xac\x01\n" +
+	"\x04life\x18\a \x01(\x10R\x04life\"\xfc\x01\n" +
 	"\n" +
 	"SpanRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x10\n" +
@@ -991,7 +1069,17 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\tlocations\x18\x04 \x03(\fR\tlocations\x12\x14\n" +
 	"\x05class\x18\x05 \x01(\rR\x05class\x12\x15\n" +
 	"\x06want_d\x18\x06 \x01(\rR\x05wantD\x12\x15\n" +
-	"\x06want_p\x18\a \x01(\rR\x05wantP\"\x80\x01\n" +
+	"\x06want_p\x18\a \x01(\rR\x05wantP\x12\x18\n" +
+	"\adamaged\x18\b \x03(\x06R\adamaged\x12\x1e\n" +
+	"\n" +
+	"deliberate\x18\t \x01(\bR\n" +
+	"deliberate\x12\x14\n" +
+	"\x05risks\x18\n" +
+	" \x01(\rR\x05risks\"<\n" +
+	"\n" +
+	"RiskRecord\x12\x14\n" +
+	"\x05spans\x18\x01 \x03(\x04R\x05spans\x12\x18\n" +
+	"\acounted\x18\x02 \x01(\x04R\acounted\"\x80\x01\n" +
 	"\n" +
 	"EdgeRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
@@ -1020,7 +1108,7 @@ func file_raftshard_records_proto_rawDescGZIP() []byte {
 	return file_raftshard_records_proto_rawDescData
 }
 
-var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_raftshard_records_proto_goTypes = []any{
 	(*DirectoryRecord)(nil),   // 0: eggs.raftshard.DirectoryRecord
 	(*SubtreeRecord)(nil),     // 1: eggs.raftshard.SubtreeRecord
@@ -1028,9 +1116,10 @@ var file_raftshard_records_proto_goTypes = []any{
 	(*Xattr)(nil),             // 3: eggs.raftshard.Xattr
 	(*TransientRecord)(nil),   // 4: eggs.raftshard.TransientRecord
 	(*SpanRecord)(nil),        // 5: eggs.raftshard.SpanRecord
-	(*EdgeRecord)(nil),        // 6: eggs.raftshard.EdgeRecord
-	(*SnapshotRecord)(nil),    // 7: eggs.raftshard.SnapshotRecord
-	(*ReservationRecord)(nil), // 8: eggs.raftshard.ReservationRecord
+	(*RiskRecord)(nil),        // 6: eggs.raftshard.RiskRecord
+	(*EdgeRecord)(nil),        // 7: eggs.raftshard.EdgeRecord
+	(*SnapshotRecord)(nil),    // 8: eggs.raftshard.SnapshotRecord
+	(*ReservationRecord)(nil), // 9: eggs.raftshard.ReservationRecord
 }
 var file_raftshard_records_proto_depIdxs = []int32{
 	3, // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
@@ -1054,7 +1143,7 @@ func file_raftshard_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftshard_records_proto_rawDesc), len(file_raftshard_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

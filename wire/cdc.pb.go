@@ -950,6 +950,7 @@ type NodeFact struct {
 	Removed       bool                   `protobuf:"varint,9,opt,name=removed,proto3" json:"removed,omitempty"` // it belongs here no more; kept so that its identity is refused for ever
 	RemovedAt     int64                  `protobuf:"varint,10,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`
 	Protocol      uint32                 `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"` // the newest protocol version that it speaks
+	Host          string                 `protobuf:"bytes,12,opt,name=host,proto3" json:"host,omitempty"`          // its host name; since version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1059,6 +1060,13 @@ func (x *NodeFact) GetProtocol() uint32 {
 		return x.Protocol
 	}
 	return 0
+}
+
+func (x *NodeFact) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
 }
 
 // RemoveNode ends a membership. Refused with Conflict while the node holds a replica, or a
@@ -1363,6 +1371,7 @@ type PutCluster struct {
 	Replicas      uint32                 `protobuf:"varint,2,opt,name=replicas,proto3" json:"replicas,omitempty"`
 	RetireAfterNs int64                  `protobuf:"varint,3,opt,name=retire_after_ns,json=retireAfterNs,proto3" json:"retire_after_ns,omitempty"` // how long a disk may be silent before it is retired; negative: never
 	Policies      int64                  `protobuf:"varint,4,opt,name=policies,proto3" json:"policies,omitempty"`                                  // when a policy was last set, by the clock of who set it: what was kept may be due
+	Lineage       *Lineage               `protobuf:"bytes,5,opt,name=lineage,proto3" json:"lineage,omitempty"`                                     // only in the record, where a restore writes it; ignored in a request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1425,8 +1434,84 @@ func (x *PutCluster) GetPolicies() int64 {
 	return 0
 }
 
+func (x *PutCluster) GetLineage() *Lineage {
+	if x != nil {
+		return x.Lineage
+	}
+	return nil
+}
+
+// Lineage is what a restored cluster knows of the clusters that it descends from. It never changes.
+type Lineage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ancestors     []uint64               `protobuf:"fixed64,1,rep,packed,name=ancestors,proto3" json:"ancestors,omitempty"` // cluster ids, oldest first; the backup was taken of the last one
+	Addresses     []string               `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`          // of the nodes that the backup names
+	Disks         []uint64               `protobuf:"fixed64,3,rep,packed,name=disks,proto3" json:"disks,omitempty"`         // that the backup names
+	Drill         bool                   `protobuf:"varint,4,opt,name=drill,proto3" json:"drill,omitempty"`                 // a restore drill: it has no disks and no other nodes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Lineage) Reset() {
+	*x = Lineage{}
+	mi := &file_wire_cdc_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lineage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lineage) ProtoMessage() {}
+
+func (x *Lineage) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
+func (*Lineage) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *Lineage) GetAncestors() []uint64 {
+	if x != nil {
+		return x.Ancestors
+	}
+	return nil
+}
+
+func (x *Lineage) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *Lineage) GetDisks() []uint64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *Lineage) GetDrill() bool {
+	if x != nil {
+		return x.Drill
+	}
+	return false
+}
+
 // PutKey lists a key with less power than the cluster's, or revokes one for ever. Nodes refuse keys that are not listed.
-// Exist when another key has the name that is not revoked.
+// Exist when another key has the name that is not revoked. Since version 7 it updates the signer of a listed key.
 type PutKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *KeyFact               `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1437,7 +1522,7 @@ type PutKey struct {
 
 func (x *PutKey) Reset() {
 	*x = PutKey{}
-	mi := &file_wire_cdc_proto_msgTypes[15]
+	mi := &file_wire_cdc_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1534,7 @@ func (x *PutKey) String() string {
 func (*PutKey) ProtoMessage() {}
 
 func (x *PutKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[15]
+	mi := &file_wire_cdc_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1547,7 @@ func (x *PutKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutKey.ProtoReflect.Descriptor instead.
 func (*PutKey) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{15}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutKey) GetKey() *KeyFact {
@@ -1486,13 +1571,14 @@ type KeyFact struct {
 	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"` // client or reader
 	Made          int64                  `protobuf:"varint,4,opt,name=made,proto3" json:"made,omitempty"`
 	Revoked       int64                  `protobuf:"varint,5,opt,name=revoked,proto3" json:"revoked,omitempty"` // 0: it is good
+	Signer        string                 `protobuf:"bytes,6,opt,name=signer,proto3" json:"signer,omitempty"`    // id of the cluster key that last signed its certificate; "": unknown. Since version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeyFact) Reset() {
 	*x = KeyFact{}
-	mi := &file_wire_cdc_proto_msgTypes[16]
+	mi := &file_wire_cdc_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1590,7 @@ func (x *KeyFact) String() string {
 func (*KeyFact) ProtoMessage() {}
 
 func (x *KeyFact) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[16]
+	mi := &file_wire_cdc_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,7 +1603,7 @@ func (x *KeyFact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyFact.ProtoReflect.Descriptor instead.
 func (*KeyFact) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{16}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *KeyFact) GetId() uint64 {
@@ -1555,6 +1641,13 @@ func (x *KeyFact) GetRevoked() int64 {
 	return 0
 }
 
+func (x *KeyFact) GetSigner() string {
+	if x != nil {
+		return x.Signer
+	}
+	return ""
+}
+
 type CdcQuery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Query:
@@ -1571,7 +1664,7 @@ type CdcQuery struct {
 
 func (x *CdcQuery) Reset() {
 	*x = CdcQuery{}
-	mi := &file_wire_cdc_proto_msgTypes[17]
+	mi := &file_wire_cdc_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1676,7 @@ func (x *CdcQuery) String() string {
 func (*CdcQuery) ProtoMessage() {}
 
 func (x *CdcQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[17]
+	mi := &file_wire_cdc_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1689,7 @@ func (x *CdcQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcQuery.ProtoReflect.Descriptor instead.
 func (*CdcQuery) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{17}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CdcQuery) GetQuery() isCdcQuery_Query {
@@ -1699,7 +1792,7 @@ type CdcAnswer struct {
 
 func (x *CdcAnswer) Reset() {
 	*x = CdcAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[18]
+	mi := &file_wire_cdc_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +1804,7 @@ func (x *CdcAnswer) String() string {
 func (*CdcAnswer) ProtoMessage() {}
 
 func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[18]
+	mi := &file_wire_cdc_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +1817,7 @@ func (x *CdcAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcAnswer.ProtoReflect.Descriptor instead.
 func (*CdcAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{18}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CdcAnswer) GetError() *Error {
@@ -1778,7 +1871,7 @@ type ListKeys struct {
 
 func (x *ListKeys) Reset() {
 	*x = ListKeys{}
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1790,7 +1883,7 @@ func (x *ListKeys) String() string {
 func (*ListKeys) ProtoMessage() {}
 
 func (x *ListKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[19]
+	mi := &file_wire_cdc_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1803,7 +1896,7 @@ func (x *ListKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeys.ProtoReflect.Descriptor instead.
 func (*ListKeys) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{19}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
 }
 
 type GetFacts struct {
@@ -1814,7 +1907,7 @@ type GetFacts struct {
 
 func (x *GetFacts) Reset() {
 	*x = GetFacts{}
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +1919,7 @@ func (x *GetFacts) String() string {
 func (*GetFacts) ProtoMessage() {}
 
 func (x *GetFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[20]
+	mi := &file_wire_cdc_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1932,7 @@ func (x *GetFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFacts.ProtoReflect.Descriptor instead.
 func (*GetFacts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
 }
 
 type Facts struct {
@@ -1859,7 +1952,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1871,7 +1964,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[21]
+	mi := &file_wire_cdc_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,7 +1977,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Facts) GetCluster() uint64 {
@@ -1959,7 +2052,7 @@ type GetParent struct {
 
 func (x *GetParent) Reset() {
 	*x = GetParent{}
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2064,7 @@ func (x *GetParent) String() string {
 func (*GetParent) ProtoMessage() {}
 
 func (x *GetParent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2077,7 @@ func (x *GetParent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetParent.ProtoReflect.Descriptor instead.
 func (*GetParent) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetParent) GetDir() uint64 {
@@ -2002,7 +2095,7 @@ type CdcStat struct {
 
 func (x *CdcStat) Reset() {
 	*x = CdcStat{}
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2107,7 @@ func (x *CdcStat) String() string {
 func (*CdcStat) ProtoMessage() {}
 
 func (x *CdcStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2120,7 @@ func (x *CdcStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStat.ProtoReflect.Descriptor instead.
 func (*CdcStat) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
 }
 
 type CdcStatAnswer struct {
@@ -2044,7 +2137,7 @@ type CdcStatAnswer struct {
 
 func (x *CdcStatAnswer) Reset() {
 	*x = CdcStatAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2149,7 @@ func (x *CdcStatAnswer) String() string {
 func (*CdcStatAnswer) ProtoMessage() {}
 
 func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2069,7 +2162,7 @@ func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStatAnswer.ProtoReflect.Descriptor instead.
 func (*CdcStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CdcStatAnswer) GetRunning() uint64 {
@@ -2131,7 +2224,7 @@ type CdcEntry struct {
 
 func (x *CdcEntry) Reset() {
 	*x = CdcEntry{}
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2143,7 +2236,7 @@ func (x *CdcEntry) String() string {
 func (*CdcEntry) ProtoMessage() {}
 
 func (x *CdcEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2156,7 +2249,7 @@ func (x *CdcEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcEntry.ProtoReflect.Descriptor instead.
 func (*CdcEntry) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CdcEntry) GetClock() int64 {
@@ -2218,7 +2311,7 @@ type CdcDone struct {
 
 func (x *CdcDone) Reset() {
 	*x = CdcDone{}
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2230,7 +2323,7 @@ func (x *CdcDone) String() string {
 func (*CdcDone) ProtoMessage() {}
 
 func (x *CdcDone) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2243,7 +2336,7 @@ func (x *CdcDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcDone.ProtoReflect.Descriptor instead.
 func (*CdcDone) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CdcDone) GetTransaction() uint64 {
@@ -2274,7 +2367,7 @@ type CdcTransaction struct {
 
 func (x *CdcTransaction) Reset() {
 	*x = CdcTransaction{}
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2286,7 +2379,7 @@ func (x *CdcTransaction) String() string {
 func (*CdcTransaction) ProtoMessage() {}
 
 func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2299,7 +2392,7 @@ func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcTransaction.ProtoReflect.Descriptor instead.
 func (*CdcTransaction) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CdcTransaction) GetRequest() *CdcRequest {
@@ -2352,7 +2445,7 @@ type CdcState struct {
 
 func (x *CdcState) Reset() {
 	*x = CdcState{}
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2364,7 +2457,7 @@ func (x *CdcState) String() string {
 func (*CdcState) ProtoMessage() {}
 
 func (x *CdcState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2377,7 +2470,7 @@ func (x *CdcState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcState.ProtoReflect.Descriptor instead.
 func (*CdcState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CdcState) GetVersion() uint32 {
@@ -2513,7 +2606,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\aremoved\x18\x05 \x01(\x03R\aremoved\"F\n" +
 	"\aPutNode\x12'\n" +
 	"\x04node\x18\x01 \x01(\v2\x13.eggs.wire.NodeFactR\x04node\x12\x12\n" +
-	"\x04mask\x18\x02 \x01(\rR\x04mask\"\x97\x02\n" +
+	"\x04mask\x18\x02 \x01(\rR\x04mask\"\xab\x02\n" +
 	"\bNodeFact\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -2527,7 +2620,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
 	"removed_at\x18\n" +
 	" \x01(\x03R\tremovedAt\x12\x1a\n" +
-	"\bprotocol\x18\v \x01(\rR\bprotocol\"\x1c\n" +
+	"\bprotocol\x18\v \x01(\rR\bprotocol\x12\x12\n" +
+	"\x04host\x18\f \x01(\tR\x04host\"\x1c\n" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\"F\n" +
@@ -2551,22 +2645,29 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\blearners\x18\x03 \x03(\x06R\blearners\x12\x18\n" +
 	"\aleaving\x18\x04 \x03(\x06R\aleaving\x12\x16\n" +
 	"\x06leader\x18\x05 \x01(\x06R\x06leader\x12\x18\n" +
-	"\aversion\x18\x06 \x01(\x04R\aversion\"|\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\"\xaa\x01\n" +
 	"\n" +
 	"PutCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12&\n" +
 	"\x0fretire_after_ns\x18\x03 \x01(\x03R\rretireAfterNs\x12\x1a\n" +
-	"\bpolicies\x18\x04 \x01(\x03R\bpolicies\"F\n" +
+	"\bpolicies\x18\x04 \x01(\x03R\bpolicies\x12,\n" +
+	"\alineage\x18\x05 \x01(\v2\x12.eggs.wire.LineageR\alineage\"q\n" +
+	"\aLineage\x12\x1c\n" +
+	"\tancestors\x18\x01 \x03(\x06R\tancestors\x12\x1c\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x14\n" +
+	"\x05disks\x18\x03 \x03(\x06R\x05disks\x12\x14\n" +
+	"\x05drill\x18\x04 \x01(\bR\x05drill\"F\n" +
 	"\x06PutKey\x12$\n" +
 	"\x03key\x18\x01 \x01(\v2\x12.eggs.wire.KeyFactR\x03key\x12\x16\n" +
-	"\x06revoke\x18\x02 \x01(\bR\x06revoke\"o\n" +
+	"\x06revoke\x18\x02 \x01(\bR\x06revoke\"\x87\x01\n" +
 	"\aKeyFact\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04role\x18\x03 \x01(\tR\x04role\x12\x12\n" +
 	"\x04made\x18\x04 \x01(\x03R\x04made\x12\x18\n" +
-	"\arevoked\x18\x05 \x01(\x03R\arevoked\"\x92\x02\n" +
+	"\arevoked\x18\x05 \x01(\x03R\arevoked\x12\x16\n" +
+	"\x06signer\x18\x06 \x01(\tR\x06signer\"\x92\x02\n" +
 	"\bCdcQuery\x122\n" +
 	"\tget_facts\x18\x01 \x01(\v2\x13.eggs.wire.GetFactsH\x00R\bgetFacts\x125\n" +
 	"\n" +
@@ -2644,7 +2745,7 @@ func file_wire_cdc_proto_rawDescGZIP() []byte {
 	return file_wire_cdc_proto_rawDescData
 }
 
-var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_wire_cdc_proto_goTypes = []any{
 	(*CdcRequest)(nil),         // 0: eggs.wire.CdcRequest
 	(*CdcReply)(nil),           // 1: eggs.wire.CdcReply
@@ -2661,27 +2762,28 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*DiskFact)(nil),           // 12: eggs.wire.DiskFact
 	(*PutReplicas)(nil),        // 13: eggs.wire.PutReplicas
 	(*PutCluster)(nil),         // 14: eggs.wire.PutCluster
-	(*PutKey)(nil),             // 15: eggs.wire.PutKey
-	(*KeyFact)(nil),            // 16: eggs.wire.KeyFact
-	(*CdcQuery)(nil),           // 17: eggs.wire.CdcQuery
-	(*CdcAnswer)(nil),          // 18: eggs.wire.CdcAnswer
-	(*ListKeys)(nil),           // 19: eggs.wire.ListKeys
-	(*GetFacts)(nil),           // 20: eggs.wire.GetFacts
-	(*Facts)(nil),              // 21: eggs.wire.Facts
-	(*GetParent)(nil),          // 22: eggs.wire.GetParent
-	(*CdcStat)(nil),            // 23: eggs.wire.CdcStat
-	(*CdcStatAnswer)(nil),      // 24: eggs.wire.CdcStatAnswer
-	(*CdcEntry)(nil),           // 25: eggs.wire.CdcEntry
-	(*CdcDone)(nil),            // 26: eggs.wire.CdcDone
-	(*CdcTransaction)(nil),     // 27: eggs.wire.CdcTransaction
-	(*CdcState)(nil),           // 28: eggs.wire.CdcState
-	(*OpenSession)(nil),        // 29: eggs.wire.OpenSession
-	(*Error)(nil),              // 30: eggs.wire.Error
-	(*CheckShard)(nil),         // 31: eggs.wire.CheckShard
-	(*Faults)(nil),             // 32: eggs.wire.Faults
+	(*Lineage)(nil),            // 15: eggs.wire.Lineage
+	(*PutKey)(nil),             // 16: eggs.wire.PutKey
+	(*KeyFact)(nil),            // 17: eggs.wire.KeyFact
+	(*CdcQuery)(nil),           // 18: eggs.wire.CdcQuery
+	(*CdcAnswer)(nil),          // 19: eggs.wire.CdcAnswer
+	(*ListKeys)(nil),           // 20: eggs.wire.ListKeys
+	(*GetFacts)(nil),           // 21: eggs.wire.GetFacts
+	(*Facts)(nil),              // 22: eggs.wire.Facts
+	(*GetParent)(nil),          // 23: eggs.wire.GetParent
+	(*CdcStat)(nil),            // 24: eggs.wire.CdcStat
+	(*CdcStatAnswer)(nil),      // 25: eggs.wire.CdcStatAnswer
+	(*CdcEntry)(nil),           // 26: eggs.wire.CdcEntry
+	(*CdcDone)(nil),            // 27: eggs.wire.CdcDone
+	(*CdcTransaction)(nil),     // 28: eggs.wire.CdcTransaction
+	(*CdcState)(nil),           // 29: eggs.wire.CdcState
+	(*OpenSession)(nil),        // 30: eggs.wire.OpenSession
+	(*Error)(nil),              // 31: eggs.wire.Error
+	(*CheckShard)(nil),         // 32: eggs.wire.CheckShard
+	(*Faults)(nil),             // 33: eggs.wire.Faults
 }
 var file_wire_cdc_proto_depIdxs = []int32{
-	29, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
+	30, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
 	2,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
 	3,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
 	4,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
@@ -2693,33 +2795,34 @@ var file_wire_cdc_proto_depIdxs = []int32{
 	13, // 9: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
 	10, // 10: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
 	14, // 11: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
-	15, // 12: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	30, // 13: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	16, // 12: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
+	31, // 13: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
 	9,  // 14: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
 	12, // 15: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 16: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	20, // 17: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	22, // 18: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	23, // 19: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	31, // 20: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	19, // 21: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	30, // 22: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	21, // 23: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	24, // 24: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	32, // 25: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	16, // 26: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	9,  // 27: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	12, // 28: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	13, // 29: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	0,  // 30: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	26, // 31: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	1,  // 32: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	0,  // 33: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	15, // 16: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	17, // 17: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	21, // 18: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	23, // 19: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	24, // 20: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	32, // 21: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	20, // 22: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	31, // 23: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	22, // 24: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	25, // 25: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	33, // 26: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	17, // 27: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	9,  // 28: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	12, // 29: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	13, // 30: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	0,  // 31: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	27, // 32: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	1,  // 33: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	0,  // 34: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -2744,7 +2847,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_PutCluster)(nil),
 		(*CdcRequest_PutKey)(nil),
 	}
-	file_wire_cdc_proto_msgTypes[17].OneofWrappers = []any{
+	file_wire_cdc_proto_msgTypes[18].OneofWrappers = []any{
 		(*CdcQuery_GetFacts)(nil),
 		(*CdcQuery_GetParent)(nil),
 		(*CdcQuery_CdcStat)(nil),
@@ -2757,7 +2860,7 @@ func file_wire_cdc_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cdc_proto_rawDesc), len(file_wire_cdc_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -855,6 +855,177 @@ func (x *QuotaPolicy) GetMaxFiles() uint64 {
 	return 0
 }
 
+// Tally is a number of files and the sum of their sizes.
+type Tally struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         uint64                 `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tally) Reset() {
+	*x = Tally{}
+	mi := &file_wire_common_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tally) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tally) ProtoMessage() {}
+
+func (x *Tally) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tally.ProtoReflect.Descriptor instead.
+func (*Tally) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Tally) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *Tally) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+// Safety counts the files that are less safe than they should be, deleted files that snapshots keep included. Package
+// internal/safety defines the classes; a file can be in several.
+type Safety struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lost          *Tally                 `protobuf:"bytes,1,opt,name=lost,proto3" json:"lost,omitempty"`
+	Unavailable   *Tally                 `protobuf:"bytes,2,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	Degraded      *Tally                 `protobuf:"bytes,3,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	BelowPolicy   *Tally                 `protobuf:"bytes,4,opt,name=below_policy,json=belowPolicy,proto3" json:"below_policy,omitempty"`
+	AtRisk        *Tally                 `protobuf:"bytes,5,opt,name=at_risk,json=atRisk,proto3" json:"at_risk,omitempty"`
+	Crowded       *Tally                 `protobuf:"bytes,6,opt,name=crowded,proto3" json:"crowded,omitempty"`         // of at_risk: those with parity, and more blocks of a span on one node than it makes up for
+	Provisional   *Tally                 `protobuf:"bytes,7,opt,name=provisional,proto3" json:"provisional,omitempty"` // of below_policy: those with less parity than the default policy has now
+	Shards        uint32                 `protobuf:"varint,8,opt,name=shards,proto3" json:"shards,omitempty"`          // how many shards were counted
+	Incomplete    uint32                 `protobuf:"varint,9,opt,name=incomplete,proto3" json:"incomplete,omitempty"`  // of them, those whose counts may be too low because counting is in progress
+	Reported      uint64                 `protobuf:"varint,10,opt,name=reported,proto3" json:"reported,omitempty"`     // blocks that were reported as bad and are not verified yet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Safety) Reset() {
+	*x = Safety{}
+	mi := &file_wire_common_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Safety) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Safety) ProtoMessage() {}
+
+func (x *Safety) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Safety.ProtoReflect.Descriptor instead.
+func (*Safety) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Safety) GetLost() *Tally {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+func (x *Safety) GetUnavailable() *Tally {
+	if x != nil {
+		return x.Unavailable
+	}
+	return nil
+}
+
+func (x *Safety) GetDegraded() *Tally {
+	if x != nil {
+		return x.Degraded
+	}
+	return nil
+}
+
+func (x *Safety) GetBelowPolicy() *Tally {
+	if x != nil {
+		return x.BelowPolicy
+	}
+	return nil
+}
+
+func (x *Safety) GetAtRisk() *Tally {
+	if x != nil {
+		return x.AtRisk
+	}
+	return nil
+}
+
+func (x *Safety) GetCrowded() *Tally {
+	if x != nil {
+		return x.Crowded
+	}
+	return nil
+}
+
+func (x *Safety) GetProvisional() *Tally {
+	if x != nil {
+		return x.Provisional
+	}
+	return nil
+}
+
+func (x *Safety) GetShards() uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return 0
+}
+
+func (x *Safety) GetIncomplete() uint32 {
+	if x != nil {
+		return x.Incomplete
+	}
+	return 0
+}
+
+func (x *Safety) GetReported() uint64 {
+	if x != nil {
+		return x.Reported
+	}
+	return 0
+}
+
 // Span is eggs.Span.
 type Span struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -866,15 +1037,18 @@ type Span struct {
 	State     SpanState              `protobuf:"varint,6,opt,name=state,proto3,enum=eggs.wire.SpanState" json:"state,omitempty"`
 	Class     uint32                 `protobuf:"varint,7,opt,name=class,proto3" json:"class,omitempty"` // storage class asked for
 	// What its policy wanted, when the span is narrower since there were too few disks; otherwise 0.
-	WantD         uint32 `protobuf:"varint,8,opt,name=want_d,json=wantD,proto3" json:"want_d,omitempty"`
-	WantP         uint32 `protobuf:"varint,9,opt,name=want_p,json=wantP,proto3" json:"want_p,omitempty"`
+	WantD uint32 `protobuf:"varint,8,opt,name=want_d,json=wantD,proto3" json:"want_d,omitempty"`
+	WantP uint32 `protobuf:"varint,9,opt,name=want_p,json=wantP,proto3" json:"want_p,omitempty"`
+	// Since version 7.
+	Damaged       []uint64 `protobuf:"fixed64,10,rep,packed,name=damaged,proto3" json:"damaged,omitempty"` // ids of its blocks that are known to be missing or corrupt
+	Provisional   bool     `protobuf:"varint,11,opt,name=provisional,proto3" json:"provisional,omitempty"` // its parity may be the default of a small cluster, see RewriteSpan
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -886,7 +1060,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -899,7 +1073,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{11}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -965,6 +1139,20 @@ func (x *Span) GetWantP() uint32 {
 	return 0
 }
 
+func (x *Span) GetDamaged() []uint64 {
+	if x != nil {
+		return x.Damaged
+	}
+	return nil
+}
+
+func (x *Span) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
 type Location struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	D             uint32                 `protobuf:"varint,1,opt,name=d,proto3" json:"d,omitempty"`
@@ -979,7 +1167,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1179,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1192,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Location) GetD() uint32 {
@@ -1060,7 +1248,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1072,7 +1260,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1085,7 +1273,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -1125,7 +1313,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1325,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1338,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -1207,7 +1395,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1219,7 +1407,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1232,7 +1420,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -1326,7 +1514,24 @@ const file_wire_common_proto_rawDesc = "" +
 	"changeable\"G\n" +
 	"\vQuotaPolicy\x12\x1b\n" +
 	"\tmax_bytes\x18\x01 \x01(\x04R\bmaxBytes\x12\x1b\n" +
-	"\tmax_files\x18\x02 \x01(\x04R\bmaxFiles\"\xff\x01\n" +
+	"\tmax_files\x18\x02 \x01(\x04R\bmaxFiles\"3\n" +
+	"\x05Tally\x12\x14\n" +
+	"\x05files\x18\x01 \x01(\x04R\x05files\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xa4\x03\n" +
+	"\x06Safety\x12$\n" +
+	"\x04lost\x18\x01 \x01(\v2\x10.eggs.wire.TallyR\x04lost\x122\n" +
+	"\vunavailable\x18\x02 \x01(\v2\x10.eggs.wire.TallyR\vunavailable\x12,\n" +
+	"\bdegraded\x18\x03 \x01(\v2\x10.eggs.wire.TallyR\bdegraded\x123\n" +
+	"\fbelow_policy\x18\x04 \x01(\v2\x10.eggs.wire.TallyR\vbelowPolicy\x12)\n" +
+	"\aat_risk\x18\x05 \x01(\v2\x10.eggs.wire.TallyR\x06atRisk\x12*\n" +
+	"\acrowded\x18\x06 \x01(\v2\x10.eggs.wire.TallyR\acrowded\x122\n" +
+	"\vprovisional\x18\a \x01(\v2\x10.eggs.wire.TallyR\vprovisional\x12\x16\n" +
+	"\x06shards\x18\b \x01(\rR\x06shards\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\t \x01(\rR\n" +
+	"incomplete\x12\x1a\n" +
+	"\breported\x18\n" +
+	" \x01(\x04R\breported\"\xbb\x02\n" +
 	"\x04Span\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x10\n" +
@@ -1336,7 +1541,10 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x05state\x18\x06 \x01(\x0e2\x14.eggs.wire.SpanStateR\x05state\x12\x14\n" +
 	"\x05class\x18\a \x01(\rR\x05class\x12\x15\n" +
 	"\x06want_d\x18\b \x01(\rR\x05wantD\x12\x15\n" +
-	"\x06want_p\x18\t \x01(\rR\x05wantP\"\xa8\x01\n" +
+	"\x06want_p\x18\t \x01(\rR\x05wantP\x12\x18\n" +
+	"\adamaged\x18\n" +
+	" \x03(\x06R\adamaged\x12 \n" +
+	"\vprovisional\x18\v \x01(\bR\vprovisional\"\xa8\x01\n" +
 	"\bLocation\x12\f\n" +
 	"\x01d\x18\x01 \x01(\rR\x01d\x12\f\n" +
 	"\x01p\x18\x02 \x01(\rR\x01p\x12\x18\n" +
@@ -1378,7 +1586,7 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
@@ -1392,16 +1600,18 @@ var file_wire_common_proto_goTypes = []any{
 	(*InlinePolicy)(nil),   // 9: eggs.wire.InlinePolicy
 	(*FilesPolicy)(nil),    // 10: eggs.wire.FilesPolicy
 	(*QuotaPolicy)(nil),    // 11: eggs.wire.QuotaPolicy
-	(*Span)(nil),           // 12: eggs.wire.Span
-	(*Location)(nil),       // 13: eggs.wire.Location
-	(*Block)(nil),          // 14: eggs.wire.Block
-	(*Certificate)(nil),    // 15: eggs.wire.Certificate
-	(*Proof)(nil),          // 16: eggs.wire.Proof
-	nil,                    // 17: eggs.wire.Attr.XattrsEntry
+	(*Tally)(nil),          // 12: eggs.wire.Tally
+	(*Safety)(nil),         // 13: eggs.wire.Safety
+	(*Span)(nil),           // 14: eggs.wire.Span
+	(*Location)(nil),       // 15: eggs.wire.Location
+	(*Block)(nil),          // 16: eggs.wire.Block
+	(*Certificate)(nil),    // 17: eggs.wire.Certificate
+	(*Proof)(nil),          // 18: eggs.wire.Proof
+	nil,                    // 19: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
 	4,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	17, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	19, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
 	3,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
 	5,  // 3: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
 	6,  // 4: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
@@ -1410,14 +1620,21 @@ var file_wire_common_proto_depIdxs = []int32{
 	11, // 7: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
 	10, // 8: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
 	7,  // 9: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	13, // 10: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 11: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	14, // 12: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	12, // 10: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	12, // 11: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	12, // 12: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	12, // 13: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	12, // 14: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	12, // 15: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	12, // 16: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	15, // 17: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 18: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	16, // 19: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -1431,7 +1648,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -72,7 +72,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{20, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -84,6 +84,8 @@ type Hello struct {
 	Node          uint64                 `protobuf:"fixed64,4,opt,name=node,proto3" json:"node,omitempty"`       // 0: a client
 	Software      string                 `protobuf:"bytes,5,opt,name=software,proto3" json:"software,omitempty"` // version of the binary, for people
 	Error         *Error                 `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`       // a refusal, in words; the connection is closed after it
+	Process       *Process               `protobuf:"bytes,7,opt,name=process,proto3" json:"process,omitempty"`   // of a client; since version 7
+	Start         int64                  `protobuf:"varint,8,opt,name=start,proto3" json:"start,omitempty"`      // of a node: the epoch of its data folder at which this process started; since version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +162,97 @@ func (x *Hello) GetError() *Error {
 	return nil
 }
 
+func (x *Hello) GetProcess() *Process {
+	if x != nil {
+		return x.Process
+	}
+	return nil
+}
+
+func (x *Hello) GetStart() int64 {
+	if x != nil {
+		return x.Start
+	}
+	return 0
+}
+
+// Process is what a client reports about itself. Nodes list it, and do not verify it.
+type Process struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"` // random; the same on all connections of one client
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Program       string                 `protobuf:"bytes,3,opt,name=program,proto3" json:"program,omitempty"`
+	Pid           uint32                 `protobuf:"varint,4,opt,name=pid,proto3" json:"pid,omitempty"`
+	MountPoint    []byte                 `protobuf:"bytes,5,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Process) Reset() {
+	*x = Process{}
+	mi := &file_wire_node_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Process) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Process) ProtoMessage() {}
+
+func (x *Process) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Process.ProtoReflect.Descriptor instead.
+func (*Process) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Process) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Process) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Process) GetProgram() string {
+	if x != nil {
+		return x.Program
+	}
+	return ""
+}
+
+func (x *Process) GetPid() uint32 {
+	if x != nil {
+		return x.Pid
+	}
+	return 0
+}
+
+func (x *Process) GetMountPoint() []byte {
+	if x != nil {
+		return x.MountPoint
+	}
+	return nil
+}
+
 // WatchRoutes subscribes: the first frame answered is the whole picture, each
 // later one too, sent when something changed (at most 20 a second).
 type WatchRoutes struct {
@@ -170,7 +263,7 @@ type WatchRoutes struct {
 
 func (x *WatchRoutes) Reset() {
 	*x = WatchRoutes{}
-	mi := &file_wire_node_proto_msgTypes[1]
+	mi := &file_wire_node_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -182,7 +275,7 @@ func (x *WatchRoutes) String() string {
 func (*WatchRoutes) ProtoMessage() {}
 
 func (x *WatchRoutes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[1]
+	mi := &file_wire_node_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -195,7 +288,7 @@ func (x *WatchRoutes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRoutes.ProtoReflect.Descriptor instead.
 func (*WatchRoutes) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{1}
+	return file_wire_node_proto_rawDescGZIP(), []int{2}
 }
 
 type Routes struct {
@@ -208,16 +301,17 @@ type Routes struct {
 	Terms   []uint64               `protobuf:"varint,6,rep,packed,name=terms,proto3" json:"terms,omitempty"` // by group: the term of that leader
 	// How many disks belong to the cluster, reachable or not, and in how many failure domains: what the default policies
 	// go by. 0: not known.
-	MemberDisks   uint32 `protobuf:"varint,7,opt,name=member_disks,json=memberDisks,proto3" json:"member_disks,omitempty"`
-	MemberDomains uint32 `protobuf:"varint,8,opt,name=member_domains,json=memberDomains,proto3" json:"member_domains,omitempty"`
-	Key           string `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"` // the id of the cluster's key, "" while some nodes may not have it yet: keys that others signed are due
+	MemberDisks   uint32      `protobuf:"varint,7,opt,name=member_disks,json=memberDisks,proto3" json:"member_disks,omitempty"`
+	MemberDomains uint32      `protobuf:"varint,8,opt,name=member_domains,json=memberDomains,proto3" json:"member_domains,omitempty"`
+	Key           string      `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`                                        // the id of the cluster's key, "" while some nodes may not have it yet: keys that others signed are due
+	DefaultSpans  *SpanPolicy `protobuf:"bytes,10,opt,name=default_spans,json=defaultSpans,proto3" json:"default_spans,omitempty"` // the default policy, fitted to the disks of each failure domain; since version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Routes) Reset() {
 	*x = Routes{}
-	mi := &file_wire_node_proto_msgTypes[2]
+	mi := &file_wire_node_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +323,7 @@ func (x *Routes) String() string {
 func (*Routes) ProtoMessage() {}
 
 func (x *Routes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[2]
+	mi := &file_wire_node_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +336,7 @@ func (x *Routes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes.ProtoReflect.Descriptor instead.
 func (*Routes) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{2}
+	return file_wire_node_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Routes) GetCluster() uint64 {
@@ -308,6 +402,13 @@ func (x *Routes) GetKey() string {
 	return ""
 }
 
+func (x *Routes) GetDefaultSpans() *SpanPolicy {
+	if x != nil {
+		return x.DefaultSpans
+	}
+	return nil
+}
+
 type RouteNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -320,7 +421,7 @@ type RouteNode struct {
 
 func (x *RouteNode) Reset() {
 	*x = RouteNode{}
-	mi := &file_wire_node_proto_msgTypes[3]
+	mi := &file_wire_node_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -332,7 +433,7 @@ func (x *RouteNode) String() string {
 func (*RouteNode) ProtoMessage() {}
 
 func (x *RouteNode) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[3]
+	mi := &file_wire_node_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -345,7 +446,7 @@ func (x *RouteNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteNode.ProtoReflect.Descriptor instead.
 func (*RouteNode) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{3}
+	return file_wire_node_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RouteNode) GetId() uint64 {
@@ -391,7 +492,7 @@ type RouteDisk struct {
 
 func (x *RouteDisk) Reset() {
 	*x = RouteDisk{}
-	mi := &file_wire_node_proto_msgTypes[4]
+	mi := &file_wire_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -403,7 +504,7 @@ func (x *RouteDisk) String() string {
 func (*RouteDisk) ProtoMessage() {}
 
 func (x *RouteDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[4]
+	mi := &file_wire_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -416,7 +517,7 @@ func (x *RouteDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteDisk.ProtoReflect.Descriptor instead.
 func (*RouteDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{4}
+	return file_wire_node_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RouteDisk) GetId() uint64 {
@@ -477,7 +578,7 @@ type GetNodeStatus struct {
 
 func (x *GetNodeStatus) Reset() {
 	*x = GetNodeStatus{}
-	mi := &file_wire_node_proto_msgTypes[5]
+	mi := &file_wire_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +590,7 @@ func (x *GetNodeStatus) String() string {
 func (*GetNodeStatus) ProtoMessage() {}
 
 func (x *GetNodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[5]
+	mi := &file_wire_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +603,7 @@ func (x *GetNodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeStatus.ProtoReflect.Descriptor instead.
 func (*GetNodeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{5}
+	return file_wire_node_proto_rawDescGZIP(), []int{6}
 }
 
 type NodeStatus struct {
@@ -527,13 +628,17 @@ type NodeStatus struct {
 	NarrowSpans   uint64                 `protobuf:"varint,18,opt,name=narrow_spans,json=narrowSpans,proto3" json:"narrow_spans,omitempty"` // in the shards that it leads: spans that are narrower than their policy
 	Minutes       []*Minute              `protobuf:"bytes,19,rep,name=minutes,proto3" json:"minutes,omitempty"`                             // what it did in each minute of the last hour; the last one is not over
 	Work          *Work                  `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`                                   // what it has done since it started
+	Safety        *Safety                `protobuf:"bytes,21,opt,name=safety,proto3" json:"safety,omitempty"`                               // of the shards that it leads; since version 7
+	Host          string                 `protobuf:"bytes,22,opt,name=host,proto3" json:"host,omitempty"`                                   // its host name; since version 7
+	Lineage       *Lineage               `protobuf:"bytes,23,opt,name=lineage,proto3" json:"lineage,omitempty"`                             // of a restored cluster; since version 7
+	Backup        *BackupStatus          `protobuf:"bytes,24,opt,name=backup,proto3" json:"backup,omitempty"`                               // of a node that makes automatic backups; since version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_wire_node_proto_msgTypes[6]
+	mi := &file_wire_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -545,7 +650,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[6]
+	mi := &file_wire_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -558,7 +663,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{6}
+	return file_wire_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeStatus) GetId() uint64 {
@@ -701,6 +806,111 @@ func (x *NodeStatus) GetWork() *Work {
 	return nil
 }
 
+func (x *NodeStatus) GetSafety() *Safety {
+	if x != nil {
+		return x.Safety
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *NodeStatus) GetLineage() *Lineage {
+	if x != nil {
+		return x.Lineage
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetBackup() *BackupStatus {
+	if x != nil {
+		return x.Backup
+	}
+	return nil
+}
+
+// BackupStatus is the state of a node's automatic backups.
+type BackupStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           string                 `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	IntervalNs    int64                  `protobuf:"varint,2,opt,name=interval_ns,json=intervalNs,proto3" json:"interval_ns,omitempty"`
+	Last          int64                  `protobuf:"varint,3,opt,name=last,proto3" json:"last,omitempty"`  // when the newest backup of this cluster in dir was taken; 0: there is none
+	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"` // why the last attempt failed; empty after a success
+	Overdue       bool                   `protobuf:"varint,5,opt,name=overdue,proto3" json:"overdue,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BackupStatus) Reset() {
+	*x = BackupStatus{}
+	mi := &file_wire_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BackupStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BackupStatus) ProtoMessage() {}
+
+func (x *BackupStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
+func (*BackupStatus) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *BackupStatus) GetDir() string {
+	if x != nil {
+		return x.Dir
+	}
+	return ""
+}
+
+func (x *BackupStatus) GetIntervalNs() int64 {
+	if x != nil {
+		return x.IntervalNs
+	}
+	return 0
+}
+
+func (x *BackupStatus) GetLast() int64 {
+	if x != nil {
+		return x.Last
+	}
+	return 0
+}
+
+func (x *BackupStatus) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *BackupStatus) GetOverdue() bool {
+	if x != nil {
+		return x.Overdue
+	}
+	return false
+}
+
 // Minute is what a node did in one minute. Those in which it did nothing may be left out.
 type Minute struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -718,7 +928,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[7]
+	mi := &file_wire_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +940,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[7]
+	mi := &file_wire_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +953,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{7}
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -819,7 +1029,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +1041,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +1054,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Work) GetTime() int64 {
@@ -914,7 +1124,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +1136,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1149,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -973,7 +1183,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1195,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1208,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -1065,24 +1275,28 @@ func (x *GroupStatus) GetChanged() uint64 {
 }
 
 type DiskStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Class         uint32                 `protobuf:"varint,3,opt,name=class,proto3" json:"class,omitempty"`
-	Capacity      uint64                 `protobuf:"varint,4,opt,name=capacity,proto3" json:"capacity,omitempty"`
-	Free          uint64                 `protobuf:"varint,5,opt,name=free,proto3" json:"free,omitempty"`
-	Blocks        uint64                 `protobuf:"varint,6,opt,name=blocks,proto3" json:"blocks,omitempty"`
-	Error         string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"` // in words, when it does not serve
-	Writable      bool                   `protobuf:"varint,8,opt,name=writable,proto3" json:"writable,omitempty"`
-	Node          uint64                 `protobuf:"fixed64,9,opt,name=node,proto3" json:"node,omitempty"`
-	Work          *DiskWork              `protobuf:"bytes,10,opt,name=work,proto3" json:"work,omitempty"` // in a node's status only
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Id       uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Path     string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Class    uint32                 `protobuf:"varint,3,opt,name=class,proto3" json:"class,omitempty"`
+	Capacity uint64                 `protobuf:"varint,4,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	Free     uint64                 `protobuf:"varint,5,opt,name=free,proto3" json:"free,omitempty"`
+	Blocks   uint64                 `protobuf:"varint,6,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	Error    string                 `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"` // in words, when it does not serve
+	Writable bool                   `protobuf:"varint,8,opt,name=writable,proto3" json:"writable,omitempty"`
+	Node     uint64                 `protobuf:"fixed64,9,opt,name=node,proto3" json:"node,omitempty"`
+	Work     *DiskWork              `protobuf:"bytes,10,opt,name=work,proto3" json:"work,omitempty"` // in a node's status only
+	// Since version 7.
+	Device        string `protobuf:"bytes,11,opt,name=device,proto3" json:"device,omitempty"`                      // equal for disks of one node that share a device; empty for simulated disks
+	Opened        int64  `protobuf:"varint,12,opt,name=opened,proto3" json:"opened,omitempty"`                     // when the node opened it
+	NoInodes      bool   `protobuf:"varint,13,opt,name=no_inodes,json=noInodes,proto3" json:"no_inodes,omitempty"` // its file system has no free inodes, so free is 0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1308,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1321,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -1180,6 +1394,27 @@ func (x *DiskStatus) GetWork() *DiskWork {
 	return nil
 }
 
+func (x *DiskStatus) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *DiskStatus) GetOpened() int64 {
+	if x != nil {
+		return x.Opened
+	}
+	return 0
+}
+
+func (x *DiskStatus) GetNoInodes() bool {
+	if x != nil {
+		return x.NoInodes
+	}
+	return false
+}
+
 // DiskWork counts from a node's start on. A read or write is one call to the operating system.
 type DiskWork struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -1195,7 +1430,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1442,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1455,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -1272,13 +1507,14 @@ type MemberStatus struct {
 	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`                     // alive, suspect, dead, left
 	Since         int64                  `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`                    // when it came to be so
 	TcpOnly       bool                   `protobuf:"varint,5,opt,name=tcp_only,json=tcpOnly,proto3" json:"tcp_only,omitempty"` // it answers over TCP, and UDP between the two is blocked
+	Epoch         int64                  `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`                    // of its data folder, as it last announced it; since version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1526,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1539,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -1341,6 +1577,13 @@ func (x *MemberStatus) GetTcpOnly() bool {
 	return false
 }
 
+func (x *MemberStatus) GetEpoch() int64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
 type Event struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
@@ -1352,7 +1595,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1364,7 +1607,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1377,7 +1620,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Event) GetTime() int64 {
@@ -1412,7 +1655,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1667,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1680,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Problem) GetWhat() string {
@@ -1474,7 +1717,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1729,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1742,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -1532,7 +1775,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1544,7 +1787,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1557,7 +1800,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -1579,7 +1822,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +1834,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +1847,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -1637,7 +1880,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1649,7 +1892,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1662,12 +1905,125 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
 	if x != nil {
 		return x.Error
+	}
+	return nil
+}
+
+// AddDisk tells a node to serve one more disk, and to remember it. Since version 7.
+type AddDisk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Class         uint32                 `protobuf:"varint,2,opt,name=class,proto3" json:"class,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddDisk) Reset() {
+	*x = AddDisk{}
+	mi := &file_wire_node_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddDisk) ProtoMessage() {}
+
+func (x *AddDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
+func (*AddDisk) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *AddDisk) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *AddDisk) GetClass() uint32 {
+	if x != nil {
+		return x.Class
+	}
+	return 0
+}
+
+type AddDiskReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Error         *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	Disk          *DiskStatus            `protobuf:"bytes,2,opt,name=disk,proto3" json:"disk,omitempty"`
+	Warnings      []string               `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddDiskReply) Reset() {
+	*x = AddDiskReply{}
+	mi := &file_wire_node_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddDiskReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddDiskReply) ProtoMessage() {}
+
+func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
+func (*AddDiskReply) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *AddDiskReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *AddDiskReply) GetDisk() *DiskStatus {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+func (x *AddDiskReply) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -1683,7 +2039,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1695,7 +2051,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1708,7 +2064,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -1727,7 +2083,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1739,7 +2095,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1752,7 +2108,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -1772,7 +2128,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +2140,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +2153,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -1818,7 +2174,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +2186,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +2199,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -1867,6 +2223,195 @@ func (x *RenewKeyReply) GetAuthority() []byte {
 	return nil
 }
 
+// ListClients asks a node for its connections from clients. Since version 7.
+type ListClients struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListClients) Reset() {
+	*x = ListClients{}
+	mi := &file_wire_node_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListClients) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListClients) ProtoMessage() {}
+
+func (x *ListClients) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
+func (*ListClients) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
+}
+
+type ListClientsReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Connections   []*ClientConnection    `protobuf:"bytes,1,rep,name=connections,proto3" json:"connections,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListClientsReply) Reset() {
+	*x = ListClientsReply{}
+	mi := &file_wire_node_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListClientsReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListClientsReply) ProtoMessage() {}
+
+func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
+func (*ListClientsReply) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ListClientsReply) GetConnections() []*ClientConnection {
+	if x != nil {
+		return x.Connections
+	}
+	return nil
+}
+
+type ClientConnection struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	Software      string                 `protobuf:"bytes,2,opt,name=software,proto3" json:"software,omitempty"` // as in Hello
+	Process       *Process               `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"`   // absent for clients older than version 7
+	Key           uint64                 `protobuf:"fixed64,4,opt,name=key,proto3" json:"key,omitempty"`         // id of a key with a role; 0 for the cluster key
+	KeyName       string                 `protobuf:"bytes,5,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
+	Role          string                 `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
+	Since         int64                  `protobuf:"varint,7,opt,name=since,proto3" json:"since,omitempty"`
+	LastRequest   int64                  `protobuf:"varint,8,opt,name=last_request,json=lastRequest,proto3" json:"last_request,omitempty"` // 0: none; requests that only maintain routes and leases do not count
+	Watches       bool                   `protobuf:"varint,9,opt,name=watches,proto3" json:"watches,omitempty"`                            // the client receives its routes on this connection; each client has one such
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClientConnection) Reset() {
+	*x = ClientConnection{}
+	mi := &file_wire_node_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClientConnection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClientConnection) ProtoMessage() {}
+
+func (x *ClientConnection) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
+func (*ClientConnection) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *ClientConnection) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ClientConnection) GetSoftware() string {
+	if x != nil {
+		return x.Software
+	}
+	return ""
+}
+
+func (x *ClientConnection) GetProcess() *Process {
+	if x != nil {
+		return x.Process
+	}
+	return nil
+}
+
+func (x *ClientConnection) GetKey() uint64 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
+}
+
+func (x *ClientConnection) GetKeyName() string {
+	if x != nil {
+		return x.KeyName
+	}
+	return ""
+}
+
+func (x *ClientConnection) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *ClientConnection) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *ClientConnection) GetLastRequest() int64 {
+	if x != nil {
+		return x.LastRequest
+	}
+	return 0
+}
+
+func (x *ClientConnection) GetWatches() bool {
+	if x != nil {
+		return x.Watches
+	}
+	return false
+}
+
 type Ping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1875,7 +2420,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1887,7 +2432,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1900,19 +2445,20 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 type Pong struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Clock         int64                  `protobuf:"varint,1,opt,name=clock,proto3" json:"clock,omitempty"`
+	Clock         int64                  `protobuf:"varint,1,opt,name=clock,proto3" json:"clock,omitempty"` // the node's wall clock
+	Held          int64                  `protobuf:"varint,2,opt,name=held,proto3" json:"held,omitempty"`   // ns of a forward jump of that clock which the node does not write into entries yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +2470,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,12 +2483,19 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Pong) GetClock() int64 {
 	if x != nil {
 		return x.Clock
+	}
+	return 0
+}
+
+func (x *Pong) GetHeld() int64 {
+	if x != nil {
+		return x.Held
 	}
 	return 0
 }
@@ -1958,7 +2511,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2523,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2536,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -2006,7 +2559,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2571,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2584,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -2074,7 +2627,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2639,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2652,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -2134,7 +2687,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2146,7 +2699,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2159,7 +2712,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -2187,7 +2740,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2199,7 +2752,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2212,7 +2765,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -2240,7 +2793,7 @@ var File_wire_node_proto protoreflect.FileDescriptor
 
 const file_wire_node_proto_rawDesc = "" +
 	"\n" +
-	"\x0fwire/node.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x0ewire/cdc.proto\"\xbb\x01\n" +
+	"\x0fwire/node.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x0ewire/cdc.proto\"\xff\x01\n" +
 	"\x05Hello\x12\x1f\n" +
 	"\vmin_version\x18\x01 \x01(\rR\n" +
 	"minVersion\x12\x1f\n" +
@@ -2249,8 +2802,17 @@ const file_wire_node_proto_rawDesc = "" +
 	"\acluster\x18\x03 \x01(\x06R\acluster\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\x06R\x04node\x12\x1a\n" +
 	"\bsoftware\x18\x05 \x01(\tR\bsoftware\x12&\n" +
-	"\x05error\x18\x06 \x01(\v2\x10.eggs.wire.ErrorR\x05error\"\r\n" +
-	"\vWatchRoutes\"\xa0\x02\n" +
+	"\x05error\x18\x06 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12,\n" +
+	"\aprocess\x18\a \x01(\v2\x12.eggs.wire.ProcessR\aprocess\x12\x14\n" +
+	"\x05start\x18\b \x01(\x03R\x05start\"z\n" +
+	"\aProcess\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
+	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
+	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
+	"\vmount_point\x18\x05 \x01(\fR\n" +
+	"mountPoint\"\r\n" +
+	"\vWatchRoutes\"\xdc\x02\n" +
 	"\x06Routes\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12*\n" +
@@ -2260,7 +2822,9 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05terms\x18\x06 \x03(\x04R\x05terms\x12!\n" +
 	"\fmember_disks\x18\a \x01(\rR\vmemberDisks\x12%\n" +
 	"\x0emember_domains\x18\b \x01(\rR\rmemberDomains\x12\x10\n" +
-	"\x03key\x18\t \x01(\tR\x03key\"c\n" +
+	"\x03key\x18\t \x01(\tR\x03key\x12:\n" +
+	"\rdefault_spans\x18\n" +
+	" \x01(\v2\x15.eggs.wire.SpanPolicyR\fdefaultSpans\"c\n" +
 	"\tRouteNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -2274,7 +2838,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x04free\x18\x05 \x01(\x04R\x04free\x12\x1a\n" +
 	"\bwritable\x18\x06 \x01(\bR\bwritable\x12\x16\n" +
 	"\x06domain\x18\a \x01(\tR\x06domain\"\x0f\n" +
-	"\rGetNodeStatus\"\xb2\x05\n" +
+	"\rGetNodeStatus\"\xd0\x06\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -2298,7 +2862,18 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05facts\x18\x11 \x01(\v2\x10.eggs.wire.FactsR\x05facts\x12!\n" +
 	"\fnarrow_spans\x18\x12 \x01(\x04R\vnarrowSpans\x12+\n" +
 	"\aminutes\x18\x13 \x03(\v2\x11.eggs.wire.MinuteR\aminutes\x12#\n" +
-	"\x04work\x18\x14 \x01(\v2\x0f.eggs.wire.WorkR\x04work\"\xec\x01\n" +
+	"\x04work\x18\x14 \x01(\v2\x0f.eggs.wire.WorkR\x04work\x12)\n" +
+	"\x06safety\x18\x15 \x01(\v2\x11.eggs.wire.SafetyR\x06safety\x12\x12\n" +
+	"\x04host\x18\x16 \x01(\tR\x04host\x12,\n" +
+	"\alineage\x18\x17 \x01(\v2\x12.eggs.wire.LineageR\alineage\x12/\n" +
+	"\x06backup\x18\x18 \x01(\v2\x17.eggs.wire.BackupStatusR\x06backup\"\x85\x01\n" +
+	"\fBackupStatus\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x1f\n" +
+	"\vinterval_ns\x18\x02 \x01(\x03R\n" +
+	"intervalNs\x12\x12\n" +
+	"\x04last\x18\x03 \x01(\x03R\x04last\x12\x14\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x18\n" +
+	"\aoverdue\x18\x05 \x01(\bR\aoverdue\"\xec\x01\n" +
 	"\x06Minute\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aqueries\x18\x02 \x01(\x04R\aqueries\x12\x18\n" +
@@ -2329,7 +2904,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06voters\x18\a \x03(\x06R\x06voters\x12\x1a\n" +
 	"\blearners\x18\b \x03(\x06R\blearners\x12\x18\n" +
-	"\achanged\x18\t \x01(\x04R\achanged\"\xfd\x01\n" +
+	"\achanged\x18\t \x01(\x04R\achanged\"\xca\x02\n" +
 	"\n" +
 	"DiskStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -2342,20 +2917,24 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bwritable\x18\b \x01(\bR\bwritable\x12\x12\n" +
 	"\x04node\x18\t \x01(\x06R\x04node\x12'\n" +
 	"\x04work\x18\n" +
-	" \x01(\v2\x13.eggs.wire.DiskWorkR\x04work\"\xc2\x01\n" +
+	" \x01(\v2\x13.eggs.wire.DiskWorkR\x04work\x12\x16\n" +
+	"\x06device\x18\v \x01(\tR\x06device\x12\x16\n" +
+	"\x06opened\x18\f \x01(\x03R\x06opened\x12\x1b\n" +
+	"\tno_inodes\x18\r \x01(\bR\bnoInodes\"\xc2\x01\n" +
 	"\bDiskWork\x12\x14\n" +
 	"\x05reads\x18\x01 \x01(\x04R\x05reads\x12+\n" +
 	"\x11read_microseconds\x18\x02 \x01(\x04R\x10readMicroseconds\x12\x16\n" +
 	"\x06writes\x18\x03 \x01(\x04R\x06writes\x12-\n" +
 	"\x12write_microseconds\x18\x04 \x01(\x04R\x11writeMicroseconds\x12\x12\n" +
 	"\x04read\x18\x05 \x01(\x04R\x04read\x12\x18\n" +
-	"\awritten\x18\x06 \x01(\x04R\awritten\"\x7f\n" +
+	"\awritten\x18\x06 \x01(\x04R\awritten\"\x95\x01\n" +
 	"\fMemberStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
 	"\x05state\x18\x03 \x01(\tR\x05state\x12\x14\n" +
 	"\x05since\x18\x04 \x01(\x03R\x05since\x12\x19\n" +
-	"\btcp_only\x18\x05 \x01(\bR\atcpOnly\"E\n" +
+	"\btcp_only\x18\x05 \x01(\bR\atcpOnly\x12\x14\n" +
+	"\x05epoch\x18\x06 \x01(\x03R\x05epoch\"E\n" +
 	"\x05Event\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\tR\x05level\x12\x12\n" +
@@ -2381,7 +2960,14 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x06REMOVE\x10\x02\x12\f\n" +
 	"\bTRANSFER\x10\x03\"<\n" +
 	"\x12ChangeMembersReply\x12&\n" +
-	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\"\x1f\n" +
+	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\"3\n" +
+	"\aAddDisk\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x14\n" +
+	"\x05class\x18\x02 \x01(\rR\x05class\"}\n" +
+	"\fAddDiskReply\x12&\n" +
+	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12)\n" +
+	"\x04disk\x18\x02 \x01(\v2\x15.eggs.wire.DiskStatusR\x04disk\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x1f\n" +
 	"\tChangeKey\x12\x12\n" +
 	"\x04ring\x18\x01 \x01(\fR\x04ring\"8\n" +
 	"\x0eChangeKeyReply\x12&\n" +
@@ -2391,10 +2977,24 @@ const file_wire_node_proto_rawDesc = "" +
 	"\rRenewKeyReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12 \n" +
 	"\vcertificate\x18\x02 \x01(\fR\vcertificate\x12\x1c\n" +
-	"\tauthority\x18\x03 \x01(\fR\tauthority\"\x06\n" +
-	"\x04Ping\"\x1c\n" +
+	"\tauthority\x18\x03 \x01(\fR\tauthority\"\r\n" +
+	"\vListClients\"Q\n" +
+	"\x10ListClientsReply\x12=\n" +
+	"\vconnections\x18\x01 \x03(\v2\x1b.eggs.wire.ClientConnectionR\vconnections\"\x8a\x02\n" +
+	"\x10ClientConnection\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1a\n" +
+	"\bsoftware\x18\x02 \x01(\tR\bsoftware\x12,\n" +
+	"\aprocess\x18\x03 \x01(\v2\x12.eggs.wire.ProcessR\aprocess\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\x06R\x03key\x12\x19\n" +
+	"\bkey_name\x18\x05 \x01(\tR\akeyName\x12\x12\n" +
+	"\x04role\x18\x06 \x01(\tR\x04role\x12\x14\n" +
+	"\x05since\x18\a \x01(\x03R\x05since\x12!\n" +
+	"\flast_request\x18\b \x01(\x03R\vlastRequest\x12\x18\n" +
+	"\awatches\x18\t \x01(\bR\awatches\"\x06\n" +
+	"\x04Ping\"0\n" +
 	"\x04Pong\x12\x14\n" +
-	"\x05clock\x18\x01 \x01(\x03R\x05clock\"&\n" +
+	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x12\n" +
+	"\x04held\x18\x02 \x01(\x03R\x04held\"&\n" +
 	"\fWatchRecalls\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\x06R\x06holder\"b\n" +
 	"\x06Recall\x12\x14\n" +
@@ -2434,74 +3034,93 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_wire_node_proto_goTypes = []any{
 	(ChangeMembers_Change)(0),  // 0: eggs.wire.ChangeMembers.Change
 	(*Hello)(nil),              // 1: eggs.wire.Hello
-	(*WatchRoutes)(nil),        // 2: eggs.wire.WatchRoutes
-	(*Routes)(nil),             // 3: eggs.wire.Routes
-	(*RouteNode)(nil),          // 4: eggs.wire.RouteNode
-	(*RouteDisk)(nil),          // 5: eggs.wire.RouteDisk
-	(*GetNodeStatus)(nil),      // 6: eggs.wire.GetNodeStatus
-	(*NodeStatus)(nil),         // 7: eggs.wire.NodeStatus
-	(*Minute)(nil),             // 8: eggs.wire.Minute
-	(*Work)(nil),               // 9: eggs.wire.Work
-	(*Durations)(nil),          // 10: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 11: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 12: eggs.wire.DiskStatus
-	(*DiskWork)(nil),           // 13: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 14: eggs.wire.MemberStatus
-	(*Event)(nil),              // 15: eggs.wire.Event
-	(*Problem)(nil),            // 16: eggs.wire.Problem
-	(*HostGroup)(nil),          // 17: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 18: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 19: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 20: eggs.wire.ChangeMembersReply
-	(*ChangeKey)(nil),          // 21: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 22: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 23: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 24: eggs.wire.RenewKeyReply
-	(*Ping)(nil),               // 25: eggs.wire.Ping
-	(*Pong)(nil),               // 26: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 27: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 28: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 29: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 30: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 31: eggs.wire.KeptLease
-	(*Error)(nil),              // 32: eggs.wire.Error
-	(*CdcStatAnswer)(nil),      // 33: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 34: eggs.wire.Facts
+	(*Process)(nil),            // 2: eggs.wire.Process
+	(*WatchRoutes)(nil),        // 3: eggs.wire.WatchRoutes
+	(*Routes)(nil),             // 4: eggs.wire.Routes
+	(*RouteNode)(nil),          // 5: eggs.wire.RouteNode
+	(*RouteDisk)(nil),          // 6: eggs.wire.RouteDisk
+	(*GetNodeStatus)(nil),      // 7: eggs.wire.GetNodeStatus
+	(*NodeStatus)(nil),         // 8: eggs.wire.NodeStatus
+	(*BackupStatus)(nil),       // 9: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 10: eggs.wire.Minute
+	(*Work)(nil),               // 11: eggs.wire.Work
+	(*Durations)(nil),          // 12: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 13: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 14: eggs.wire.DiskStatus
+	(*DiskWork)(nil),           // 15: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 16: eggs.wire.MemberStatus
+	(*Event)(nil),              // 17: eggs.wire.Event
+	(*Problem)(nil),            // 18: eggs.wire.Problem
+	(*HostGroup)(nil),          // 19: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 20: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 21: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 22: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 23: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 24: eggs.wire.AddDiskReply
+	(*ChangeKey)(nil),          // 25: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 26: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 27: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 28: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 29: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 30: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 31: eggs.wire.ClientConnection
+	(*Ping)(nil),               // 32: eggs.wire.Ping
+	(*Pong)(nil),               // 33: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 34: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 35: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 36: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 37: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 38: eggs.wire.KeptLease
+	(*Error)(nil),              // 39: eggs.wire.Error
+	(*SpanPolicy)(nil),         // 40: eggs.wire.SpanPolicy
+	(*CdcStatAnswer)(nil),      // 41: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 42: eggs.wire.Facts
+	(*Safety)(nil),             // 43: eggs.wire.Safety
+	(*Lineage)(nil),            // 44: eggs.wire.Lineage
 }
 var file_wire_node_proto_depIdxs = []int32{
-	32, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	4,  // 1: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
-	5,  // 2: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	11, // 3: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	12, // 4: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	15, // 5: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	16, // 6: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	14, // 7: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	33, // 8: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	34, // 9: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	8,  // 10: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	9,  // 11: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	10, // 12: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	10, // 13: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	10, // 14: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	13, // 15: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	32, // 16: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	0,  // 17: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	32, // 18: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	32, // 19: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	32, // 20: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	28, // 21: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	31, // 22: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	28, // 23: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	39, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	2,  // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	5,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
+	6,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
+	40, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	13, // 5: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	14, // 6: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	17, // 7: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	18, // 8: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	16, // 9: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	41, // 10: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	42, // 11: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	10, // 12: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	11, // 13: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	43, // 14: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	44, // 15: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	9,  // 16: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	12, // 17: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	12, // 18: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	12, // 19: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	15, // 20: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	39, // 21: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	0,  // 22: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	39, // 23: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	39, // 24: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	14, // 25: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	39, // 26: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	39, // 27: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	31, // 28: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	2,  // 29: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	35, // 30: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	38, // 31: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	35, // 32: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -2517,7 +3136,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

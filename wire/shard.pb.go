@@ -23,6 +23,52 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ListUnsafe_Class int32
+
+const (
+	ListUnsafe_DAMAGED ListUnsafe_Class = 0
+	ListUnsafe_CROWDED ListUnsafe_Class = 1
+)
+
+// Enum value maps for ListUnsafe_Class.
+var (
+	ListUnsafe_Class_name = map[int32]string{
+		0: "DAMAGED",
+		1: "CROWDED",
+	}
+	ListUnsafe_Class_value = map[string]int32{
+		"DAMAGED": 0,
+		"CROWDED": 1,
+	}
+)
+
+func (x ListUnsafe_Class) Enum() *ListUnsafe_Class {
+	p := new(ListUnsafe_Class)
+	*p = x
+	return p
+}
+
+func (x ListUnsafe_Class) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ListUnsafe_Class) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_shard_proto_enumTypes[0].Descriptor()
+}
+
+func (ListUnsafe_Class) Type() protoreflect.EnumType {
+	return &file_wire_shard_proto_enumTypes[0]
+}
+
+func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ListUnsafe_Class.Descriptor instead.
+func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{98, 0}
+}
+
 // ShardRequest changes a shard: its verbs are applied all or none in one log
 // entry. A client's request names its session, a sequence number that it uses
 // once, and the lowest sequence that it has not seen answered; a retry carries
@@ -417,6 +463,9 @@ type Verb struct {
 	//	*Verb_UsageReported
 	//	*Verb_RecountUsage
 	//	*Verb_WidenSpan
+	//	*Verb_RewriteSpan
+	//	*Verb_MarkDamaged
+	//	*Verb_AssessSpans
 	//	*Verb_CreateDirectory
 	//	*Verb_CreateEdge
 	//	*Verb_LockEdge
@@ -759,6 +808,33 @@ func (x *Verb) GetWidenSpan() *WidenSpan {
 	return nil
 }
 
+func (x *Verb) GetRewriteSpan() *RewriteSpan {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_RewriteSpan); ok {
+			return x.RewriteSpan
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetMarkDamaged() *MarkDamaged {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_MarkDamaged); ok {
+			return x.MarkDamaged
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetAssessSpans() *AssessSpans {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_AssessSpans); ok {
+			return x.AssessSpans
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetCreateDirectory() *CreateDirectory {
 	if x != nil {
 		if x, ok := x.Verb.(*Verb_CreateDirectory); ok {
@@ -1001,6 +1077,18 @@ type Verb_WidenSpan struct {
 	WidenSpan *WidenSpan `protobuf:"bytes,43,opt,name=widen_span,json=widenSpan,proto3,oneof"` // since version 3
 }
 
+type Verb_RewriteSpan struct {
+	RewriteSpan *RewriteSpan `protobuf:"bytes,44,opt,name=rewrite_span,json=rewriteSpan,proto3,oneof"` // since version 7, as the next two
+}
+
+type Verb_MarkDamaged struct {
+	MarkDamaged *MarkDamaged `protobuf:"bytes,45,opt,name=mark_damaged,json=markDamaged,proto3,oneof"`
+}
+
+type Verb_AssessSpans struct {
+	AssessSpans *AssessSpans `protobuf:"bytes,46,opt,name=assess_spans,json=assessSpans,proto3,oneof"`
+}
+
 type Verb_CreateDirectory struct {
 	// the CDC's
 	CreateDirectory *CreateDirectory `protobuf:"bytes,48,opt,name=create_directory,json=createDirectory,proto3,oneof"`
@@ -1113,6 +1201,12 @@ func (*Verb_UsageReported) isVerb_Verb() {}
 func (*Verb_RecountUsage) isVerb_Verb() {}
 
 func (*Verb_WidenSpan) isVerb_Verb() {}
+
+func (*Verb_RewriteSpan) isVerb_Verb() {}
+
+func (*Verb_MarkDamaged) isVerb_Verb() {}
+
+func (*Verb_AssessSpans) isVerb_Verb() {}
 
 func (*Verb_CreateDirectory) isVerb_Verb() {}
 
@@ -1878,7 +1972,8 @@ type InitiateSpan struct {
 	// want_d, want_p: what the policy wants, when the span is narrower since there are too few disks. Kept since version 3.
 	WantD         uint32 `protobuf:"varint,16,opt,name=want_d,json=wantD,proto3" json:"want_d,omitempty"`
 	WantP         uint32 `protobuf:"varint,17,opt,name=want_p,json=wantP,proto3" json:"want_p,omitempty"`
-	After         uint64 `protobuf:"fixed64,18,opt,name=after,proto3" json:"after,omitempty"` // the file that will adopt the span: its disks are taken if they can be
+	After         uint64 `protobuf:"fixed64,18,opt,name=after,proto3" json:"after,omitempty"`                         // the file that will adopt the span: its disks are taken if they can be
+	ByDefault     bool   `protobuf:"varint,19,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"` // d and p come from the default policy: no directory sets one. Since version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2037,6 +2132,13 @@ func (x *InitiateSpan) GetAfter() uint64 {
 		return x.After
 	}
 	return 0
+}
+
+func (x *InitiateSpan) GetByDefault() bool {
+	if x != nil {
+		return x.ByDefault
+	}
+	return false
 }
 
 type SpanInitiated struct {
@@ -4084,6 +4186,213 @@ func (x *WidenSpan) GetOld() []uint64 {
 	return nil
 }
 
+// RewriteSpan gives a span of a linked file the layout of its present policy. It exchanges all its blocks for those of a
+// CLEAN last span of a scratch file that has the same bytes, in any layout. The old blocks go to the scratch file, which
+// is the collector's from then on. With scratch 0 the span keeps its blocks, which are what the policy asks for. Either
+// way it is not narrow afterwards. Conflict when the span's blocks are not the old ones.
+//
+// A span with fewer than two parity blocks is provisional unless it is known that a directory's policy chose that. A
+// provisional span is below its policy while the default policy has more parity.
+type RewriteSpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Scratch       uint64                 `protobuf:"fixed64,3,opt,name=scratch,proto3" json:"scratch,omitempty"`
+	Cookie        []byte                 `protobuf:"bytes,4,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	Old           []uint64               `protobuf:"fixed64,5,rep,packed,name=old,proto3" json:"old,omitempty"`                      // ids of the span's blocks, in order
+	ByDefault     bool                   `protobuf:"varint,6,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"` // as in InitiateSpan; without it the span is no longer provisional
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RewriteSpan) Reset() {
+	*x = RewriteSpan{}
+	mi := &file_wire_shard_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RewriteSpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RewriteSpan) ProtoMessage() {}
+
+func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
+func (*RewriteSpan) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *RewriteSpan) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *RewriteSpan) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *RewriteSpan) GetScratch() uint64 {
+	if x != nil {
+		return x.Scratch
+	}
+	return 0
+}
+
+func (x *RewriteSpan) GetCookie() []byte {
+	if x != nil {
+		return x.Cookie
+	}
+	return nil
+}
+
+func (x *RewriteSpan) GetOld() []uint64 {
+	if x != nil {
+		return x.Old
+	}
+	return nil
+}
+
+func (x *RewriteSpan) GetByDefault() bool {
+	if x != nil {
+		return x.ByDefault
+	}
+	return false
+}
+
+// MarkDamaged records what disks have said about blocks of a linked file's span. Blocks that the span no longer has are
+// ignored. A mark ends when its block is replaced.
+type MarkDamaged struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Damaged       []uint64               `protobuf:"fixed64,3,rep,packed,name=damaged,proto3" json:"damaged,omitempty"` // missing or corrupt
+	Intact        []uint64               `protobuf:"fixed64,4,rep,packed,name=intact,proto3" json:"intact,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MarkDamaged) Reset() {
+	*x = MarkDamaged{}
+	mi := &file_wire_shard_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MarkDamaged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MarkDamaged) ProtoMessage() {}
+
+func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
+func (*MarkDamaged) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *MarkDamaged) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *MarkDamaged) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *MarkDamaged) GetDamaged() []uint64 {
+	if x != nil {
+		return x.Damaged
+	}
+	return nil
+}
+
+func (x *MarkDamaged) GetIntact() []uint64 {
+	if x != nil {
+		return x.Intact
+	}
+	return nil
+}
+
+// AssessSpans records the node of each disk, as the leader knows it, and classifies the next limit spans again if a disk
+// with blocks has a new node. It is repeated while SafetyPage.assess is set.
+type AssessSpans struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Limit         uint32                 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AssessSpans) Reset() {
+	*x = AssessSpans{}
+	mi := &file_wire_shard_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AssessSpans) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AssessSpans) ProtoMessage() {}
+
+func (x *AssessSpans) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
+func (*AssessSpans) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *AssessSpans) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
 // ReportUsage tells a directory what one of its subdirectories has. It changes nothing when the directory has no
 // such entry any more, or knows of something as late as this.
 type ReportUsage struct {
@@ -4097,7 +4406,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4109,7 +4418,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4122,7 +4431,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+	return file_wire_shard_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -4158,7 +4467,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4170,7 +4479,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4183,7 +4492,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+	return file_wire_shard_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -4210,7 +4519,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4531,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4544,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{47}
+	return file_wire_shard_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -4259,7 +4568,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4271,7 +4580,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4284,7 +4593,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{48}
+	return file_wire_shard_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -4332,7 +4641,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4344,7 +4653,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4357,7 +4666,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{49}
+	return file_wire_shard_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -4390,7 +4699,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4402,7 +4711,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4415,7 +4724,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{50}
+	return file_wire_shard_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -4493,7 +4802,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4505,7 +4814,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4518,7 +4827,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{51}
+	return file_wire_shard_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -4564,7 +4873,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4576,7 +4885,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4589,7 +4898,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{52}
+	return file_wire_shard_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -4634,7 +4943,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4646,7 +4955,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4659,7 +4968,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{53}
+	return file_wire_shard_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -4704,7 +5013,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4716,7 +5025,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4729,7 +5038,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{54}
+	return file_wire_shard_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -4762,7 +5071,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4774,7 +5083,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4787,7 +5096,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{55}
+	return file_wire_shard_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -4808,7 +5117,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4820,7 +5129,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4833,7 +5142,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{56}
+	return file_wire_shard_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -4862,7 +5171,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +5183,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +5196,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -4921,7 +5230,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +5242,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5255,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -4966,7 +5275,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4978,7 +5287,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4991,7 +5300,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{59}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -5015,7 +5324,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5027,7 +5336,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5040,7 +5349,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -5091,7 +5400,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5103,7 +5412,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5116,7 +5425,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -5161,6 +5470,8 @@ type ShardQuery struct {
 	//	*ShardQuery_ListUsage
 	//	*ShardQuery_ListNarrow
 	//	*ShardQuery_Browse
+	//	*ShardQuery_CountSafety
+	//	*ShardQuery_ListUnsafe
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"` // who asks, as in ShardRequest; 0: it has no leases
 	unknownFields protoimpl.UnknownFields
@@ -5169,7 +5480,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5492,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5505,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -5346,6 +5657,24 @@ func (x *ShardQuery) GetBrowse() *Browse {
 	return nil
 }
 
+func (x *ShardQuery) GetCountSafety() *CountSafety {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_CountSafety); ok {
+			return x.CountSafety
+		}
+	}
+	return nil
+}
+
+func (x *ShardQuery) GetListUnsafe() *ListUnsafe {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_ListUnsafe); ok {
+			return x.ListUnsafe
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -5417,6 +5746,14 @@ type ShardQuery_Browse struct {
 	Browse *Browse `protobuf:"bytes,16,opt,name=browse,proto3,oneof"` // since version 4
 }
 
+type ShardQuery_CountSafety struct {
+	CountSafety *CountSafety `protobuf:"bytes,18,opt,name=count_safety,json=countSafety,proto3,oneof"` // since version 7
+}
+
+type ShardQuery_ListUnsafe struct {
+	ListUnsafe *ListUnsafe `protobuf:"bytes,19,opt,name=list_unsafe,json=listUnsafe,proto3,oneof"` // since version 7
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -5447,6 +5784,10 @@ func (*ShardQuery_ListNarrow) isShardQuery_Query() {}
 
 func (*ShardQuery_Browse) isShardQuery_Query() {}
 
+func (*ShardQuery_CountSafety) isShardQuery_Query() {}
+
+func (*ShardQuery_ListUnsafe) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -5466,6 +5807,8 @@ type ShardAnswer struct {
 	//	*ShardAnswer_ListUsage
 	//	*ShardAnswer_ListNarrow
 	//	*ShardAnswer_Browse
+	//	*ShardAnswer_CountSafety
+	//	*ShardAnswer_ListUnsafe
 	Answer        isShardAnswer_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5473,7 +5816,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5485,7 +5828,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5498,7 +5841,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -5641,6 +5984,24 @@ func (x *ShardAnswer) GetBrowse() *Browsed {
 	return nil
 }
 
+func (x *ShardAnswer) GetCountSafety() *SafetyPage {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_CountSafety); ok {
+			return x.CountSafety
+		}
+	}
+	return nil
+}
+
+func (x *ShardAnswer) GetListUnsafe() *Files {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_ListUnsafe); ok {
+			return x.ListUnsafe
+		}
+	}
+	return nil
+}
+
 type isShardAnswer_Answer interface {
 	isShardAnswer_Answer()
 }
@@ -5701,6 +6062,14 @@ type ShardAnswer_Browse struct {
 	Browse *Browsed `protobuf:"bytes,16,opt,name=browse,proto3,oneof"`
 }
 
+type ShardAnswer_CountSafety struct {
+	CountSafety *SafetyPage `protobuf:"bytes,18,opt,name=count_safety,json=countSafety,proto3,oneof"`
+}
+
+type ShardAnswer_ListUnsafe struct {
+	ListUnsafe *Files `protobuf:"bytes,19,opt,name=list_unsafe,json=listUnsafe,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -5729,6 +6098,10 @@ func (*ShardAnswer_ListNarrow) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Browse) isShardAnswer_Answer() {}
 
+func (*ShardAnswer_CountSafety) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_ListUnsafe) isShardAnswer_Answer() {}
+
 // Lookup answers one current edge. A locked edge is still answered. With at, it answers the edge
 // that the name had then, as far as it is kept; the directory may be removed.
 type Lookup struct {
@@ -5742,7 +6115,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5754,7 +6127,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5767,7 +6140,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -5807,7 +6180,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5819,7 +6192,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5832,7 +6205,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Entry) GetName() string {
@@ -5900,7 +6273,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +6285,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +6298,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -5944,7 +6317,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5956,7 +6329,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5969,7 +6342,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -6000,7 +6373,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6012,7 +6385,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6025,7 +6398,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -6097,7 +6470,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6109,7 +6482,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6122,7 +6495,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -6176,7 +6549,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6188,7 +6561,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6201,7 +6574,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -6259,7 +6632,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6271,7 +6644,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6284,7 +6657,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -6336,7 +6709,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6348,7 +6721,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6361,7 +6734,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -6403,7 +6776,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6415,7 +6788,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6428,7 +6801,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -6465,7 +6838,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6477,7 +6850,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6490,7 +6863,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -6535,7 +6908,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6547,7 +6920,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6560,7 +6933,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -6616,7 +6989,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6628,7 +7001,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6641,7 +7014,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -6685,7 +7058,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6697,7 +7070,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6710,7 +7083,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -6776,7 +7149,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6788,7 +7161,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6801,7 +7174,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -6859,7 +7232,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6871,7 +7244,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6884,7 +7257,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -6937,7 +7310,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6949,7 +7322,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6962,7 +7335,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -7006,7 +7379,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7018,7 +7391,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7031,7 +7404,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -7073,7 +7446,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7085,7 +7458,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7098,7 +7471,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -7133,7 +7506,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7145,7 +7518,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7158,7 +7531,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -7193,7 +7566,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7205,7 +7578,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7218,7 +7591,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -7245,7 +7618,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7257,7 +7630,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7270,7 +7643,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -7300,7 +7673,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7312,7 +7685,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7325,7 +7698,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -7367,7 +7740,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7379,7 +7752,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7392,7 +7765,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -7413,7 +7786,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7425,7 +7798,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7438,7 +7811,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -7466,7 +7839,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7478,7 +7851,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7491,7 +7864,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -7525,7 +7898,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7537,7 +7910,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7550,7 +7923,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -7580,7 +7953,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7592,7 +7965,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7605,7 +7978,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -7640,7 +8013,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7652,7 +8025,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7665,7 +8038,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -7689,6 +8062,213 @@ func (x *NarrowSpans) GetEnd() bool {
 	return false
 }
 
+// CountSafety counts the shard's unsafe files, assuming that the given disks can't be read. It examines only files with
+// damaged blocks or blocks on these disks, limit at a time, by id. The sum of all pages is the result.
+type CountSafety struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Down          []uint64               `protobuf:"fixed64,1,rep,packed,name=down,proto3" json:"down,omitempty"` // may come back
+	Gone          []uint64               `protobuf:"fixed64,2,rep,packed,name=gone,proto3" json:"gone,omitempty"` // for good
+	After         uint64                 `protobuf:"fixed64,3,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CountSafety) Reset() {
+	*x = CountSafety{}
+	mi := &file_wire_shard_proto_msgTypes[96]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CountSafety) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CountSafety) ProtoMessage() {}
+
+func (x *CountSafety) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[96]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
+func (*CountSafety) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+}
+
+func (x *CountSafety) GetDown() []uint64 {
+	if x != nil {
+		return x.Down
+	}
+	return nil
+}
+
+func (x *CountSafety) GetGone() []uint64 {
+	if x != nil {
+		return x.Gone
+	}
+	return nil
+}
+
+func (x *CountSafety) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *CountSafety) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type SafetyPage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Safety        *Safety                `protobuf:"bytes,1,opt,name=safety,proto3" json:"safety,omitempty"`
+	End           bool                   `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	Next          uint64                 `protobuf:"fixed64,3,opt,name=next,proto3" json:"next,omitempty"`
+	Unreadable    []uint64               `protobuf:"fixed64,4,rep,packed,name=unreadable,proto3" json:"unreadable,omitempty"` // the files of this page that are lost or unavailable
+	Assess        bool                   `protobuf:"varint,5,opt,name=assess,proto3" json:"assess,omitempty"`                 // AssessSpans has work to do; until then the counts may be too low
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SafetyPage) Reset() {
+	*x = SafetyPage{}
+	mi := &file_wire_shard_proto_msgTypes[97]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SafetyPage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SafetyPage) ProtoMessage() {}
+
+func (x *SafetyPage) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[97]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
+func (*SafetyPage) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+}
+
+func (x *SafetyPage) GetSafety() *Safety {
+	if x != nil {
+		return x.Safety
+	}
+	return nil
+}
+
+func (x *SafetyPage) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+func (x *SafetyPage) GetNext() uint64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *SafetyPage) GetUnreadable() []uint64 {
+	if x != nil {
+		return x.Unreadable
+	}
+	return nil
+}
+
+func (x *SafetyPage) GetAssess() bool {
+	if x != nil {
+		return x.Assess
+	}
+	return false
+}
+
+// ListUnsafe lists linked files by id: those with damaged blocks, or those that Safety.crowded counts.
+type ListUnsafe struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Class         ListUnsafe_Class       `protobuf:"varint,1,opt,name=class,proto3,enum=eggs.wire.ListUnsafe_Class" json:"class,omitempty"`
+	After         uint64                 `protobuf:"fixed64,2,opt,name=after,proto3" json:"after,omitempty"`
+	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUnsafe) Reset() {
+	*x = ListUnsafe{}
+	mi := &file_wire_shard_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUnsafe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUnsafe) ProtoMessage() {}
+
+func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
+func (*ListUnsafe) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+}
+
+func (x *ListUnsafe) GetClass() ListUnsafe_Class {
+	if x != nil {
+		return x.Class
+	}
+	return ListUnsafe_DAMAGED
+}
+
+func (x *ListUnsafe) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ListUnsafe) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
 type ShardStat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -7697,7 +8277,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7709,7 +8289,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7722,7 +8302,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 type ShardStatAnswer struct {
@@ -7743,7 +8323,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7755,7 +8335,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7768,7 +8348,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -7850,7 +8430,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7862,7 +8442,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7875,7 +8455,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 type Fault struct {
@@ -7889,7 +8469,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7901,7 +8481,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7914,7 +8494,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -7947,7 +8527,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7959,7 +8539,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7972,7 +8552,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -7999,15 +8579,18 @@ type ShardEntry struct {
 	Leases bool   `protobuf:"varint,8,opt,name=leases,proto3" json:"leases,omitempty"` // from now on a new leader reckons with leases; since version 4
 	// Since version 4: holders that may answer changes before they send them, from now on or no longer. A new leader waits
 	// until they have sent what they have.
-	Behind        []uint64 `protobuf:"fixed64,9,rep,packed,name=behind,proto3" json:"behind,omitempty"`
-	NotBehind     []uint64 `protobuf:"fixed64,10,rep,packed,name=not_behind,json=notBehind,proto3" json:"not_behind,omitempty"`
+	Behind    []uint64 `protobuf:"fixed64,9,rep,packed,name=behind,proto3" json:"behind,omitempty"`
+	NotBehind []uint64 `protobuf:"fixed64,10,rep,packed,name=not_behind,json=notBehind,proto3" json:"not_behind,omitempty"`
+	// Since version 7: the nodes of the chosen disks, or with AssessSpans of all disks, in the same order.
+	Disks         []uint64 `protobuf:"fixed64,11,rep,packed,name=disks,proto3" json:"disks,omitempty"`
+	Nodes         []uint64 `protobuf:"fixed64,12,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8019,7 +8602,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8032,7 +8615,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -8105,18 +8688,33 @@ func (x *ShardEntry) GetNotBehind() []uint64 {
 	return nil
 }
 
+func (x *ShardEntry) GetDisks() []uint64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *ShardEntry) GetNodes() []uint64 {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
 // Choice is what prepare chose for a span: a disk for each block.
 type Choice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Disks         []uint64               `protobuf:"fixed64,1,rep,packed,name=disks,proto3" json:"disks,omitempty"`
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Deliberate    bool                   `protobuf:"varint,3,opt,name=deliberate,proto3" json:"deliberate,omitempty"` // a directory's policy chose less parity than the default has. Since version 7
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8128,7 +8726,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8141,7 +8739,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -8156,6 +8754,13 @@ func (x *Choice) GetError() *Error {
 		return x.Error
 	}
 	return nil
+}
+
+func (x *Choice) GetDeliberate() bool {
+	if x != nil {
+		return x.Deliberate
+	}
+	return false
 }
 
 var File_wire_shard_proto protoreflect.FileDescriptor
@@ -8194,7 +8799,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xa9\x14\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xe0\x15\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -8235,7 +8840,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x0eusage_reported\x18) \x01(\v2\x18.eggs.wire.UsageReportedH\x00R\rusageReported\x12>\n" +
 	"\rrecount_usage\x18* \x01(\v2\x17.eggs.wire.RecountUsageH\x00R\frecountUsage\x125\n" +
 	"\n" +
-	"widen_span\x18+ \x01(\v2\x14.eggs.wire.WidenSpanH\x00R\twidenSpan\x12G\n" +
+	"widen_span\x18+ \x01(\v2\x14.eggs.wire.WidenSpanH\x00R\twidenSpan\x12;\n" +
+	"\frewrite_span\x18, \x01(\v2\x16.eggs.wire.RewriteSpanH\x00R\vrewriteSpan\x12;\n" +
+	"\fmark_damaged\x18- \x01(\v2\x16.eggs.wire.MarkDamagedH\x00R\vmarkDamaged\x12;\n" +
+	"\fassess_spans\x18. \x01(\v2\x16.eggs.wire.AssessSpansH\x00R\vassessSpans\x12G\n" +
 	"\x10create_directory\x180 \x01(\v2\x1a.eggs.wire.CreateDirectoryH\x00R\x0fcreateDirectory\x128\n" +
 	"\vcreate_edge\x181 \x01(\v2\x15.eggs.wire.CreateEdgeH\x00R\n" +
 	"createEdge\x122\n" +
@@ -8296,7 +8904,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x10\n" +
-	"\x03crc\x18\x05 \x01(\aR\x03crc\"\xb3\x03\n" +
+	"\x03crc\x18\x05 \x01(\aR\x03crc\"\xd2\x03\n" +
 	"\fInitiateSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
@@ -8318,7 +8926,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05apart\x18\x0f \x03(\x06R\x05apart\x12\x15\n" +
 	"\x06want_d\x18\x10 \x01(\rR\x05wantD\x12\x15\n" +
 	"\x06want_p\x18\x11 \x01(\rR\x05wantP\x12\x14\n" +
-	"\x05after\x18\x12 \x01(\x06R\x05after\"K\n" +
+	"\x05after\x18\x12 \x01(\x06R\x05after\x12\x1d\n" +
+	"\n" +
+	"by_default\x18\x13 \x01(\bR\tbyDefault\"K\n" +
 	"\rSpanInitiated\x12:\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"{\n" +
 	"\vCertifySpan\x12\x12\n" +
@@ -8468,7 +9078,22 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x18\n" +
 	"\ascratch\x18\x03 \x01(\x06R\ascratch\x12\x16\n" +
 	"\x06cookie\x18\x04 \x01(\fR\x06cookie\x12\x10\n" +
-	"\x03old\x18\x05 \x03(\x06R\x03old\"]\n" +
+	"\x03old\x18\x05 \x03(\x06R\x03old\"\x9c\x01\n" +
+	"\vRewriteSpan\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x18\n" +
+	"\ascratch\x18\x03 \x01(\x06R\ascratch\x12\x16\n" +
+	"\x06cookie\x18\x04 \x01(\fR\x06cookie\x12\x10\n" +
+	"\x03old\x18\x05 \x03(\x06R\x03old\x12\x1d\n" +
+	"\n" +
+	"by_default\x18\x06 \x01(\bR\tbyDefault\"k\n" +
+	"\vMarkDamaged\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x18\n" +
+	"\adamaged\x18\x03 \x03(\x06R\adamaged\x12\x16\n" +
+	"\x06intact\x18\x04 \x03(\x06R\x06intact\"#\n" +
+	"\vAssessSpans\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\rR\x05limit\"]\n" +
 	"\vReportUsage\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05child\x18\x02 \x01(\x06R\x05child\x12&\n" +
@@ -8541,7 +9166,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xf1\x06\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xe8\a\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -8566,9 +9191,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"list_usage\x18\x0e \x01(\v2\x14.eggs.wire.ListUsageH\x00R\tlistUsage\x128\n" +
 	"\vlist_narrow\x18\x0f \x01(\v2\x15.eggs.wire.ListNarrowH\x00R\n" +
 	"listNarrow\x12+\n" +
-	"\x06browse\x18\x10 \x01(\v2\x11.eggs.wire.BrowseH\x00R\x06browse\x12\x16\n" +
+	"\x06browse\x18\x10 \x01(\v2\x11.eggs.wire.BrowseH\x00R\x06browse\x12;\n" +
+	"\fcount_safety\x18\x12 \x01(\v2\x16.eggs.wire.CountSafetyH\x00R\vcountSafety\x128\n" +
+	"\vlist_unsafe\x18\x13 \x01(\v2\x15.eggs.wire.ListUnsafeH\x00R\n" +
+	"listUnsafe\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holderB\a\n" +
-	"\x05query\"\xb0\x06\n" +
+	"\x05query\"\xa1\a\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -8590,7 +9218,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"list_usage\x18\x0e \x01(\v2\x16.eggs.wire.ChangedDirsH\x00R\tlistUsage\x129\n" +
 	"\vlist_narrow\x18\x0f \x01(\v2\x16.eggs.wire.NarrowSpansH\x00R\n" +
 	"listNarrow\x12,\n" +
-	"\x06browse\x18\x10 \x01(\v2\x12.eggs.wire.BrowsedH\x00R\x06browseB\b\n" +
+	"\x06browse\x18\x10 \x01(\v2\x12.eggs.wire.BrowsedH\x00R\x06browse\x12:\n" +
+	"\fcount_safety\x18\x12 \x01(\v2\x15.eggs.wire.SafetyPageH\x00R\vcountSafety\x123\n" +
+	"\vlist_unsafe\x18\x13 \x01(\v2\x10.eggs.wire.FilesH\x00R\n" +
+	"listUnsafeB\b\n" +
 	"\x06answer\">\n" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -8736,7 +9367,29 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vNarrowSpans\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x18\n" +
 	"\aoffsets\x18\x02 \x03(\x04R\aoffsets\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\bR\x03end\"\v\n" +
+	"\x03end\x18\x03 \x01(\bR\x03end\"a\n" +
+	"\vCountSafety\x12\x12\n" +
+	"\x04down\x18\x01 \x03(\x06R\x04down\x12\x12\n" +
+	"\x04gone\x18\x02 \x03(\x06R\x04gone\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x06R\x05after\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x95\x01\n" +
+	"\n" +
+	"SafetyPage\x12)\n" +
+	"\x06safety\x18\x01 \x01(\v2\x11.eggs.wire.SafetyR\x06safety\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
+	"\x04next\x18\x03 \x01(\x06R\x04next\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x04 \x03(\x06R\n" +
+	"unreadable\x12\x16\n" +
+	"\x06assess\x18\x05 \x01(\bR\x06assess\"\x8e\x01\n" +
+	"\n" +
+	"ListUnsafe\x121\n" +
+	"\x05class\x18\x01 \x01(\x0e2\x1b.eggs.wire.ListUnsafe.ClassR\x05class\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x06R\x05after\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"!\n" +
+	"\x05Class\x12\v\n" +
+	"\aDAMAGED\x10\x00\x12\v\n" +
+	"\aCROWDED\x10\x01\"\v\n" +
 	"\tShardStat\"\xa6\x02\n" +
 	"\x0fShardStatAnswer\x12 \n" +
 	"\vdirectories\x18\x01 \x01(\x04R\vdirectories\x12\x14\n" +
@@ -8759,7 +9412,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\"2\n" +
 	"\x06Faults\x12(\n" +
-	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\"\xb3\x02\n" +
+	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\"\xdf\x02\n" +
 	"\n" +
 	"ShardEntry\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x121\n" +
@@ -8773,10 +9426,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06behind\x18\t \x03(\x06R\x06behind\x12\x1d\n" +
 	"\n" +
 	"not_behind\x18\n" +
-	" \x03(\x06R\tnotBehind\"F\n" +
+	" \x03(\x06R\tnotBehind\x12\x14\n" +
+	"\x05disks\x18\v \x03(\x06R\x05disks\x12\x14\n" +
+	"\x05nodes\x18\f \x03(\x06R\x05nodes\"f\n" +
 	"\x06Choice\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\x06R\x05disks\x12&\n" +
-	"\x05error\x18\x02 \x01(\v2\x10.eggs.wire.ErrorR\x05errorB\rZ\veggsfs/wireb\x06proto3"
+	"\x05error\x18\x02 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x1e\n" +
+	"\n" +
+	"deliberate\x18\x03 \x01(\bR\n" +
+	"deliberateB\rZ\veggsfs/wireb\x06proto3"
 
 var (
 	file_wire_shard_proto_rawDescOnce sync.Once
@@ -8790,245 +9448,263 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 	return file_wire_shard_proto_rawDescData
 }
 
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
+var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
 var file_wire_shard_proto_goTypes = []any{
-	(*ShardRequest)(nil),       // 0: eggs.wire.ShardRequest
-	(*Fence)(nil),              // 1: eggs.wire.Fence
-	(*ShardReply)(nil),         // 2: eggs.wire.ShardReply
-	(*Lease)(nil),              // 3: eggs.wire.Lease
-	(*Verb)(nil),               // 4: eggs.wire.Verb
-	(*Result)(nil),             // 5: eggs.wire.Result
-	(*Empty)(nil),              // 6: eggs.wire.Empty
-	(*OpenSession)(nil),        // 7: eggs.wire.OpenSession
-	(*SessionOpened)(nil),      // 8: eggs.wire.SessionOpened
-	(*LeaseIds)(nil),           // 9: eggs.wire.LeaseIds
-	(*IdsLeased)(nil),          // 10: eggs.wire.IdsLeased
-	(*Construct)(nil),          // 11: eggs.wire.Construct
-	(*Constructed)(nil),        // 12: eggs.wire.Constructed
-	(*AddInline)(nil),          // 13: eggs.wire.AddInline
-	(*InitiateSpan)(nil),       // 14: eggs.wire.InitiateSpan
-	(*SpanInitiated)(nil),      // 15: eggs.wire.SpanInitiated
-	(*CertifySpan)(nil),        // 16: eggs.wire.CertifySpan
-	(*AdoptSpan)(nil),          // 17: eggs.wire.AdoptSpan
-	(*JoinFile)(nil),           // 18: eggs.wire.JoinFile
-	(*OrderNames)(nil),         // 19: eggs.wire.OrderNames
-	(*NamesOrdered)(nil),       // 20: eggs.wire.NamesOrdered
-	(*LinkFile)(nil),           // 21: eggs.wire.LinkFile
-	(*Linked)(nil),             // 22: eggs.wire.Linked
-	(*Reserve)(nil),            // 23: eggs.wire.Reserve
-	(*Release)(nil),            // 24: eggs.wire.Release
-	(*Scrap)(nil),              // 25: eggs.wire.Scrap
-	(*SetAttr)(nil),            // 26: eggs.wire.SetAttr
-	(*SetXattr)(nil),           // 27: eggs.wire.SetXattr
-	(*SetPolicy)(nil),          // 28: eggs.wire.SetPolicy
-	(*Symlink)(nil),            // 29: eggs.wire.Symlink
-	(*SymlinkMade)(nil),        // 30: eggs.wire.SymlinkMade
-	(*Unlink)(nil),             // 31: eggs.wire.Unlink
-	(*Unlinked)(nil),           // 32: eggs.wire.Unlinked
-	(*Rename)(nil),             // 33: eggs.wire.Rename
-	(*Undelete)(nil),           // 34: eggs.wire.Undelete
-	(*RemoveSnapshotEdge)(nil), // 35: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 36: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 37: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 38: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 39: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 40: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 41: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 42: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 43: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 44: eggs.wire.WidenSpan
-	(*ReportUsage)(nil),        // 45: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 46: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 47: eggs.wire.RecountUsage
-	(*CreateDirectory)(nil),    // 48: eggs.wire.CreateDirectory
-	(*UncreateDirectory)(nil),  // 49: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 50: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 51: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 52: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 53: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 54: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 55: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 56: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 57: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 58: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 59: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 60: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 61: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 62: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 63: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 64: eggs.wire.Lookup
-	(*Entry)(nil),              // 65: eggs.wire.Entry
-	(*Stat)(nil),               // 66: eggs.wire.Stat
-	(*Attrs)(nil),              // 67: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 68: eggs.wire.ReadDir
-	(*Entries)(nil),            // 69: eggs.wire.Entries
-	(*Browse)(nil),             // 70: eggs.wire.Browse
-	(*Browsed)(nil),            // 71: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 72: eggs.wire.GetSpans
-	(*Spans)(nil),              // 73: eggs.wire.Spans
-	(*ListTransient)(nil),      // 74: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 75: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 76: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 77: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 78: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 79: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 80: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 81: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 82: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 83: eggs.wire.DiskFiles
-	(*ListFiles)(nil),          // 84: eggs.wire.ListFiles
-	(*Files)(nil),              // 85: eggs.wire.Files
-	(*BadBlock)(nil),           // 86: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 87: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 88: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 89: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 90: eggs.wire.ChangedDirs
-	(*ListNarrow)(nil),         // 91: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 92: eggs.wire.NarrowSpans
-	(*ShardStat)(nil),          // 93: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 94: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 95: eggs.wire.CheckShard
-	(*Fault)(nil),              // 96: eggs.wire.Fault
-	(*Faults)(nil),             // 97: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 98: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 99: eggs.wire.Choice
-	(*Error)(nil),              // 100: eggs.wire.Error
-	(*Attr)(nil),               // 101: eggs.wire.Attr
-	(*Certificate)(nil),        // 102: eggs.wire.Certificate
-	(*Proof)(nil),              // 103: eggs.wire.Proof
-	(*Policies)(nil),           // 104: eggs.wire.Policies
-	(*Usage)(nil),              // 105: eggs.wire.Usage
-	(*Span)(nil),               // 106: eggs.wire.Span
+	(ListUnsafe_Class)(0),      // 0: eggs.wire.ListUnsafe.Class
+	(*ShardRequest)(nil),       // 1: eggs.wire.ShardRequest
+	(*Fence)(nil),              // 2: eggs.wire.Fence
+	(*ShardReply)(nil),         // 3: eggs.wire.ShardReply
+	(*Lease)(nil),              // 4: eggs.wire.Lease
+	(*Verb)(nil),               // 5: eggs.wire.Verb
+	(*Result)(nil),             // 6: eggs.wire.Result
+	(*Empty)(nil),              // 7: eggs.wire.Empty
+	(*OpenSession)(nil),        // 8: eggs.wire.OpenSession
+	(*SessionOpened)(nil),      // 9: eggs.wire.SessionOpened
+	(*LeaseIds)(nil),           // 10: eggs.wire.LeaseIds
+	(*IdsLeased)(nil),          // 11: eggs.wire.IdsLeased
+	(*Construct)(nil),          // 12: eggs.wire.Construct
+	(*Constructed)(nil),        // 13: eggs.wire.Constructed
+	(*AddInline)(nil),          // 14: eggs.wire.AddInline
+	(*InitiateSpan)(nil),       // 15: eggs.wire.InitiateSpan
+	(*SpanInitiated)(nil),      // 16: eggs.wire.SpanInitiated
+	(*CertifySpan)(nil),        // 17: eggs.wire.CertifySpan
+	(*AdoptSpan)(nil),          // 18: eggs.wire.AdoptSpan
+	(*JoinFile)(nil),           // 19: eggs.wire.JoinFile
+	(*OrderNames)(nil),         // 20: eggs.wire.OrderNames
+	(*NamesOrdered)(nil),       // 21: eggs.wire.NamesOrdered
+	(*LinkFile)(nil),           // 22: eggs.wire.LinkFile
+	(*Linked)(nil),             // 23: eggs.wire.Linked
+	(*Reserve)(nil),            // 24: eggs.wire.Reserve
+	(*Release)(nil),            // 25: eggs.wire.Release
+	(*Scrap)(nil),              // 26: eggs.wire.Scrap
+	(*SetAttr)(nil),            // 27: eggs.wire.SetAttr
+	(*SetXattr)(nil),           // 28: eggs.wire.SetXattr
+	(*SetPolicy)(nil),          // 29: eggs.wire.SetPolicy
+	(*Symlink)(nil),            // 30: eggs.wire.Symlink
+	(*SymlinkMade)(nil),        // 31: eggs.wire.SymlinkMade
+	(*Unlink)(nil),             // 32: eggs.wire.Unlink
+	(*Unlinked)(nil),           // 33: eggs.wire.Unlinked
+	(*Rename)(nil),             // 34: eggs.wire.Rename
+	(*Undelete)(nil),           // 35: eggs.wire.Undelete
+	(*RemoveSnapshotEdge)(nil), // 36: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 37: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 38: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 39: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 40: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 41: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 42: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 43: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 44: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 45: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 46: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 47: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 48: eggs.wire.AssessSpans
+	(*ReportUsage)(nil),        // 49: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 50: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 51: eggs.wire.RecountUsage
+	(*CreateDirectory)(nil),    // 52: eggs.wire.CreateDirectory
+	(*UncreateDirectory)(nil),  // 53: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 54: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 55: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 56: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 57: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 58: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 59: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 60: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 61: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 62: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 63: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 64: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 65: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 66: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 67: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 68: eggs.wire.Lookup
+	(*Entry)(nil),              // 69: eggs.wire.Entry
+	(*Stat)(nil),               // 70: eggs.wire.Stat
+	(*Attrs)(nil),              // 71: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 72: eggs.wire.ReadDir
+	(*Entries)(nil),            // 73: eggs.wire.Entries
+	(*Browse)(nil),             // 74: eggs.wire.Browse
+	(*Browsed)(nil),            // 75: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 76: eggs.wire.GetSpans
+	(*Spans)(nil),              // 77: eggs.wire.Spans
+	(*ListTransient)(nil),      // 78: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 79: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 80: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 81: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 82: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 83: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 84: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 85: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 86: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 87: eggs.wire.DiskFiles
+	(*ListFiles)(nil),          // 88: eggs.wire.ListFiles
+	(*Files)(nil),              // 89: eggs.wire.Files
+	(*BadBlock)(nil),           // 90: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 91: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 92: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 93: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 94: eggs.wire.ChangedDirs
+	(*ListNarrow)(nil),         // 95: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 96: eggs.wire.NarrowSpans
+	(*CountSafety)(nil),        // 97: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 98: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 99: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 100: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 101: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 102: eggs.wire.CheckShard
+	(*Fault)(nil),              // 103: eggs.wire.Fault
+	(*Faults)(nil),             // 104: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 105: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 106: eggs.wire.Choice
+	(*Error)(nil),              // 107: eggs.wire.Error
+	(*Attr)(nil),               // 108: eggs.wire.Attr
+	(*Certificate)(nil),        // 109: eggs.wire.Certificate
+	(*Proof)(nil),              // 110: eggs.wire.Proof
+	(*Policies)(nil),           // 111: eggs.wire.Policies
+	(*Usage)(nil),              // 112: eggs.wire.Usage
+	(*Span)(nil),               // 113: eggs.wire.Span
+	(*Safety)(nil),             // 114: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
-	1,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
-	4,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
-	0,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	100, // 3: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
-	5,   // 4: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
-	2,   // 5: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
-	3,   // 6: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	101, // 7: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	65,  // 8: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
-	7,   // 9: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
-	9,   // 10: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
-	11,  // 11: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
-	13,  // 12: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
-	14,  // 13: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
-	16,  // 14: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
-	21,  // 15: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	23,  // 16: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	24,  // 17: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	25,  // 18: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	26,  // 19: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	29,  // 20: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	31,  // 21: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	33,  // 22: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	28,  // 23: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	27,  // 24: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	34,  // 25: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
-	17,  // 26: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
-	18,  // 27: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
-	19,  // 28: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	35,  // 29: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	36,  // 30: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	38,  // 31: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	39,  // 32: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	40,  // 33: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	43,  // 34: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	41,  // 35: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	42,  // 36: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	45,  // 37: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	46,  // 38: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	47,  // 39: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	44,  // 40: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	48,  // 41: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	50,  // 42: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	52,  // 43: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	53,  // 44: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	54,  // 45: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	56,  // 46: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	60,  // 47: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	61,  // 48: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	49,  // 49: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	57,  // 50: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	58,  // 51: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	59,  // 52: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	8,   // 53: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	10,  // 54: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	12,  // 55: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	15,  // 56: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	22,  // 57: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	32,  // 58: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	30,  // 59: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	20,  // 60: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	37,  // 61: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	51,  // 62: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	55,  // 63: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	6,   // 64: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	102, // 65: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	103, // 66: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	104, // 67: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	102, // 68: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	103, // 69: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	105, // 70: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	105, // 71: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	105, // 72: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	105, // 73: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	64,  // 74: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	66,  // 75: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	68,  // 76: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	72,  // 77: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	74,  // 78: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	77,  // 79: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	80,  // 80: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	82,  // 81: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	93,  // 82: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	95,  // 83: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	84,  // 84: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	87,  // 85: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	88,  // 86: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	91,  // 87: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	70,  // 88: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	100, // 89: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	65,  // 90: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	67,  // 91: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	69,  // 92: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	73,  // 93: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	76,  // 94: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	79,  // 95: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	81,  // 96: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	83,  // 97: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	94,  // 98: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	97,  // 99: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	85,  // 100: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	90,  // 101: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	92,  // 102: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	71,  // 103: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	101, // 104: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	101, // 105: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	65,  // 106: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	101, // 107: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	65,  // 108: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	3,   // 109: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	106, // 110: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	102, // 111: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	75,  // 112: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	78,  // 113: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	101, // 114: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	101, // 115: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	86,  // 116: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	105, // 117: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	89,  // 118: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	96,  // 119: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	0,   // 120: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	99,  // 121: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	100, // 122: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	123, // [123:123] is the sub-list for method output_type
-	123, // [123:123] is the sub-list for method input_type
-	123, // [123:123] is the sub-list for extension type_name
-	123, // [123:123] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	2,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
+	5,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
+	1,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
+	107, // 3: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	6,   // 4: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
+	3,   // 5: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
+	4,   // 6: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
+	108, // 7: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	69,  // 8: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	8,   // 9: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
+	10,  // 10: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
+	12,  // 11: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
+	14,  // 12: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
+	15,  // 13: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
+	17,  // 14: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
+	22,  // 15: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
+	24,  // 16: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	25,  // 17: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	26,  // 18: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	27,  // 19: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	30,  // 20: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	32,  // 21: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	34,  // 22: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	29,  // 23: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	28,  // 24: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	35,  // 25: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	18,  // 26: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
+	19,  // 27: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
+	20,  // 28: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
+	36,  // 29: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	37,  // 30: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	39,  // 31: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	40,  // 32: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	41,  // 33: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	44,  // 34: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	42,  // 35: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	43,  // 36: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	49,  // 37: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	50,  // 38: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	51,  // 39: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	45,  // 40: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	46,  // 41: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	47,  // 42: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	48,  // 43: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	52,  // 44: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	54,  // 45: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	56,  // 46: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	57,  // 47: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	58,  // 48: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	60,  // 49: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	64,  // 50: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	65,  // 51: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	53,  // 52: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	61,  // 53: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	62,  // 54: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	63,  // 55: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	9,   // 56: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	11,  // 57: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	13,  // 58: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	16,  // 59: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	23,  // 60: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	33,  // 61: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	31,  // 62: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	21,  // 63: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	38,  // 64: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	55,  // 65: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	59,  // 66: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	7,   // 67: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	109, // 68: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	110, // 69: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	111, // 70: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	109, // 71: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	110, // 72: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	112, // 73: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	112, // 74: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	112, // 75: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	112, // 76: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	68,  // 77: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	70,  // 78: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	72,  // 79: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	76,  // 80: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	78,  // 81: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	81,  // 82: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	84,  // 83: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	86,  // 84: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	100, // 85: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	102, // 86: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	88,  // 87: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	91,  // 88: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	92,  // 89: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	95,  // 90: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	74,  // 91: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	97,  // 92: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	99,  // 93: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	107, // 94: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	69,  // 95: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	71,  // 96: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	73,  // 97: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	77,  // 98: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	80,  // 99: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	83,  // 100: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	85,  // 101: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	87,  // 102: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	101, // 103: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	104, // 104: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	89,  // 105: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	94,  // 106: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	96,  // 107: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	75,  // 108: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	98,  // 109: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	89,  // 110: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	108, // 111: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	108, // 112: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	69,  // 113: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	108, // 114: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	69,  // 115: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	4,   // 116: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	113, // 117: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	109, // 118: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	79,  // 119: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	82,  // 120: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	108, // 121: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	108, // 122: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	90,  // 123: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	112, // 124: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	93,  // 125: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	114, // 126: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	0,   // 127: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	103, // 128: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	1,   // 129: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	106, // 130: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	107, // 131: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	132, // [132:132] is the sub-list for method output_type
+	132, // [132:132] is the sub-list for method input_type
+	132, // [132:132] is the sub-list for extension type_name
+	132, // [132:132] is the sub-list for extension extendee
+	0,   // [0:132] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -9070,6 +9746,9 @@ func file_wire_shard_proto_init() {
 		(*Verb_UsageReported)(nil),
 		(*Verb_RecountUsage)(nil),
 		(*Verb_WidenSpan)(nil),
+		(*Verb_RewriteSpan)(nil),
+		(*Verb_MarkDamaged)(nil),
+		(*Verb_AssessSpans)(nil),
 		(*Verb_CreateDirectory)(nil),
 		(*Verb_CreateEdge)(nil),
 		(*Verb_LockEdge)(nil),
@@ -9097,7 +9776,7 @@ func file_wire_shard_proto_init() {
 		(*Result_OwnerRemoved)(nil),
 		(*Result_Empty)(nil),
 	}
-	file_wire_shard_proto_msgTypes[62].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[65].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -9113,8 +9792,10 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListUsage)(nil),
 		(*ShardQuery_ListNarrow)(nil),
 		(*ShardQuery_Browse)(nil),
+		(*ShardQuery_CountSafety)(nil),
+		(*ShardQuery_ListUnsafe)(nil),
 	}
-	file_wire_shard_proto_msgTypes[63].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[66].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -9129,19 +9810,22 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_ListUsage)(nil),
 		(*ShardAnswer_ListNarrow)(nil),
 		(*ShardAnswer_Browse)(nil),
+		(*ShardAnswer_CountSafety)(nil),
+		(*ShardAnswer_ListUnsafe)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   100,
+			NumEnums:      1,
+			NumMessages:   106,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_wire_shard_proto_goTypes,
 		DependencyIndexes: file_wire_shard_proto_depIdxs,
+		EnumInfos:         file_wire_shard_proto_enumTypes,
 		MessageInfos:      file_wire_shard_proto_msgTypes,
 	}.Build()
 	File_wire_shard_proto = out.File
