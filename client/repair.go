@@ -35,6 +35,15 @@ type BlockSpan struct {
 // BlockSize is the bytes of each block.
 func (b *BlockSpan) BlockSize() int64 { return int64(b.span.layout.BlockSize()) }
 
+// BlockIDs returns the ids of the span's blocks, in order.
+func (b *BlockSpan) BlockIDs() []uint64 {
+	ids := make([]uint64, len(b.Blocks))
+	for i, block := range b.Blocks {
+		ids[i] = block.Block
+	}
+	return ids
+}
+
 // BlockSpans lists spans of a file from offset on, without inline ones. next is where to go on, 0 at the end. Kind
 // NotExist when the file is gone, Permission while it is under construction or being destroyed.
 func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) (
@@ -230,6 +239,8 @@ type blockMove struct {
 	cells [][][]byte         // of each new block: its bytes
 	// swap makes the verb that gives the blocks of the scratch file to the span.
 	swap func(scratch uint64, cookie []byte) *wire.Verb
+	// accept may refuse the disks that were chosen, before anything is written to them. It may be nil.
+	accept func([]*wire.Certificate) error
 
 	file   uint64 // the scratch file; 0: not made yet
 	cookie []byte
@@ -258,6 +269,11 @@ func (m *blockMove) write(ctx context.Context) ([]*wire.Proof, error) {
 	for try := 0; ; try++ {
 		if err := m.initiate(ctx); err != nil {
 			return nil, err
+		}
+		if m.accept != nil {
+			if err := m.accept(m.certs); err != nil {
+				return nil, err
+			}
 		}
 		proofs, failures := m.put(ctx)
 		if failures.err == nil {

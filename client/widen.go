@@ -37,6 +37,18 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 	if err != nil {
 		return err
 	}
+	return c.reencode(ctx, b, l, func(m *blockMove) {
+		m.swap = func(scratch uint64, cookie []byte) *wire.Verb {
+			return &wire.Verb{Verb: &wire.Verb_WidenSpan{WidenSpan: &wire.WidenSpan{
+				File: uint64(b.File), Offset: uint64(b.Offset), Scratch: scratch, Cookie: cookie, Old: b.BlockIDs(),
+			}}}
+		}
+	})
+}
+
+// reencode reads a span and writes it to a scratch file in another layout. setup completes the move with the verb that
+// exchanges the blocks.
+func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, setup func(*blockMove)) error {
 	buf := erasure.NewBuffer(int(l.Padded()))
 	defer buf.Release()
 	data := buf.Bytes[:b.Size]
@@ -53,13 +65,7 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 		Stripes: uint32(l.Stripes), CellSize: l.CellSize, Class: b.span.class,
 		BlockCrcs: enc.BlockCRCs, StripeCrcs: enc.StripeCRCs,
 	}}
-	m.swap = func(scratch uint64, cookie []byte) *wire.Verb {
-		v := &wire.WidenSpan{File: uint64(b.File), Offset: uint64(b.Offset), Scratch: scratch, Cookie: cookie}
-		for _, old := range b.Blocks {
-			v.Old = append(v.Old, old.Block)
-		}
-		return &wire.Verb{Verb: &wire.Verb_WidenSpan{WidenSpan: v}}
-	}
+	setup(m)
 	return m.run(ctx)
 }
 
@@ -78,7 +84,7 @@ func (c *Client) readSpanWhole(ctx context.Context, b *BlockSpan, data []byte) e
 		copy(data[e.Span:], rec.Blocks[e.Block][e.Offset:][:e.Length])
 	}
 	if crc := erasure.CRC(data); crc != b.span.crc {
-		return eggs.E("client.Widen", eggs.Corrupt, fmt.Sprintf(
+		return eggs.E("client.ReadSpan", eggs.Corrupt, fmt.Sprintf(
 			"span at %d: checksum %08x, wanted %08x", b.Offset, crc, b.span.crc))
 	}
 	return nil

@@ -112,23 +112,28 @@ func (w *writer) fullBuffer() int {
 }
 
 // class is the policy's choice for a span of size bytes.
-func (w *writer) class(size int64) eggs.SpanClass {
-	for _, k := range w.policy.Span {
+func (w *writer) class(size int64) eggs.SpanClass { return spanClass(w.policy, size) }
+
+func (w *writer) cell() uint32 { return cellSize(w.policy) }
+
+// spanClass returns the class of a span of size bytes. One that is larger than the policy's spans has the last class.
+func spanClass(p eggs.Policies, size int64) eggs.SpanClass {
+	for _, k := range p.Span {
 		if size <= k.MaxSize {
 			return k
 		}
 	}
-	if n := len(w.policy.Span); n > 0 {
-		return w.policy.Span[n-1]
+	if n := len(p.Span); n > 0 {
+		return p.Span[n-1]
 	}
 	return eggs.SpanClass{MaxSize: size, Parity: eggs.Parity{D: 1}}
 }
 
-func (w *writer) cell() uint32 {
-	if w.policy.Stripe.CellSize == 0 {
+func cellSize(p eggs.Policies) uint32 {
+	if p.Stripe.CellSize == 0 {
 		return 1 << 20
 	}
-	return w.policy.Stripe.CellSize
+	return p.Stripe.CellSize
 }
 
 // inline reports whether a last span of n bytes lives in the shard.
