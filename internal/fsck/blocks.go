@@ -68,12 +68,13 @@ type disks struct {
 // disk lists the blocks of one disk in the order of shards.
 type disk struct {
 	id      uint64
-	retired bool // its blocks count as lost, and are not looked for
+	retired bool // blocks that it lacks are no fault as long as parity replaces them
+	served  bool // a node that is alive serves it
 	err     error
 	listed  []*wire.BlockInfo // not compared yet
 	last    eggs.BlockID
 	ended   bool
-	skipped int // blocks that should be there, and could not be looked for
+	skipped int // blocks that should be there, if it is retired or can't be listed
 }
 
 func (k *check) openDisks() *disks {
@@ -84,7 +85,13 @@ func (k *check) openDisks() *disks {
 	for _, f := range k.facts.GetDisks() {
 		d.by[f.Id] = &disk{id: f.Id, retired: f.Retired}
 	}
-	for _, r := range k.c.Routes().GetDisks() {
+	routes := k.c.Routes()
+	for _, r := range routes.GetDisks() {
+		if disk := d.by[r.Id]; disk != nil && slices.ContainsFunc(routes.Nodes, func(n *wire.RouteNode) bool {
+			return n.Id == r.Node && n.Alive
+		}) {
+			disk.served = true
+		}
 		d.domains[r.Id] = r.Domain
 		if r.Writable {
 			d.room[r.Domain]++
@@ -95,7 +102,7 @@ func (k *check) openDisks() *disks {
 
 // upTo returns the blocks of a shard, by id. It has to be called for one shard after another, in order.
 func (d *disk) upTo(ctx context.Context, c *client.Client, s eggs.ShardID) (mine []*wire.BlockInfo) {
-	for d.err == nil && !d.retired {
+	for d.err == nil && (d.served || !d.retired) {
 		n := 0
 		for n < len(d.listed) && eggs.BlockID(d.listed[n].Id).Shard() <= s {
 			if eggs.BlockID(d.listed[n].Id).Shard() == s {
@@ -152,8 +159,9 @@ func (d *disks) compare(ctx context.Context, s eggs.ShardID, h *shardBlocks) err
 		mine := ofDisk(h.blocks, id)
 		if disk.retired || disk.err != nil {
 			disk.skipped += len(mine)
-			if disk.retired { // no fault as long as parity replaces them
-				missing = append(missing, finished(mine, h)...)
+			if disk.retired { // its other blocks are not leaked: nobody erases on a retired disk
+				lost, _ := match(mine, lists[id], h)
+				missing = append(missing, lost...)
 			}
 			continue
 		}
@@ -333,7 +341,8 @@ func (d *disks) finish(ctx context.Context) error {
 		}
 	}
 	if d.leaving > 0 {
-		d.k.note("%d blocks are on retired disks; the nodes make them anew elsewhere", d.leaving)
+		d.k.note("%d blocks are on retired disks; keep these disks until the nodes have rebuilt them elsewhere",
+			d.leaving)
 	}
 	if d.unbalanced > 0 {
 		d.k.note("%d spans crowd a failure domain; the nodes spread them", d.unbalanced)

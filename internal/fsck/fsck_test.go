@@ -341,7 +341,8 @@ func TestUnreachable(t *testing.T) {
 }
 
 // TestRetired: blocks on retired disks are made anew, so they are no fault; but not when a span has lost
-// more of them than its parity makes up for, which must never pass as clean.
+// more of them than its parity makes up for, which must never pass as clean. Blocks of retired disks that
+// are still served can be read, and were reported as lost content.
 func TestRetired(t *testing.T) {
 	w := start(t)
 	facts, err := w.c.QueryCDC(w.ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
@@ -353,8 +354,16 @@ func TestRetired(t *testing.T) {
 		}}})
 		w.must(err)
 	}
+	if got := faults(w.check(false)); len(got) != 0 {
+		t.Errorf("all disks are retired, and served: %v", got)
+	}
+	disks, err := filepath.Glob(filepath.Join(w.data, "blocks", "*", "blocks"))
+	w.must(err)
+	for _, d := range disks {
+		w.must(os.RemoveAll(d))
+	}
 	if got := faults(w.check(false)); len(got) != 1 || !strings.HasSuffix(got[0], "content lost") {
-		t.Errorf("all disks are retired: %v", got)
+		t.Errorf("all disks are retired, and their blocks are gone: %v", got)
 	}
 }
 
