@@ -169,8 +169,8 @@ type Policies struct {
 }
 
 // DefaultPolicies returns the policies of a cluster whose root has none, by the number of its failure domains and
-// disks. One node uses different disks. With three domains or more, the loss of one loses nothing. With 14, large
-// spans are (10,4).
+// disks. One node uses different disks. With 14 domains, large spans are (10,4). DefaultSpans also takes into
+// account how the disks are distributed, and is what clusters use.
 func DefaultPolicies(domains, disks int) Policies {
 	p := Policies{
 		Snapshot: SnapshotPolicy{KeepFor: 24 * time.Hour},

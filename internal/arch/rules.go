@@ -42,10 +42,11 @@ var Rules = []Rule{
 		[]string{"eggs", "wire", "internal/raftlog", "internal/statestore"},
 		"a group does not know what it replicates",
 	},
+	{"internal/safety", []string{"eggs", "wire"}, "definitions and counts; it stores and repairs nothing"},
 	{"gossip", []string{"eggs", "wire"}, "spreads hints; it owns no fact"},
 	{
 		"raftshard",
-		[]string{"eggs", "wire", "internal/statestore", "internal/auth", "internal/lease"},
+		[]string{"eggs", "wire", "internal/statestore", "internal/auth", "internal/lease", "internal/safety"},
 		"knows no other shard",
 	},
 	{
@@ -60,7 +61,7 @@ var Rules = []Rule{
 	},
 	{
 		"client",
-		[]string{"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease"},
+		[]string{"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety"},
 		"knows no code of the servers",
 	},
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},
@@ -74,7 +75,7 @@ var Rules = []Rule{
 	},
 	{
 		"internal/repair",
-		[]string{"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff"},
+		[]string{"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety"},
 		"an ordinary user, no back door",
 	},
 	{"internal/usage", []string{"eggs", "wire", "client"}, "an ordinary user, no back door"},
@@ -85,7 +86,7 @@ var Rules = []Rule{
 	{"internal/metrics/alerts", []string{"internal/metrics", "eggs"}, "what Prometheus and Grafana make of metrics"},
 	{
 		"internal/web",
-		[]string{"eggs", "wire", "client", "internal/metrics/..."},
+		[]string{"eggs", "wire", "client", "internal/metrics/...", "internal/safety"},
 		"an ordinary client of the cluster",
 	},
 	{".", []string{"eggs", "client"}, "what programs import: the client by names of io/fs"},
@@ -104,6 +105,7 @@ var Rules = []Rule{
 		"cmd/eggs",
 		[]string{
 			".", "client", "internal/gc", "internal/repair", "internal/clusterfacts", "internal/fsck",
+			"internal/safety",
 			"internal/backup", "internal/procs", "internal/mountctl", "internal/metrics", "eggs", "wire",
 		},
 		"one file a verb",

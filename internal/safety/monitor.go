@@ -1,0 +1,140 @@
+package safety
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// Limits of counting.
+const (
+	monitorEvery = 2 * time.Second // between passes over the shards
+	quickSpans   = 16              // spans of each shard that Report examines: all 256 take about 50 ms
+	pageSpans    = 2000            // spans that the background pass examines at a time: about 20 ms
+	restFactor   = 4               // after a page it rests so many times as long, so it takes a fifth of a core
+)
+
+// Shards are the shards that one node leads.
+type Shards interface {
+	// CountSafety answers from this node's replica. It returns nil if the node does not lead the shard.
+	CountSafety(eggs.ShardID, *wire.CountSafety) *wire.SafetyPage
+	// AssessSpans sends that verb to a shard once.
+	AssessSpans(context.Context, eggs.ShardID) error
+	// Topology returns the disks as the node sees them now.
+	Topology() Topology
+}
+
+// Monitor counts the unsafe files of the shards that a node leads. A shard with few affected files is counted on
+// request, so its numbers are current. The others are counted in the background. It is safe for concurrent use.
+type Monitor struct {
+	shards Shards
+	log    *slog.Logger
+
+	mu     sync.Mutex
+	counts [eggs.Shards]*shardCount // of shards that are too large to count on request
+}
+
+// shardCount is the result of a background pass.
+type shardCount struct {
+	safety   *wire.Safety
+	topology Topology
+}
+
+// NewMonitor returns a monitor. Run starts its background work.
+func NewMonitor(shards Shards, log *slog.Logger) *Monitor { return &Monitor{shards: shards, log: log} }
+
+// Report sums the counts of the shards that the node leads.
+func (m *Monitor) Report() *wire.Safety {
+	sum, topology := &wire.Safety{}, m.shards.Topology()
+	q := topology.Query(quickSpans)
+	for id := range eggs.Shards {
+		page := m.shards.CountSafety(eggs.ShardID(id), q)
+		if page == nil {
+			continue
+		}
+		if !page.End {
+			m.mu.Lock()
+			last := m.counts[id]
+			m.mu.Unlock()
+			if last != nil && last.topology.sameMissing(topology) {
+				raise(page.Safety, last.safety)
+			} else {
+				page.Safety.Incomplete = 1
+			}
+		}
+		Add(sum, page.Safety)
+	}
+	return sum
+}
+
+// Run makes passes until ctx ends.
+func (m *Monitor) Run(ctx context.Context) {
+	for sleep(ctx, monitorEvery) {
+		m.Pass(ctx)
+	}
+}
+
+// Pass has each shard classify the spans that need it, and counts those that Report can't count at once.
+func (m *Monitor) Pass(ctx context.Context) {
+	for i := 0; i < eggs.Shards && ctx.Err() == nil; i++ {
+		id := eggs.ShardID(i)
+		topology := m.shards.Topology()
+		q := topology.Query(quickSpans)
+		page := m.shards.CountSafety(id, q)
+		for page.GetAssess() {
+			began := time.Now()
+			if err := m.shards.AssessSpans(ctx, id); err != nil {
+				m.log.Debug("spans were not classified", "shard", id, "err", err)
+				break
+			}
+			if page = m.shards.CountSafety(id, q); page.GetAssess() && !rest(ctx, began) {
+				return
+			}
+		}
+		var count *shardCount
+		if page != nil && !page.End {
+			count = m.countAll(ctx, id, topology)
+		}
+		m.mu.Lock()
+		m.counts[id] = count
+		m.mu.Unlock()
+	}
+}
+
+// countAll sums all pages of a shard. It returns nil if the leadership or the missing disks change meanwhile.
+func (m *Monitor) countAll(ctx context.Context, id eggs.ShardID, topology Topology) *shardCount {
+	sum := &wire.Safety{}
+	for q := topology.Query(pageSpans); ; {
+		began := time.Now()
+		page := m.shards.CountSafety(id, q)
+		if page == nil {
+			return nil
+		}
+		Add(sum, page.Safety)
+		if !rest(ctx, began) || !m.shards.Topology().sameMissing(topology) {
+			return nil
+		}
+		if page.End {
+			return &shardCount{safety: sum, topology: topology}
+		}
+		q.After = page.Next
+	}
+}
+
+// rest pauses in proportion to the work since began. It reports false if ctx ends first.
+func rest(ctx context.Context, began time.Time) bool {
+	return sleep(ctx, max(restFactor*time.Since(began), time.Millisecond))
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,80 @@
+package safety
+
+import (
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// Topology is what the classes depend on outside of a shard. It is not changed once it is made.
+type Topology struct {
+	Nodes  map[eggs.DiskID]eggs.NodeID // the node of each disk, served or not
+	Parity uint8                       // the fewest parity blocks in the default policy, at most FullParity
+	Down   []eggs.DiskID               // disks that no node serves and that may come back, sorted
+	Gone   []eggs.DiskID               // retired disks that no node serves, sorted
+}
+
+// NewTopology reads the cluster's facts and one node's routes. A retired disk that a node serves can be read, so it is
+// not gone.
+func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
+	t := Topology{Nodes: make(map[eggs.DiskID]eggs.NodeID, len(facts.GetDisks()))}
+	alive, served := map[uint64]bool{}, map[uint64]bool{}
+	for _, n := range routes.GetNodes() {
+		alive[n.Id] = n.Alive
+	}
+	for _, d := range routes.GetDisks() {
+		t.Nodes[eggs.DiskID(d.Id)] = eggs.NodeID(d.Node)
+		served[d.Id] = served[d.Id] || alive[d.Node]
+	}
+	for _, d := range facts.GetDisks() {
+		id := eggs.DiskID(d.Id)
+		t.Nodes[id] = eggs.NodeID(d.Node) // all nodes agree on the facts, also while a disk moves
+		switch {
+		case served[d.Id]:
+		case d.Retired:
+			t.Gone = append(t.Gone, id)
+		default:
+			t.Down = append(t.Down, id)
+		}
+	}
+	slices.Sort(t.Down)
+	slices.Sort(t.Gone)
+	if classes := routes.GetDefaultSpans().GetClasses(); len(classes) > 0 {
+		t.Parity = FullParity
+		for _, c := range classes {
+			t.Parity = min(t.Parity, uint8(c.P))
+		}
+	}
+	return t
+}
+
+// State returns the state of a block on a disk. damaged says whether its shard has marked it.
+func (t Topology) State(disk eggs.DiskID, damaged bool) State {
+	if damaged {
+		return Damaged
+	}
+	if _, gone := slices.BinarySearch(t.Gone, disk); gone {
+		return Gone
+	}
+	if _, down := slices.BinarySearch(t.Down, disk); down {
+		return Down
+	}
+	return Good
+}
+
+// Query returns the query that counts the first page of a shard with t's missing disks.
+func (t Topology) Query(limit uint32) *wire.CountSafety {
+	q := &wire.CountSafety{Limit: limit}
+	for _, d := range t.Down {
+		q.Down = append(q.Down, uint64(d))
+	}
+	for _, d := range t.Gone {
+		q.Gone = append(q.Gone, uint64(d))
+	}
+	return q
+}
+
+func (t Topology) sameMissing(other Topology) bool {
+	return slices.Equal(t.Down, other.Down) && slices.Equal(t.Gone, other.Gone)
+}
