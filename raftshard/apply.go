@@ -33,6 +33,7 @@ type Machine struct {
 
 	unreported atomic.Uint64            // as state.unreported, for other goroutines
 	narrow     atomic.Uint64            // as state.narrow
+	hasBlocks  atomic.Bool              // state.blocks is not 0
 	leased     atomic.Bool              // directories were leased in this group
 	behind     atomic.Pointer[[]uint64] // holders that may answer changes before they send them
 }
@@ -86,6 +87,7 @@ func (m *Machine) Restored(r statestore.Reader) {
 	st := readState(r)
 	m.unreported.Store(st.unreported)
 	m.narrow.Store(st.narrow)
+	m.hasBlocks.Store(st.blocks > 0)
 	if v, ok := r.Get([]byte{tableVersion}); ok {
 		m.version = binary.BigEndian.Uint32(v)
 	}
@@ -141,6 +143,7 @@ type apply struct {
 	dirs      records[DirectoryRecord, *DirectoryRecord]
 	files     records[FileRecord, *FileRecord]
 	transient records[TransientRecord, *TransientRecord]
+	risks     []fileRisks
 }
 
 // run answers the request: from memory, or by its verbs, all or none. Only
@@ -171,7 +174,7 @@ func (a *apply) run() *wire.ShardReply {
 // start reads the state, sets the group's time from the leader's clock, and ends sessions that are due. It is repeated
 // after a rollback.
 func (a *apply) start() {
-	a.constructed, a.choices, a.purged = 0, 0, nil
+	a.constructed, a.choices, a.purged, a.risks = 0, 0, nil, nil
 	a.dirs.reset(tableDirectory)
 	a.files.reset(tableFile)
 	a.transient.reset(tableTransient)
@@ -218,6 +221,7 @@ func (a *apply) tick() eggs.Time {
 
 // finish writes what the entry changed and remembers the state.
 func (a *apply) finish() {
+	a.flushRisks()
 	a.flush()
 	a.state.time = max(a.state.time, a.first)
 	a.tx.Set([]byte{tableState}, a.state.encode())
@@ -227,6 +231,7 @@ func (a *apply) finish() {
 	a.m.steps.forget(a.purged)
 	a.m.unreported.Store(a.state.unreported)
 	a.m.narrow.Store(a.state.narrow)
+	a.m.hasBlocks.Store(a.state.blocks > 0)
 }
 
 // expire ends sessions that are due, with their leases and reservations.

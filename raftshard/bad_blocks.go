@@ -36,6 +36,12 @@ func (b *badBlocks) add(blocks []*wire.BadBlock) {
 	}
 }
 
+func (b *badBlocks) count() uint64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return uint64(len(b.list))
+}
+
 // TakeBad returns the bad blocks that were reported to this node, and forgets them.
 func (s *Shard) TakeBad() []*wire.BadBlock { return s.bad.take() }
 

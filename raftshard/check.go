@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/safety"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )
@@ -21,6 +22,7 @@ func Check(r statestore.Reader, shard eggs.ShardID) []*wire.Fault {
 		dirs: map[eggs.InodeID]*checkedDir{}, files: map[eggs.InodeID]*checkedFile{},
 		blocks: map[uint64]eggs.InodeID{}, disks: map[diskFile]uint32{},
 		uncertified: map[uint64][2]uint64{}, subdirs: map[subdirectory]uint32{}, narrow: map[[2]uint64]bool{},
+		nodes: map[uint64]eggs.NodeID{}, unassessed: unassessed(r),
 	}
 	if v, ok := r.Get([]byte{tableState}); ok {
 		c.state.decode(v)
@@ -35,6 +37,7 @@ func Check(r statestore.Reader, shard eggs.ShardID) []*wire.Fault {
 	c.usage()
 	c.indexes()
 	c.narrowIndex()
+	c.safetyIndex()
 	c.orderIndex()
 	c.sessionRecords()
 	c.counts()
@@ -61,6 +64,7 @@ type checkedFile struct {
 	spans     uint64
 	last      uint64
 	content   uint32
+	risks     [safety.NumberOfRisks]uint64 // how many of its spans have each
 }
 
 type diskFile struct{ disk, file uint64 }
@@ -77,7 +81,9 @@ type checker struct {
 	disks       map[diskFile]uint32
 	uncertified map[uint64][2]uint64 // lowest block → file, offset
 	subdirs     map[subdirectory]uint32
-	narrow      map[[2]uint64]bool // file, offset
+	narrow      map[[2]uint64]bool     // file, offset
+	nodes       map[uint64]eggs.NodeID // by disk, as far as they were read
+	unassessed  []byte                 // the key of the first span that may be classified wrongly
 
 	nFiles, nTransient, nEdges, nSnapshots, nSpans, nBlocks, nReserved, nUnreported, nNarrow uint64
 

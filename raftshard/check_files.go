@@ -70,6 +70,7 @@ func (c *checker) spans() {
 		f.spans++
 		f.content = contentSum(f.content, offset, rec)
 		c.span(id, offset, s)
+		c.spanRisks(k, f, s)
 	})
 	for id, f := range c.files {
 		c.file(id, f)

@@ -12,7 +12,7 @@
 // which cookies and proofs are wrong. MACs are made when an answer is sent, so neither log nor state has one.
 //
 // A shard knows nothing of other shards. Whatever changes two directories, even two of this shard, belongs to package
-// cdc. A shard does not know which nodes are alive or where disks are. It stores policies and does not interpret them.
+// cdc. A shard does not know which nodes are alive. It stores policies and does not interpret them.
 //
 // # A request
 //
@@ -73,6 +73,15 @@
 // subdirectory reported, by ReportUsage, and the record of that begins and ends with the edge. An index has the
 // directories that changed since their last report. UsageReported removes them from it. Each report has a stamp, the
 // time of the last change in the subdirectory's own group, so that late and repeated reports do no harm.
+//
+// # Safety
+//
+// Each span is stored with its risks, as package safety defines them (apply_safety.go). A file with such spans has a
+// record that counts them, and the shard has totals of linked files by risks (apply_risks.go). All of that changes in
+// the entry that changes the span. The risks depend on the node of each disk, which the leader writes into entries.
+// When a disk with blocks gets a new node, and for spans from before version 7, AssessSpans classifies all spans in
+// steps; until then the counts say that they are incomplete. CountSafety adds what outages and damage mean, and reads
+// only the files that they affect (query_safety.go).
 //
 // # Invariants
 //

@@ -137,6 +137,7 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	t.File.Ctime = a.told(v.Ctime)
 	a.files.add(id, t.File) // it was transient, so it is not there
 	a.transient.put(a.tx, id, nil)
+	a.recountRisks(id)
 	return &wire.Result{Result: &wire.Result_Linked{
 		Linked: &wire.Linked{Time: int64(a.now), Replaced: replaced},
 	}}, nil

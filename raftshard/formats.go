@@ -35,6 +35,12 @@ import (
 //	'o' dir name                nothing: an entry by name, which ends with a slash if it leads to a directory. Only of
 //	                            names with hashes up to DirectoryRecord.ordered
 //	'u' dir                     nothing: its parent is still to be told what the directory has
+//	'D' disk                    its node, or nothing if that is not known. This and the next four since version 7
+//	'A'                         nothing: all spans are classified; or file offset of the next one to classify. Without
+//	                            the key that is the first span
+//	'k' file                    RiskRecord, if one of its spans has a risk
+//	'T' risks(1)                files bytes: the total of linked files with exactly these safety.Risks
+//	'i' class(1) file           nothing: a linked file is in this class of ListUnsafe
 //
 // Both kinds of edge sort by (directory, hash, name), which is the order of a
 // listing's cursor. A name has no NUL, so that one name's past edges are together even
@@ -65,6 +71,11 @@ const (
 	tableUnreported  = 'u'
 	tableNarrow      = 'n'
 	tableOrder       = 'o'
+	tableDiskNode    = 'D'
+	tableAssessed    = 'A'
+	tableRisks       = 'k'
+	tableRiskTotal   = 'T'
+	tableUnsafe      = 'i'
 )
 
 // number is anything that is a key's 8 bytes.

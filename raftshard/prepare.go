@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/safety"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )
@@ -48,6 +49,7 @@ type preparation struct {
 	view        lazyView
 	key         *auth.Key
 	blocks      Blocks
+	topology    func() safety.Topology
 	entry       *wire.ShardEntry
 	req         *wire.ShardRequest
 	constructed eggs.InodeID                    // the file constructed last; 0: its id is not known yet
@@ -112,6 +114,8 @@ func (p *preparation) verb(i uint32, v *wire.Verb) {
 		p.cookie(i, x.SwapSpan.GetScratch(), x.SwapSpan.GetCookie())
 	case *wire.Verb_WidenSpan:
 		p.cookie(i, x.WidenSpan.GetScratch(), x.WidenSpan.GetCookie())
+	case *wire.Verb_AssessSpans:
+		p.describeDisks()
 	case *wire.Verb_RemoveSpan:
 		if !p.erased(x.RemoveSpan) {
 			p.entry.Unproven = append(p.entry.Unproven, i)
@@ -171,6 +175,7 @@ func (p *preparation) choose(v *wire.InitiateSpan) *wire.Choice {
 	for _, d := range disks {
 		choice.Disks = append(choice.Disks, uint64(d))
 	}
+	p.describeChoice(v, choice)
 	return choice
 }
 
@@ -294,7 +299,7 @@ func (s *Shard) prepare(
 	ctx context.Context, term uint64, req *wire.ShardRequest,
 ) (*wire.ShardReply, []byte, error) {
 	p := preparation{
-		view: lazyView{group: s.group}, key: s.key, blocks: s.blocks, req: req,
+		view: lazyView{group: s.group}, key: s.key, blocks: s.blocks, topology: s.topology, req: req,
 		entry: &wire.ShardEntry{
 			Clock: int64(s.clock()), Version: s.version(), Request: req, Term: s.entryTerm(term),
 		},

@@ -156,6 +156,10 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listUsage(x.ListUsage)
 	case *wire.ShardQuery_ListNarrow:
 		return a.listNarrow(x.ListNarrow)
+	case *wire.ShardQuery_CountSafety:
+		return a.countSafety(x.CountSafety)
+	case *wire.ShardQuery_ListUnsafe:
+		return a.listUnsafe(x.ListUnsafe)
 	case *wire.ShardQuery_ReportBad:
 		return a.reportBad(x.ReportBad)
 	case *wire.ShardQuery_CheckShard:
@@ -380,6 +384,7 @@ func (a *query) collectSpans(id eggs.InodeID, offset, end uint64, out *wire.Span
 			out.Spans = append(out.Spans, &wire.Span{
 				Offset: at, Size: rec.Size, Crc: rec.Crc, Inline: rec.Inline,
 				Locations: s.locations, Class: rec.Class, WantD: rec.WantD, WantP: rec.WantP,
+				Damaged: rec.Damaged, Provisional: s.provisional(),
 			})
 			size += len(val)
 			for _, l := range s.locations {

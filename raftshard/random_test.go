@@ -74,6 +74,7 @@ type randomShard struct {
 
 	reports []*wire.ChangedDir // that were made, sent or not
 	risen   bool               // the cluster's version has risen to widthVersion
+	moved   [9]uint8           // by disk: how often it went to the next node
 
 	pastStates []pastState
 	forgotten  map[dirName]bool
@@ -99,7 +100,7 @@ func newRandomShard(t *rapid.T, key *auth.Key) *randomShard {
 func (w *randomShard) serve() {
 	w.s = New(Config{
 		Shard: w.shard, Group: w.g, Machine: w.g.machine, Blocks: w,
-		Clock: func() eggs.Time { return w.clock }, Version: w.version,
+		Clock: func() eggs.Time { return w.clock }, Version: w.version, Topology: w.topology,
 	})
 }
 
@@ -220,7 +221,7 @@ func (w *randomShard) step(i int) {
 		w.mkdir, w.rmdir, w.lockAndLeave, w.release, w.forget, w.forget, w.collect, w.collect,
 		w.attributes, w.reserve, w.undelete, w.undelete, w.time, w.leader, w.lease, w.garbage,
 		w.adopt, w.adopt, w.exchange, w.recordPast, w.recordPast, w.report, w.report, w.widen, w.widen,
-		w.join, w.join, w.order,
+		w.join, w.join, w.order, w.blockFile, w.blockFile, w.mark, w.mark, w.moveDisk, w.assess,
 	}
 	actions[rapid.IntRange(0, len(actions)-1).Draw(w.t, fmt.Sprint("action", i))]()
 }
@@ -290,6 +291,7 @@ func (w *randomShard) verify() {
 	w.checkOrder()
 	w.checkPast()
 	w.checkThin()
+	w.checkSafety()
 }
 
 // readBack checks the bytes of a linked file, a span's worth of CRC where they are in blocks.

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/safety"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )
@@ -63,6 +64,8 @@ type Config struct {
 
 	// Version returns the cluster's version, in which entries are written. nil: the lowest that this binary speaks.
 	Version func() uint32
+	// Topology returns the nodes of the disks and the default parity. It is called for each new span. nil: none is known.
+	Topology func() safety.Topology
 }
 
 // Limits of what a shard does at once.
@@ -78,19 +81,20 @@ const (
 
 // Shard answers the requests and queries of one shard on this node, where it leads.
 type Shard struct {
-	id      eggs.ShardID
-	group   Group
-	machine *Machine
-	key     *auth.Key
-	blocks  Blocks
-	clock   func() eggs.Time
-	logger  *slog.Logger
-	version func() uint32
-	changes atomic.Int64
-	bytes   atomic.Int64
-	queries atomic.Int64
-	stats   counters
-	bad     badBlocks
+	id       eggs.ShardID
+	group    Group
+	machine  *Machine
+	key      *auth.Key
+	blocks   Blocks
+	clock    func() eggs.Time
+	logger   *slog.Logger
+	version  func() uint32
+	topology func() safety.Topology
+	changes  atomic.Int64
+	bytes    atomic.Int64
+	queries  atomic.Int64
+	stats    counters
+	bad      badBlocks
 
 	holders   Holders
 	leases    atomic.Pointer[leaseTable] // of the last leadership
@@ -118,7 +122,10 @@ type Stats struct {
 func New(c Config) *Shard {
 	s := &Shard{
 		id: c.Shard, group: c.Group, machine: c.Machine, key: c.Key, blocks: c.Blocks,
-		clock: c.Clock, logger: c.Logger, version: c.Version, holders: c.Holders,
+		clock: c.Clock, logger: c.Logger, version: c.Version, holders: c.Holders, topology: c.Topology,
+	}
+	if s.topology == nil {
+		s.topology = func() safety.Topology { return safety.Topology{} }
 	}
 	if s.holders == nil {
 		s.holders = noHolders{}

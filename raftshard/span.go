@@ -57,7 +57,7 @@ func (a *apply) appendSpan(id eggs.InodeID, t *TransientRecord, s *span) {
 	t.File.Last = t.File.Size
 	t.File.Spans++
 	t.File.Size += s.SpanRecord.Size
-	a.tx.Set(key2(tableSpan, id, t.File.Last), s.encode())
+	a.storeSpan(id, t.File.Last, s)
 	a.state.spans++
 	blocks := s.blocks()
 	a.state.blocks += uint64(len(blocks))
@@ -83,6 +83,7 @@ func (a *apply) removeSpanRecord(id eggs.InodeID, offset uint64, s *span) {
 	a.state.blocks -= uint64(len(blocks))
 	a.countBlocks(id, blocks, false)
 	a.indexNarrow(id, offset, s, false)
+	a.setRisks(id, s, 0)
 }
 
 // lastSpan returns the offset of a file's last span, 0 when it has none.
@@ -146,7 +147,9 @@ func (a *apply) initiateSpan(v *wire.InitiateSpan) (*wire.Result, error) {
 	if !goodChoice(choice.Disks, int(v.D+v.P)) {
 		return nil, fail(eggs.Unavailable, id, "", "no disks were chosen; ask again")
 	}
+	a.recordNodes()
 	s := a.newSpan(v, choice.Disks)
+	s.SpanRecord.Deliberate = choice.Deliberate
 	a.wants(s, v)
 	a.appendSpan(id, t, s)
 	t.State = uint32(wire.SpanState_DIRTY)

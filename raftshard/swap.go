@@ -41,8 +41,8 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 	}
 	a.countBlocks(file, s.blocks(), true)
 	a.countBlocks(scratch, n.blocks(), true)
-	a.tx.Set(key2(tableSpan, file, v.Offset), s.encode())
-	a.tx.Set(key2(tableSpan, scratch, t.File.Last), n.encode())
+	a.storeSpan(file, v.Offset, s)
+	a.storeSpan(scratch, t.File.Last, n)
 	t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)
 	return nil, nil
 }

@@ -35,6 +35,14 @@ func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
 		if a.entry.Version >= widthVersion { // before, it is unknown
 			return verb("WidenSpan", x.WidenSpan, a.widenSpan)
 		}
+	case *wire.Verb_MarkDamaged:
+		if a.countsSafety() {
+			return verb("MarkDamaged", x.MarkDamaged, a.markDamaged)
+		}
+	case *wire.Verb_AssessSpans:
+		if a.countsSafety() {
+			return verb("AssessSpans", x.AssessSpans, a.assessSpans)
+		}
 	}
 	return nil, "Apply", fail(eggs.Invalid, 0, "", "the verb needs a fence, or is unknown")
 }
@@ -135,6 +143,7 @@ func (a *apply) makeOrphan(id, dir eggs.InodeID, name string) {
 		f.Size = 0 // a target is not a span
 	}
 	a.files.put(a.tx, id, nil)
+	a.recountRisks(id)
 	a.transient.add(id, &TransientRecord{
 		File: f, Deadline: int64(a.now), Dir: uint64(dir), Name: name,
 	})

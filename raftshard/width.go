@@ -73,8 +73,8 @@ func (a *apply) widenSpan(v *wire.WidenSpan) (*wire.Result, error) {
 		a.indexNarrow(file, v.Offset, s, false)
 		s.SpanRecord.WantD, s.SpanRecord.WantP = 0, 0
 	}
-	a.tx.Set(key2(tableSpan, file, v.Offset), s.encode())
-	a.tx.Set(key2(tableSpan, scratch, t.File.Last), n.encode())
+	a.storeSpan(file, v.Offset, s)
+	a.storeSpan(scratch, t.File.Last, n)
 	t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)
 	return nil, nil
 }

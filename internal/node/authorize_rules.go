@@ -14,9 +14,9 @@ var permissions = map[wire.Method]*rule{
 		auth.Operator: "fence steps", // the coordinator's
 	}, inside{field: "verbs", fields: shardVerbs})},
 	wire.MethodShardQuery: {least: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
-		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad " +
+		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
 			"shard_stat files_on_disk", // the last two for `eggs status`
-		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow",
+		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe",
 	}, inside{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder",
 		auth.Client: "exclusive", // others have to wait for who has a directory for itself
@@ -57,7 +57,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 	auth.Operator: "remove_snapshot_edge condemn_span remove_span remove_file remove_directory swap_span widen_span " +
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
-		"lock_directory unlock_directory",
+		"mark_damaged assess_spans lock_directory unlock_directory",
 }, inside{field: "set_policy", fields: policyRules})
 
 // policyRules keep from clients what an operator wants of them: quotas, and what holds for the whole cluster.

@@ -2,6 +2,7 @@ package memcluster
 
 import (
 	"eggsfs/eggs"
+	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 
@@ -63,4 +64,15 @@ func (w *World) Changed() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.changed
+}
+
+// Topology returns the node of each disk, and the parity of the default policy.
+func (w *World) Topology() safety.Topology {
+	routes := &wire.Routes{Nodes: w.Routes().Nodes, Disks: w.Routes().Disks}
+	perDomain := make([]int, len(w.Nodes))
+	for _, d := range w.Disks() {
+		perDomain[d.Node.index]++
+	}
+	routes.SetDefaults(perDomain)
+	return safety.NewTopology(nil, routes)
 }

@@ -47,7 +47,7 @@ func (g *group) newReplica(n *node) *replica {
 	r.machine = m
 	r.shard = raftshard.New(raftshard.Config{
 		Shard: shard, Group: r, Machine: m, Blocks: n, Clock: n.clock, Logger: g.w.logger(),
-		Version: func() uint32 { return wire.MaxVersion }, Holders: recaller{g.w},
+		Version: func() uint32 { return wire.MaxVersion }, Holders: recaller{g.w}, Topology: n.topology,
 	})
 	return r
 }

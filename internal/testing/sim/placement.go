@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	server "eggsfs/internal/node"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/safety"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -96,3 +97,6 @@ func (n *node) Retired(id eggs.DiskID) bool {
 	}
 	return false
 }
+
+// topology tells the node's shards where the disks are.
+func (n *node) topology() safety.Topology { return safety.NewTopology(nil, n.clusterMap()) }

@@ -1,0 +1,39 @@
+package raftshard
+
+import (
+	"maps"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/wire"
+)
+
+// describeChoice adds to the entry what the classification of a new span needs.
+func (p *preparation) describeChoice(v *wire.InitiateSpan, choice *wire.Choice) {
+	if p.entry.Version < safety.Version {
+		return
+	}
+	t := p.topology()
+	// Released clients don't set by_default. Less parity than the default has shows that they follow another policy.
+	choice.Deliberate = !v.ByDefault && max(v.P, v.WantP) < uint32(t.Parity)
+	for _, disk := range choice.Disks {
+		if !slices.Contains(p.entry.Disks, disk) {
+			p.addNode(t, eggs.DiskID(disk))
+		}
+	}
+}
+
+// describeDisks adds the nodes of all disks to the entry.
+func (p *preparation) describeDisks() {
+	t := p.topology()
+	p.entry.Disks, p.entry.Nodes = nil, nil
+	for _, disk := range slices.Sorted(maps.Keys(t.Nodes)) {
+		p.addNode(t, disk)
+	}
+}
+
+func (p *preparation) addNode(t safety.Topology, disk eggs.DiskID) {
+	p.entry.Disks = append(p.entry.Disks, uint64(disk))
+	p.entry.Nodes = append(p.entry.Nodes, uint64(t.Nodes[disk]))
+}

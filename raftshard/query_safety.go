@@ -1,0 +1,157 @@
+package raftshard
+
+import (
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/internal/statestore"
+	"eggsfs/wire"
+)
+
+// CountSafety answers that query from what this replica has applied. It asks no other replica, so it is cheap enough
+// for the status of a node.
+func (s *Shard) CountSafety(v *wire.CountSafety) *wire.SafetyPage {
+	if !s.machine.hasBlocks.Load() {
+		return &wire.SafetyPage{Safety: &wire.Safety{Shards: 1}, End: true}
+	}
+	view := s.group.Local()
+	defer view.Close()
+	return (&query{s: s, r: view}).safetyPage(v)
+}
+
+// Risks returns the union of the risks of the shard's linked files, as far as this replica has applied.
+func (s *Shard) Risks() (all safety.Risks) {
+	if !s.machine.hasBlocks.Load() {
+		return 0
+	}
+	view := s.group.Local()
+	defer view.Close()
+	riskTotals(view, func(risks safety.Risks, _, _ uint64) { all |= risks })
+	return all
+}
+
+func riskTotals(r statestore.Reader, f func(risks safety.Risks, files, bytes uint64)) {
+	r.Scan([]byte{tableRiskTotal}, []byte{tableRiskTotal + 1}, false, func(k, v []byte) bool {
+		f(safety.Risks(k[1]), u64(v), u64(v[8:]))
+		return true
+	})
+}
+
+// countSafety refuses while the shard keeps no totals: an answer of zero would be wrong.
+func (a *query) countSafety(v *wire.CountSafety) error {
+	if a.s.version() < safety.Version {
+		return fail(eggs.Version, 0, "", "files are counted from protocol 7 on: upgrade all nodes first")
+	}
+	a.answer.Answer = &wire.ShardAnswer_CountSafety{CountSafety: a.safetyPage(v)}
+	return nil
+}
+
+// safetyPage counts one page. The first one has the totals, so the files that are examined add only what outages and
+// damage add to their risks.
+func (a *query) safetyPage(v *wire.CountSafety) *wire.SafetyPage {
+	page, topology := &wire.SafetyPage{Safety: &wire.Safety{}}, a.s.topology()
+	nodes, stale := a.diskNodes(topology)
+	if v.GetAfter() == 0 {
+		page.Safety.Shards, page.Safety.Reported = 1, a.s.bad.count()
+		page.Assess = readState(a.r).blocks > 0 && (stale || unassessed(a.r) != nil)
+		if page.Assess {
+			page.Safety.Incomplete = 1
+		}
+		riskTotals(a.r, func(risks safety.Risks, files, bytes uint64) {
+			safety.Count(page.Safety, risks.Classes(topology.Parity), files, bytes)
+		})
+	}
+	outage := safety.Topology{Parity: topology.Parity, Down: sortedDisks(v.GetDown()), Gone: sortedDisks(v.GetGone())}
+	budget := listLimit(v.GetLimit()) // spans
+	ids, end := a.affected(v, budget)
+	for len(ids) > 0 && budget > 0 {
+		page.Next, ids = ids[0], ids[1:]
+		budget -= max(a.countFile(page, eggs.InodeID(page.Next), nodes, outage), 1)
+	}
+	page.End = end && len(ids) == 0
+	return page
+}
+
+func sortedDisks(ids []uint64) (disks []eggs.DiskID) {
+	for _, d := range ids {
+		disks = append(disks, eggs.DiskID(d))
+	}
+	slices.Sort(disks)
+	return disks
+}
+
+// diskNodes returns the recorded node of each disk, and whether the leader knows another for one of them.
+func (a *query) diskNodes(now safety.Topology) (nodes map[uint64]eggs.NodeID, stale bool) {
+	nodes = map[uint64]eggs.NodeID{}
+	a.r.Scan([]byte{tableDiskNode}, []byte{tableDiskNode + 1}, false, func(k, v []byte) bool {
+		disk := u64(k[1:])
+		if len(v) == 8 {
+			nodes[disk] = eggs.NodeID(u64(v))
+		}
+		if node := now.Nodes[eggs.DiskID(disk)]; node != 0 && node != nodes[disk] {
+			stale = true
+		}
+		return true
+	})
+	return nodes, stale
+}
+
+// affected lists the next files that have damaged blocks or blocks on the missing disks, by id.
+func (a *query) affected(v *wire.CountSafety, limit int) (ids []uint64, end bool) {
+	ids, end = a.ids(tableUnsafe, []byte{byte(wire.ListUnsafe_DAMAGED)}, v.GetAfter(), limit)
+	for _, disk := range slices.Concat(v.GetDown(), v.GetGone()) {
+		more, last := a.ids(tableDisk, key1(0, disk)[1:], v.GetAfter(), limit)
+		if len(more) == 0 {
+			continue
+		}
+		ids = append(ids, more...)
+		slices.Sort(ids)
+		ids = slices.Compact(ids)
+		end = end && last && len(ids) <= limit
+		ids = ids[:min(len(ids), limit)]
+	}
+	return ids, end
+}
+
+// countFile adds a linked file to the classes that the totals don't have it in. It returns how many spans it read.
+func (a *query) countFile(
+	page *wire.SafetyPage, id eggs.InodeID, nodes map[uint64]eggs.NodeID, outage safety.Topology,
+) (spans int) {
+	f, ok := load[FileRecord](a.r, key1(tableFile, id))
+	if !ok {
+		return 0
+	}
+	var classes safety.Classes
+	var inTotals safety.Risks
+	prefix := key1(tableSpan, id)
+	a.r.Scan(prefix, after(prefix), false, func(_, val []byte) bool {
+		spans++
+		rec := &SpanRecord{}
+		if rec.UnmarshalVT(val) != nil {
+			return true
+		}
+		if s, ok := decodeSpan(rec); ok && len(s.locations) > 0 {
+			inTotals |= safety.Risks(rec.Risks)
+			described := s.describe(func(disk uint64) eggs.NodeID { return nodes[disk] }, outage)
+			classes = classes.With(described.Classes(outage.Parity))
+		}
+		return true
+	})
+	safety.Count(page.Safety, classes&^inTotals.Classes(outage.Parity), 1, f.Size)
+	if !classes.Readable() {
+		page.Unreadable = append(page.Unreadable, uint64(id))
+	}
+	return spans
+}
+
+// listUnsafe lists the linked files of a class.
+func (a *query) listUnsafe(v *wire.ListUnsafe) error {
+	if class := v.GetClass(); class < 0 || int(class) >= len(listedRisks) {
+		return fail(eggs.Invalid, 0, "", "unknown class of files")
+	}
+	out := &wire.Files{}
+	out.Ids, out.End = a.ids(tableUnsafe, []byte{byte(v.GetClass())}, v.GetAfter(), listLimit(v.GetLimit()))
+	a.answer.Answer = &wire.ShardAnswer_ListUnsafe{ListUnsafe: out}
+	return nil
+}
