@@ -253,6 +253,7 @@ func (c *Client) Close() (err error) {
 			err = c.behind.end()
 		}
 		c.releaseAll()
+		c.reports.flush()
 		c.spawnMu.Lock()
 		c.closed = true
 		c.spawnMu.Unlock()

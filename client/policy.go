@@ -46,9 +46,10 @@ type ownTags struct {
 }
 
 type effective struct {
-	p      eggs.Policies
-	quotas []*quotaCache // of all quotas on the way up, nearest first
-	until  time.Time
+	p            eggs.Policies
+	defaultSpans bool          // no directory sets p.Span
+	quotas       []*quotaCache // of all quotas on the way up, nearest first
+	until        time.Time
 }
 
 func (pc *policyCache) clear() {
@@ -107,6 +108,7 @@ func (c *Client) inherit(
 		}
 		at = own.owner
 	}
+	f.defaultSpans = missing&tagSpan != 0
 	c.policy.mu.Lock()
 	if c.policy.effective == nil || len(c.policy.effective) >= policyMax {
 		c.policy.effective = make(map[eggs.InodeID]effective)
@@ -200,7 +202,9 @@ func applyTags(p *eggs.Policies, w *wire.Policies, want int) (took int) {
 func (c *Client) defaults() eggs.Policies {
 	cluster := c.currentMap()
 	if n := cluster.routes.MemberDisks; n > 0 {
-		return eggs.DefaultPolicies(int(cluster.routes.MemberDomains), int(n))
+		p := eggs.DefaultPolicies(int(cluster.routes.MemberDomains), int(n))
+		applyTags(&p, &wire.Policies{Span: cluster.routes.DefaultSpans}, tagSpan) // absent before protocol 7
+		return p
 	}
 	domains := make(map[string]bool) // a node of an earlier version doesn't say
 	disks := 0

@@ -43,15 +43,17 @@ type reader struct {
 
 // span is one span of a file, with what reads its blocks.
 type span struct {
-	off, size int64
-	crc       uint32
-	inline    []byte // the bytes, when it has no blocks
-	layout    erasure.Layout
-	certs     []*wire.Certificate
-	crcs      []uint32    // of whole blocks
-	class     uint32      // of disks, as asked for
-	want      eggs.Parity // of its policy, when it is narrower; otherwise 0
-	fetched   time.Time
+	off, size   int64
+	crc         uint32
+	inline      []byte // the bytes, when it has no blocks
+	layout      erasure.Layout
+	certs       []*wire.Certificate
+	crcs        []uint32    // of whole blocks
+	class       uint32      // of disks, as asked for
+	want        eggs.Parity // of its policy, when it is narrower; otherwise 0
+	damaged     []uint64    // ids of the blocks that its shard has marked
+	provisional bool
+	fetched     time.Time
 }
 
 func (s *span) end() int64 { return s.off + s.size }
@@ -339,6 +341,7 @@ func (r *reader) shard() eggs.ShardID { return r.id.Shard() }
 func spanOf(w *wire.Span, certs []*wire.Certificate) (s *span, n int, err error) {
 	s = &span{off: int64(w.Offset), size: int64(w.Size), crc: w.Crc, class: w.Class, fetched: time.Now()}
 	s.want = eggs.Parity{D: uint8(w.WantD), P: uint8(w.WantP)}
+	s.damaged, s.provisional = w.Damaged, w.Provisional
 	bad := func(text string) (*span, int, error) {
 		return nil, 0, eggs.E("client.GetSpans", eggs.Corrupt, text)
 	}

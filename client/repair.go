@@ -29,6 +29,10 @@ type BlockSpan struct {
 	Want   eggs.Parity         // what its policy wanted, when the span is narrower; otherwise zero
 	Blocks []*wire.Certificate // what reads each block: disk, id, size in bytes, checksum
 
+	// Since protocol 7.
+	Damaged     []uint64 // ids of the blocks that are known to be missing or corrupt
+	Provisional bool     // its parity may be the default of a small cluster
+
 	span *span
 }
 
@@ -57,7 +61,8 @@ func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) 
 	for _, s := range got {
 		if next = s.end(); s.inline == nil {
 			spans = append(spans, &BlockSpan{
-				File: id, Offset: s.off, Size: s.size, Parity: s.layout.Parity, Want: s.want, Blocks: s.certs, span: s,
+				File: id, Offset: s.off, Size: s.size, Parity: s.layout.Parity, Want: s.want, Blocks: s.certs,
+				Damaged: s.damaged, Provisional: s.provisional, span: s,
 			})
 		}
 	}

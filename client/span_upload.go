@@ -265,7 +265,7 @@ func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*
 		File: file, Cookie: cookie, Offset: uint64(offset), Size: uint64(u.size), After: uint64(w.id),
 		Crc: u.enc.CRC, D: uint32(l.Parity.D), P: uint32(l.Parity.P), Stripes: uint32(l.Stripes),
 		CellSize: l.CellSize, Class: uint32(u.class.Class),
-		BlockCrcs: u.enc.BlockCRCs, StripeCrcs: u.enc.StripeCRCs, Replace: replace,
+		BlockCrcs: u.enc.BlockCRCs, StripeCrcs: u.enc.StripeCRCs, Replace: replace, ByDefault: w.byDefault,
 	}
 	if p := u.class.Parity; p != l.Parity {
 		init.WantD, init.WantP = uint32(p.D), uint32(p.P)

@@ -35,6 +35,7 @@ type writer struct {
 	dir       eggs.InodeID
 	shard     eggs.ShardID
 	policy    eggs.Policies
+	byDefault bool          // policy.Span is the default
 	quotas    []*quotaCache // of the quotas above it
 	spanMax   int
 	successor eggs.InodeID // the file that it must replace; 0: any, or none
@@ -116,7 +117,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	p := f.p
 	w := &writer{
 		c: c, dir: dir, shard: dir.Shard(), name: name, policy: p, quotas: f.quotas, keptAlive: time.Now(),
-		successor: o.Replaces,
+		successor: o.Replaces, byDefault: f.defaultSpans,
 	}
 	// Most files that are opened for writing do not stay empty, and few programs look at what close(2) returns. So a
 	// full quota refuses the file now: it is asked for one byte.

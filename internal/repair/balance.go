@@ -33,18 +33,20 @@ type balancer struct {
 	limit    *rate.Limiter  // files
 	room     map[string]int // by domain: the most disks that could take blocks since it appeared
 	grown    time.Time      // when a domain was last seen to appear, or to have more disks than ever
+	open     int            // disks that could take blocks at the last look
 	shards   map[eggs.ShardID]*balancePass
 	notified uint64 // spans that an event has told of
 }
 
 // balancePass is what is known of a shard that is led here.
 type balancePass struct {
-	led   time.Time // since when, as far as was seen
-	did   time.Time // when the last complete pass began
-	began time.Time // the pass under way; zero: none is
-	after uint64    // the last file that was looked at
-	err   error     // why a file was left
-	left  backoff.Pause
+	led     time.Time // since when, as far as was seen
+	did     time.Time // when the last complete pass began
+	began   time.Time // the pass under way; zero: none is
+	after   uint64    // the last file that was looked at
+	err     error     // why a file was left
+	left    backoff.Pause
+	crowded backoff.Pause // of the files that the shard lists as crowded
 }
 
 func newBalancer(m *Migrator) *balancer {
@@ -82,6 +84,9 @@ func (s *balancer) look(ctx context.Context) {
 	for i := range eggs.Shards {
 		id := eggs.ShardID(i)
 		p := s.shards[id]
+		if p != nil && now.Sub(s.grown) >= s.m.cfg.GrowthDelay {
+			s.crowded(ctx, id, p)
+		}
 		if p == nil || !s.due(p, now) {
 			continue
 		}
@@ -105,7 +110,9 @@ func (s *balancer) look(ctx context.Context) {
 
 // refresh notes which domains have grown, and which shards are led here.
 func (s *balancer) refresh(now time.Time) {
-	room := NewPlacement(s.m.c.Routes()).domains()
+	placement := NewPlacement(s.m.c.Routes())
+	room, moreDisks := placement.domains(), len(placement.open) > s.open
+	s.open = len(placement.open)
 	for d, n := range room {
 		if n > s.room[d] {
 			s.grown = now
@@ -120,6 +127,8 @@ func (s *balancer) refresh(now time.Time) {
 			delete(s.shards, id)
 		case p == nil:
 			s.shards[id] = &balancePass{led: now, did: now}
+		case moreDisks:
+			p.crowded = backoff.Pause{}
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (w *work) file(ctx context.Context, id eggs.InodeID) {
 
 // jobs finds the spans of a file that have blocks on leaving disks, or bad ones.
 func (w *work) jobs(ctx context.Context, id eggs.InodeID) ([]job, error) {
-	reported := w.m.reportedOf(id)
+	confirmed := w.m.reportsOf(id)
 	var jobs []job
 	for offset := int64(0); ; {
 		spans, next, err := w.m.c.BlockSpans(ctx, id, offset)
@@ -68,9 +68,12 @@ func (w *work) jobs(ctx context.Context, id eggs.InodeID) ([]job, error) {
 		}
 		for _, s := range spans {
 			j := job{span: s}
+			suspect := func(block uint64) bool { return confirmed[block] || slices.Contains(s.Damaged, block) }
+			found := w.m.check(ctx, s, suspect, nil) // a block may be back, as from a copy of its disk
+			w.m.tryRecord(ctx, s, found)
 			for i, b := range s.Blocks {
 				why := w.leaving[eggs.DiskID(b.Disk)]
-				bad := reported[b.Block] && w.m.isBad(ctx, b)
+				bad := found[i] == damaged || found[i] == noAnswer
 				if why == clusterfacts.Stays && !bad {
 					continue
 				}
@@ -86,6 +89,13 @@ func (w *work) jobs(ctx context.Context, id eggs.InodeID) ([]job, error) {
 		if offset = next; next == 0 {
 			return jobs, nil
 		}
+	}
+}
+
+// tryRecord is record for a repair, which goes on if that fails.
+func (m *Migrator) tryRecord(ctx context.Context, s *client.BlockSpan, found []finding) {
+	if err := m.record(ctx, s, found); err != nil {
+		m.log.Debug("damage was not recorded", "file", s.File, "offset", s.Offset, "err", err)
 	}
 }
 
@@ -117,6 +127,9 @@ func (m *Migrator) rebuild(ctx context.Context, j job, replace func(*client.Reco
 	if err != nil {
 		if lost(err) {
 			m.count.lost.Add(1)
+			if j.dead <= int(j.span.Parity.P) { // more is wrong than was known
+				m.tryRecord(ctx, j.span, m.check(ctx, j.span, func(uint64) bool { return true }, nil))
+			}
 		}
 		return err
 	}

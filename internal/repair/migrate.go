@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 
@@ -45,6 +46,7 @@ func (m *Migrator) round(ctx context.Context, takes func(eggs.ShardID) bool, onl
 	if only != nil {
 		maps.DeleteFunc(leaving, func(d eggs.DiskID, _ clusterfacts.Leaving) bool { return !slices.Contains(only, d) })
 	}
+	m.verify(ctx, takes)
 	tasks, err := m.find(ctx, takes, leaving)
 	if err != nil {
 		return 0, nil, err
@@ -88,22 +90,32 @@ func (m *Migrator) setQueue(n int) {
 	m.queue = n
 }
 
-// find lists the files with blocks to make anew, by the shards' index of files by disk and by what was reported.
+// find lists the files with blocks to make anew, by the shards' indexes and by the confirmed reports.
 func (m *Migrator) find(
 	ctx context.Context, takes func(eggs.ShardID) bool, leaving map[eggs.DiskID]clusterfacts.Leaving,
 ) ([]task, error) {
 	var tasks []task
+	var confirmed [eggs.Shards][]uint64
+	for _, id := range m.reported(true) {
+		confirmed[id.Shard()] = append(confirmed[id.Shard()], uint64(id))
+	}
 	for s := range eggs.Shards {
 		shard := eggs.ShardID(s)
 		if !takes(shard) {
 			continue
 		}
 		files := make(map[eggs.InodeID]task)
-		for _, b := range m.cfg.Bad(shard) {
-			m.Report(b)
+		addDamaged := func(ids []uint64) bool {
+			for _, id := range ids {
+				files[eggs.InodeID(id)] = task{file: eggs.InodeID(id), dead: 1, all: 1}
+			}
+			return len(files) < maxQueue
 		}
-		for _, id := range m.reported(shard) {
-			files[id] = task{file: id, dead: 1, all: 1}
+		addDamaged(confirmed[shard])
+		if m.cfg.Risks(shard)&safety.HasDamage != 0 {
+			if err := m.listUnsafe(ctx, shard, wire.ListUnsafe_DAMAGED, addDamaged); err != nil {
+				return nil, err
+			}
 		}
 		for _, d := range slices.Sorted(maps.Keys(leaving)) {
 			if err := m.findOn(ctx, onDisk{shard, d}, leaving[d], files); err != nil {

@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 
@@ -23,6 +24,7 @@ type MigratorConfig struct {
 	Client      client.Operator
 	Leads       func(eggs.ShardID) bool             // which shards Run takes; nil: all
 	Bad         func(eggs.ShardID) []*wire.BadBlock // blocks that were reported to this node; nil: none are
+	Risks       func(eggs.ShardID) safety.Risks     // of a shard's files, cheaply; nil: its safety index is not used
 	Facts       func() *wire.Facts                  // as this node has them; nil: the coordinator is asked
 	Interval    time.Duration                       // between two looks of Run; default 2 s
 	Rate        int64                               // bytes/s of new blocks; default 64 MiB/s; negative: no limit
@@ -51,19 +53,22 @@ const (
 // Migrator makes blocks anew that are bad or on disks that are retired or draining, balances spans over failure domains
 // and widens narrow ones. It is safe for concurrent use.
 type Migrator struct {
-	c      client.Operator
-	cfg    MigratorConfig
-	log    *slog.Logger
-	limit  *rate.Limiter
-	facts  *clusterfacts.Cache
-	memory *semaphore.Weighted         // bytes of blocks
-	empty  *backoff.List[onDisk]       // shards that had no block on a leaving disk
-	left   *backoff.List[eggs.InodeID] // files that could not be repaired
+	c          client.Operator
+	cfg        MigratorConfig
+	log        *slog.Logger
+	limit      *rate.Limiter
+	facts      *clusterfacts.Cache
+	memory     *semaphore.Weighted         // bytes of blocks
+	empty      *backoff.List[onDisk]       // shards that had no block on a leaving disk
+	left       *backoff.List[eggs.InodeID] // files that could not be repaired
+	unverified *backoff.List[eggs.InodeID] // files whose reports could not be verified
+
+	verifying atomic.Bool
 
 	mu       sync.Mutex
-	bad      map[eggs.InodeID][]*wire.BadBlock // reported, not repaired yet
-	notified map[string]time.Time              // by kind of trouble: when the last event was sent
-	queue    int                               // files of the present round that are not done
+	bad      map[eggs.InodeID]reports // reported, not repaired yet
+	notified map[string]time.Time     // by kind of trouble: when the last event was sent
+	queue    int                      // files of the present round that are not done
 
 	count struct {
 		spans, blocks, bytes, rebuilt, failed, lost, balanced atomic.Uint64
@@ -88,6 +93,9 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 	if cfg.Bad == nil {
 		cfg.Bad = func(eggs.ShardID) []*wire.BadBlock { return nil }
 	}
+	if cfg.Risks == nil {
+		cfg.Risks = func(eggs.ShardID) safety.Risks { return 0 }
+	}
 	if cfg.Interval <= 0 {
 		cfg.Interval = defaultInterval
 	}
@@ -105,11 +113,12 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 	}
 	return &Migrator{
 		c: cfg.Client, cfg: cfg, log: cfg.Logger, limit: newLimiter(cfg.Rate, DefaultRepairRate),
-		facts:  clusterfacts.NewCache(cfg.Client, cfg.Facts),
-		memory: semaphore.NewWeighted(maxMemory),
-		empty:  backoff.NewList[onDisk](emptyFirst, emptyLongest, remembered),
-		left:   backoff.NewList[eggs.InodeID](retryFirst, retryLongest, remembered),
-		bad:    make(map[eggs.InodeID][]*wire.BadBlock), notified: make(map[string]time.Time),
+		facts:      clusterfacts.NewCache(cfg.Client, cfg.Facts),
+		memory:     semaphore.NewWeighted(maxMemory),
+		empty:      backoff.NewList[onDisk](emptyFirst, emptyLongest, remembered),
+		left:       backoff.NewList[eggs.InodeID](retryFirst, retryLongest, remembered),
+		unverified: backoff.NewList[eggs.InodeID](defaultInterval, retryFirst, remembered),
+		bad:        make(map[eggs.InodeID]reports), notified: make(map[string]time.Time),
 	}
 }
 
@@ -132,6 +141,8 @@ func (m *Migrator) Stats() MigratorStats {
 func (m *Migrator) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	// A round can take hours, and the status must learn of damage meanwhile.
+	wg.Go(func() { m.again(ctx, func(ctx context.Context) { m.verify(ctx, m.cfg.Leads) }) })
 	wg.Go(func() { m.again(ctx, newBalancer(m).look) })
 	if _, ok := m.c.(widening); ok {
 		wg.Go(func() { m.again(ctx, newWidener(m).look) })

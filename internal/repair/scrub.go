@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +27,7 @@ type ScrubberConfig struct {
 	Client client.Operator
 	Leads  func(eggs.ShardID) bool // which shards Run takes; nil: all
 	Rate   int64                   // bytes/s that disks read; default 8 MiB/s; negative: no limit
-	Bad    func(*wire.BadBlock)    // called for each block that is missing or wrong
+	Bad    func(*wire.BadBlock)    // called for each block that is damaged, or marked so and intact
 	Logger *slog.Logger            // default: discard
 	Pause  time.Duration           // between two passes of Run; default 1 h
 }
@@ -165,6 +166,7 @@ func (s *Scrubber) File(ctx context.Context, id eggs.InodeID) error {
 // block has one block checked. It fails only when ctx ends or the shard does not answer.
 func (s *Scrubber) block(ctx context.Context, span *client.BlockSpan, i int) error {
 	b := span.Blocks[i]
+	report := &wire.BadBlock{File: uint64(span.File), Offset: uint64(span.Offset), Disk: b.Disk, Block: b.Block}
 	if err := waitFor(ctx, s.limit, span.BlockSize()); err != nil {
 		return err
 	}
@@ -178,6 +180,9 @@ func (s *Scrubber) block(ctx context.Context, span *client.BlockSpan, i int) err
 		if err != nil {
 			s.skipped.Add(1)
 			return nil
+		}
+		if slices.Contains(span.Damaged, b.Block) { // the report removes the mark
+			s.cfg.Bad(report)
 		}
 		s.blocks.Add(1)
 		s.bytes.Add(uint64(span.BlockSize()))
@@ -193,6 +198,6 @@ func (s *Scrubber) block(ctx context.Context, span *client.BlockSpan, i int) err
 	s.bad.Add(1)
 	s.log.Warn("a block is bad", "file", span.File, "offset", span.Offset, "disk", eggs.DiskID(b.Disk),
 		"block", eggs.BlockID(b.Block), "err", err)
-	s.cfg.Bad(&wire.BadBlock{File: uint64(span.File), Offset: uint64(span.Offset), Disk: b.Disk, Block: b.Block})
+	s.cfg.Bad(report)
 	return nil
 }

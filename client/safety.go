@@ -1,0 +1,93 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/wire"
+)
+
+// Limits of CountSafety.
+const (
+	safetyShards     = 16   // shards that are asked at a time
+	safetyPage       = 2000 // spans of one query: about 20 ms of a node's time
+	safetyUnreadable = 1000 // files that are named; the counts have all
+)
+
+// CountSafety counts the unsafe files of all shards, assuming that exactly these disks can't be read: those in down for
+// now, those in gone for good. It also returns some of the files that are lost or unavailable then. It takes time in
+// proportion to the files on these disks. It fails with Kind Version below protocol 7.
+func (c *Client) CountSafety(ctx context.Context, down, gone []eggs.DiskID) (*wire.Safety, []eggs.InodeID, error) {
+	const op = "CountSafety"
+	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	if err != nil {
+		return nil, nil, fail(op, 0, "", err)
+	}
+	if v := a.GetFacts().GetProtocol(); v < safety.Version {
+		return nil, nil, fail(op, 0, "", eggs.E("", eggs.Version, fmt.Sprintf(
+			"the cluster uses protocol %d, and files are counted from %d on: upgrade all nodes first", v, safety.Version)))
+	}
+	var mu sync.Mutex
+	var unreadable []eggs.InodeID
+	sum := &wire.Safety{}
+	add := func(page *wire.SafetyPage) {
+		mu.Lock()
+		defer mu.Unlock()
+		safety.Add(sum, page.GetSafety())
+		for _, id := range page.GetUnreadable() {
+			if len(unreadable) < safetyUnreadable {
+				unreadable = append(unreadable, eggs.InodeID(id))
+			}
+		}
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(safetyShards)
+	for shard := range uint32(eggs.Shards) {
+		group.Go(func() error {
+			return c.countShard(ctx, shard, safety.Topology{Down: down, Gone: gone}.Query(safetyPage), add)
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, nil, fail(op, 0, "", err)
+	}
+	slices.Sort(unreadable)
+	return sum, unreadable, nil
+}
+
+func (c *Client) countShard(ctx context.Context, shard uint32, q *wire.CountSafety, add func(*wire.SafetyPage)) error {
+	for {
+		a, err := c.Query(ctx, &wire.ShardQuery{Shard: shard, Query: &wire.ShardQuery_CountSafety{CountSafety: q}})
+		if err != nil {
+			return err
+		}
+		page := a.GetCountSafety()
+		if add(page); page == nil || page.End {
+			return nil
+		}
+		q.After = page.Next
+	}
+}
+
+// MissingDisks returns the disks that no node serves now: those that may come back, and those that are retired.
+func MissingDisks(st *ClusterStatus) (down, gone []eggs.DiskID) {
+	facts, served := &wire.Facts{}, &wire.Routes{}
+	for _, n := range st.Nodes {
+		if n.Facts.GetVersion() > facts.Version {
+			facts = n.Facts
+		}
+		served.Nodes = append(served.Nodes, &wire.RouteNode{Id: n.Id, Alive: true})
+		for _, d := range n.Disks {
+			if d.Error == "" {
+				served.Disks = append(served.Disks, &wire.RouteDisk{Id: d.Id, Node: n.Id})
+			}
+		}
+	}
+	t := safety.NewTopology(facts, served)
+	return t.Down, t.Gone
+}
