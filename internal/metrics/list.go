@@ -67,7 +67,10 @@ var (
 	DataShort  = ofNode.gauge("node_data_short",
 		"1 when that is too little, as the cluster's status says, too")
 	NodesDown = ofNode.gauge("nodes_down", "members of the cluster that this node does not reach")
-	Clients   = ofNode.gauge("clients",
+	NodesLost = ofNode.gauge("nodes_lost", "nodes that were declared lost and whose replicas are not replaced yet")
+	Health    = ofNode.gauge("cluster_health",
+		"the verdict of eggs status: 0 healthy, 1 degraded, 2 unavailable; on nodes with a replica of the coordinator")
+	Clients = ofNode.gauge("clients",
 		"clients that this node tells of the cluster; each has chosen one node")
 	NarrowSpans = ofNode.gauge("narrow_spans",
 		"spans narrower than their policy, in the shards that this node leads")

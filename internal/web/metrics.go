@@ -1,6 +1,9 @@
 package web
 
 import (
+	"slices"
+
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/wire"
@@ -13,10 +16,38 @@ type Measurer interface {
 
 // measure gives the metrics of the node, of which most are in its status.
 func (s *Server) measure(to metrics.Sink) {
-	measureStatus(to, s.report.NodeStatus())
+	st := s.report.NodeStatus()
+	measureStatus(to, st)
 	if m, ok := s.report.(Measurer); ok {
 		m.Measure(to)
 	}
+	// The verdict takes a request to every node. If all nodes reported it, a scrape would cost nodes² requests.
+	if slices.ContainsFunc(st.Groups, func(g *wire.GroupStatus) bool { return g.Group == uint32(eggs.CDCGroup) }) {
+		to.Value(metrics.Health, s.health())
+	}
+}
+
+// health returns the exit code of 'eggs status --exit-code'.
+func (s *Server) health() float64 {
+	st, err := s.cluster()
+	switch {
+	case err != nil || st.Health == client.Unavailable:
+		return 2
+	case st.Health == client.Degraded:
+		return 1
+	}
+	return 0
+}
+
+// lostNodes counts the nodes that were declared lost and are still voters of a group.
+func lostNodes(facts *wire.Facts) (lost int) {
+	for _, n := range facts.GetNodes() {
+		votes := func(g *wire.PutReplicas) bool { return slices.Contains(g.Voters, n.Id) }
+		if n.Lost && !n.Removed && slices.ContainsFunc(facts.Groups, votes) {
+			lost++
+		}
+	}
+	return lost
 }
 
 func measureStatus(to metrics.Sink, st *wire.NodeStatus) {
@@ -24,6 +55,7 @@ func measureStatus(to metrics.Sink, st *wire.NodeStatus) {
 	to.Value(metrics.Memory, float64(st.Memory))
 	to.Value(metrics.GroupsHeld, float64(len(st.Groups)))
 	to.Value(metrics.NarrowSpans, float64(st.NarrowSpans))
+	to.Value(metrics.NodesLost, float64(lostNodes(st.Facts)))
 	leads, leaderless := 0, 0
 	for _, g := range st.Groups {
 		if g.State == "leader" {

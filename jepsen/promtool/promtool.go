@@ -82,7 +82,7 @@ func Judge(rules string, stories ...Story) error {
 		tests = append(tests, s.test(rules))
 	}
 	b, err := json.Marshal(map[string]any{
-		"rule_files": []string{"rules.yml"}, "evaluation_interval": "2m", "tests": tests,
+		"rule_files": []string{"rules.yml"}, "evaluation_interval": "5m", "tests": tests,
 	})
 	if err != nil {
 		return err

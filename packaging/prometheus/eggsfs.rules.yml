@@ -10,7 +10,10 @@ groups:
       - alert: EggsNoMajority
         expr: |-
           (sum by (job) (eggsfs_node_groups_led) < 257 and max by (job) (eggsfs_node_groups_leaderless) > 0)
-          or absent(eggsfs_node_ready)
+          or (count by (job) (up) and count by (job) (last_over_time(eggsfs_node_ready[1d]))
+            unless count by (job) (eggsfs_node_ready))
+          or max by (job) (up{job=~"eggs.*"}) == 0
+          or on () absent(eggsfs_node_ready)
         for: 1m
         labels:
           severity: critical
@@ -29,11 +32,13 @@ groups:
       - alert: EggsDisksFull
         expr: |-
           sum by (job) (eggsfs_disk_free_bytes) / sum by (job) (eggsfs_disk_capacity_bytes) < 0.05
+          or avg by (job) (eggsfs_disk_free_bytes / (eggsfs_disk_capacity_bytes > 0) < bool 0.05) > 0.5
+          and sum by (job) (eggsfs_disk_free_bytes / (eggsfs_disk_capacity_bytes > 0) >= bool 0.05) < 6
         for: 10m
         labels:
           severity: critical
         annotations:
-          summary: "The disks are full: {{ $value | humanizePercentage }} of their room is left."
+          summary: "The disks are full, or too few of them have free space."
           runbook_url: docs/runbook/disk-full.md
       - alert: EggsDisksFillUp
         expr: |-
@@ -114,3 +119,63 @@ groups:
         annotations:
           summary: "Lost blocks are not made anew: each attempt of the last hour has failed."
           runbook_url: docs/runbook/repair-stuck.md
+      - alert: EggsNodeLost
+        expr: |-
+          max by (job) (eggsfs_nodes_lost) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Nodes were declared lost, and their replicas are not replaced: {{ $value }}."
+          runbook_url: docs/runbook/node-lost.md
+      - alert: EggsNodeNotReady
+        expr: |-
+          eggsfs_node_ready == 0
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsNoMajority"}
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.instance }} has not become ready within an hour."
+          runbook_url: docs/runbook/status-not-healthy.md
+      - alert: EggsSpansNarrow
+        expr: |-
+          sum by (job) (eggsfs_narrow_spans) > 0
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs(NoMajority|NodeDown|NodeLost|DiskFailed|DisksFull|RepairStuck)"}
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Spans have had fewer blocks than their policy asks for during two hours: {{ $value }}."
+          runbook_url: docs/runbook/status-not-healthy.md
+      - alert: EggsBadBlocks
+        expr: |-
+          (sum by (job) (increase(eggsfs_upkeep_scrub_bad_blocks_total[6h])) > 0
+          or sum by (job) (increase(eggsfs_disk_bad_reads_total[6h]) unless eggsfs_disk_failed > 0) > 0)
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsSpansLost"}
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Missing or corrupt blocks were found during the last six hours: a disk may be failing."
+          runbook_url: docs/runbook/bad-blocks.md
+      - alert: EggsUnavailable
+        expr: |-
+          min by (job) (eggsfs_cluster_health) == 2
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs.+", alertname!="EggsUnavailable", severity="critical"}
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Some files can't be read or written: 'eggs status' says why."
+          runbook_url: docs/runbook/status-not-healthy.md
+      - alert: EggsDegraded
+        expr: |-
+          min by (job) (eggsfs_cluster_health) == 1
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs.+", alertname!="EggsDegraded"}
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster has been degraded for an hour: 'eggs status' says why."
+          runbook_url: docs/runbook/status-not-healthy.md

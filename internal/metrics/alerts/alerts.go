@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"fmt"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
@@ -31,14 +32,94 @@ func callSeconds() string {
 	return fmt.Sprintf("%s(rate(%s[10m]))\n/\n(%s(rate(%s[10m])) > 0)", by, metrics.DiskSeconds, by, metrics.DiskCalls)
 }
 
+// Limits of the alert for full disks.
+const (
+	fullBelow   = 0.05 // fraction of a disk's capacity
+	widestSpans = 6    // disks that the default layout needs: 4+2
+)
+
+// noNodeAnswers selects the jobs without a node that can be scraped. A job is a cluster if it had nodes during the last
+// day, or if it is named after EggsFS and all its targets are down. The last clause is for a job that has no targets.
+func noNodeAnswers() string {
+	return fmt.Sprintf(`(count by (job) (up) and count by (job) (last_over_time(%[1]s[1d]))
+  unless count by (job) (%[1]s))
+or max by (job) (up{job=~"eggs.*"}) == 0
+or on () absent(%[1]s)`, metrics.NodeReady)
+}
+
+// disksFull selects the clusters with little free space in all, or with most disks full and too few left for a span.
+// One large disk can dominate the sum, but it takes only one block of each span.
+func disksFull() string {
+	free := fmt.Sprintf("%s / (%s > 0)", metrics.DiskFree, metrics.DiskCapacity)
+	return fmt.Sprintf(`sum by (job) (%[1]s) / sum by (job) (%[2]s) < %[4]v
+or avg by (job) (%[3]s < bool %[4]v) > 0.5
+and sum by (job) (%[3]s >= bool %[4]v) < %[5]d`, metrics.DiskFree, metrics.DiskCapacity, free, fullBelow, widestSpans)
+}
+
+// unlessFiring suppresses an alert in the jobs in which an alert with these labels fires.
+func unlessFiring(labels string) string {
+	return fmt.Sprintf("\nunless on (job) ALERTS{alertstate=\"firing\", %s}", labels)
+}
+
+// verdictAlerts cover whatever eggs status reports and no other alert explains. They come last, so that they see the
+// other alerts of the same evaluation, and wait longer than those with a short delay.
+func verdictAlerts() []Alert {
+	health := fmt.Sprintf("min by (job) (%s)", metrics.Health) // a node that is cut off sees more problems
+	return []Alert{
+		{
+			"EggsUnavailable", "critical", "15m",
+			health + " == 2" + unlessFiring(`alertname=~"Eggs.+", alertname!="EggsUnavailable", severity="critical"`),
+			"Some files can't be read or written: 'eggs status' says why.", "status-not-healthy",
+		},
+		{
+			"EggsDegraded", "warning", "1h",
+			health + " == 1" + unlessFiring(`alertname=~"Eggs.+", alertname!="EggsDegraded"`),
+			"The cluster has been degraded for an hour: 'eggs status' says why.", "status-not-healthy",
+		},
+	}
+}
+
 // All returns the alerts, the worst first. What follows from a cause that has an alert of its own raises no other.
-func All() []Alert {
+func All() []Alert { return slices.Concat(causeAlerts(), redundancyAlerts(), verdictAlerts()) }
+
+// redundancyAlerts are about redundancy that is missing while all nodes and disks answer.
+func redundancyAlerts() []Alert {
+	return []Alert{
+		{
+			"EggsNodeLost", "warning", "1h",
+			fmt.Sprintf("max by (job) (%s) > 0", metrics.NodesLost),
+			"Nodes were declared lost, and their replicas are not replaced: {{ $value }}.", "node-lost",
+		},
+		{
+			"EggsNodeNotReady", "warning", "1h",
+			fmt.Sprintf("%s == 0", metrics.NodeReady) + unlessFiring(`alertname="EggsNoMajority"`),
+			"Node {{ $labels.instance }} has not become ready within an hour.", "status-not-healthy",
+		},
+		{
+			"EggsSpansNarrow", "warning", "2h",
+			fmt.Sprintf("%s(%s) > 0", sum, metrics.NarrowSpans) +
+				unlessFiring(`alertname=~"Eggs(NoMajority|NodeDown|NodeLost|DiskFailed|DisksFull|RepairStuck)"`),
+			"Spans have had fewer blocks than their policy asks for during two hours: {{ $value }}.",
+			"status-not-healthy",
+		},
+		{
+			"EggsBadBlocks", "warning", "15m",
+			fmt.Sprintf("(%[1]s(increase(%[2]s[6h])) > 0\nor %[1]s(increase(%[3]s[6h]) unless %[4]s > 0) > 0)", sum,
+				metrics.ScrubBadBlocks, metrics.DiskBadReads, metrics.DiskFailed) +
+				unlessFiring(`alertname="EggsSpansLost"`),
+			"Missing or corrupt blocks were found during the last six hours: a disk may be failing.", "bad-blocks",
+		},
+	}
+}
+
+// causeAlerts are about nodes, disks and requests that fail.
+func causeAlerts() []Alert {
 	noMajority := fmt.Sprintf("(%s(%s) < %d and max by (job) (%s) > 0)", sum, metrics.GroupsLed, eggs.Groups,
 		metrics.Leaderless)
 	return []Alert{
 		{
 			"EggsNoMajority", "critical", "1m",
-			fmt.Sprintf("%s\nor absent(%s)", noMajority, metrics.NodeReady),
+			noMajority + "\nor " + noNodeAnswers(),
 			"Directories can't be used: too few nodes are up, or none.", "no-majority",
 		},
 		{
@@ -48,8 +129,8 @@ func All() []Alert {
 		},
 		{
 			"EggsDisksFull", "critical", "10m",
-			fmt.Sprintf("%s(%s) / %s(%s) < 0.05", sum, metrics.DiskFree, sum, metrics.DiskCapacity),
-			"The disks are full: {{ $value | humanizePercentage }} of their room is left.", "disk-full",
+			disksFull(),
+			"The disks are full, or too few of them have free space.", "disk-full",
 		},
 		{
 			"EggsDisksFillUp", "warning", "1h",

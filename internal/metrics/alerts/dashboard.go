@@ -49,6 +49,7 @@ func rows() []row {
 	now := func(title, unit, expr string) chart { return chart{title, unit, true, []line{{expr, ""}}} }
 	return []row{
 		{"Is it well?", []chart{
+			now("Status: 0 healthy, 1 degraded, 2 unavailable", "none", "min("+of(metrics.Health)+")"),
 			now("Nodes down", "none", "min("+of(metrics.NodesDown)+")"),
 			now("Groups without a leader", "none", fmt.Sprintf("%d - %s", eggs.Groups, total(of(metrics.GroupsLed)))),
 			now("Disks that do not serve", "none", total(of(metrics.DiskFailed))),

@@ -119,6 +119,52 @@ func tell(stories ...story) error {
 	return promtool.Judge(Rules(), all...)
 }
 
+// lastingStories are conditions that once lasted for hours without an alert. They have few series, since promtool's
+// time grows with their number.
+func lastingStories() []story {
+	zero, one := "0"+steady, "1"+steady
+	node := func(health string, pairs ...string) world {
+		return world{at(metrics.NodeReady, "a"): one, at(metrics.Health, "a"): health + steady}.with(pairs...)
+	}
+	fire := func(alerts ...string) []string { return alerts }
+	full := node("2", at(metrics.DiskFree, "a", "large"), "9e12"+steady,
+		at(metrics.DiskCapacity, "a", "large"), "9e12"+steady)
+	for _, disk := range []string{"1", "2"} {
+		full.with(at(metrics.DiskFree, "a", disk), zero, at(metrics.DiskCapacity, "a", disk), "1e12"+steady)
+	}
+	return []story{
+		{
+			"a second cluster is down since Prometheus started",
+			node("0", `up{job="eggsfs-b",instance="x"}`, zero), fire("EggsNoMajority"),
+		},
+		{
+			"all nodes of a second cluster went down, and its mount answers",
+			node("0", `up{job="b",instance="x"}`, "1x10 0x170", `up{job="b",instance="mount"}`, one,
+				metrics.NodeReady.Name+`{job="b",instance="x"}`, "1x10 stale"),
+			fire("EggsNoMajority"),
+		},
+		{
+			"another program is down, a job has only mounts, and only one node finds the cluster unavailable",
+			node("0", `up{job="db",instance="x"}`, zero, `up{job="eggsfuse",instance="y"}`, one,
+				at(metrics.Health, "c"), "2"+steady), nil,
+		},
+		{"a node is not ready", node("1", at(metrics.NodeReady, "b"), zero), fire("EggsNodeNotReady")},
+		{"spans stay narrow", node("1", at(metrics.NarrowSpans, "a"), "7"+steady), fire("EggsSpansNarrow")},
+		{
+			"spans are narrow and reads fail since a disk fails",
+			node("1", at(metrics.NarrowSpans, "a"), "7"+steady, at(metrics.DiskFailed, "a", "a1"), one,
+				at(metrics.DiskBadReads, "a", "a1"), each(1)),
+			fire("EggsDiskFailed"),
+		},
+		{"the scrubber found a bad block", node("0", at(metrics.ScrubBadBlocks, "a"), "0x20 1x160"), fire("EggsBadBlocks")},
+		{"reads meet bad blocks", node("0", at(metrics.DiskBadReads, "a", "a1"), each(1)), fire("EggsBadBlocks")},
+		{"all disks are full but a large one", full, fire("EggsDisksFull")},
+		{"a lost node is not replaced", node("1", at(metrics.NodesLost, "a"), one), fire("EggsNodeLost")},
+		{"degraded for another reason", node("1"), fire("EggsDegraded")},
+		{"unavailable for another reason", node("2"), fire("EggsUnavailable")},
+	}
+}
+
 // Each alert fires for what it is about, and nothing else fires with it.
 func TestAlertsFire(t *testing.T) {
 	t.Parallel()
@@ -175,6 +221,7 @@ func TestAlertsFire(t *testing.T) {
 			healthy().all(metrics.RepairFailures, each(1)).all(metrics.RepairedBlocks, each(1)), nil,
 		},
 	}
+	stories = append(stories, lastingStories()...)
 	if err := tell(stories...); err != nil {
 		t.Error(err)
 	}
