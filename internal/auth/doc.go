@@ -6,8 +6,8 @@
 //
 // # The key file
 //
-// A text file of mode 0600 (0640 is accepted, so that a service's group may
-// read it). Lines that are empty or begin with '#' are skipped; each other line is a key:
+// A text file of mode 0600. 0640 is accepted, so that a service's group may read it; on a read-only mount, such as a
+// container's secrets, so is 0644. Lines that are empty or begin with '#' are skipped; each other line is a key:
 //
 //	eggsfs-key-1 ID SECRET
 //

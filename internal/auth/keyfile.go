@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"unicode/utf16"
 
+	"golang.org/x/sys/unix"
+
 	"eggsfs/eggs"
 )
 
@@ -145,7 +147,7 @@ func LoadKey(path string) (*Key, error) {
 	if !st.Mode().IsRegular() || st.Size() > maxKeyFile {
 		return nil, fail(eggs.Corrupt, "this is not a key file")
 	}
-	if st.Mode().Perm()&0o027 != 0 {
+	if !modeAllowed(st.Mode(), onReadOnlyMount(f)) {
 		return nil, fail(eggs.Permission, fmt.Sprintf("mode %04o lets other users use or change "+
 			"the cluster's key; run: chmod 600 %s", st.Mode().Perm(), path))
 	}
@@ -158,6 +160,20 @@ func LoadKey(path string) (*Key, error) {
 		return nil, &eggs.Error{Op: "auth.LoadKey", Name: path, Err: err}
 	}
 	return k, nil
+}
+
+// modeAllowed reports whether a key file may have this mode. Docker and Kubernetes mount secrets read-only with mode
+// 0444 or 0644. There chmod is impossible, and the mount is private to the container.
+func modeAllowed(mode fs.FileMode, readOnlyMount bool) bool {
+	if readOnlyMount {
+		return mode.Perm()&0o022 == 0
+	}
+	return mode.Perm()&0o027 == 0
+}
+
+func onReadOnlyMount(f *os.File) bool {
+	var st unix.Statfs_t
+	return unix.Fstatfs(int(f.Fd()), &st) == nil && st.Flags&unix.ST_RDONLY != 0
 }
 
 // CreateKey makes a key and its file, mode 0600, durable before it returns. It fails with
