@@ -8,17 +8,25 @@ import (
 	"eggsfs/wire"
 )
 
-// putKey lists a key with less power than the cluster's, or revokes it.
+// putKey lists a key with less power than the cluster's, revokes it, or records its new signer.
 func (a *applier) putKey(op *wire.PutKey) *wire.Error {
 	const verb = "cdc.PutKey"
 	have := &wire.KeyFact{}
 	found := load(a.tx, keyKey(op.Key.Id), have)
 	list := slices.Clone(a.m.Keys())
+	signer := ""
+	if a.version >= signerVersion && !op.Revoke {
+		signer = op.Key.Signer
+	}
 	switch {
+	case len(signer) > maxFactText:
+		return refusal(verb, eggs.Invalid, 0, op.Key.Name, "the signer's id is too long")
 	case op.Revoke && !found:
 		return refusal(verb, eggs.NotExist, 0, op.Key.Name, "")
 	case op.Revoke && have.Revoked == 0:
 		have.Revoked = int64(a.now)
+	case found && signer != "":
+		have.Signer = signer
 	case found: // as it is
 		return nil
 	default:
@@ -33,7 +41,7 @@ func (a *applier) putKey(op *wire.PutKey) *wire.Error {
 			a.tx.Delete(keyKey(oldest.Id))
 			list = slices.DeleteFunc(list, func(k *wire.KeyFact) bool { return k.Id == oldest.Id })
 		}
-		have = &wire.KeyFact{Id: op.Key.Id, Name: op.Key.Name, Role: op.Key.Role, Made: int64(a.now)}
+		have = &wire.KeyFact{Id: op.Key.Id, Name: op.Key.Name, Role: op.Key.Role, Made: int64(a.now), Signer: signer}
 	}
 	store(a.tx, keyKey(have.Id), have)
 	list = insert(list, have)

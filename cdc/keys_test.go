@@ -86,3 +86,41 @@ func TestKeysBeforeTheirVersion(t *testing.T) {
 		t.Errorf("later the same request is done: %v", a.reply)
 	}
 }
+
+// TestKeySigner: replicas of protocol 6 store no signer, so no replica does in an entry of that version. Recording a
+// signer does not undo a revocation.
+func TestKeySigner(t *testing.T) {
+	l := newLoneMachine(t)
+	s, n := l.open(), uint64(0)
+	put := func(version uint32, signer string, revoke bool) *wire.KeyFact {
+		n++
+		r := putKey(7, "ci")
+		r.Session, r.Sequence, r.Lowest = s, n, n
+		r.GetPutKey().Key.Signer, r.GetPutKey().Revoke = signer, revoke
+		l.m.Apply(l.state, statestore.Entry{Data: encode(&wire.CdcEntry{
+			Version: version, Clock: 5000, Begin: []*wire.CdcRequest{r},
+		})})
+		l.state.commit()
+		return l.m.Keys()[0]
+	}
+	for i, step := range []struct {
+		version uint32
+		signer  string
+		revoke  bool
+		want    string
+	}{
+		{signerVersion - 1, "a", false, ""},
+		{signerVersion - 1, "a", false, ""},
+		{signerVersion, "b", false, "b"},
+		{signerVersion, "", false, "b"},
+		{signerVersion, "a", true, "b"},
+		{signerVersion, "c", false, "c"},
+	} {
+		if got := put(step.version, step.signer, step.revoke); got.Signer != step.want {
+			t.Errorf("step %d: signer %q, want %q", i, got.Signer, step.want)
+		}
+	}
+	if l.m.Keys()[0].Revoked == 0 {
+		t.Error("the key is not revoked any more")
+	}
+}

@@ -13,6 +13,7 @@ import (
 
 const (
 	rotateVersion = 4                // protocol version of the first nodes whose key can be replaced while they run
+	signerVersion = 7                // protocol version in which the signers of keys are recorded
 	keyPatience   = 10 * time.Second // for all nodes together that do not answer: one that restarts takes less
 	keyPause      = 100 * time.Millisecond
 )
@@ -27,6 +28,7 @@ type KeyRotation struct {
 
 // RotateKey replaces the cluster's key, by a new one that it makes, on all nodes and in this client's key file. Both
 // keys are good until it is called with finish. It can be called again at any time, and goes on where it has stopped.
+// If the key file is a copy from a rotation that was finished elsewhere, a call without finish begins a new rotation.
 // Kinds: Version while some nodes are too old, Conflict when somebody else replaces the key, Invalid when finish comes
 // first. Other errors say which nodes are not done.
 func (c *Client) RotateKey(ctx context.Context, finish bool) (KeyRotation, error) {
@@ -48,6 +50,7 @@ type keyRotation struct {
 	file    string
 	key     *auth.Key // what the file has
 	members []*wire.NodeFact
+	version uint32 // the cluster's protocol
 }
 
 func (r *keyRotation) run(ctx context.Context, finish bool) (err error) {
@@ -64,16 +67,25 @@ func (r *keyRotation) run(ctx context.Context, finish bool) (err error) {
 	if err := r.learnMembers(ctx); err != nil {
 		return err
 	}
+	if phase == auth.Signing && !finish {
+		// Nodes acknowledge a phase that they have passed, so telling them again would succeed without a new key.
+		ended, err := r.oldKeyEnded(ctx)
+		if err != nil {
+			return err
+		}
+		if ended {
+			if err := r.finish(ctx); err != nil {
+				return err
+			}
+			phase = auth.Alone
+		}
+	}
 	if phase == auth.Alone {
 		// All nodes come as far as this file. They also show that they can write theirs.
 		if err := r.tell(ctx, auth.Alone); err != nil || finish {
 			return err
 		}
-		next, err := r.key.Rotate()
-		if err != nil {
-			return err
-		}
-		if err := r.save(next); err != nil {
+		if err := r.begin(ctx); err != nil {
 			return err
 		}
 	}
@@ -90,10 +102,53 @@ func (r *keyRotation) run(ctx context.Context, finish bool) (err error) {
 	if !finish {
 		return nil
 	}
+	return r.finish(ctx)
+}
+
+// begin makes the new key. Listed keys without a recorded signer get the old key as theirs, so that the list shows
+// them as expired unless they are renewed.
+func (r *keyRotation) begin(ctx context.Context) error {
+	next, err := r.key.Rotate()
+	if err != nil {
+		return err
+	}
+	if err := r.save(next); err != nil || r.version < signerVersion {
+		return err
+	}
+	keys, err := r.c.listKeys(ctx)
+	if err != nil {
+		return err
+	}
+	for _, k := range keys {
+		if k.Signer != "" || k.Revoked != 0 {
+			continue
+		}
+		fact := &wire.KeyFact{Id: k.Id, Name: k.Name, Role: k.Role, Signer: next.Old()}
+		if err := r.c.putKey(ctx, &wire.PutKey{Key: fact}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finish ends the old key, on all nodes and then in the file.
+func (r *keyRotation) finish(ctx context.Context) error {
 	if err := r.tell(ctx, auth.Alone); err != nil {
 		return err
 	}
 	return r.save(r.key.In(auth.Alone))
+}
+
+// oldKeyEnded reports whether any member refuses the old key, which means that somebody has finished the rotation, or
+// has begun to. It tries the key, because released nodes do not report their phase.
+func (r *keyRotation) oldKeyEnded(ctx context.Context) (ended bool, err error) {
+	old := r.key.Only(r.key.Old())
+	err = r.eachMember(ctx, func(node eggs.NodeID) error {
+		accepted, err := r.c.acceptsKey(ctx, node, old)
+		ended = ended || err == nil && !accepted
+		return err
+	})
+	return ended, err
 }
 
 func (r *keyRotation) save(key *auth.Key) error {
@@ -110,9 +165,9 @@ func (r *keyRotation) learnMembers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if v := a.GetFacts().GetProtocol(); v < rotateVersion {
+	if r.version = a.GetFacts().GetProtocol(); r.version < rotateVersion {
 		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and its key can be replaced "+
-			"from %d on: upgrade all nodes first", v, rotateVersion))
+			"from %d on: upgrade all nodes first", r.version, rotateVersion))
 	}
 	for _, n := range a.Facts.Nodes {
 		if !n.Removed && !n.Lost {
@@ -122,14 +177,26 @@ func (r *keyRotation) learnMembers(ctx context.Context) error {
 	return nil
 }
 
-// tell has all members come as far as p, one after the other. It fails if some have not, and names them.
+// tell has all members come as far as p.
 func (r *keyRotation) tell(ctx context.Context, p auth.Phase) error {
 	req := &wire.ChangeKey{Ring: r.key.In(p).Text()}
+	return r.eachMember(ctx, func(node eggs.NodeID) error {
+		msg, err := r.c.CallNode(ctx, node, wire.MethodChangeKey, req,
+			func() wire.Message { return &wire.ChangeKeyReply{} })
+		if err != nil {
+			return err
+		}
+		return msg.(*wire.ChangeKeyReply).Error.AsError()
+	})
+}
+
+// eachMember calls do for all members, one after the other. It fails if do fails for some, and names them.
+func (r *keyRotation) eachMember(ctx context.Context, do func(eggs.NodeID) error) error {
 	until := time.Now().Add(keyPatience)
 	var behind []string
 	kind := eggs.Unavailable
 	for _, n := range r.members {
-		err := r.tellNode(ctx, eggs.NodeID(n.Id), req, until)
+		err := retryUntil(ctx, until, func() error { return do(eggs.NodeID(n.Id)) })
 		if err == nil {
 			continue
 		}
@@ -145,14 +212,11 @@ func (r *keyRotation) tell(ctx context.Context, p auth.Phase) error {
 		"are removed from the cluster:\n%s", len(behind), len(r.members), strings.Join(behind, "\n"))}
 }
 
-func (r *keyRotation) tellNode(ctx context.Context, node eggs.NodeID, req *wire.ChangeKey, until time.Time) error {
+// retryUntil calls do until it succeeds, fails for good, or the deadline has passed.
+func retryUntil(ctx context.Context, until time.Time, do func() error) error {
 	for {
-		msg, err := r.c.CallNode(ctx, node, wire.MethodChangeKey, req,
-			func() wire.Message { return &wire.ChangeKeyReply{} })
-		if err == nil {
-			return msg.(*wire.ChangeKeyReply).Error.AsError()
-		}
-		if !retryable(eggs.KindOf(err)) || time.Now().After(until) {
+		err := do()
+		if err == nil || !retryable(eggs.KindOf(err)) || time.Now().After(until) {
 			return err
 		}
 		select {

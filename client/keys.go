@@ -16,13 +16,26 @@ type KeyInfo struct {
 	Name    string
 	Role    string // client or reader
 	Made    eggs.Time
-	Revoked eggs.Time // 0: it is good
+	Revoked eggs.Time // 0: it is not revoked
+	State   KeyState
 }
 
-func keyInfoOf(k *wire.KeyFact) KeyInfo {
+// KeyState says whether nodes accept a key.
+type KeyState string
+
+// The states of a key.
+const (
+	KeyValid    KeyState = "valid"
+	KeyRevoked  KeyState = "revoked"
+	KeyExpiring KeyState = "expiring" // not renewed yet: it expires when the rotation under way is finished
+	KeyExpired  KeyState = "expired"  // not renewed during a rotation
+	KeyUnknown  KeyState = "unknown"  // a rotation may have ended it, and its signer is not recorded
+)
+
+func keyInfoOf(k *wire.KeyFact, state KeyState) KeyInfo {
 	return KeyInfo{
 		ID: auth.KeyID(k.Id).String(), Name: k.Name, Role: k.Role,
-		Made: eggs.Time(k.Made), Revoked: eggs.Time(k.Revoked),
+		Made: eggs.Time(k.Made), Revoked: eggs.Time(k.Revoked), State: state,
 	}
 }
 
@@ -48,38 +61,83 @@ func (c *Client) makeKey(ctx context.Context, role, name, file string) (KeyInfo,
 	if err := key.Create(file); err != nil {
 		return KeyInfo{}, err
 	}
-	f := &wire.KeyFact{Id: uint64(key.Holder().Key), Name: name, Role: role}
-	if _, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutKey{PutKey: &wire.PutKey{Key: f}}}); err != nil {
+	f := &wire.KeyFact{Id: uint64(key.Holder().Key), Name: name, Role: role, Signer: c.o.Key.ID()}
+	if err := c.putKey(ctx, &wire.PutKey{Key: f}); err != nil {
 		return KeyInfo{}, errors.Join(err, os.Remove(file)) // no node would take it
 	}
-	return keyInfoOf(f), nil
+	return keyInfoOf(f, KeyValid), nil
+}
+
+func (c *Client) putKey(ctx context.Context, put *wire.PutKey) error {
+	_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutKey{PutKey: put}})
+	return err
+}
+
+func (c *Client) listKeys(ctx context.Context) ([]*wire.KeyFact, error) {
+	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{}}})
+	return a.GetKeys(), err
 }
 
 // Keys lists the keys with less power than the cluster's own, those that were revoked included.
 func (c *Client) Keys(ctx context.Context) ([]KeyInfo, error) {
-	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{}}})
+	keys, err := c.listKeys(ctx)
 	if err != nil {
 		return nil, fail("Keys", 0, "", err)
 	}
-	all := make([]KeyInfo, len(a.Keys))
-	for i, k := range a.Keys {
-		all[i] = keyInfoOf(k)
+	all, bySigner := make([]KeyInfo, len(keys)), map[string]KeyState{}
+	for i, k := range keys {
+		if k.Revoked != 0 {
+			all[i] = keyInfoOf(k, KeyRevoked)
+			continue
+		}
+		if bySigner[k.Signer] == "" {
+			bySigner[k.Signer] = c.signerState(ctx, k.Signer)
+		}
+		all[i] = keyInfoOf(k, bySigner[k.Signer])
 	}
 	return all, nil
+}
+
+// signerState returns the state of the keys whose certificates the cluster key with that id has signed.
+func (c *Client) signerState(ctx context.Context, signer string) KeyState {
+	own, signs := c.o.Key, c.Routes().GetKey() // signs is "" in the first phase of a rotation
+	if own == nil {
+		return KeyUnknown
+	}
+	if signer == "" && own.Old() == "" { // no rotation has ended a key, so there was only one
+		signer = own.ID()
+	}
+	key := own.Only(signer)
+	switch {
+	case signer == "", key == nil && signs == "":
+		return KeyUnknown
+	case signer == signs, signs == "":
+		return KeyValid
+	case key == nil:
+		return KeyExpired
+	}
+	// The key file has the signer, but it may be a copy from before the rotation was finished.
+	for _, n := range c.Routes().GetNodes() {
+		switch accepted, err := c.acceptsKey(ctx, eggs.NodeID(n.Id), key); {
+		case accepted:
+			return KeyExpiring
+		case err == nil:
+			return KeyExpired
+		}
+	}
+	return KeyUnknown
 }
 
 // RevokeKey has all nodes refuse a key, for ever, and end its connections. name is its name or its id. Kind NotExist
 // when no good key has it.
 func (c *Client) RevokeKey(ctx context.Context, name string) error {
-	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_ListKeys{ListKeys: &wire.ListKeys{}}})
+	keys, err := c.listKeys(ctx)
 	if err != nil {
 		return fail("RevokeKey", 0, name, err)
 	}
-	for _, k := range a.Keys {
+	for _, k := range keys {
 		if k.Revoked == 0 && (k.Name == name || auth.KeyID(k.Id).String() == name) {
-			put := &wire.PutKey{Key: k, Revoke: true}
-			_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutKey{PutKey: put}})
-			return fail("RevokeKey", 0, name, err)
+			return fail("RevokeKey", 0, name, c.putKey(ctx, &wire.PutKey{Key: k, Revoke: true}))
 		}
 	}
 	return fail("RevokeKey", 0, name, eggs.E("", eggs.NotExist, "no key of this name is good"))

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/auth"
 	"eggsfs/internal/erasure"
 	"eggsfs/wire"
 )
@@ -113,8 +114,12 @@ type UnfinishedFile struct {
 	Changed eggs.Time // when the shard heard of it last
 }
 
-// Unfinished lists the unfinished files of a directory, or with dir 0 all.
+// Unfinished lists the unfinished files of a directory, or with dir 0 all. Kind Permission with a client or reader key.
 func (c *Client) Unfinished(ctx context.Context, dir eggs.InodeID, each func(UnfinishedFile) error) error {
+	if c.o.Key != nil && c.o.Key.Holder().Role != auth.Operator {
+		return fail("Unfinished", 0, "", eggs.E("", eggs.Permission, "unfinished files need the cluster's key: until a "+
+			"file is closed only its writer has access to it, and a client or reader key can't act as another writer"))
+	}
 	paths := map[eggs.InodeID]string{}
 	named := func(u UnfinishedFile) error {
 		at, known := paths[u.Dir]

@@ -85,9 +85,10 @@ func (w *watcher) wait(ctx context.Context) error {
 // run keeps a subscription until the client ends.
 func (w *watcher) run(c *Client) {
 	pause := watchPause
+	denied := false // the key's refusal is logged
 	for c.ctx.Err() == nil {
 		got, refusals, tried := false, 0, w.candidates()
-		var last error
+		var last, denial error
 		for _, addr := range tried {
 			ok, err := w.subscribe(c, addr)
 			if c.ctx.Err() != nil {
@@ -102,10 +103,18 @@ func (w *watcher) run(c *Client) {
 			if refused(err) {
 				refusals++
 			}
+			if eggs.KindOf(err) == eggs.Permission {
+				denial = err
+			}
 		}
 		if got {
-			pause = watchPause
+			pause, denied = watchPause, false
 			continue
+		}
+		if denial != nil && !denied && w.Routes() != nil { // before there are routes, Open returns the error
+			denied = true
+			c.log.Error("the cluster refuses this client's key: requests fail until its file has a valid one",
+				"err", denial)
 		}
 		w.failed(last, refusals == len(tried))
 		select {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -44,7 +45,7 @@ func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 	all = append(all, checkHearing(st.Nodes, time.Now())...)
 	all = append(all, checkVersions(st)...)
 	all = append(all, checkRoom(st.Nodes)...)
-	return append(all, checkClock(ctx, c)...)
+	return append(all, checkClock(nodeClocks(ctx, c, st.Nodes))...)
 }
 
 func nodeName(n *wire.NodeStatus) string {
@@ -153,21 +154,45 @@ func checkRoom(nodes []*wire.NodeStatus) (all findings) {
 	return all
 }
 
-// checkClock compares the clock of this machine with the cluster's. The nodes compare theirs by themselves.
-func checkClock(ctx context.Context, c *client.Client) (all findings) {
+// clockAnswer is a node's clock, and when it was read.
+type clockAnswer struct {
+	*wire.Pong
+	at time.Time
+}
+
+// nodeClocks asks the nodes for their clocks. The time of a group is no reference: it stays ahead after a clock was.
+func nodeClocks(ctx context.Context, c *client.Client, nodes []*wire.NodeStatus) (all []clockAnswer) {
 	ctx, cancel := context.WithTimeout(ctx, wayTime)
 	defer cancel()
-	_, there, _, err := c.ListTransient(ctx, eggs.Root.Shard(), 0, 1, false)
-	if err != nil {
-		return nil // status says what is wrong with the groups
+	for _, n := range nodes {
+		m, err := c.CallNode(ctx, eggs.NodeID(n.Id), wire.MethodPing, &wire.Ping{},
+			func() wire.Message { return &wire.Pong{} })
+		if err == nil { // otherwise status reports the node
+			all = append(all, clockAnswer{m.(*wire.Pong), time.Now()})
+		}
 	}
-	if off := time.Since(there.Std()).Round(time.Second); off.Abs() > clockOff {
+	return all
+}
+
+// checkClock blames the clock of this machine only if it agrees with no node's. The nodes compare theirs by
+// themselves. While a node holds back a jump, either of its two times may be right.
+func checkClock(nodes []clockAnswer) (all findings) {
+	var offsets []time.Duration
+	for _, n := range nodes {
+		off := n.at.Sub(eggs.Time(n.Clock).Std())
+		offsets = append(offsets, off, off+time.Duration(n.Held))
+	}
+	if len(offsets) == 0 {
+		return nil
+	}
+	off := slices.MinFunc(offsets, func(a, b time.Duration) int { return cmp.Compare(a.Abs(), b.Abs()) })
+	if off = off.Round(time.Second); off.Abs() > clockOff {
 		side := "ahead of"
 		if off < 0 {
 			side = "behind"
 		}
-		all.add(warns, "set it: chronyc makestep, or systemctl restart systemd-timesyncd",
-			"the clock of this machine is %s %s the cluster's", off.Abs(), side)
+		all.add(warns, "compare 'date' here and on the nodes, and set the clock that is wrong: chronyc makestep, or "+
+			"systemctl restart systemd-timesyncd", "the clock of this machine is %s %s the cluster's", off.Abs(), side)
 		return all
 	}
 	all.add(fine, "", "the clock of this machine agrees with the cluster's")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -50,6 +51,10 @@ func TestDoctorOnTheWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	free.Close()
+	reader, err := other.Key.Issue(auth.Reader, "ci")
+	if err != nil {
+		t.Fatal(err)
+	}
 	good, node := write("good", 0o600, w.Key.Text()), w.Nodes[0].Addr
 	for _, x := range []struct{ cluster, key, want string }{
 		{node, good, "ok " + node + " answers: TCP, key and protocol fit"},
@@ -57,6 +62,7 @@ func TestDoctorOnTheWay(t *testing.T) {
 		{free.Addr().String(), good, "fail nothing listens at " + free.Addr().String() + ": connection refused"},
 		{silent.Addr().String(), good, "fail something listens at " + silent.Addr().String() + ", but does not answer"},
 		{node, write("other", 0o600, other.Key.Text()), "fail the node at " + node + " has another key"},
+		{node, write("reader", 0o600, reader.Text()), "fail the node at " + node + " refuses the reader key ci"},
 		{node, dir + "/none", "fail " + dir + "/none"},
 		{node, write("open", 0o644, w.Key.Text()), "lets other users use or change"},
 		{node, write("cut", 0o600, w.Key.Text()[:40]), "cut: corrupt: there is no key in it"},
@@ -74,6 +80,9 @@ func TestDoctorOnTheWay(t *testing.T) {
 		for _, f := range append(all, way...) {
 			if f.State != fine && f.Do == "" {
 				t.Errorf("it does not say what to do: %s", f.What)
+			}
+			if filepath.Base(x.key) == "reader" && strings.Contains(f.Do, "cluster.key") {
+				t.Errorf("the holder of a reader key is advised to get the cluster's: %s", f.Do)
 			}
 		}
 	}
@@ -158,5 +167,27 @@ func TestDoctorOfMachine(t *testing.T) {
 	want = "ok the mount at " + point + " answers\nfail the mount at /none does not work: no such file or directory\n"
 	if got := doctored(checkMounts(t.Context(), dir+"/info")); got != want {
 		t.Errorf("mounts:\n%s", got)
+	}
+}
+
+// TestDoctorClock: doctor once compared this machine with a shard's time, and blamed a correct clock.
+func TestDoctorClock(t *testing.T) {
+	now := time.Now()
+	node := func(ahead, held time.Duration) clockAnswer {
+		return clockAnswer{&wire.Pong{Clock: now.Add(ahead).UnixNano(), Held: int64(held)}, now}
+	}
+	for _, x := range []struct {
+		nodes []clockAnswer
+		want  string
+	}{
+		{[]clockAnswer{node(time.Hour, 0), node(0, 0)}, "agrees"},
+		{[]clockAnswer{node(time.Hour, time.Hour)}, "agrees"},
+		{[]clockAnswer{node(0, time.Hour)}, "agrees"},
+		{[]clockAnswer{node(time.Hour, 0), node(time.Hour, 0)}, "is 1h0m0s behind"},
+		{[]clockAnswer{node(-time.Hour, 0)}, "is 1h0m0s ahead"},
+	} {
+		if got := doctored(checkClock(x.nodes)); !strings.Contains(got, x.want) {
+			t.Errorf("%v: %q, want %q", x.nodes, got, x.want)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"path/filepath"
 	"strconv"
@@ -17,13 +18,6 @@ import (
 // wayTime is how long each step to a node may take. One that is well takes milliseconds.
 const wayTime = 3 * time.Second
 
-// nowhere is a network without anybody.
-type nowhere struct{}
-
-func (nowhere) Listen(string) (net.Listener, error)            { return nil, syscall.ENETUNREACH }
-func (nowhere) ListenPacket(string) (net.PacketConn, error)    { return nil, syscall.ENETUNREACH }
-func (nowhere) Dial(context.Context, string) (net.Conn, error) { return nil, syscall.ENETUNREACH }
-
 // checkKey says whether the key file can be used.
 func (o *options) checkKey() (all findings, usable bool) {
 	file := o.keyFile
@@ -33,28 +27,36 @@ func (o *options) checkKey() (all findings, usable bool) {
 	if full, err := filepath.Abs(file); err == nil {
 		file = full
 	}
-	over, cancel := context.WithCancel(context.Background())
-	cancel() // only the key is read
-	c, err := client.Open(over, client.Config{Addrs: []string{"nobody:0"}, KeyFile: file, Network: nowhere{}})
+	_, err := client.ReadKeyFile(file)
 	if err == nil {
-		c.Close()
+		all.add(fine, "", "the key file %s can be used", file)
+		return all, true
 	}
-	for e := err; e != nil; e = errors.Unwrap(e) {
-		if x, ok := e.(*eggs.Error); !ok || x.Op != "auth.LoadKey" {
-			continue
-		}
-		do := ""
-		switch eggs.KindOf(e) {
-		case eggs.NotExist, eggs.Corrupt:
-			do = "copy it from a node: it is cluster.key in its data folder, unless its --key-file says otherwise"
-		case eggs.Permission:
-			do = "the key lets its readers do everything in the cluster: only its owner, or a group, may read it"
-		}
-		all.add(fails, do, "%s", strings.Replace(client.PlainCause(e.Error()), strconv.Quote(file), shown(file), 1))
-		return all, false
+	do := ""
+	switch eggs.KindOf(err) {
+	case eggs.NotExist, eggs.Corrupt:
+		do = "for a mount or program, get a key from an operator ('eggs key make'); nodes and operators need the " +
+			"cluster's key: cluster.key in a node's data folder, unless its --key-file says otherwise"
+	case eggs.Permission:
+		do = "a key gives access to the cluster: only its owner, or a group, may read it"
 	}
-	all.add(fine, "", "the key file %s can be used", file)
-	return all, true
+	all.add(fails, do, "%s", strings.Replace(client.PlainCause(err.Error()), strconv.Quote(file), shown(file), 1))
+	return all, false
+}
+
+// refusedKey says why a node refuses the key. The holder of a client or reader key needs another of that role, not the
+// cluster's.
+func (o *options) refusedKey(addr string, cause error) (all findings) {
+	if key, err := client.ReadKeyFile(o.keyFile); err == nil && key.Role != "" {
+		all.add(fails, fmt.Sprintf("it was revoked, was not renewed during a key rotation, or belongs to another "+
+			"cluster: have an operator run 'eggs key list', revoke it if it is expired, and 'eggs key make --role %s %s'",
+			key.Role, key.Name), "the node at %s refuses the %s key %s: %s", addr, key.Role, key.Name, innermost(cause))
+		return all
+	}
+	all.add(fails, "copy the key from that node, and see that all nodes have the same: it is cluster.key in "+
+		"the data folder, unless --key-file says otherwise", "the node at %s has another key: %s", addr,
+		innermost(cause))
+	return all
 }
 
 // checkWay goes to a node step by step: the name, TCP, then TLS with the key, and the protocol. It returns a client if
@@ -101,10 +103,7 @@ func (o *options) checkWay(ctx context.Context, addr string, key bool) (all find
 			return all, c
 		}
 	case eggs.Permission, eggs.WrongCluster:
-		all.add(fails, "copy the key from that node, and see that all nodes have the same: it is cluster.key in "+
-			"the data folder, unless --key-file says otherwise", "the node at %s has another key: %s", addr,
-			innermost(err))
-		return all, nil
+		return o.refusedKey(addr, err), nil
 	case eggs.Version:
 		all.add(fails, "install the version that the nodes have ('eggsnode --version' there)",
 			"the node at %s speaks another protocol: %s", addr, innermost(err))

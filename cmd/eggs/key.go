@@ -67,11 +67,21 @@ type keyRow struct {
 	ID      string `json:"id"`
 	Made    string `json:"made"`
 	Revoked string `json:"revoked,omitempty"`
+	State   string `json:"state"`
 }
 
 func keyListCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "the keys that were made, and which are revoked", Args: args(cobra.NoArgs), Long: exitCodes,
+		Use: "list", Short: "the keys that were made, and whether nodes accept them", Args: args(cobra.NoArgs),
+		Long: `list shows the client and reader keys, each with its state:
+
+  valid      nodes accept it
+  expiring   not renewed yet: use it once before 'eggs key rotate --finish'
+  expired    it was not renewed during a rotation: revoke it, and make another
+  revoked    nodes refuse it
+  unknown    made by an earlier release, and a rotation since may have ended it
+
+` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			keys, err := c.Keys(ctx)
 			if err != nil {
@@ -82,7 +92,7 @@ func keyListCommand(o *options) *cobra.Command {
 			})
 			rows := []keyRow{}
 			for _, k := range keys {
-				r := keyRow{k.Name, k.Role, k.ID, k.Made.String(), ""}
+				r := keyRow{k.Name, k.Role, k.ID, k.Made.String(), "", string(k.State)}
 				if k.Revoked != 0 {
 					r.Revoked = k.Revoked.String()
 				}
@@ -92,14 +102,14 @@ func keyListCommand(o *options) *cobra.Command {
 				return printJSON(rows)
 			}
 			w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "NAME\tROLE\tID\tMADE\tREVOKED")
+			fmt.Fprintln(w, "NAME\tROLE\tID\tMADE\tREVOKED\tSTATE")
 			const layout = "2006-01-02 15:04:05"
 			for i, r := range rows {
 				if r.Revoked != "" {
 					r.Revoked = keys[i].Revoked.Std().Format(layout)
 				}
 				r.Made = keys[i].Made.Std().Format(layout)
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", r.Name, r.Role, r.ID, r.Made, r.Revoked)
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Role, r.ID, r.Made, cmp.Or(r.Revoked, "-"), r.State)
 			}
 			return w.Flush()
 		}),

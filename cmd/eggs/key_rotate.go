@@ -26,19 +26,30 @@ and into your own key file. Mounts and programs go on with the old key. Copy you
 file to wherever the cluster's key is needed, and then let --finish end the old one.
 
 It can be stopped and run again at any time, and goes on where it was. While a node does
-not answer or can't write its key file, the old key stays good.
+not answer or can't write its key file, the old key stays good. With a copy of the key
+file from a rotation that was finished elsewhere, rotate begins a new one.
 
 ` + exitCodes,
 		Example: "  eggs key rotate\n  eggs key rotate --finish",
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+			before, err := client.ReadKeyFile(o.keyFile)
+			if err != nil {
+				return err
+			}
 			r, err := c.RotateKey(ctx, finish)
 			switch {
 			case err != nil:
 				return err
 			case o.json():
 				return printJSON(rotation(r))
+			case finish && !before.Rotating:
+				o.say("nothing changed: the rotation from key %s to %s was already finished", r.Old, r.New)
 			case finish:
-				o.say("every node refuses the old key %s; %s has the new one", r.Old, r.File)
+				o.say("every node refuses the old key %s; %s has the new one, %s", r.Old, r.File, r.New)
+			case before.ID == r.New:
+				o.say("no key was made: the rotation from key %s to %s was under way, and every node accepts both\n"+
+					"'eggs key rotate --finish' ends the old one; to replace %[2]s too, rotate again after that",
+					r.Old, r.New)
 			default:
 				o.say("every node has the new key %s, and still accepts %s\ncopy %s to where the cluster's key is "+
 					"needed; then 'eggs key rotate --finish' ends the old one", r.New, r.Old, r.File)

@@ -108,6 +108,16 @@ func (k *Key) In(p Phase) *Key {
 	return keyOf(secrets, r.old, nil)
 }
 
+// Only returns a key that has only the secret with that id, or nil if k does not accept that secret.
+func (k *Key) Only(id string) *Key {
+	for _, s := range k.now.Load().secrets {
+		if s.id == id {
+			return keyOf([]*secret{s}, nil, nil)
+		}
+	}
+	return nil
+}
+
 // Step returns what a node whose key is k has when it is told to take next: that, or k when it has come further. It
 // fails with Kind Conflict when nodes that have not been told would not get along with that.
 func (k *Key) Step(next *Key) (*Key, error) {

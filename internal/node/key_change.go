@@ -39,15 +39,33 @@ func (n *Node) changeKey(ring []byte) error {
 }
 
 // renew signs the certificate of a key with less power again, if that key is good.
-func (l *keyList) renew(_ context.Context, r *wire.RenewKey) (wire.Message, error) {
+func (l *keyList) renew(ctx context.Context, r *wire.RenewKey) (wire.Message, error) {
+	signer := l.n.key.ID()
 	who, cert, authority, err := l.n.key.Renew(r.Certificate)
 	if err == nil {
 		err = l.admit(who)
+	}
+	if err == nil {
+		err = l.recordSigner(ctx, who, signer)
 	}
 	if err != nil {
 		return &wire.RenewKeyReply{Error: wire.ErrorOf(err)}, nil
 	}
 	return &wire.RenewKeyReply{Certificate: cert, Authority: authority}, nil
+}
+
+// signerVersion is the first protocol version in which the coordinator records the signer of a key.
+const signerVersion = 7
+
+// recordSigner tells the coordinator which cluster key has renewed a key, so that the list can show those that were not
+// renewed.
+func (l *keyList) recordSigner(ctx context.Context, who auth.Identity, signer string) error {
+	if l.n.writes() < signerVersion || factOfKey(l.n.cdcState.Keys(), who.Key).GetSigner() == signer {
+		return nil
+	}
+	fact := &wire.KeyFact{Id: uint64(who.Key), Name: who.Name, Role: who.Role.String(), Signer: signer}
+	_, err := l.n.client.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutKey{PutKey: &wire.PutKey{Key: fact}}})
+	return err
 }
 
 // outdated returns an error for a connection that was made with a key which the cluster has forgotten since. Who has

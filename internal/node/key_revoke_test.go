@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -16,6 +17,16 @@ import (
 	"eggsfs/internal/testing/wait"
 	"eggsfs/internal/testing/whole"
 )
+
+// refusalLog counts the logged errors about the revoked key.
+type refusalLog struct{ lines atomic.Int64 }
+
+func (l *refusalLog) Write(line []byte) (int, error) {
+	if s := string(line); strings.Contains(s, "level=ERROR") && strings.Contains(s, "the key ci was revoked") {
+		l.lines.Add(1)
+	}
+	return len(line), nil
+}
 
 // TestRevokeUnderLoad: while others work, a key is made and revoked. Every node takes it at once, the one without a
 // replica of the coordinator's group too, and refuses it seconds after it was revoked. Nothing that others do fails.
@@ -30,10 +41,11 @@ func TestRevokeUnderLoad(t *testing.T) {
 	if err := c.Begin(); err != nil {
 		t.Fatal(err)
 	}
+	var logged refusalLog
 	open := func(key string, node int) (*client.Client, error) {
 		return client.Open(t.Context(), client.Config{
 			Addrs: []string{fmt.Sprintf("10.0.0.%d:3447", node)}, KeyFile: filepath.Join(dir, key),
-			Network: c.Net.Host("10.0.3.1"), Timeout: time.Minute,
+			Network: c.Net.Host("10.0.3.1"), Timeout: time.Minute, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
 		})
 	}
 	must := func(err error) {
@@ -101,6 +113,11 @@ func TestRevokeUnderLoad(t *testing.T) {
 		if _, err = open("ci", i+1); !refused(err) {
 			t.Errorf("a new connection to node %d: %v", i+1, err)
 		}
+	}
+	wait.Until(t, "each client logs the refusal", func() bool { return logged.lines.Load() == nodes })
+	err = mount.Unfinished(t.Context(), 0, func(client.UnfinishedFile) error { return nil })
+	if !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), "need the cluster's key") {
+		t.Errorf("unfinished files with a client key: %v", err)
 	}
 	before := done.Load()
 	wait.Until(t, "the client with another key still works", func() bool { return done.Load() > before || t.Failed() })

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -98,6 +99,8 @@ func TestRotateUnderLoad(t *testing.T) {
 	web := filepath.Join(dir, "web.key")
 	_, err = operator.MakeKey(t.Context(), "client", "web", web)
 	must(err)
+	_, err = operator.MakeKey(t.Context(), "reader", "idle", filepath.Join(dir, "idle.key"))
+	must(err)
 
 	small, large := []byte("small"), bytes.Repeat([]byte("large "), 300_000)
 	long, err := mount.Create(t.Context(), eggs.Root, "long", client.CreateOptions{Mode: 0o644})
@@ -134,8 +137,10 @@ func TestRotateUnderLoad(t *testing.T) {
 	other, err := open(web) // has its key renewed
 	must(err)
 	other.Close()
+	awaitKeyStates(t, operator, client.KeyValid, client.KeyExpiring)
 	_, err = operator.RotateKey(t.Context(), true)
 	must(err)
+	awaitKeyStates(t, operator, client.KeyValid, client.KeyExpired)
 	before := done.Load()
 	wait.Until(t, "ten files are written with the new key", func() bool { return done.Load() >= before+10 || t.Failed() })
 	cancel()
@@ -153,4 +158,43 @@ func TestRotateUnderLoad(t *testing.T) {
 	must(err)
 	defer other.Close()
 	must(checkFile(t.Context(), other, "between", large))
+	rotateFromCopy(t, open, mine, own)
+}
+
+// awaitKeyStates waits until the keys web and idle are listed with these states.
+func awaitKeyStates(t *testing.T, c *client.Client, web, idle client.KeyState) {
+	t.Helper()
+	want := map[string]client.KeyState{"web": web, "idle": idle}
+	wait.NoError(t, fmt.Sprint("the keys are ", want), func() error {
+		keys, err := c.Keys(t.Context())
+		got := map[string]client.KeyState{}
+		for _, k := range keys {
+			got[k.Name] = k.State
+		}
+		if err == nil && !maps.Equal(got, want) {
+			err = fmt.Errorf("they are %v", got)
+		}
+		return err
+	})
+}
+
+// rotateFromCopy rotates with a copy of the key file that was made before the last rotation was finished. That once
+// reported success and kept the current key.
+func rotateFromCopy(t *testing.T, open func(string) (*client.Client, error), stale, current string) {
+	leaked := current + ".leaked"
+	copyFile(t, current, leaked)
+	c, err := open(stale)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	awaitKeyStates(t, c, client.KeyValid, client.KeyExpired)
+	for _, finish := range []bool{false, true} {
+		if _, err := c.RotateKey(t.Context(), finish); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := open(leaked); !errors.Is(err, eggs.Permission) {
+		t.Errorf("the key from before the second rotation: %v", err)
+	}
 }
