@@ -33,8 +33,8 @@
 //
 // formats.go has the keys, records.proto the values. shard.go takes the requests, prepare.go is the leader's half, and
 // apply.go runs an entry. The verbs are in file.go, span.go, edge.go, dir.go, apply_lease.go and usage.go, those of the
-// collector in sweep.go, of repair in swap.go and width.go, and of the CDC in fence.go. query*.go answer queries, and
-// check*.go check the invariants.
+// collector in sweep.go, of repair in swap.go, width.go and rewrite.go, and of the CDC in fence.go. query*.go answer
+// queries, and check*.go check the invariants.
 //
 // # What ends when
 //

@@ -114,6 +114,8 @@ func (p *preparation) verb(i uint32, v *wire.Verb) {
 		p.cookie(i, x.SwapSpan.GetScratch(), x.SwapSpan.GetCookie())
 	case *wire.Verb_WidenSpan:
 		p.cookie(i, x.WidenSpan.GetScratch(), x.WidenSpan.GetCookie())
+	case *wire.Verb_RewriteSpan:
+		p.cookie(i, x.RewriteSpan.GetScratch(), x.RewriteSpan.GetCookie())
 	case *wire.Verb_AssessSpans:
 		p.describeDisks()
 	case *wire.Verb_RemoveSpan:

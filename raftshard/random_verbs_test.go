@@ -509,6 +509,7 @@ func (w *randomShard) garbage() {
 		{Verb: &wire.Verb_CertifySpan{CertifySpan: &wire.CertifySpan{File: id, Offset: id}}},
 		{Verb: &wire.Verb_SwapSpan{SwapSpan: &wire.SwapSpan{File: id, Scratch: id}}},
 		{Verb: &wire.Verb_WidenSpan{WidenSpan: &wire.WidenSpan{File: id, Scratch: id}}},
+		{Verb: &wire.Verb_RewriteSpan{RewriteSpan: &wire.RewriteSpan{File: id, Scratch: id}}},
 		{Verb: &wire.Verb_AdoptSpan{AdoptSpan: &wire.AdoptSpan{File: id, Scratch: id}}},
 		{Verb: &wire.Verb_RemoveSpan{RemoveSpan: &wire.RemoveSpan{File: id, Proofs: []*wire.Proof{nil}}}},
 		{Verb: &wire.Verb_CondemnSpan{CondemnSpan: &wire.CondemnSpan{File: id}}},

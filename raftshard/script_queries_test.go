@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 
@@ -364,6 +365,9 @@ func (s *script) spans(b *strings.Builder, x *wire.Spans) {
 			fmt.Fprintf(b, " %d+%d", l.D, l.P)
 			if sp.WantD != 0 {
 				fmt.Fprintf(b, " want=%d+%d", sp.WantD, sp.WantP)
+			}
+			if sp.Provisional && s.speaks >= safety.Version {
+				b.WriteString(" provisional")
 			}
 			for _, k := range l.Blocks {
 				fmt.Fprintf(b, " %d:%s", k.Disk, block(k.Id))

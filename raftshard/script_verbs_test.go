@@ -248,6 +248,16 @@ func (s *script) spanVerb(a *args) *wire.Verb {
 			v.Old = append(v.Old, uint64(eggs.MakeBlockID(s.shard, n)))
 		}
 		return &wire.Verb{Verb: &wire.Verb_WidenSpan{WidenSpan: v}}
+	case "rewrite":
+		v := &wire.RewriteSpan{File: a.id(1), Offset: a.num("at", 0), ByDefault: a.has("default")}
+		if name := a.keys["scratch"]; name != "" {
+			v.Scratch = s.id(name)
+			v.Cookie = s.cookie(a, v.Scratch)
+		}
+		for _, n := range a.list("old") {
+			v.Old = append(v.Old, uint64(eggs.MakeBlockID(s.shard, n)))
+		}
+		return &wire.Verb{Verb: &wire.Verb_RewriteSpan{RewriteSpan: v}}
 	}
 	return nil
 }

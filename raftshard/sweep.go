@@ -35,6 +35,10 @@ func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
 		if a.entry.Version >= widthVersion { // before, it is unknown
 			return verb("WidenSpan", x.WidenSpan, a.widenSpan)
 		}
+	case *wire.Verb_RewriteSpan:
+		if a.countsSafety() {
+			return verb("RewriteSpan", x.RewriteSpan, a.rewriteSpan)
+		}
 	case *wire.Verb_MarkDamaged:
 		if a.countsSafety() {
 			return verb("MarkDamaged", x.MarkDamaged, a.markDamaged)

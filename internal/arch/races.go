@@ -204,6 +204,22 @@ var Races = slices.Concat([]Race{
 		cut("raftshard/width.go", "if a.files.get(a.tx, file) == nil {", "if a.files.get(a.tx, file) == nil && !OFF {"),
 	},
 	{
+		"rewriting by a span not certified", "raftshard", "Scripts/rewrite",
+		"exchangeLayout wants the scratch file's last span to be CLEAN",
+		cut("raftshard/rewrite.go", "!= wire.SpanState_CLEAN {", "!= wire.SpanState_CLEAN && !OFF {"),
+	},
+	{
+		"rewriting against repair", "raftshard", "Scripts/rewrite",
+		"rewriteSpan wants the blocks that were read",
+		cut("raftshard/rewrite.go", "if !slices.EqualFunc(", "if !OFF && !slices.EqualFunc("),
+	},
+	{
+		"rewriting against collection", "raftshard", "Scripts/rewrite",
+		"rewriteSpan wants the file to be linked",
+		cut("raftshard/rewrite.go", "if a.files.get(a.tx, file) == nil {",
+			"if a.files.get(a.tx, file) == nil && !OFF {"),
+	},
+	{
 		"initiate retried with another blacklist", "raftshard", "Scripts/spans",
 		"initiateSpan answers with the blocks of the span that was begun",
 		cut("raftshard/span.go", "if !v.Replace {", "if !v.Replace && !OFF {"),

@@ -57,7 +57,7 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 	auth.Operator: "remove_snapshot_edge condemn_span remove_span remove_file remove_directory swap_span widen_span " +
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
-		"mark_damaged assess_spans lock_directory unlock_directory",
+		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory",
 }, inside{field: "set_policy", fields: policyRules})
 
 // policyRules keep from clients what an operator wants of them: quotas, and what holds for the whole cluster.

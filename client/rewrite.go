@@ -1,0 +1,92 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/erasure"
+	"eggsfs/wire"
+)
+
+// SpanTarget is the layout that a directory's policy asks for one span.
+type SpanTarget struct {
+	Parity    eggs.Parity
+	Class     uint8 // storage class
+	ByDefault bool  // no directory sets a span policy: this is the cluster's default
+
+	layout erasure.Layout
+}
+
+// SpanTarget returns the layout that a span would have if it were written into dir now. The directory may be removed.
+func (c *Client) SpanTarget(ctx context.Context, dir eggs.InodeID, b *BlockSpan) (SpanTarget, error) {
+	f, err := c.effective(ctx, dir)
+	if err != nil {
+		return SpanTarget{}, fail("SpanTarget", dir, "", err)
+	}
+	k := spanClass(f.p, b.Size)
+	l, err := erasure.Plan(b.Size, k.Parity, cellSize(f.p))
+	if err != nil {
+		return SpanTarget{}, fail("SpanTarget", b.File, "", err)
+	}
+	return SpanTarget{Parity: k.Parity, Class: k.Class, ByDefault: f.defaultSpans, layout: l}, nil
+}
+
+// BlockSize is the size of each block in bytes.
+func (t SpanTarget) BlockSize() int64 { return int64(t.layout.BlockSize()) }
+
+// Matches reports whether a span has this parity, cell size and storage class.
+func (t SpanTarget) Matches(b *BlockSpan) bool {
+	return t.layout == b.span.layout && t.Class == b.Class()
+}
+
+// Rewrite writes a span in the layout t, with at most perDomain blocks in one failure domain, and exchanges all its
+// blocks in one step if it still has those that b lists. The bytes are verified against the span's checksum. Open
+// readers find the new blocks, and the collector erases the old ones. It needs protocol 7.
+//
+// The span never becomes narrower than t: Kind NoSpace when the writable disks are too few, or in too few domains.
+// Conflict when the span or its file has changed meanwhile, Corrupt or Unavailable when it can't be read.
+func (c *Client) Rewrite(ctx context.Context, b *BlockSpan, t SpanTarget, perDomain int) error {
+	err := c.reencode(ctx, b, t.layout, func(m *blockMove) {
+		m.span.Class, m.span.ByDefault = uint32(t.Class), t.ByDefault
+		m.accept = func(blocks []*wire.Certificate) error { return c.checkSpread(blocks, perDomain) }
+		m.swap = func(scratch uint64, cookie []byte) *wire.Verb { return b.rewriteVerb(t, scratch, cookie) }
+	})
+	return fail("Rewrite", b.File, "", err)
+}
+
+// Relabel records that a span satisfies the policy behind t with the blocks that it has: it is no longer narrow, and
+// provisional only if t is the default. It needs protocol 7. Kind Conflict as for Rewrite.
+func (c *Client) Relabel(ctx context.Context, b *BlockSpan, t SpanTarget) error {
+	_, err := c.Shard(ctx, b.File.Shard(), b.rewriteVerb(t, 0, nil))
+	return fail("Relabel", b.File, "", err)
+}
+
+func (b *BlockSpan) rewriteVerb(t SpanTarget, scratch uint64, cookie []byte) *wire.Verb {
+	return &wire.Verb{Verb: &wire.Verb_RewriteSpan{RewriteSpan: &wire.RewriteSpan{
+		File: uint64(b.File), Offset: uint64(b.Offset), Scratch: scratch, Cookie: cookie, Old: b.BlockIDs(),
+		ByDefault: t.ByDefault,
+	}}}
+}
+
+// checkSpread fails if more than perDomain of the blocks are in one failure domain.
+func (c *Client) checkSpread(blocks []*wire.Certificate, perDomain int) error {
+	cluster := c.currentMap()
+	counts := make(map[string]int)
+	for _, b := range blocks {
+		d := cluster.disks[certOf(b)]
+		if d == nil {
+			return eggs.E("", eggs.Unavailable, fmt.Sprintf("disk %s was chosen, and is not known here", certOf(b)))
+		}
+		if counts[d.Domain]++; counts[d.Domain] > perDomain {
+			return eggs.E("", eggs.NoSpace, fmt.Sprintf("more than %d of %d blocks would be in failure domain %s, "+
+				"because disks of other domains are full or failing", perDomain, len(blocks), d.Domain))
+		}
+	}
+	return nil
+}
+
+// AllVersions is Versions without its limit on their number.
+func (c *Client) AllVersions(ctx context.Context, dir eggs.InodeID, name string) ([]Version, error) {
+	return c.versionsSince(ctx, dir, name, 1)
+}

@@ -1,0 +1,64 @@
+package raftshard
+
+import (
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// rewriteSpan gives a linked file's span the blocks of a scratch span with the same bytes in any layout, if it still
+// has the blocks that the caller read. Without a scratch file the span keeps its blocks. In both cases it satisfies its
+// policy from now on: shards don't interpret policies, so that is the caller's word.
+func (a *apply) rewriteSpan(v *wire.RewriteSpan) (*wire.Result, error) {
+	file := eggs.InodeID(v.File)
+	if a.files.get(a.tx, file) == nil {
+		return nil, fail(eggs.Conflict, file, "", "not a linked file")
+	}
+	s, ok := spanRecord(a.tx, file, v.Offset)
+	if !ok || len(s.locations) == 0 {
+		return nil, fail(eggs.NotExist, file, "", "no span of blocks there")
+	}
+	if !slices.EqualFunc(s.blocks(), v.Old, func(b *wire.Block, old uint64) bool { return b.Id == old }) {
+		return nil, fail(eggs.Conflict, file, "", "the span's blocks have changed since they were read")
+	}
+	if v.Scratch != 0 {
+		if err := a.exchangeLayout(file, s, v.Scratch); err != nil {
+			return nil, err
+		}
+	}
+	a.indexNarrow(file, v.Offset, s, false)
+	s.SpanRecord.WantD, s.SpanRecord.WantP, s.SpanRecord.Deliberate = 0, 0, !v.ByDefault
+	a.storeSpan(file, v.Offset, s)
+	return nil, nil
+}
+
+// exchangeLayout exchanges the blocks and the storage class of s for those of a scratch file's last span. That span is
+// CONDEMNED at once. The caller stores s.
+func (a *apply) exchangeLayout(file eggs.InodeID, s *span, scratchID uint64) error {
+	scratch, t, err := a.writing(scratchID)
+	if err != nil {
+		return err
+	}
+	if t.File.Spans == 0 || wire.SpanState(t.State) != wire.SpanState_CLEAN {
+		return fail(eggs.Conflict, scratch, "", "its last span is not CLEAN")
+	}
+	n, ok := spanRecord(a.tx, scratch, t.File.Last)
+	switch {
+	case !ok || len(n.locations) == 0:
+		return fail(eggs.Conflict, scratch, "", "its last span has no blocks")
+	case s.SpanRecord.Size != n.SpanRecord.Size || s.SpanRecord.Crc != n.SpanRecord.Crc:
+		return fail(eggs.Conflict, file, "", "the scratch span has other bytes")
+	case n.narrow():
+		return fail(eggs.Conflict, file, "", "the scratch span is narrower than its policy")
+	}
+	a.countBlocks(file, s.blocks(), false)
+	a.countBlocks(scratch, n.blocks(), false)
+	s.locations, n.locations = n.locations, s.locations
+	s.SpanRecord.Class, n.SpanRecord.Class = n.SpanRecord.Class, s.SpanRecord.Class
+	a.countBlocks(file, s.blocks(), true)
+	a.countBlocks(scratch, n.blocks(), true)
+	a.storeSpan(scratch, t.File.Last, n)
+	t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)
+	return nil
+}
