@@ -6,6 +6,9 @@
 //	                     must, as after a node was down
 //	Migrator.Widen       writes spans anew that have fewer blocks than their policy asks for, since
 //	                     there were too few disks (docs/adr/0020)
+//	Rewriter             gives the files of a tree the layout of their present policy;
+//	                     Migrator.UpgradeParity runs it for files that a smaller cluster wrote
+//	CostOf               counts the files that depend on some disks
 //	Scrubber             has disks verify all their blocks, and reports the bad ones to a Migrator
 //
 // Run does the first three, in that order of urgency. Within the first, files that have lost most blocks come first.

@@ -1,0 +1,177 @@
+package repair
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/wire"
+)
+
+// maxExamples is how many unreadable files are named, as an aid to finding the others.
+const maxExamples = 10
+
+// OutageCost is what the outage of some disks would add to the damage that exists already.
+type OutageCost struct {
+	Lost       Tally // files that could never be read again
+	Unreadable Tally // files that could not be read, including Lost
+	Degraded   Tally // other files that would lack blocks, and lack none now
+	// Examples are some files that would be unreadable, or are already.
+	Examples []eggs.InodeID
+	// Incomplete says that shards are still counting, so the numbers may be too low.
+	Incomplete bool
+	// Unverified is the number of blocks that were reported as bad, and count as good until they are checked.
+	Unverified uint64
+}
+
+// Tally is a number of files and the sum of their sizes.
+type Tally struct {
+	Files uint64 `json:"files"`
+	Bytes uint64 `json:"bytes"`
+}
+
+// Outage is a set of disks that can't be read.
+type Outage struct {
+	Down []eggs.DiskID // may come back
+	Gone []eggs.DiskID // for good
+}
+
+// CostOf compares the files' state during a further outage with that during the present one. A disk that is in both
+// counts as readable in the present one, so the result is what depends on the further disks. protocol is the
+// cluster's. It fails unless every shard answers.
+func CostOf(ctx context.Context, c *client.Client, protocol uint32, present, further Outage) (OutageCost, error) {
+	count := func(o Outage) (*wire.Safety, []eggs.InodeID, error) {
+		if protocol < safety.Version {
+			return countByListing(ctx, c, o)
+		}
+		return c.CountSafety(ctx, o.Down, o.Gone)
+	}
+	disks := slices.Concat(further.Down, further.Gone)
+	without := func(all []eggs.DiskID) []eggs.DiskID {
+		return slices.DeleteFunc(slices.Clone(all), func(d eggs.DiskID) bool { return slices.Contains(disks, d) })
+	}
+	base := Outage{Down: without(present.Down), Gone: without(present.Gone)}
+	// In this order, an unreadable file that is deleted between the counts makes the cost too high, and not too low.
+	after, examples, err := count(Outage{slices.Concat(base.Down, further.Down), slices.Concat(base.Gone, further.Gone)})
+	if err != nil {
+		return OutageCost{}, err
+	}
+	before, known, err := count(base)
+	if err != nil {
+		return OutageCost{}, err
+	}
+	examples = slices.DeleteFunc(examples, func(id eggs.InodeID) bool { return slices.Contains(known, id) })
+	return OutageCost{
+		Lost:       increase(sum(before.Lost), sum(after.Lost)),
+		Unreadable: increase(sum(before.Lost, before.Unavailable), sum(after.Lost, after.Unavailable)),
+		Degraded:   increase(sum(before.Degraded), sum(after.Degraded)),
+		Examples:   examples[:min(len(examples), maxExamples)],
+		Incomplete: before.Incomplete+after.Incomplete > 0,
+		Unverified: after.Reported,
+	}, nil
+}
+
+func sum(all ...*wire.Tally) (t Tally) {
+	for _, x := range all {
+		t.Files, t.Bytes = t.Files+x.GetFiles(), t.Bytes+x.GetBytes()
+	}
+	return t
+}
+
+func increase(from, to Tally) Tally {
+	return Tally{to.Files - min(from.Files, to.Files), to.Bytes - min(from.Bytes, to.Bytes)}
+}
+
+// countByListing is Client.CountSafety for clusters below protocol 7, which know of no damaged blocks. It reads the
+// spans of every file that has a block on one of the disks, and counts the lost, unavailable and degraded ones.
+func countByListing(ctx context.Context, c client.Operator, o Outage) (*wire.Safety, []eggs.InodeID, error) {
+	total := &wire.Safety{Lost: &wire.Tally{}, Unavailable: &wire.Tally{}, Degraded: &wire.Tally{}}
+	var mu sync.Mutex
+	var examples []eggs.InodeID
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelCounts)
+	for s := range eggs.Shards {
+		group.Go(func() error {
+			files, err := filesOnAny(ctx, c, eggs.ShardID(s), slices.Concat(o.Down, o.Gone))
+			if err != nil {
+				return err
+			}
+			for _, id := range files {
+				class, size, err := classify(ctx, c, id, o, total)
+				if fileGone(err) { // or under construction
+					continue
+				}
+				if err != nil {
+					return err
+				}
+				mu.Lock()
+				class.Files, class.Bytes = class.Files+1, class.Bytes+size
+				if class != total.Degraded && len(examples) < maxExamples {
+					examples = append(examples, id)
+				}
+				mu.Unlock()
+			}
+			return nil
+		})
+	}
+	err := group.Wait()
+	return total, examples, err
+}
+
+// filesOnAny lists the files of a shard that have a block on one of the disks.
+func filesOnAny(ctx context.Context, c client.Operator, s eggs.ShardID, disks []eggs.DiskID) ([]eggs.InodeID, error) {
+	files := make(map[eggs.InodeID]bool)
+	for _, d := range disks {
+		for after, end := uint64(0), false; !end; {
+			got, err := filesOn(ctx, c, onDisk{s, d}, after, 0)
+			if err != nil {
+				return nil, err
+			}
+			for _, id := range got.GetFiles() {
+				after, files[eggs.InodeID(id)] = id, true
+			}
+			end = got.GetEnd() || len(got.GetFiles()) == 0
+		}
+	}
+	return slices.Sorted(maps.Keys(files)), nil
+}
+
+// classify returns the tally of total that a file with blocks on the missing disks belongs to, and its size.
+func classify(ctx context.Context, c client.Operator, id eggs.InodeID, o Outage, total *wire.Safety) (
+	class *wire.Tally, size uint64, err error,
+) {
+	class = total.Degraded
+	for offset := int64(0); ; {
+		spans, next, err := c.BlockSpans(ctx, id, offset)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, s := range spans {
+			size = uint64(s.Offset + s.Size)
+			switch gone := blocksOn(s, o.Gone); {
+			case gone > int(s.Parity.P):
+				class = total.Lost
+			case gone+blocksOn(s, o.Down) > int(s.Parity.P) && class != total.Lost:
+				class = total.Unavailable
+			}
+		}
+		if offset = next; next == 0 {
+			return class, size, nil
+		}
+	}
+}
+
+func blocksOn(s *client.BlockSpan, disks []eggs.DiskID) (n int) {
+	for _, b := range s.Blocks {
+		if slices.Contains(disks, eggs.DiskID(b.Disk)) {
+			n++
+		}
+	}
+	return n
+}

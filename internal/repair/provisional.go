@@ -1,0 +1,113 @@
+package repair
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/internal/backoff"
+	"eggsfs/internal/safety"
+)
+
+const (
+	// provisionalEvery is how often provisional files are counted while no disk arrives. A count is one query a shard.
+	provisionalEvery = time.Minute
+	// provisionalLongest bounds the pause after a walk that left provisional files. A walk reads all metadata, and one
+	// lost file would cause it again and again.
+	provisionalLongest = 6 * time.Hour
+)
+
+// parityUpgrader gives files that were written with the default policy of a small cluster the parity of the present
+// one. It walks the whole tree, since a file does not know its directory.
+type parityUpgrader struct {
+	m     *Migrator
+	c     *client.Client
+	leads func() bool
+
+	open  int       // disks that take blocks; 0 while another node is in charge
+	next  time.Time // of the next count
+	pause backoff.Pause
+}
+
+// UpgradeParity rewrites provisional spans whenever the shards count files that have any, until ctx ends. It works only
+// while leads reports true, which it should on one node at a time. Two nodes at once waste work and do no harm.
+func (m *Migrator) UpgradeParity(ctx context.Context, c *client.Client, leads func() bool) {
+	m.again(ctx, (&parityUpgrader{m: m, c: c, leads: leads}).look)
+}
+
+// look counts provisional files when that is due, and walks the tree if there are any.
+func (u *parityUpgrader) look(ctx context.Context) {
+	if !u.due(ctx) {
+		return
+	}
+	u.next = time.Now().Add(provisionalEvery)
+	count, _, err := u.c.CountSafety(ctx, nil, nil)
+	if err != nil {
+		u.m.log.Debug("provisional files could not be counted", "err", err)
+		return
+	}
+	if count.Incomplete > 0 {
+		u.next = time.Now().Add(u.m.cfg.GrowthDelay)
+	}
+	if count.GetProvisional().GetFiles() == 0 {
+		u.pause = backoff.Pause{}
+		return
+	}
+	stats, err := u.walk(ctx)
+	if stats.Rewritten > 0 {
+		u.m.cfg.Event("info", fmt.Sprintf("%d files that were written with fewer disks have more parity now",
+			stats.Rewritten))
+	}
+	if ctx.Err() != nil || !u.leads() {
+		return
+	}
+	if err != nil {
+		u.m.cfg.Event("warn", fmt.Sprintf("not all files that were written with fewer disks could be given more "+
+			"parity; it is tried again, and 'eggs rewrite /' names them: %v", err))
+	}
+	u.pause = u.pause.Double(time.Now(), retryFirst, provisionalLongest)
+}
+
+// due reports whether it is time to count: shortly after this node takes charge or disks arrive, and periodically.
+func (u *parityUpgrader) due(ctx context.Context) bool {
+	if !u.leads() {
+		u.open = 0
+		return false
+	}
+	if facts, err := u.m.facts.Get(ctx); err != nil || facts.GetProtocol() < safety.Version {
+		return false
+	}
+	now, open := time.Now(), len(NewPlacement(u.c.Routes()).open)
+	if open > u.open {
+		u.next, u.pause = now.Add(u.m.cfg.GrowthDelay), backoff.Pause{}
+	}
+	u.open = open
+	return open > 1 && !now.Before(u.next) && u.pause.Over(now)
+}
+
+// walk rewrites the provisional spans of all files. It ends early when another node takes charge. The error is why it
+// ended, or why the first file failed.
+func (u *parityUpgrader) walk(ctx context.Context) (RewriteStats, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		u.m.again(ctx, func(context.Context) {
+			if !u.leads() {
+				cancel()
+			}
+		})
+	})
+	var first sync.Once
+	var failed error
+	r := u.m.NewRewriter(RewriteConfig{Client: u.c, Provisional: true, Failed: func(_ string, _ bool, err error) {
+		first.Do(func() { failed = err })
+	}})
+	if err := r.Run(ctx, "/"); err != nil {
+		return r.Stats(), err
+	}
+	return r.Stats(), failed
+}
