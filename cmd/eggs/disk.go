@@ -155,15 +155,16 @@ the drain back.
 			}
 			return waitDrained(ctx, o, "disk "+eggs.DiskID(f.Id).String(), func() (drainLeft, error) {
 				stuck := func() string { return drainBlocked(ctx, c, eggs.DiskID(f.Id)) }
+				slow := func() string { return drainWaitsFor(ctx, c, []eggs.DiskID{eggs.DiskID(f.Id)}) }
 				m, err := readMembers(ctx, c)
 				if err != nil {
-					return drainLeft{1, err.Error(), stuck}, nil
+					return drainLeft{1, err.Error(), stuck, nil}, nil
 				}
 				if d := m.disks[f.Id]; d != nil && d.Blocks > 0 {
-					return drainLeft{d.Blocks, fmt.Sprintf("%d blocks left", d.Blocks), stuck}, nil
+					return drainLeft{d.Blocks, fmt.Sprintf("%d blocks left", d.Blocks), stuck, slow}, nil
 				}
 				files, err := filesOnDisk(ctx, c, f.Id, 1000)
-				return drainLeft{uint64(files), fmt.Sprintf("blocks of %d files left", files), stuck}, err
+				return drainLeft{uint64(files), fmt.Sprintf("blocks of %d files left", files), stuck, slow}, err
 			})
 		}),
 	}
@@ -193,12 +194,14 @@ func diskNoWriteCommand(o *options) *cobra.Command {
 }
 
 func diskRetireCommand(o *options) *cobra.Command {
-	var lost bool
+	var loss lossFlags
 	cmd := &cobra.Command{
 		Use: "retire DISK", Short: "take a disk out of use for ever", Args: args(cobra.ExactArgs(1)),
 		Long: `retire takes a disk that holds nothing ('eggs disk drain' first) out of use. It cannot be
 undone: the disk's identity is never used again, an emptied disk gets a new one.
 --lost retires a disk whose content is gone: its blocks are rebuilt from parity.
+
+` + lossHelp + `
 
 ` + exitCodes,
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
@@ -207,12 +210,18 @@ undone: the disk's identity is never used again, an emptied disk gets a new one.
 				return err
 			}
 			why := "asked for, empty"
-			if lost {
+			if loss.lost {
 				why = "asked for, declared lost"
-			} else if !f.Retired {
-				if err := emptyDisk(ctx, c, "eggs disk retire", f.Id); err != nil {
-					return err
-				}
+			}
+			switch id := eggs.DiskID(f.Id); {
+			case f.Retired:
+			case loss.lost:
+				err = loss.confirm(ctx, o, c, m, "eggs disk retire --lost", id.String(), []eggs.DiskID{id})
+			default:
+				err = emptyDisk(ctx, c, "eggs disk retire", f.Id)
+			}
+			if err != nil {
+				return err
 			}
 			if err := putDisk(ctx, c, &wire.DiskFact{Id: f.Id, Retired: true, Why: why}, maskRetired); err != nil {
 				return err
@@ -221,6 +230,6 @@ undone: the disk's identity is never used again, an emptied disk gets a new one.
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVar(&lost, "lost", false, "what is on it is gone")
+	loss.add(cmd, "what is on it is gone")
 	return cmd
 }

@@ -3,12 +3,18 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/wire"
 )
 
 // drainBlocked says why blocks can't leave disks, and what to do. It returns "" if they can.
@@ -17,7 +23,48 @@ func drainBlocked(ctx context.Context, c *client.Client, disks ...eggs.DiskID) s
 	if err != nil || why == "" {
 		return ""
 	}
-	return why + ", or take the drain back with --undo"
+	return why + "; or make the files fit the disks that stay, with 'eggs policy set / span=" +
+		policyWithout(c.Routes(), disks) + "' and 'eggs rewrite /'; or take the drain back with --undo"
+}
+
+// policyWithout returns the default span policy for the writable disks other than these, as 'policy set' takes it.
+func policyWithout(routes *wire.Routes, leaving []eggs.DiskID) string {
+	domains := make(map[string]int)
+	for _, d := range routes.GetDisks() {
+		if d.Writable && !slices.Contains(leaving, eggs.DiskID(d.Id)) {
+			domains[d.Domain]++
+		}
+	}
+	var classes []string
+	for _, k := range eggs.DefaultSpans(slices.Collect(maps.Values(domains))) {
+		size := strings.ReplaceAll(humanize.IBytes(uint64(k.MaxSize)), " ", "")
+		classes = append(classes, size+":"+k.Parity.String())
+	}
+	return strings.Join(classes, ",")
+}
+
+// drainWaitsFor says why disks still hold blocks, although these have a place to go to.
+func drainWaitsFor(ctx context.Context, c *client.Client, disks []eggs.DiskID) string {
+	r, err := repair.RemainingOn(ctx, c, disks)
+	if err != nil {
+		return "can't tell what is left: " + err.Error()
+	}
+	var all []string
+	if r.Linked > 0 {
+		all = append(all, fmt.Sprintf("%d files are not moved yet: 'eggs migrate' moves them now, or says why it "+
+			"can't", r.Linked))
+	}
+	if r.Writing > 0 {
+		all = append(all, fmt.Sprintf("%d files are under construction, and are waited for until they are closed, "+
+			"or for two hours if their writers are dead: see 'eggs transient-files'", r.Writing))
+	}
+	if r.Expired > 0 {
+		all = append(all, "blocks that were moved or deleted wait to be erased, which takes a minute or two")
+	}
+	if len(all) == 0 {
+		return "no file has blocks there"
+	}
+	return strings.Join(all, "; ")
 }
 
 // sayDraining tells a user who does not wait for the drain whether something blocks it.
@@ -35,6 +82,7 @@ type drainLeft struct {
 	n     uint64 // 0: nothing
 	text  string
 	stuck func() string // as drainBlocked
+	slow  func() string // as drainWaitsFor; nil: unknown
 }
 
 // waitDrained waits until nothing is left. Every 10 s it says how much is, with an estimate of the time.
@@ -58,9 +106,8 @@ func waitDrained(ctx context.Context, o *options, name string, look func() (drai
 		if first = max(first, left); time.Since(last) > talk {
 			if why := l.stuck(); why != "" {
 				text += "; " + why
-			} else if time.Since(moved) > talk {
-				text += "; files under construction are waited for, for two hours when their writers are dead: see " +
-					"'eggs transient-files'"
+			} else if time.Since(moved) > talk && l.slow != nil {
+				text += "; " + l.slow()
 			} else if done := first - left; done > 0 {
 				text += fmt.Sprintf(", about %s to go", (time.Since(began) / time.Duration(done) *
 					time.Duration(left)).Round(time.Second))

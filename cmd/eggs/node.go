@@ -20,7 +20,7 @@ func nodeCommand(o *options) *cobra.Command {
 
 ` + exitCodes,
 	}
-	cmd.AddCommand(nodeListCommand(o), nodeDrainCommand(o), nodeRemoveCommand(o))
+	cmd.AddCommand(nodeListCommand(o), nodeOKToStopCommand(o), nodeDrainCommand(o), nodeRemoveCommand(o))
 	return cmd
 }
 
@@ -154,7 +154,7 @@ few nodes would be left. Ctrl-C ends the waiting only. --undo takes the drain ba
 							"all of them, or 'eggs node remove --lost' it if it is gone for good"
 					}
 					return drainBlocked(ctx, c, m.disksOf(f.Id)...)
-				}}, nil
+				}, func() string { return drainWaitsFor(ctx, c, m.disksOf(f.Id)) }}, nil
 			})
 		}),
 	}
@@ -185,7 +185,7 @@ func (m *members) checkDrain(f *wire.NodeFact) error {
 }
 
 func nodeRemoveCommand(o *options) *cobra.Command {
-	var lost bool
+	var loss lossFlags
 	cmd := &cobra.Command{
 		Use: "remove NODE", Short: "end a node's membership", Args: args(cobra.ExactArgs(1)),
 		Long: `remove ends the membership of a node that holds nothing ('eggs node drain' first); it is
@@ -197,6 +197,8 @@ is removed when no group needs it any more. What is missing until then is shown 
 'eggs status'. It is refused while the node answers, and where a group would be left
 without a majority, since nothing could replace that.
 
+` + lossHelp + `
+
 ` + exitCodes,
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
 			f, err := m.node(a[0])
@@ -206,13 +208,13 @@ without a majority, since nothing could replace that.
 			case f.Removed:
 				o.say("node %s is removed already", eggs.NodeID(f.Id))
 				return nil
-			case lost:
-				return declareLost(ctx, o, c, m, f)
+			case loss.lost:
+				return declareLost(ctx, o, c, m, f, &loss)
 			}
 			return removeNode(ctx, o, c, m, f)
 		}),
 	}
-	cmd.Flags().BoolVar(&lost, "lost", false, "the node is gone for good, with what is on it")
+	loss.add(cmd, "the node is gone for good, with what is on it")
 	return cmd
 }
 
@@ -251,7 +253,9 @@ func removeNode(ctx context.Context, o *options, c *client.Client, m *members, f
 	return nil
 }
 
-func declareLost(ctx context.Context, o *options, c *client.Client, m *members, f *wire.NodeFact) error {
+func declareLost(
+	ctx context.Context, o *options, c *client.Client, m *members, f *wire.NodeFact, loss *lossFlags,
+) error {
 	const op = "eggs node remove --lost"
 	name := eggs.NodeID(f.Id).String()
 	if m.speaking[f.Id] != nil {
@@ -274,6 +278,11 @@ func declareLost(ctx context.Context, o *options, c *client.Client, m *members, 
 	}
 	if err := m.checkCoordinator(op, name); err != nil {
 		return err
+	}
+	if !f.Lost {
+		if err := loss.confirm(ctx, o, c, m, op, name, m.disksOf(f.Id)); err != nil {
+			return err
+		}
 	}
 	if err := putNode(ctx, c, &wire.NodeFact{Id: f.Id, Lost: true}, maskLost); err != nil {
 		return err

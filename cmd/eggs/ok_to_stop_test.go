@@ -1,0 +1,111 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/repair"
+	"eggsfs/wire"
+)
+
+// threeNodes returns a healthy cluster of nodes 1 to 3 with two disks each. Node 1 leads all groups.
+func threeNodes() *members {
+	m := &members{
+		facts: &wire.Facts{}, status: &client.ClusterStatus{Routes: &wire.Routes{}},
+		disks: map[uint64]*wire.DiskStatus{},
+	}
+	voters := []uint64{1, 2, 3}
+	for g := range uint32(eggs.Groups) {
+		m.facts.Groups = append(m.facts.Groups, &wire.PutReplicas{Group: g, Voters: voters})
+	}
+	for _, id := range voters {
+		n, state := &wire.NodeStatus{Id: id, Ready: true}, "follower"
+		if id == 1 {
+			state = "leader"
+		}
+		for g := range uint32(eggs.Groups) {
+			n.Groups = append(n.Groups, &wire.GroupStatus{Group: g, State: state, Leader: 1, Voters: voters})
+		}
+		for _, d := range []uint64{10 * id, 10*id + 1} {
+			m.disks[d] = &wire.DiskStatus{Id: d}
+			m.status.Routes.Disks = append(m.status.Routes.Disks,
+				&wire.RouteDisk{Id: d, Node: id, Writable: true, Free: 1 << 30})
+		}
+		m.status.Nodes = append(m.status.Nodes, n)
+	}
+	return m
+}
+
+// TestMajoritiesWithout: only a voter that could acknowledge a write now counts towards a majority.
+func TestMajoritiesWithout(t *testing.T) {
+	for _, x := range []struct {
+		name   string
+		change func(*members)
+		stop   []uint64
+		want   string
+	}{
+		{"one of three", func(*members) {}, []uint64{1}, stopOK},
+		{"two of three", func(*members) {}, []uint64{2, 3}, stopRefused},
+		{"another is down", func(m *members) { m.status.Nodes = m.status.Nodes[:2] }, []uint64{2}, stopRefused},
+		{"it is the one that is down", func(m *members) { m.status.Nodes = m.status.Nodes[:2] }, []uint64{3}, stopOK},
+		{"another is starting", func(m *members) { m.status.Nodes[2].Ready = false }, []uint64{2}, stopRefused},
+		{"another lacks a replica", func(m *members) {
+			m.status.Nodes[2].Groups = m.status.Nodes[2].Groups[1:]
+		}, []uint64{2}, stopRefused},
+		{"a leader has a fourth voter that is down", func(m *members) {
+			m.status.Nodes[0].Groups[7].Voters = []uint64{1, 2, 3, 4}
+		}, []uint64{2}, stopRefused},
+		{"no leader answers", func(m *members) { m.status.Nodes = m.status.Nodes[1:] }, []uint64{1}, stopUnknown},
+	} {
+		m := threeNodes()
+		x.change(m)
+		if got, detail := m.majoritiesWithout(x.stop); got != x.want {
+			t.Errorf("%s: %s (%s), want %s", x.name, got, detail, x.want)
+		}
+	}
+}
+
+// TestWritesWithout: narrower spans are acceptable, and failing writes are not.
+func TestWritesWithout(t *testing.T) {
+	for _, x := range []struct {
+		class        eggs.SpanClass
+		want, detail string
+	}{
+		{eggs.SpanClass{Parity: eggs.Parity{D: 2, P: 1}}, stopOK, "full width"},
+		{eggs.SpanClass{Parity: eggs.Parity{D: 4, P: 2}}, stopOK, "as 2+2 instead of 4+2"},
+		{eggs.SpanClass{Parity: eggs.Parity{D: 1, P: 1}, Class: eggs.ClassFlash}, stopRefused, "0 disks"},
+	} {
+		m := threeNodes()
+		for _, d := range m.status.Routes.Disks[:2] {
+			d.Class = uint32(eggs.ClassFlash)
+		}
+		got, detail := m.writesWithout([]uint64{1}, eggs.SpanPolicy{x.class})
+		if got != x.want || !strings.Contains(detail, x.detail) {
+			t.Errorf("%+v: %s (%s), want %s (%s)", x.class, got, detail, x.want, x.detail)
+		}
+	}
+}
+
+// TestJudgeFiles: counts that may be too low never allow a stop.
+func TestJudgeFiles(t *testing.T) {
+	one := repair.Tally{Files: 1}
+	for _, x := range []struct {
+		cost repair.OutageCost
+		want string
+	}{
+		{repair.OutageCost{Degraded: one}, stopOK},
+		{repair.OutageCost{Incomplete: true}, stopUnknown},
+		{repair.OutageCost{Unverified: 1}, stopUnknown},
+		{repair.OutageCost{Unreadable: one, Incomplete: true}, stopRefused},
+	} {
+		r := &stopReport{}
+		got, detail := judgeFiles(x.cost)
+		r.add("files", got, detail)
+		r.add("writes", stopOK, "")
+		if r.Verdict != x.want || r.OK != (x.want == stopOK) {
+			t.Errorf("%+v: %+v, want %s", x.cost, r, x.want)
+		}
+	}
+}

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/repair"
+)
+
+const (
+	// rewriteParallel is how many files are processed at a time. Most need only one query.
+	rewriteParallel = 16
+	// rewriteFailuresShown is how many failed files are named. One cause, such as a node that is down, fails them all.
+	rewriteFailuresShown = 100
+)
+
+func rewriteCommand(o *options) *cobra.Command {
+	var dryRun bool
+	var rate string
+	cmd := &cobra.Command{
+		Use: "rewrite PATH…", Short: "give existing files the redundancy of their policy",
+		Args: args(cobra.MinimumNArgs(1)),
+		Long: `rewrite gives the files at and below each PATH the parity, cell size and storage class that
+the policy of their directory asks for now, be that more redundancy or less. Deleted files and
+old versions that snapshots keep are included. Ids, times and content stay as they are, and
+clients may read meanwhile. Inline files and the sizes of spans do not change.
+
+It may be interrupted at any time: the next run skips what is done. A span is left as it is
+while there are too few writable disks, or too few failure domains are up, to place it as
+its policy asks. Old blocks take space until the nodes erase them, a minute or two later.
+Files that are still being written are not included.
+
+Exit codes: 0 all files have their policy's layout (with --dry-run: can get it), 6 some were
+not done, and the rest as always.`,
+		Example: `  eggs policy set /archive span=128KiB:1+3,32MiB:10+4
+  eggs rewrite --dry-run /archive
+  eggs rewrite --rate 200MiB /archive`,
+		RunE: func(cmd *cobra.Command, a []string) error {
+			limit, err := parseRate(rate)
+			if err != nil {
+				return err
+			}
+			for i := range a {
+				if a[i], err = cleanPath(a[i]); err != nil {
+					return err
+				}
+			}
+			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+				return rewrite(ctx, o, c, paths, limit, dryRun)
+			})(cmd, a)
+		},
+	}
+	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "count what would be rewritten, and change nothing")
+	cmd.Flags().StringVar(&rate, "rate", "", "bytes of new blocks a second, such as 200MiB; default: no limit")
+	return cmd
+}
+
+// rewriteReport is the result of rewrite in JSON.
+type rewriteReport struct {
+	DryRun    bool             `json:"dry_run"`
+	Complete  bool             `json:"complete"`
+	Examined  uint64           `json:"examined_files"`
+	Rewritten uint64           `json:"rewritten_files"`
+	Failed    uint64           `json:"failed_files"`
+	Spans     uint64           `json:"rewritten_spans"`
+	Relabeled uint64           `json:"relabeled_spans"`
+	Bytes     uint64           `json:"written_bytes"`
+	Changes   []rewriteChange  `json:"changes"`
+	Failures  []rewriteFailure `json:"failures"` // the first rewriteFailuresShown
+}
+
+type rewriteChange struct {
+	From  string `json:"from"`
+	To    string `json:"to"`
+	Spans uint64 `json:"spans"`
+}
+
+type rewriteFailure struct {
+	pathField
+	Past  bool   `json:"past"` // a deleted file or an old version
+	Error string `json:"error"`
+}
+
+func rewrite(ctx context.Context, o *options, c *client.Client, paths []string, limit int64, dryRun bool) error {
+	if err := checkMajority(ctx, c); err != nil {
+		return err
+	}
+	report := rewriteReport{DryRun: dryRun, Changes: []rewriteChange{}, Failures: []rewriteFailure{}}
+	var mu sync.Mutex
+	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: limit, Parallel: rewriteParallel})
+	r := m.NewRewriter(repair.RewriteConfig{Client: c, DryRun: dryRun, Failed: func(p string, past bool, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		report.addFailure(p, past, err)
+	}})
+	stop := tellProgress(ctx, o, func(took time.Duration) string {
+		st := r.Stats()
+		if dryRun {
+			return rewriteLine(st, dryRun)
+		}
+		return rewriteLine(st, dryRun) + " (" + speed(int64(st.Bytes), took) + ")"
+	})
+	var failed []error
+	for _, p := range paths {
+		if err := r.Run(ctx, p); err != nil && ctx.Err() == nil {
+			failed = append(failed, errorAt(p, err))
+		}
+	}
+	stop()
+	st := r.Stats()
+	report.Complete = len(failed) == 0 && st.Failed == 0 && ctx.Err() == nil
+	if err := report.print(o, st); err != nil {
+		return err
+	}
+	switch {
+	case ctx.Err() != nil:
+		return plainError{"interrupted; the same command continues", ctx.Err()}
+	case st.Failed > 0:
+		failed = append(failed, fmt.Errorf("%d files do not have the layout of their policy", st.Failed))
+		return partlyError{errors.Join(failed...)}
+	case len(failed) > 0 && st.Examined > 0:
+		return partlyError{errors.Join(failed...)}
+	}
+	return allOf(len(paths), failed)
+}
+
+// addFailure prints and records a file that is not done, up to a limit.
+func (r *rewriteReport) addFailure(path string, past bool, err error) {
+	if len(r.Failures) == rewriteFailuresShown {
+		return
+	}
+	r.Failures = append(r.Failures, rewriteFailure{fieldOf(path), past, err.Error()})
+	if past {
+		path += " (past version)"
+	}
+	fmt.Fprintln(os.Stderr, "eggs:", userMessage(&eggs.Error{Op: "eggs", Name: path, Err: err}))
+}
+
+// print prints the totals on standard output.
+func (r *rewriteReport) print(o *options, st repair.RewriteStats) error {
+	r.Examined, r.Rewritten, r.Failed = st.Examined, st.Rewritten, st.Failed
+	r.Spans, r.Relabeled, r.Bytes = st.Spans, st.Relabeled, st.Bytes
+	for change, n := range st.Changes {
+		r.Changes = append(r.Changes, rewriteChange{change.From.String(), change.To.String(), n})
+	}
+	slices.SortFunc(r.Changes, func(a, b rewriteChange) int {
+		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
+	})
+	if o.json() {
+		return printJSON(r)
+	}
+	if o.quiet || !r.Complete && st.Examined == 0 {
+		return nil
+	}
+	for _, c := range r.Changes {
+		fmt.Fprintf(stdout, "%s to %s: %d spans\n", c.From, c.To, c.Spans)
+	}
+	_, err := fmt.Fprintln(stdout, rewriteLine(st, r.DryRun))
+	return err
+}
+
+func rewriteLine(st repair.RewriteStats, dryRun bool) string {
+	format := "%d files examined, %d rewritten, %d failed; %s written"
+	if dryRun {
+		format = "%d files examined, %d to rewrite, %d would fail; %s to write"
+	}
+	return fmt.Sprintf(format, st.Examined, st.Rewritten, st.Failed, humanize.IBytes(st.Bytes))
+}

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/memcluster"
+)
+
+// TestRewriteAndLoss: what an operator sees of rewrite, and of declaring a disk lost. That used to succeed without a
+// word although files depended on the disk. DISK has the first block of each span.
+func TestRewriteAndLoss(t *testing.T) {
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
+	for _, d := range w.Disks() {
+		w.SetDisk(t.Context(), c, d.ID, "")
+	}
+	memcluster.Put(t, c, memcluster.Mkdir(t, c, eggs.Root, "d"), "f", 20_000)
+	dir := t.TempDir()
+	key, said := filepath.Join(dir, "key"), filepath.Join(dir, "said")
+	if err := os.WriteFile(key, w.Key.Text(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	disks := strings.NewReplacer("DISK", w.Disks()[0].ID.String(), "OTHER", w.Disks()[1].ID.String())
+	for _, x := range []struct {
+		line, want string
+		code       int
+	}{
+		{"rewrite /no", "/no: does not exist", exitNotFound},
+		{"ln -s d /link", "", exitOK},
+		{"rewrite /link", "it is a symlink", exitFailure},
+		{"policy set /d span=64KiB:1+0", "", exitOK},
+		{"rewrite -n /d", "4+2 to 1+0: 1 spans\n1 files examined, 1 to rewrite", exitOK},
+		{"rewrite -o json /d", `"rewritten_files": 1,`, exitOK},
+		{"rewrite /d /no", "1 files examined, 0 rewritten", exitPartly},
+		{"disk retire --lost DISK", "1 file (20 KiB) would be lost", exitFailure},
+		{"disk retire --accept-data-loss DISK", "needs --lost", exitUsage},
+		{"disk retire --lost OTHER", "would be lost: 0 files", exitOK},
+		{"policy set /d span=64KiB:2+1", "", exitOK},
+		{"disk retire --lost --accept-data-loss DISK", "is retired", exitOK},
+	} {
+		args := append(strings.Fields(disks.Replace(x.line)), "--cluster", w.Nodes[0].Addr, "--key-file", key)
+		if code, out := runVerb(t, said, args); code != x.code || !strings.Contains(out, x.want) {
+			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%s\nwant\n%s", x.line, code, x.code, out, x.want)
+		}
+	}
+	w.Disks()[0].Lose()
+	args := []string{"rewrite", "/", "--cluster", w.Nodes[0].Addr, "--key-file", key}
+	if code, out := runVerb(t, said, args); code != exitPartly || !strings.Contains(out, "/d/f") {
+		t.Errorf("rewrite of a lost file: exit code %d; it printed\n%s", code, out)
+	}
+}
