@@ -104,7 +104,7 @@ func (r *stopReport) print(o *options) error {
 	return err
 }
 
-// checkStop runs the checks of ok-to-stop. It returns an error only if the user's key may not ask, or the user gives up.
+// checkStop runs the checks of ok-to-stop. It returns an error only if permission is denied or ctx ends.
 func checkStop(ctx context.Context, c *client.Client, m *members, nodes []uint64) (*stopReport, error) {
 	r := &stopReport{}
 	verdict, detail := m.majoritiesWithout(nodes)

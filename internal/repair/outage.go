@@ -58,7 +58,8 @@ func CostOf(ctx context.Context, c *client.Client, protocol uint32, present, fur
 	}
 	base := Outage{Down: without(present.Down), Gone: without(present.Gone)}
 	// In this order, an unreadable file that is deleted between the counts makes the cost too high, and not too low.
-	after, examples, err := count(Outage{slices.Concat(base.Down, further.Down), slices.Concat(base.Gone, further.Gone)})
+	both := Outage{Down: slices.Concat(base.Down, further.Down), Gone: slices.Concat(base.Gone, further.Gone)}
+	after, examples, err := count(both)
 	if err != nil {
 		return OutageCost{}, err
 	}
