@@ -229,7 +229,7 @@ func removeNode(ctx context.Context, o *options, c *client.Client, m *members, f
 			"if it is gone for good", holds)
 	}
 	for _, d := range m.facts.Disks {
-		if d.Node != f.Id || d.Retired {
+		if d.Node != f.Id || d.Retired && m.disks[d.Id] == nil { // a retired disk that is served may have the only copy
 			continue
 		}
 		if err := emptyDisk(ctx, c, op, d.Id); err != nil {
