@@ -139,7 +139,7 @@ func TestLostDisks(t *testing.T) {
 	})
 	t.Logf("two nodes' block folders gone: EIO for all in %s", time.Since(begin).Round(time.Second))
 	m.Close()
-	// As the runbook says: empty disks in their place, and the lost ones are retired.
+	// As the runbook says: new disks in their place, and the lost ones are retired.
 	for _, n := range c.Nodes()[:2] {
 		must(t, n.Stop())
 		sh(t, "mkdir -p %s/blocks/0{0..9}", n.Data)
@@ -158,7 +158,7 @@ func retireLost(t *testing.T, c *cluster.Cluster, want int) {
 	lost := 0
 	for _, d := range disks {
 		if d.State == "not served" {
-			run(t, c, "disk", "retire", "--lost", d.ID)
+			run(t, c, "disk", "retire", "--lost", "--accept-data-loss", d.ID)
 			lost++
 		}
 	}
