@@ -259,12 +259,22 @@ func (d *disks) reportMissing(ctx context.Context, s eggs.ShardID, h *shardBlock
 			lost.add(at.file, "file %v at %d: more than %d of %d blocks are missing",
 				eggs.InodeID(at.file), at.offset, at.parity, at.n)
 		}
-		if d.k.cfg.Repair && !retired {
-			d.asked = true
-			d.migrator.Report(&wire.BadBlock{File: at.file, Offset: at.offset, Disk: b.disk, Block: b.id})
+		if !retired {
+			d.reportBad(ctx, &wire.BadBlock{File: at.file, Offset: at.offset, Disk: b.disk, Block: b.id})
 		}
 	}
 	return nil
+}
+
+// reportBad has a missing block repaired here with Config.Repair. Otherwise it tells the block's shard, as a reader
+// would, so that the cluster's status agrees with the report.
+func (d *disks) reportBad(ctx context.Context, b *wire.BadBlock) {
+	if d.k.cfg.Repair {
+		d.asked = true
+		d.migrator.Report(b)
+	} else if err := client.ReportBad(ctx, d.k.c, b); err != nil {
+		d.k.unchecked("a missing block could not be reported to its shard: %v", err)
+	}
 }
 
 // maxErase is how many blocks a shard is asked about at a time, as raftshard.MaxLeaked says.
