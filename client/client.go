@@ -106,7 +106,8 @@ type Client struct {
 var _ Operator = (*Client)(nil)
 
 // Open connects to a cluster by the addresses of any of its nodes, and waits for the first cluster map. Kinds:
-// Unavailable or Timeout when no node answers; Permission, WrongCluster and Version when all that answer refuse.
+// Unavailable or Timeout when no node answers; Permission, WrongCluster and Version when all that answer refuse;
+// WrongCluster also when the addresses belong to two clusters. The client stays with its cluster for life.
 func Open(ctx context.Context, cfg Config) (*Client, error) {
 	if len(cfg.Addrs) == 0 {
 		return nil, eggs.E("client.Open", eggs.Invalid, "no address of a node is given")
@@ -131,7 +132,10 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c.wg.Go(func() { w.run(c) })
 	ctx, cancel := context.WithTimeout(ctx, c.o.Timeout)
 	defer cancel()
-	if err := w.wait(ctx); err != nil {
+	if err = w.wait(ctx); err == nil {
+		err = c.checkSeeds(ctx, w)
+	}
+	if err != nil {
 		c.Close()
 		return nil, &eggs.Error{Op: "client.Open", Err: err}
 	}

@@ -85,7 +85,7 @@ func (w *watcher) wait(ctx context.Context) error {
 // run keeps a subscription until the client ends.
 func (w *watcher) run(c *Client) {
 	pause := watchPause
-	denied := false // the key's refusal is logged
+	denied := false // a refusal is logged
 	for c.ctx.Err() == nil {
 		got, refusals, tried := false, 0, w.candidates()
 		var last, denial error
@@ -103,7 +103,7 @@ func (w *watcher) run(c *Client) {
 			if refused(err) {
 				refusals++
 			}
-			if eggs.KindOf(err) == eggs.Permission {
+			if k := eggs.KindOf(err); k == eggs.Permission || k == eggs.WrongCluster {
 				denial = err
 			}
 		}
@@ -113,8 +113,7 @@ func (w *watcher) run(c *Client) {
 		}
 		if denial != nil && !denied && w.Routes() != nil { // before there are routes, Open returns the error
 			denied = true
-			c.log.Error("the cluster refuses this client's key: requests fail until its file has a valid one",
-				"err", denial)
+			c.log.Error(denialText(denial), "err", denial)
 		}
 		w.failed(last, refusals == len(tried))
 		select {
@@ -123,6 +122,14 @@ func (w *watcher) run(c *Client) {
 		}
 		pause = min(2*pause, watchPauseUp)
 	}
+}
+
+// denialText explains why no node serves a running client any more.
+func denialText(err error) string {
+	if eggs.KindOf(err) == eggs.WrongCluster {
+		return "only another cluster answers at the nodes' addresses: if that is a restored one, restart this client"
+	}
+	return "the cluster refuses this client's key: requests fail until its file has a valid one"
 }
 
 // failed notes why a whole round brought nothing.

@@ -1,6 +1,7 @@
 package memcluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,8 @@ type Config struct {
 	Nodes, Disks int // disks of each node
 	// Network carries all connections of nodes and clients; nil means loopback TCP. A test in a bubble needs memnet.
 	Network wire.Network
+	Key     *auth.Key      // nil: a new one
+	Cluster eggs.ClusterID // 0: the same in all tests
 }
 
 // World is a cluster in memory.
@@ -70,16 +73,18 @@ func New(tb testing.TB, cfg Config) *World {
 	if cfg.Network == nil {
 		cfg.Network = wire.Machine
 	}
-	key, err := auth.NewKey()
-	if err != nil {
-		tb.Fatal(err)
+	if cfg.Key == nil {
+		var err error
+		if cfg.Key, err = auth.NewKey(); err != nil {
+			tb.Fatal(err)
+		}
 	}
 	state, err := statestore.Open("", statestore.Options{InMemory: true})
 	if err != nil {
 		tb.Fatal(err)
 	}
 	w := &World{
-		TB: tb, Key: key, Cluster: 0xc1, Network: cfg.Network, state: state,
+		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state,
 		changed: make(chan struct{}), calm: make(chan struct{}),
 		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int),
 	}
