@@ -20,7 +20,14 @@ type BlockCert struct {
 const maxDiskKeys = 64 << 10
 
 // Blocks makes and checks MACs about blocks. It is safe for concurrent use.
-type Blocks struct{ key *Key }
+type Blocks struct {
+	key        *Key
+	generation uint64 // XORed into the first field of every MAC; 0 unless the cluster was restored
+}
+
+// Bind makes the MACs valid in one restored cluster only. Such a cluster shares its key and its disks with its
+// ancestors, and block requests have no handshake that would name the cluster. It must be called before any use.
+func (b *Blocks) Bind(cluster eggs.ClusterID) { b.generation = uint64(cluster) }
 
 // diskKeys holds a disk's MAC key for each key of the ring, current first, and for those that have gone.
 type diskKeys struct{ good, gone []*macKey }
@@ -55,11 +62,13 @@ func (r *ring) disk(d eggs.DiskID) *diskKeys {
 }
 
 func (b *Blocks) make(letter byte, disk eggs.DiskID, fields ...uint64) []byte {
+	fields[0] ^= b.generation
 	return b.key.now.Load().disk(disk).good[0].make(letter, fields...)
 }
 
 // check checks a certificate, which lets its holder do something. That of a key that has gone holds for underWay.
 func (b *Blocks) check(mac []byte, letter byte, disk eggs.DiskID, fields ...uint64) bool {
+	fields[0] ^= b.generation
 	keys := b.key.now.Load().disk(disk)
 	return checkAny(keys.good, mac, letter, fields) ||
 		len(keys.gone) > 0 && time.Now().UnixNano() < b.key.late.Load() && checkAny(keys.gone, mac, letter, fields)
@@ -67,6 +76,7 @@ func (b *Blocks) check(mac []byte, letter byte, disk eggs.DiskID, fields ...uint
 
 // checkProof checks a proof. That of a key that has gone holds on: a file may be written for days.
 func (b *Blocks) checkProof(mac []byte, letter byte, disk eggs.DiskID, fields ...uint64) bool {
+	fields[0] ^= b.generation
 	keys := b.key.now.Load().disk(disk)
 	return checkAny(keys.good, mac, letter, fields) || checkAny(keys.gone, mac, letter, fields)
 }
