@@ -9,6 +9,12 @@
 // The moment is that of client.Snapshot, at which no transaction over two directories was under way. So there is
 // nothing to complete and nothing to roll back: every directory has its name and every name its file.
 //
+// # Automatic backups
+//
+// A Scheduler writes eggs-auto-CLUSTER-TIME.backup into a folder, reads it back, and only then prunes. It counts and
+// removes only files that have such a name and a header of its own cluster. Manual backups, those of other clusters
+// and all other files stay.
+//
 // # Format
 //
 // Integers are big-endian. The file is "EGGSBAK1" and then chunks:

@@ -138,17 +138,26 @@ func (r *Reader) Next() (k, v []byte, err error) {
 
 // Verify reads a whole backup and fails if it is not as it was written.
 func Verify(from io.Reader) (Header, Totals, error) {
+	return Scan(from, func(eggs.GroupID, []byte, []byte) {})
+}
+
+// Scan is Verify, and passes each pair to f. k and v are valid only during the call.
+func Scan(from io.Reader, f func(g eggs.GroupID, k, v []byte)) (Header, Totals, error) {
 	r, err := NewReader(from)
 	if err != nil {
 		return Header{}, Totals{}, err
 	}
 	defer r.Close()
 	for err == nil {
-		if _, err = r.NextGroup(); err != nil {
+		var g eggs.GroupID
+		if g, err = r.NextGroup(); err != nil {
 			break
 		}
 		for err == nil {
-			_, _, err = r.Next()
+			var k, v []byte
+			if k, v, err = r.Next(); err == nil {
+				f(g, k, v)
+			}
 		}
 		if err == io.EOF { // of this group
 			err = nil

@@ -2,16 +2,16 @@ package backup
 
 import (
 	"bufio"
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -31,7 +31,30 @@ type Header struct {
 	Taken    time.Time `json:"taken"`
 	Software string    `json:"software"`
 	Protocol uint32    `json:"protocol"` // the cluster's; a program that does not know it can't restore
+
+	// Backups of earlier releases lack these. Neither is a secret.
+	Key     string   `json:"key_id,omitempty"`       // id of the cluster key; "" if unknown
+	Revoked []string `json:"revoked_keys,omitempty"` // ids of the revoked client and reader keys
 }
+
+// NewHeader returns the header for a cluster with these facts and keys.
+func NewHeader(facts *wire.Facts, keys []*wire.KeyFact, taken time.Time) Header {
+	h := Header{
+		Cluster: eggs.ClusterID(facts.GetCluster()).String(), Taken: taken.UTC().Truncate(time.Second),
+		Software: eggs.BuildVersion, Protocol: facts.GetProtocol(),
+	}
+	for _, k := range keys {
+		if k.Revoked != 0 {
+			h.Revoked = append(h.Revoked, keyID(k))
+		}
+	}
+	return h
+}
+
+// Revokes reports whether the key was revoked when the backup was taken.
+func (h *Header) Revokes(k *wire.KeyFact) bool { return slices.Contains(h.Revoked, keyID(k)) }
+
+func keyID(k *wire.KeyFact) string { return fmt.Sprintf("%016x", k.Id) }
 
 // Totals is what a backup holds.
 type Totals struct {
@@ -40,22 +63,12 @@ type Totals struct {
 	Bytes  int64 `json:"bytes"` // of keys and values
 }
 
-// Write writes a backup of the cluster as it is at one moment during the call. progress, which may be nil, gets the
-// share that is done, 0 to 1. After an error the file is of no use.
-func Write(ctx context.Context, c *client.Client, to io.Writer, progress func(float64)) (Totals, error) {
-	snapshot, err := c.Snapshot(ctx)
-	if err != nil {
-		return Totals{}, err
-	}
-	defer snapshot.Close()
-	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
-	if err != nil {
-		return Totals{}, err
-	}
-	head, err := json.Marshal(Header{
-		Cluster: eggs.ClusterID(a.GetFacts().GetCluster()).String(), Taken: time.Now().UTC().Truncate(time.Second),
-		Software: eggs.BuildVersion, Protocol: a.GetFacts().GetProtocol(),
-	})
+// Pairs passes each key and value of a group to put, in order.
+type Pairs func(g eggs.GroupID, put func(k, v []byte) error) error
+
+// WriteGroups writes a backup with the pairs of all groups. After an error the file is of no use.
+func WriteGroups(to io.Writer, h Header, pairs Pairs) (Totals, error) {
+	head, err := json.Marshal(h)
 	if err != nil {
 		return Totals{}, err
 	}
@@ -70,12 +83,9 @@ func Write(ctx context.Context, c *client.Client, to io.Writer, progress func(fl
 	}
 	w := &writer{to: bufio.NewWriterSize(z, buffer)}
 	for g := range eggs.GroupID(eggs.Groups) {
-		if err := w.group(ctx, snapshot, g); err != nil {
+		if err := w.group(g, pairs); err != nil {
 			z.Close()
 			return w.total, err
-		}
-		if progress != nil {
-			progress(float64(g+1) / eggs.Groups)
 		}
 	}
 	for _, end := range []func() error{w.to.Flush, z.Close, pieces.Close} {
@@ -101,22 +111,17 @@ func (w *writer) lengths(k, v uint32) {
 	w.to.Write(b[:])
 }
 
-func (w *writer) group(ctx context.Context, snapshot *client.Snapshot, g eggs.GroupID) error {
+func (w *writer) group(g eggs.GroupID, each Pairs) error {
 	pairs := uint32(0)
 	w.to.Write(binary.BigEndian.AppendUint32(nil, uint32(g)))
-	err := snapshot.Copy(ctx, g, func(p *wire.Pairs) error {
-		if len(p.Keys) != len(p.Values) {
-			return eggs.E("backup.Write", eggs.Corrupt, "keys without values")
+	err := each(g, func(k, v []byte) error {
+		w.lengths(uint32(len(k)), uint32(len(v)))
+		w.to.Write(k)
+		if _, err := w.to.Write(v); err != nil {
+			return failed(err)
 		}
-		for i, k := range p.Keys {
-			w.lengths(uint32(len(k)), uint32(len(p.Values[i])))
-			w.to.Write(k)
-			if _, err := w.to.Write(p.Values[i]); err != nil {
-				return failed(err)
-			}
-			w.total.Bytes += int64(len(k) + len(p.Values[i]))
-		}
-		pairs += uint32(len(p.Keys))
+		w.total.Bytes += int64(len(k) + len(v))
+		pairs++
 		return nil
 	})
 	w.lengths(endPairs, pairs)
