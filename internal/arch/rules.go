@@ -81,6 +81,11 @@ var Rules = []Rule{
 	{"internal/usage", []string{"eggs", "wire", "client"}, "an ordinary user, no back door"},
 	{"internal/fsck", []string{"eggs", "wire", "client", "internal/repair"}, "an ordinary user, no back door"},
 	{"internal/backup", []string{"eggs", "wire", "client"}, "a file of keys and values, whatever they mean"},
+	{
+		"internal/salvage",
+		[]string{"eggs", "wire", "cdc", "raftshard", "internal/statestore", "internal/backup", "internal/fsck"},
+		"a backup from a stopped node's replicas; it knows no network and no log file",
+	},
 	{"internal/metrics", []string{"eggs"}, "names and counts; it knows nothing that is counted"},
 	{"internal/metrics/expose", []string{"internal/metrics"}, "Prometheus' format"},
 	{"internal/metrics/alerts", []string{"internal/metrics", "eggs"}, "what Prometheus and Grafana make of metrics"},

@@ -29,3 +29,10 @@ func (g *Group) Seed(
 	g.meta.Store(meta)
 	return nil
 }
+
+// Append applies a command that is in no log, as the next entry. It is for a copy of a state that Raft will never use
+// again. Calls must not overlap.
+func (g *Group) Append(data []byte) any {
+	m := g.meta.Load()
+	return g.Apply(&raft.Log{Index: m.index + 1, Term: m.term, Type: raft.LogCommand, Data: data})
+}

@@ -1,0 +1,70 @@
+package cdc
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/statestore"
+	"eggsfs/wire"
+)
+
+// The functions in this file are for an offline copy of one node's replicas, in which the coordinator may be behind
+// the shards. See package salvage.
+
+// DropFinished deletes the transactions below oldest, which a shard knows to be finished. Shards refuse their steps as
+// stale, so they could never end. The parent map is left to Realign.
+func DropFinished(tx statestore.Tx, oldest uint64) {
+	var finished []uint64
+	each(tx, prefixTransaction, func(k, v []byte) {
+		rec := &wire.CdcTransaction{}
+		decode(v, rec)
+		if number(k) < oldest || rec.Spare != 0 && rec.Spare < oldest { // a mkdir ends with its preallocated inode
+			finished = append(finished, number(k))
+		}
+	})
+	for _, id := range finished {
+		tx.Delete(keyTransaction(id))
+	}
+}
+
+// Drain waits until no transaction is unfinished.
+func (c *CDC) Drain(ctx context.Context) error {
+	for c.machine.unfinished() > 0 {
+		if !sleep(ctx, doneDelay) {
+			return eggs.E("cdc.Drain", eggs.Timeout, fmt.Sprintf("%d transactions do not end", c.machine.unfinished()))
+		}
+	}
+	return nil
+}
+
+// Realign replaces the parent map by the owners that the shards have, and moves the counters past all ids that the
+// shards have seen. A transaction with a used id would get the remembered answers of another one, and have no effect.
+// No transaction may be unfinished.
+func Realign(tx statestore.Tx, owners map[uint64]uint64, lastTransaction uint64) {
+	var obsolete [][]byte
+	each(tx, prefixMoving, func(k, _ []byte) { obsolete = append(obsolete, slices.Clone(k)) })
+	each(tx, prefixParent, func(k, _ []byte) {
+		if owners[number(k)] == 0 {
+			obsolete = append(obsolete, slices.Clone(k))
+		}
+	})
+	for _, k := range obsolete {
+		tx.Delete(k)
+	}
+	state := loadState(tx)
+	state.Directories = 0
+	for dir, owner := range owners {
+		state.NextDirectory = max(state.NextDirectory, eggs.InodeID(dir).Number()+1)
+		if owner == 0 || dir == uint64(eggs.Root) {
+			continue
+		}
+		state.Directories++
+		if parent, _ := parentOf(tx, dir); parent != owner {
+			tx.Set(keyParent(dir), encodeNumber(owner))
+		}
+	}
+	state.NextTransaction = max(state.NextTransaction, lastTransaction+1)
+	store(tx, keyState, state)
+}
