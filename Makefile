@@ -200,7 +200,7 @@ proto: ## generate code from the .proto files (needs Debian's protobuf-compiler)
 	@tools/proto.sh
 
 needs: ## install what the tests need (Debian packages, only those missing)
-	@tools/needs.sh fusermount3 rsync git tar setfattr ip nft promtool
+	@tools/needs.sh fusermount3 rsync git tar setfattr ip nft promtool systemd-analyze
 
 clean: ## remove bin/ and run/
 	rm -rf $(BIN) run

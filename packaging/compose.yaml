@@ -12,6 +12,14 @@ x-node: &node
   # The others end, and start again, until the first has made the key.
   restart: unless-stopped
   stop_grace_period: 30s
+  # Healthy while this node accepts the key and the cluster answers. Don't make one node's start depend on another's
+  # health: after a restart none is healthy until a majority runs.
+  healthcheck:
+    test: [CMD, eggs, --cluster, "127.0.0.1:3447", --timeout, 5s, stat, /]
+    interval: 15s
+    timeout: 10s
+    retries: 3
+    start_period: 1m
 
 x-environment: &environment
   EGGS_KEY_FILE: /key/cluster.key

@@ -21,6 +21,10 @@ not systemctl start eggsnode
 [ "$(systemctl is-active eggsnode)" = failed ]
 systemd-analyze --man=no verify eggsnode.service eggss3.service eggsfuse@mnt-eggs.service
 man -w eggs-status mount.eggs || [ -e /usr/share/man/man1/eggs-status.1.gz ]
+for page in $(awk '$1 == "runbook_url:" { print $2 }' /usr/share/eggsfs/prometheus/eggsfs.rules.yml); do
+  [ -s "/usr/share/doc/eggsfs/$page" ]
+done
+[ -s /usr/share/eggsfs/prometheus/eggsfs-dashboard.json ]
 
 say "a cluster of one node"
 sed -i 's|^#data:|data:|' "$settings"
@@ -34,7 +38,7 @@ node=$(systemctl show -P MainPID eggsnode)
 
 say "a mount by fstab: mount -a, and systemd"
 mkdir /mnt/eggs
-echo "127.0.0.1:3447 /mnt/eggs eggs _netdev,x-systemd.mount-timeout=6min 0 0" >>/etc/fstab
+echo "127.0.0.1:3447 /mnt/eggs eggs _netdev,nofail,x-systemd.mount-timeout=6min 0 0" >>/etc/fstab
 systemctl daemon-reload
 mount -a
 findmnt /mnt/eggs
@@ -92,6 +96,34 @@ systemctl reload eggss3
 systemctl stop eggss3
 [ "$(systemctl show -P Result eggss3)" = success ]
 
+say "S3 with a client key: it runs as its own user, and its key is renewed in a rotation"
+eggs key make --role client s3 -o /etc/eggsfs/eggss3.key
+chown eggss3: /etc/eggsfs/eggss3.key
+sed -i 's|^#key-file:.*|key-file: /etc/eggsfs/eggss3.key|' /etc/eggsfs/eggss3.yaml
+systemctl daemon-reload
+systemctl start eggss3
+[ "$(stat -c %U "/proc/$(systemctl show -P MainPID eggss3)")" = eggss3 ]
+old=$(cat /etc/eggsfs/eggss3.key)
+eggs key rotate
+while [ "$(cat /etc/eggsfs/eggss3.key)" = "$old" ]; do sleep 0.2; done
+eggs key rotate --finish
+systemctl restart eggss3
+systemctl stop eggss3
+rm /etc/eggsfs/eggss3.key
+
+say "a node that can't become ready blocks neither logins nor the end of the boot"
+systemctl stop eggsnode
+cp "$settings" /tmp/settings
+printf 'data: /var/lib/eggsfs/other\njoin: [127.0.0.1:1]\nkey-file: /etc/eggsfs/cluster.key\n' >"$settings"
+systemctl enable eggsfuse@mnt-eggs eggss3
+systemctl restart --no-block eggsnode eggsfuse@mnt-eggs eggss3
+timeout 30 systemctl restart remote-fs.target systemd-user-sessions.service multi-user.target
+[ "$(systemctl is-active eggsnode)" = activating ]
+systemctl disable --now eggsfuse@mnt-eggs eggss3
+systemctl stop eggsnode
+cp /tmp/settings "$settings"
+systemctl start eggsnode
+
 say "an upgrade leaves the node running"
 node=$(systemctl show -P MainPID eggsnode)
 dpkg -i /eggsfs.deb
@@ -108,11 +140,11 @@ echo "$left"
 [ "$(ls /etc/eggsfs)" = cluster.key ]
 getent passwd eggsfs
 
-say "without data nothing stays"
+say "without data only the users stay"
 rm -r /etc/eggsfs /var/lib/eggsfs
 dpkg -i /eggsfs.deb
 dpkg -P eggsfs
 left=$(new_files)
 [ -z "$left" ] || { echo "$left"; false; }
-not getent passwd eggsfs
+getent passwd eggsfs eggss3
 echo passed

@@ -1,7 +1,8 @@
 #!/bin/bash
-# install.sh BIN [FILE]: installs the programs of folder BIN, with manual pages, completion, units and examples of the
-# settings, below $DESTDIR$PREFIX. FILE gets the names of what was installed, but for the settings. Only for the system's
-# own PREFIX are there files outside of it: the settings in /etc, and mount.eggs in /usr/sbin, where mount(8) looks.
+# install.sh BIN [FILE]: installs the programs of folder BIN, with manual pages, docs, completion, units, alert rules and
+# examples of the settings, below $DESTDIR$PREFIX. FILE gets the names of what was installed, but for the settings. Only
+# for the system's own PREFIX are there files outside of it: the settings in /etc, and mount.eggs in /usr/sbin, where
+# mount(8) looks.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 bin=$(realpath "$1") list=${2:-/dev/null} dest=${DESTDIR:-} prefix=$(realpath -ms "${PREFIX:-/usr/local}")
@@ -50,6 +51,11 @@ for u in eggsnode.service eggsfuse@.service eggss3.service; do
   sed "s|@BIN@|$prefix/bin|; s|/etc/eggsfs|$etc/eggsfs|" "packaging/$u" >"$tmp/unit"
   put 644 "$tmp/unit" "$units/$u"
 done
+sed "s|/etc/eggsfs|$etc/eggsfs|" packaging/eggsfs-generator >"$tmp/generator"
+put 755 "$tmp/generator" "$prefix/lib/systemd/system-generators/eggsfs-generator"
+for f in packaging/prometheus/*; do put 644 "$f" "$prefix/share/eggsfs/prometheus/$(basename "$f")"; done
+# All of docs, since the runbook links to the guides. The alerts' runbook_url is relative to this folder.
+while IFS= read -r f; do put 644 "$f" "$prefix/share/doc/eggsfs/$f"; done < <(find docs -name '*.md' | sort)
 put 644 packaging/sysusers.conf "$prefix/lib/sysusers.d/eggsfs.conf"
 for f in eggsnode.yaml eggss3.yaml; do
   [ -e "$dest$etc/eggsfs/$f" ] || install -D -m 644 "packaging/$f" "$dest$etc/eggsfs/$f"

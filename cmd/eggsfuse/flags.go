@@ -54,7 +54,7 @@ const example = `  eggsfuse 10.0.0.1:3447,10.0.0.2:3447 /mnt/eggs
   eggsfuse --key-file cluster.key 10.0.0.1/home/me ~/eggs
   eggsfuse --foreground --debug /mnt/eggs
   eggsfuse --snapshot 3h /mnt/before
-  10.0.0.1:3447  /mnt/eggs  fuse.eggsfs  _netdev,allow_other  0 0      in /etc/fstab`
+  10.0.0.1:3447  /mnt/eggs  fuse.eggsfs  _netdev,nofail,allow_other  0 0      in /etc/fstab`
 
 // defaultPort is where nodes listen unless told otherwise.
 const defaultPort = "3447"

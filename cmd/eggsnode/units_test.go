@@ -1,0 +1,102 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// installUnits writes the units, enabled, into a folder, with what the generator makes of the settings.
+func installUnits(t *testing.T, settings map[string]string) (dir string) {
+	dir, etc := t.TempDir(), t.TempDir()
+	self, err := os.Executable()
+	bin := t.TempDir()
+	for _, program := range []string{"eggsnode", "eggsfuse", "eggss3"} {
+		err = errors.Join(err, os.Symlink(self, filepath.Join(bin, program)))
+	}
+	for _, unit := range []string{"eggsnode.service", "eggsfuse@.service", "eggss3.service"} {
+		b, readErr := os.ReadFile("../../packaging/" + unit)
+		text := strings.ReplaceAll(string(b), "@BIN@", bin)
+		_, target, _ := strings.Cut(text, "\nWantedBy=")
+		wants := filepath.Join(dir, strings.TrimSpace(target)+".wants")
+		err = errors.Join(err, readErr, os.WriteFile(filepath.Join(dir, unit), []byte(text), 0o644),
+			os.MkdirAll(wants, 0o755),
+			os.Symlink("../"+unit, filepath.Join(wants, strings.Replace(unit, "@", "@mnt-eggs", 1))))
+	}
+	for name, text := range settings {
+		err = errors.Join(err, os.WriteFile(filepath.Join(etc, name), []byte(text), 0o644))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	generator := exec.Command("../../packaging/eggsfs-generator", dir, dir, dir)
+	generator.Env = append(os.Environ(), "EGGSFS_SETTINGS="+etc)
+	if out, err := generator.CombinedOutput(); err != nil || len(out) > 0 {
+		t.Fatalf("the generator: %v\n%s", err, out)
+	}
+	return dir
+}
+
+// loadUnits has systemd verify the units in dir, together with those of a boot. It returns a function that gives the
+// values of a unit's property.
+func loadUnits(t *testing.T, dir string) func(unit, property string) []string {
+	verify := exec.Command("systemd-analyze", "--man=no", "verify", "multi-user.target", "remote-fs.target",
+		"eggsnode.service", "eggss3.service", "eggsfuse@mnt-eggs.service")
+	verify.Env = append(os.Environ(), "SYSTEMD_UNIT_PATH="+dir+":", "SYSTEMD_LOG_LEVEL=debug") // debug dumps the units
+	var log bytes.Buffer
+	verify.Stderr = &log
+	out, err := verify.Output()
+	complaint := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(dir) + `\S*:\d+: .*|^.*ordering cycle.*`).Find(log.Bytes())
+	if err != nil || complaint != nil {
+		t.Fatalf("systemd-analyze verify: %v (make needs installs it): %s", err, complaint)
+	}
+	return func(unit, property string) (values []string) {
+		_, dump, _ := strings.Cut(string(out), "-> Unit "+unit+":")
+		dump, _, _ = strings.Cut(dump, "-> Unit ")
+		for _, m := range regexp.MustCompile(`(?m)^\s+`+property+`: (.*?)(?: \(.*)?$`).FindAllStringSubmatch(dump, -1) {
+			values = append(values, m[1])
+		}
+		return values
+	}
+}
+
+// TestUnitOrder: a node without a majority never finishes its start, which once blocked logins and the end of the boot.
+// And the node once started before its disks were mounted.
+func TestUnitOrder(t *testing.T) {
+	get := loadUnits(t, installUnits(t, map[string]string{
+		"eggsnode.yaml": "#data: /old\ndata: '/srv/my eggs' # an SSD\ndisk:\n  - /mnt/d-1/blocks,class=hdd\n  - \"/mnt/d2\"\n" +
+			"key-file: /other/key\n",
+		"eggss3.yaml": "key-file: /srv/s3/client.key\n",
+	}))
+	for _, unit := range []string{"eggsnode.service", "eggss3.service", "eggsfuse@mnt-eggs.service"} {
+		waiting := slices.DeleteFunc(get(unit, "Before"), func(u string) bool { return strings.HasPrefix(u, "eggs") })
+		if !slices.Equal(waiting, []string{"shutdown.target"}) {
+			t.Errorf("%s is ordered before %q, want only shutdown.target", unit, waiting)
+		}
+	}
+	for _, c := range []struct {
+		unit, property, value string
+		want                  bool
+	}{
+		{"eggsnode.service", "WantedBy", "multi-user.target", true},
+		{"eggsnode.service", "After", "basic.target", true},
+		{"eggsnode.service", "RequiresMountsFor", "/srv/my eggs", true},
+		{"eggsnode.service", "RequiresMountsFor", "/old", false},
+		{"eggsnode.service", "After", `mnt-d\x2d1.mount`, true},
+		{"eggsnode.service", "After", "mnt-d2.mount", true},
+		{"eggsnode.service", "Requires", "mnt-d2.mount", false}, // a failed disk must not keep the node down
+		{"eggsnode.service", "After", "other.mount", false},
+		{"eggsfuse@mnt-eggs.service", "After", "eggsnode.service", true}, // so it stops first
+		{"eggss3.service", "ReadWritePaths", "-/etc/eggsfs -/srv/s3", true},
+	} {
+		if got := get(c.unit, c.property); slices.Contains(got, c.value) != c.want {
+			t.Errorf("%s has %s=%q; want %q among them: %v", c.unit, c.property, got, c.value, c.want)
+		}
+	}
+}
