@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net"
 
 	"eggsfs/eggs"
@@ -25,8 +26,11 @@ func (n *Node) changeKey(ring []byte) error {
 	n.mu.Lock()
 	file := n.identity.KeyFile
 	n.mu.Unlock()
-	if err := next.Save(file); err != nil || next == n.key {
-		return err
+	if err := next.Save(file); err != nil {
+		return fmt.Errorf("%w; restart the node with a writable copy as its --key-file", err)
+	}
+	if next == n.key {
+		return nil
 	}
 	if err := n.gossip.SetKeys(next.GossipKeys()); err != nil {
 		return err
