@@ -32,6 +32,10 @@ type ClusterStatus struct {
 	Silent   []eggs.NodeID // did not answer
 	Problems []*wire.Problem
 	Health   string // healthy, degraded or unavailable
+	// Safety counts the files that are lost or less safe than they should be. It is nil below protocol 7.
+	Safety *wire.Safety
+	// Notes say which failures the cluster is too small to survive. They don't affect Health.
+	Notes []string
 
 	stuck int // groups without a majority of their replicas
 }

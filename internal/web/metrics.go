@@ -56,6 +56,7 @@ func measureStatus(to metrics.Sink, st *wire.NodeStatus) {
 	to.Value(metrics.GroupsHeld, float64(len(st.Groups)))
 	to.Value(metrics.NarrowSpans, float64(st.NarrowSpans))
 	to.Value(metrics.NodesLost, float64(lostNodes(st.Facts)))
+	measureSafety(to, st.Safety)
 	leads, leaderless := 0, 0
 	for _, g := range st.Groups {
 		if g.State == "leader" {

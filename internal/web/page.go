@@ -80,6 +80,7 @@ type page struct {
 	Tasks    []taskRow
 	Repair   string // what this node has repaired
 
+	Safety  safetyPanel
 	Charts  []chart
 	Figures []figureRow
 	Room    room
@@ -124,7 +125,7 @@ type eventRow struct {
 }
 
 func (l *look) page() page {
-	p := page{view: l.view, Removed: l.m.removed()}
+	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety()}
 	l.problems(&p)
 	h := hourOf(l.st.Nodes, l.now)
 	p.Charts, p.Figures = h.charts(), h.table()

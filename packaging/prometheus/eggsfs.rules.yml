@@ -20,6 +20,16 @@ groups:
         annotations:
           summary: "Directories can't be used: too few nodes are up, or none."
           runbook_url: docs/runbook/no-majority.md
+      - alert: EggsFilesUnreadable
+        expr: |-
+          sum by (job) (eggsfs_unsafe_files{class=~"lost|unavailable"}) > 0
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsNoMajority"}
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Files are lost or unavailable: {{ $value }}."
+          runbook_url: docs/runbook/files-unsafe.md
       - alert: EggsSpansLost
         expr: |-
           sum by (job) (increase(eggsfs_upkeep_lost_spans_total[15m])) > 0
@@ -148,6 +158,17 @@ groups:
         annotations:
           summary: "Spans have had fewer blocks than their policy asks for during two hours: {{ $value }}."
           runbook_url: docs/runbook/status-not-healthy.md
+      - alert: EggsFilesUnsafe
+        expr: |-
+          (sum by (job) (eggsfs_unsafe_files{class=~"degraded|below_policy"}) > 0
+          or sum by (job) (eggsfs_unsafe_files{class=~"at_risk"}) > 0 and min by (job) (eggsfs_cluster_health) > 0)
+          unless on (job) ALERTS{alertstate="firing", alertname=~"Eggs(NoMajority|FilesUnreadable|SpansLost|NodeDown|NodeLost|DiskFailed|DisksFull|RepairStuck)"}
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Files are degraded, below their policy, or would not survive the loss of a node: {{ $value }}."
+          runbook_url: docs/runbook/files-unsafe.md
       - alert: EggsBadBlocks
         expr: |-
           (sum by (job) (increase(eggsfs_upkeep_scrub_bad_blocks_total[6h])) > 0

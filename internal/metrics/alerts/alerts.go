@@ -56,6 +56,11 @@ or avg by (job) (%[3]s < bool %[4]v) > 0.5
 and sum by (job) (%[3]s >= bool %[4]v) < %[5]d`, metrics.DiskFree, metrics.DiskCapacity, free, fullBelow, widestSpans)
 }
 
+// unsafeFiles selects the clusters that have files of these classes.
+func unsafeFiles(classes string) string {
+	return fmt.Sprintf("%s(%s{class=~%q}) > 0", sum, metrics.UnsafeFiles, classes)
+}
+
 // unlessFiring suppresses an alert in the jobs in which an alert with these labels fires.
 func unlessFiring(labels string) string {
 	return fmt.Sprintf("\nunless on (job) ALERTS{alertstate=\"firing\", %s}", labels)
@@ -103,6 +108,15 @@ func redundancyAlerts() []Alert {
 			"status-not-healthy",
 		},
 		{
+			"EggsFilesUnsafe", "warning", "30m",
+			// Files at risk are expected in a cluster that is too small, or without parity. It is healthy then.
+			fmt.Sprintf("(%s\nor %s and min by (job) (%s) > 0)", unsafeFiles("degraded|below_policy"),
+				unsafeFiles("at_risk"), metrics.Health) + unlessFiring(`alertname=~"Eggs(NoMajority|FilesUnreadable|`+
+				`SpansLost|NodeDown|NodeLost|DiskFailed|DisksFull|RepairStuck)"`),
+			"Files are degraded, below their policy, or would not survive the loss of a node: {{ $value }}.",
+			"files-unsafe",
+		},
+		{
 			"EggsBadBlocks", "warning", "15m",
 			fmt.Sprintf("(%[1]s(increase(%[2]s[6h])) > 0\nor %[1]s(increase(%[3]s[6h]) unless %[4]s > 0) > 0)", sum,
 				metrics.ScrubBadBlocks, metrics.DiskBadReads, metrics.DiskFailed) +
@@ -121,6 +135,11 @@ func causeAlerts() []Alert {
 			"EggsNoMajority", "critical", "1m",
 			noMajority + "\nor " + noNodeAnswers(),
 			"Directories can't be used: too few nodes are up, or none.", "no-majority",
+		},
+		{
+			"EggsFilesUnreadable", "critical", "5m",
+			unsafeFiles("lost|unavailable") + unlessFiring(`alertname="EggsNoMajority"`),
+			"Files are lost or unavailable: {{ $value }}.", "files-unsafe",
 		},
 		{
 			"EggsSpansLost", "critical", "10m",

@@ -50,6 +50,7 @@ func rows() []row {
 	return []row{
 		{"Is it well?", []chart{
 			now("Status: 0 healthy, 1 degraded, 2 unavailable", "none", "min("+of(metrics.Health)+")"),
+			one("Unsafe files", "none", "sum by (class) ("+of(metrics.UnsafeFiles)+")", "{{class}}"),
 			now("Nodes down", "none", "min("+of(metrics.NodesDown)+")"),
 			now("Groups without a leader", "none", fmt.Sprintf("%d - %s", eggs.Groups, total(of(metrics.GroupsLed)))),
 			now("Disks that do not serve", "none", total(of(metrics.DiskFailed))),

@@ -160,6 +160,10 @@ func lastingStories() []story {
 		{"reads meet bad blocks", node("0", at(metrics.DiskBadReads, "a", "a1"), each(1)), fire("EggsBadBlocks")},
 		{"all disks are full but a large one", full, fire("EggsDisksFull")},
 		{"a lost node is not replaced", node("1", at(metrics.NodesLost, "a"), one), fire("EggsNodeLost")},
+		{"files are lost", node("2", at(metrics.UnsafeFiles, "a", "lost"), one), fire("EggsFilesUnreadable")},
+		{"files stay degraded", node("1", at(metrics.UnsafeFiles, "a", "degraded"), one), fire("EggsFilesUnsafe")},
+		{"a node holds too many blocks", node("1", at(metrics.UnsafeFiles, "a", "at_risk"), one), fire("EggsFilesUnsafe")},
+		{"a single node holds all blocks", node("0", at(metrics.UnsafeFiles, "a", "at_risk"), one), nil},
 		{"degraded for another reason", node("1"), fire("EggsDegraded")},
 		{"unavailable for another reason", node("2"), fire("EggsUnavailable")},
 	}

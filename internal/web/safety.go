@@ -1,0 +1,51 @@
+package web
+
+import (
+	"github.com/dustin/go-humanize"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/metrics"
+	"eggsfs/internal/safety"
+	"eggsfs/wire"
+)
+
+// safetyRow is one class of files on the first page.
+type safetyRow struct {
+	Class, Files, Bytes string
+}
+
+// safetyPanel is what the first page says about the safety of files.
+type safetyPanel struct {
+	Rows  []safetyRow // none below protocol 7
+	Notes []string
+}
+
+func (l *look) safety() safetyPanel {
+	s := l.st.Safety
+	p := safetyPanel{Notes: l.st.Notes}
+	if s == nil {
+		p.Notes = append([]string{"files are counted once all nodes are upgraded to protocol 7"}, p.Notes...)
+		return p
+	}
+	for _, c := range safety.Shown {
+		t := safety.Tally(s, c.Bit)
+		p.Rows = append(p.Rows, safetyRow{c.Text, humanize.Comma(int64(t.GetFiles())), humanize.IBytes(t.GetBytes())})
+	}
+	if s.Incomplete > 0 || s.Shards < eggs.Shards {
+		p.Notes = append([]string{"not all shards are counted, so the numbers may be too low"}, p.Notes...)
+	}
+	return p
+}
+
+// measureSafety gives a node's counts. Below protocol 7 it has none, and zeros would be wrong.
+func measureSafety(to metrics.Sink, s *wire.Safety) {
+	if s == nil {
+		return
+	}
+	for _, c := range safety.Shown {
+		t := safety.Tally(s, c.Bit)
+		to.Value(metrics.UnsafeFiles, float64(t.GetFiles()), c.Name)
+		to.Value(metrics.UnsafeBytes, float64(t.GetBytes()), c.Name)
+	}
+	to.Value(metrics.ShardsCounted, float64(s.Shards-s.Incomplete))
+}
