@@ -23,7 +23,8 @@ func statusCommand(o *options) *cobra.Command {
 		Use: "status", Short: "is the cluster healthy, and if not, what is missing", Args: args(cobra.NoArgs),
 		Long: `status asks every node and says what it finds: healthy; degraded (all works, but
 less may fail than should) or unavailable (something does not work), with what is
-missing and what is being done about it.
+missing and what is being done about it. It also counts the files that are lost,
+unavailable, degraded, below their policy, or that would not survive the loss of a node.
 
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
 Otherwise: ` + exitCodes,
@@ -32,7 +33,7 @@ Otherwise: ` + exitCodes,
 			if err != nil {
 				return err
 			}
-			if st.Health != client.Unavailable {
+			if !st.NoMajority() {
 				addLeft(ctx, c, st)
 			}
 			if o.json() {
@@ -62,6 +63,8 @@ type statusReport struct {
 	Next     int             `json:"nodes_of_next_protocol"`
 	Problems []statusProblem `json:"problems"`
 	Nodes    []statusNode    `json:"nodes"`
+	Safety   *safetyReport   `json:"safety"` // null below protocol 7
+	Notes    []string        `json:"notes"`
 	Groups   int             `json:"groups"`
 	Led      int             `json:"groups_with_leader"`
 	Capacity uint64          `json:"capacity_bytes"`
@@ -91,7 +94,7 @@ type statusNode struct {
 func statusJSON(st *client.ClusterStatus) statusReport {
 	r := statusReport{
 		Cluster: st.Cluster.String(), Health: st.Health, Groups: eggs.Groups,
-		Problems: []statusProblem{}, Nodes: statusNodes(st),
+		Problems: []statusProblem{}, Nodes: statusNodes(st), Safety: safetyOf(st), Notes: append([]string{}, st.Notes...),
 	}
 	for _, p := range st.Problems {
 		r.Problems = append(r.Problems, statusProblem{What: p.What, Doing: p.Doing, Unavailable: p.Unavailable})
@@ -170,6 +173,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 	}
 	fmt.Fprintf(out, "\n%d of %d groups have a leader; %s free of %s on %s; protocol %d\n", r.Led, r.Groups,
 		humanize.IBytes(r.Free), humanize.IBytes(r.Capacity), count(len(r.Nodes), "node"), r.Protocol)
+	printSafety(out, st)
 	if r.Next > 0 {
 		fmt.Fprintf(out, "%d nodes speak protocol %d already; the cluster follows when all do\n", r.Next, r.Protocol+1)
 	}

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/wire"
+)
+
+// safetyReport is the safety of files in the JSON of status.
+type safetyReport struct {
+	Lost        fileCount `json:"lost"`
+	Unavailable fileCount `json:"unavailable"`
+	Degraded    fileCount `json:"degraded"`
+	BelowPolicy fileCount `json:"below_policy"`
+	AtRisk      fileCount `json:"at_risk"`
+	Complete    bool      `json:"complete"` // all shards are counted
+}
+
+type fileCount struct {
+	Files uint64 `json:"files"`
+	Bytes uint64 `json:"bytes"`
+}
+
+// safetyOf returns nil below protocol 7.
+func safetyOf(st *client.ClusterStatus) *safetyReport {
+	s := st.Safety
+	if s == nil {
+		return nil
+	}
+	of := func(class safety.Classes) fileCount {
+		t := safety.Tally(s, class)
+		return fileCount{t.GetFiles(), t.GetBytes()}
+	}
+	return &safetyReport{
+		Lost: of(safety.Lost), Unavailable: of(safety.Unavailable), Degraded: of(safety.Degraded),
+		BelowPolicy: of(safety.BelowPolicy), AtRisk: of(safety.AtRisk),
+		Complete: s.Incomplete == 0 && s.Shards >= eggs.Shards,
+	}
+}
+
+// printSafety prints one line with the counts of all classes, and the notes.
+func printSafety(out io.Writer, st *client.ClusterStatus) {
+	switch r := safetyOf(st); {
+	case r == nil && newestFacts(st).Protocol == 0: // no node has the facts: a problem says why
+	case r == nil:
+		fmt.Fprintf(out, "files: not counted until all nodes are upgraded to protocol %d\n", safety.Version)
+	case r.Complete:
+		fmt.Fprintf(out, "files: %s\n", classCounts(st.Safety))
+	default:
+		fmt.Fprintf(out, "files, as far as they are counted: %s\n", classCounts(st.Safety))
+	}
+	for _, note := range st.Notes {
+		fmt.Fprintf(out, "note: %s\n", note)
+	}
+}
+
+func classCounts(s *wire.Safety) string {
+	var all []string
+	for _, c := range safety.Shown {
+		text := "0"
+		if t := safety.Tally(s, c.Bit); t != nil {
+			text = fmt.Sprintf("%d (%s)", t.Files, humanize.IBytes(t.Bytes))
+		}
+		all = append(all, text+" "+c.Text)
+	}
+	return strings.Join(all, ", ")
+}
