@@ -149,7 +149,8 @@ func (f *Folder) Check() error {
 // Space is how large a folder's file system is.
 type Space struct {
 	Capacity uint64 // bytes that ordinary users could fill
-	Free     uint64 // bytes that they still can
+	Free     uint64 // bytes that they still can; 0 with NoInodes
+	NoInodes bool   // no file can be created
 }
 
 // Space asks the file system. Folders with the same Device share the space.
@@ -162,10 +163,14 @@ func (f *Folder) Space() (Space, error) {
 	if unit == 0 {
 		unit = uint64(st.Bsize)
 	}
-	return Space{
+	space := Space{
 		Capacity: (st.Blocks - min(st.Blocks, st.Bfree-min(st.Bfree, st.Bavail))) * unit,
 		Free:     st.Bavail * unit,
-	}, nil
+	}
+	if st.Files > 0 && st.Ffree == 0 { // file systems without a fixed number of inodes report 0 of 0
+		space.Free, space.NoInodes = 0, true
+	}
+	return space, nil
 }
 
 func (f *Folder) emptyTemps() error {
