@@ -26,6 +26,11 @@ type service struct {
 	slots   *slots
 	stats   counters
 	probe   probe
+	opened  time.Time
+
+	// duplicate means that the disk's id is served from another folder. The status then has no id, so that the other
+	// folder is not taken for failed.
+	duplicate atomic.Bool
 
 	// One lock for each shard: renames and unlinks of its blocks.
 	shards [eggs.Shards]struct {
@@ -50,6 +55,10 @@ func openService(c Config, dc DiskConfig, say func(level, text string)) *service
 		lost:  map[eggs.BlockID]bool{},
 		slots: newSlots(max(c.MaxRequests/2, 1)), // a disk that hangs must leave slots to the others
 	}
+	if dc.Refuse != nil {
+		s.setGone(dc.Refuse)
+		return s
+	}
 	f, err := disk.Open(disk.Options{
 		Path: dc.Path, Want: dc.Want, Cluster: c.Cluster, Node: c.Node, Fault: dc.fault,
 	})
@@ -57,7 +66,7 @@ func openService(c Config, dc DiskConfig, say func(level, text string)) *service
 		s.setGone(err)
 		return s
 	}
-	s.folder, s.id = f, f.Identity().Disk
+	s.folder, s.id, s.opened = f, f.Identity().Disk, time.Now()
 	if err := s.load(); err != nil {
 		f.Close()
 		s.setGone(err)
@@ -225,7 +234,10 @@ const quiet = 2 * time.Second
 func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	st := &wire.DiskStatus{
 		Id: uint64(s.id), Path: s.config.Path, Class: uint32(s.config.Class),
-		Node: uint64(s.node), Blocks: uint64(max(s.blocks.Load(), 0)),
+		Node: uint64(s.node), Blocks: uint64(max(s.blocks.Load(), 0)), Device: s.config.Device,
+	}
+	if s.duplicate.Load() {
+		st.Id = 0
 	}
 	var space disk.Space
 	var silent time.Duration
@@ -236,7 +248,8 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	err := s.gone
 	if err == nil {
 		share := s.volume.share(space)
-		st.Capacity, st.Free = share.Capacity, share.Free
+		st.Capacity, st.Free, st.NoInodes = share.Capacity, share.Free, space.NoInodes
+		st.Opened = s.opened.UnixNano()
 		err = s.readOnly
 	}
 	s.mu.Unlock()

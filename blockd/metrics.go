@@ -36,7 +36,7 @@ type counters struct {
 // Stats returns each served disk's counters, in the order of the configuration.
 func (s *Server) Stats() []DiskStats {
 	var out []DiskStats
-	for _, d := range s.services {
+	for _, d := range s.all() {
 		if d.folder == nil {
 			continue
 		}

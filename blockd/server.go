@@ -3,7 +3,6 @@ package blockd
 import (
 	"container/list"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -41,6 +40,9 @@ type DiskConfig struct {
 	Class uint8
 	Want  eggs.DiskID
 
+	Device string // shown in the disk's status
+	Refuse error  // if not nil, the disk is not opened, and is shown with this error
+
 	fault func(op, name string) error // for tests, see disk.Options
 }
 
@@ -63,9 +65,13 @@ const (
 type Server struct {
 	config   Config
 	log      *slog.Logger
-	services []*service // as configured
-	byID     map[eggs.DiskID]*service
 	requests [len(methods)]requestCounter
+
+	attaching sync.Mutex   // held by Attach, which waits for a disk
+	mu        sync.RWMutex // guards the following
+	services  []*service   // as configured, then as attached; replaced as a whole
+	byID      map[eggs.DiskID]*service
+	volumes   map[uint64]*volume // by device
 
 	slots *slots
 	conns connTable
@@ -90,7 +96,7 @@ func Open(c Config) (*Server, error) {
 	setDefault(&c.Look, DefaultLook)
 	s := &Server{
 		config: c, log: c.Logger, services: make([]*service, len(c.Disks)),
-		byID: map[eggs.DiskID]*service{}, stop: make(chan struct{}),
+		byID: map[eggs.DiskID]*service{}, volumes: map[uint64]*volume{}, stop: make(chan struct{}),
 		slots: newSlots(c.MaxRequests), conns: connTable{limit: c.MaxConns, open: map[*conn]*list.Element{}},
 	}
 	var opening sync.WaitGroup
@@ -98,9 +104,12 @@ func Open(c Config) (*Server, error) {
 		opening.Go(func() { s.services[i] = openService(c, dc, s.say) })
 	}
 	opening.Wait()
-	volumes := map[uint64]*volume{}
-	for _, d := range s.services {
-		s.admit(d, volumes)
+	for _, expected := range []bool{true, false} { // of a disk and its copy, the one at the known path is served
+		for _, d := range s.services {
+			if (d.config.Want != 0) == expected {
+				s.admit(d)
+			}
+		}
 	}
 	s.work.Go(s.look)
 	return s, nil
@@ -111,29 +120,6 @@ func setDefault[T comparable](v *T, to T) {
 	if *v == zero {
 		*v = to
 	}
-}
-
-// admit takes a disk that was opened into service.
-func (s *Server) admit(d *service, volumes map[uint64]*volume) {
-	if d.serving(false) != nil {
-		return
-	}
-	if twin := s.byID[d.id]; twin != nil {
-		d.setGone(&eggs.Error{
-			Op: "blockd.Open", Name: d.config.Path, Kind: eggs.Conflict,
-			Err: fmt.Errorf("%s has the same identity: one is a copy of the other", twin.config.Path),
-		})
-		return
-	}
-	v := volumes[d.folder.Device()]
-	if v == nil {
-		v = &volume{reserve: s.config.Reserve}
-		volumes[d.folder.Device()] = v
-	}
-	v.join()
-	d.volume = v
-	s.byID[d.id] = d
-	s.work.Go(func() { d.count(s.stop) })
 }
 
 // say reports an event to the operator.
@@ -158,7 +144,7 @@ func (s *Server) look() {
 			return
 		case <-tick.C:
 		}
-		for _, d := range s.services {
+		for _, d := range s.all() {
 			if d.serving(false) == nil {
 				d.look(0)
 			}
@@ -168,8 +154,9 @@ func (s *Server) look() {
 
 // Disks returns the state of each disk, in the order of the configuration.
 func (s *Server) Disks() []*wire.DiskStatus {
-	out := make([]*wire.DiskStatus, len(s.services))
-	for i, d := range s.services {
+	services := s.all()
+	out := make([]*wire.DiskStatus, len(services))
+	for i, d := range services {
 		out[i] = d.status(s.config.Stall)
 	}
 	return out
@@ -178,7 +165,7 @@ func (s *Server) Disks() []*wire.DiskStatus {
 // begin finds the disk of a request and takes a slot of the disk and one of the node. Kinds: BadDisk, Busy,
 // Unavailable. Without an error, end must be called when the request is over.
 func (s *Server) begin(id uint64, write bool) (*service, error) {
-	d := s.byID[eggs.DiskID(id)]
+	d := s.find(eggs.DiskID(id))
 	if d == nil {
 		return nil, &eggs.Error{
 			Op: "blockd.Disk", Kind: eggs.BadDisk, Disks: []eggs.DiskID{eggs.DiskID(id)},
@@ -218,7 +205,9 @@ func (s *Server) Close() {
 	if !s.conns.close() {
 		return
 	}
+	s.mu.Lock() // Attach adds no disk after this
 	close(s.stop)
+	s.mu.Unlock()
 	quiet := make(chan struct{})
 	go func() {
 		s.conns.serving.Wait()

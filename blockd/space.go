@@ -47,6 +47,9 @@ func (v *volume) admit(f *disk.Folder, size int64) (done func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	if space.NoInodes {
+		return nil, eggs.E("blockd.Put", eggs.NoSpace, "the file system has no free inodes")
+	}
 	need := uint64(size)
 	v.mu.Lock()
 	defer v.mu.Unlock()

@@ -1,0 +1,108 @@
+package blockd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"eggsfs/eggs"
+)
+
+// all returns the disks in the order of the configuration. The slice does not change.
+func (s *Server) all() []*service {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.services
+}
+
+// find returns the disk with this id, or nil if it was never served.
+func (s *Server) find(id eggs.DiskID) *service {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.byID[id]
+}
+
+// admit takes a disk that was opened into service. s.mu is held, or Open has not returned.
+func (s *Server) admit(d *service) {
+	if d.serving(false) != nil {
+		return
+	}
+	if twin := s.byID[d.id]; twin != nil {
+		d.duplicate.Store(true)
+		d.setGone(&eggs.Error{
+			Op: "blockd.Open", Name: d.config.Path, Kind: eggs.Conflict,
+			Err: fmt.Errorf("%s has the same identity: one is a copy of the other", twin.config.Path),
+		})
+		return
+	}
+	v := s.volumes[d.folder.Device()]
+	if v == nil {
+		v = &volume{reserve: s.config.Reserve}
+		s.volumes[d.folder.Device()] = v
+	}
+	v.join()
+	d.volume = v
+	s.byID[d.id] = d
+	s.work.Go(func() { d.count(s.stop) })
+}
+
+// Unopened returns the paths of the disks whose folders could not be opened. Attach can try them again. A disk that
+// failed after it was opened is not among them.
+func (s *Server) Unopened() (paths []string) {
+	for _, d := range s.all() {
+		if d.folder == nil {
+			paths = append(paths, d.config.Path)
+		}
+	}
+	return paths
+}
+
+// Attach opens a disk while the server runs, and returns its id. The path must be new, or one of Unopened, whose entry
+// is then replaced even if the disk fails again. A disk at a new path is listed only if it is served.
+func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
+	s.attaching.Lock()
+	defer s.attaching.Unlock()
+	services := slices.Clone(s.all())
+	i := slices.IndexFunc(services, func(d *service) bool { return d.config.Path == dc.Path })
+	if i >= 0 && services[i].folder != nil {
+		return 0, &eggs.Error{Op: "blockd.Attach", Name: dc.Path, Kind: eggs.Exist, Err: errors.New(
+			"the node has already opened a disk at this path; restart the node to open it again")}
+	}
+	// A failure to open is reported by the caller, or was reported at the first attempt.
+	d := openService(s.config, dc, func(level, text string) {})
+	d.say = s.say
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	select {
+	case <-s.stop:
+		d.close()
+		return 0, eggs.E("blockd.Attach", eggs.Unavailable, "the node is stopping")
+	default:
+	}
+	s.admit(d)
+	d.mu.Lock()
+	err := d.gone
+	d.mu.Unlock()
+	switch {
+	case i >= 0:
+		services[i] = d
+	case err != nil:
+		d.close()
+	default:
+		services = append(services, d)
+	}
+	s.services = services
+	if err != nil {
+		return 0, err
+	}
+	return d.id, nil
+}
+
+// Withdraw stops serving a disk whose identity another node serves too. Its folder stays locked until Close.
+func (s *Server) Withdraw(id eggs.DiskID, why error) {
+	if d := s.find(id); d != nil {
+		d.duplicate.Store(true)
+		d.setGone(why)
+	}
+}
