@@ -112,6 +112,9 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	case !n.Addr.Equal(fakeIP(nodePrefix, uint64(m.info.ID))) || n.Port != fakePort:
 		return fmt.Errorf("its address %s is not made from its id", n.Address())
 	}
+	if m.info.ID == d.g.cfg.Node && m.info.Start != d.g.start && d.g.cfg.SameID != nil {
+		d.g.cfg.SameID(m.info)
+	}
 	return nil
 }
 

@@ -13,7 +13,8 @@
 // declared dead. So it gets addresses that never change: they are made from the
 // node id (fdee:6567:6773:1::ID, port 1). The transport translates them to the real ones, which
 // each node announces in what memberlist calls meta. So a node that moves announces a change
-// of its meta, like any other, and its real address may be a host name.
+// of its meta, like any other, and its real address may be a host name. Gossip can't tell a move from a
+// clone; it passes announcements of its own id to Config.SameID, and package node decides.
 //
 // # What travels
 //
@@ -22,6 +23,7 @@
 //	1 fixed64 cluster   2 fixed64 node    3 string address  4 string http
 //	5 string domain     6 varint roles    7 string version  8 varint leaving
 //	9 varint short of space for log and state
+//	10 varint start of the process      11 varint epoch of the data folder
 //
 // Record: the disks of a node, as that node last said it. It travels whole in
 // the push/pull of states, and when it changes as broadcasts, in chunks that fit a packet:

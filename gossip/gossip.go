@@ -47,11 +47,16 @@ type Config struct {
 	Self      func() NodeInfo  // what to say of this node; called now and then
 	Clock     func() eggs.Time // default: the machine's
 	Logger    *slog.Logger     // default: discard
+
+	// SameID, if set, gets each announcement of this node's id that has another Start: of an earlier run, or of a
+	// clone. It must not block or call the Gossip.
+	SameID func(NodeInfo)
 }
 
 // Gossip is this node's membership. It is safe for concurrent use.
 type Gossip struct {
 	cfg       Config
+	start     int64 // NodeInfo.Start of this process
 	list      *memberlist.Memberlist
 	ring      *memberlist.Keyring
 	transport *transport
@@ -97,6 +102,7 @@ func Open(cfg Config) (*Gossip, error) {
 	}
 	g.view.Store(&View{})
 	self := g.self()
+	g.start = self.Start
 	g.meta = (&meta{cluster: cfg.Cluster, info: self}).encode()
 	if len(g.meta) > maxMeta {
 		return nil, invalid(fmt.Sprintf("address, http, domain and version take %d bytes; "+

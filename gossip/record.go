@@ -93,7 +93,9 @@ func (m *meta) encode() []byte {
 	b = appendUint(b, 6, uint64(m.info.Roles))
 	b = appendText(b, 7, m.info.Version)
 	b = appendUint(b, 8, boolInt(m.leaving))
-	return appendUint(b, 9, boolInt(m.info.Short))
+	b = appendUint(b, 9, boolInt(m.info.Short))
+	b = appendUint(b, 10, uint64(m.info.Start))
+	return appendUint(b, 11, uint64(m.info.Epoch))
 }
 
 func decodeMeta(b []byte) (meta, error) {
@@ -118,6 +120,10 @@ func decodeMeta(b []byte) (meta, error) {
 			m.leaving = v != 0
 		case 9:
 			m.info.Short = v != 0
+		case 10:
+			m.info.Start = int64(v)
+		case 11:
+			m.info.Epoch = int64(v)
 		}
 		return nil
 	})

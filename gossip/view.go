@@ -16,6 +16,8 @@ type NodeInfo struct {
 	Roles   uint32    // bits: 1 meta, 2 block, 4 upkeep
 	Version string    // of its software
 	Short   bool      // of room for log and state, in its data folder
+	Start   int64     // identifies its process; 0 for binaries before protocol 7
+	Epoch   int64     // of its data folder, see package node
 	Clock   eggs.Time // its clock when it said so
 	Disks   []DiskInfo
 }
