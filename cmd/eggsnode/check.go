@@ -19,9 +19,18 @@ import (
 
 // check prints the settings in force, where each comes from, and what a start would do.
 func check(w io.Writer, cfg *node.Config, s *settings) error {
-	known, err := node.Remembered(cfg.Data)
+	preview, err := node.Check(*cfg)
 	if err != nil {
 		return err
+	}
+	known := preview.Remembered
+	for _, name := range []string{"reserve", "repair-rate", "scrub-rate"} {
+		if n, err := strconv.ParseInt(known[name], 10, 64); err == nil {
+			known[name] = rateText(n)
+			if name == "reserve" {
+				known[name] = sizeText(uint64(n))
+			}
+		}
 	}
 	values, presets := valuesOf(cfg), presetsOf(cfg)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
@@ -47,11 +56,14 @@ func check(w io.Writer, cfg *node.Config, s *settings) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
+	for _, text := range preview.Warnings {
+		fmt.Fprintln(w, "Warning:", text)
+	}
 	does := "A start makes a new cluster."
 	switch {
 	case known != nil:
 		does = fmt.Sprintf("A start goes on as node %s of cluster %s.", known["node"], cmp.Or(known["cluster"], "-"))
-	case len(cfg.Join) > 0:
+	case !preview.Founds:
 		does = "A start joins the cluster of " + strings.Join(cfg.Join, " or ") + "."
 	}
 	_, err = fmt.Fprintln(w, does)
@@ -63,7 +75,7 @@ func valuesOf(c *node.Config) map[string]string {
 	v := map[string]string{
 		"data": c.Data, "listen": c.Listen, "advertise": c.Advertise, "http": c.HTTP, "join": strings.Join(c.Join, ","),
 		"key-file": c.KeyFile, "failure-domain": c.FailureDomain, "block-tls": c.BlockTLS, "pprof": c.Pprof,
-		"reserve": humanize.IBytes(c.Reserve), "gc-interval": c.GCInterval.String(),
+		"reserve": sizeText(c.Reserve), "gc-interval": c.GCInterval.String(),
 		"repair-rate": rateText(c.RepairRate), "scrub-rate": rateText(c.ScrubRate), "test-clock-file": c.TestClockFile,
 		"unsafe-test-knobs": strconv.FormatBool(c.UnsafeTestKnobs), "roles": node.RolesText(c.Roles),
 	}
@@ -86,6 +98,13 @@ func valuesOf(c *node.Config) map[string]string {
 	}
 	v["disk"] = strings.Join(disks, " ")
 	return v
+}
+
+func sizeText(n uint64) string {
+	if n == 0 {
+		return ""
+	}
+	return humanize.IBytes(n)
 }
 
 func rateText(n int64) string {

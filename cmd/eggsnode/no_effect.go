@@ -3,7 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
+	"strings"
 
 	"eggsfs/internal/node"
 )
@@ -37,6 +39,32 @@ func (s *settings) noteReplicas(replicas int, remembered string) {
 	}
 }
 
+// bitsUnit matches a size whose unit is written like one of bits, such as "100 Mb/s".
+var bitsUnit = regexp.MustCompile(`[KMGTP]i?b(/s)?$`)
+
+// unitWarnings returns a warning for each size that is probably not read as it was meant. They are not refused, since
+// releases accepted them.
+func (s *settings) unitWarnings() (warnings []string) {
+	const plausible = 64 << 10 // bytes; a smaller number without a unit was meant as MiB, GiB or per cent
+	r := &reader{settings: s}
+	for _, name := range []string{"reserve", "repair-rate", "scrub-rate"} {
+		text, per := strings.TrimSpace(r.text(name)), "/s"
+		if name == "reserve" {
+			per = ""
+		}
+		n, err := strconv.ParseFloat(strings.TrimSuffix(text, "/s"), 64)
+		switch {
+		case err == nil && n > 0 && n < plausible:
+			warnings = append(warnings, fmt.Sprintf("%s %s (%s) has no unit and is read as %g B%s; for more, write a "+
+				"unit, such as \"%g MiB\"", name, text, s.given[name].from, n, per, n))
+		case bitsUnit.MatchString(text):
+			warnings = append(warnings, fmt.Sprintf("%s %s (%s) is read as bytes, not bits: %s%s", name, text,
+				s.given[name].from, sizeText(r.size(name, per != "")), per))
+		}
+	}
+	return warnings
+}
+
 // ignored returns a warning for each valid setting that another one overrides. They are not refused, since scripts give
 // the same settings to all nodes, and to both a restore and the start after it.
 func (s *settings) ignored(cfg *node.Config) (warnings []string) {
@@ -49,7 +77,7 @@ func (s *settings) ignored(cfg *node.Config) (warnings []string) {
 	if s.flags.Changed("replicas") {
 		warnings = append(warnings, "--replicas is ignored: the backup has that setting; see 'eggs cluster set'")
 	}
-	for _, name := range []string{"reserve", "gc-interval", "repair-rate", "scrub-rate", "pprof"} {
+	for _, name := range []string{"gc-interval", "pprof"} {
 		if s.flags.Changed(name) {
 			warnings = append(warnings, "--"+name+" is not remembered: give it again when the node starts")
 		}

@@ -249,7 +249,7 @@ func TestRestoreWithCheck(t *testing.T) {
 func TestIgnoredSettings(t *testing.T) {
 	for line, want := range map[string]string{
 		"--disk /d --block-services 4":                  "--block-services",
-		"--restore file --reserve 1MiB --listen a:1":    "--reserve",
+		"--restore file --gc-interval 1s --listen a:1":  "--gc-interval",
 		"--restore file --replicas 5":                   "--replicas",
 		"--disk /d --block-services 0 --reserve 1MiB":   "",
 		"--restore file --block-services 4 --http off ": "",

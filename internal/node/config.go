@@ -135,9 +135,6 @@ func (c *Config) defaults() {
 	if c.Network == nil {
 		c.Network = wire.Machine
 	}
-	if c.Reserve == 0 {
-		c.Reserve = DefaultReserve
-	}
 	if c.GCInterval == 0 {
 		c.GCInterval = time.Minute
 	}

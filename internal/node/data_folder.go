@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,23 +20,9 @@ func (n *Node) takeFolder() error {
 		return err
 	}
 	n.lock = lock
-	id, err := loadIdentity(n.cfg.Data)
+	id, err := n.prepareIdentity()
 	if err != nil {
 		return err
-	}
-	if id == nil {
-		if id, err = n.newIdentity(); err != nil {
-			return err
-		}
-	}
-	if err := n.understands(id.Protocol); err != nil {
-		return err
-	}
-	if err := n.remember(id); err != nil {
-		return err
-	}
-	for _, text := range roleWarnings(id, &n.cfg) {
-		n.events.add("warn", text)
 	}
 	n.identity, n.id = id, id.node()
 	n.version.Store(id.Protocol)
@@ -45,6 +32,40 @@ func (n *Node) takeFolder() error {
 	return id.save(n.cfg.Data)
 }
 
+// prepareIdentity returns the identity for this start, with the given settings applied. It writes nothing, so a start
+// that it refuses leaves no trace.
+func (n *Node) prepareIdentity() (*identity, error) {
+	id, err := loadIdentity(n.cfg.Data)
+	if err != nil {
+		return nil, err
+	}
+	isNew := id == nil
+	if isNew {
+		if id, err = n.newIdentity(); err != nil {
+			return nil, err
+		}
+	}
+	if err := n.understands(id.Protocol); err != nil {
+		return nil, err
+	}
+	if err := n.remember(id); err != nil {
+		return nil, err
+	}
+	if isNew && !id.First && n.foundsCluster(id) {
+		if err := id.newCluster(); err != nil {
+			return nil, err
+		}
+	}
+	if err := refuseSecondCluster(id); err != nil {
+		return nil, err
+	}
+	n.reportMove(id)
+	for _, text := range roleWarnings(id, &n.cfg) {
+		n.events.add("warn", text)
+	}
+	return id, nil
+}
+
 // newIdentity makes the identity for a new data folder, of the first node or of one that joins.
 func (n *Node) newIdentity() (*identity, error) {
 	node, err := newID()
@@ -52,22 +73,27 @@ func (n *Node) newIdentity() (*identity, error) {
 		return nil, err
 	}
 	id := &identity{
-		Format: identityFormat, Node: eggs.NodeID(node).String(), First: len(n.cfg.Join) == 0,
+		Format: identityFormat, Node: eggs.NodeID(node).String(), Data: n.cfg.Data,
 		Listen: DefaultListen, HTTP: DefaultHTTP, KeyFile: filepath.Join(n.cfg.Data, "cluster.key"),
 		Roles: RoleMeta | RoleBlock | RoleUpkeep, Replicas: DefaultReplicas, BlockTLS: "auto",
 	}
-	if !id.First {
+	if len(n.cfg.Join) > 0 {
 		return id, nil
 	}
+	return id, id.newCluster()
+}
+
+// newCluster makes a new identity that of the first node of a new cluster.
+func (id *identity) newCluster() error {
 	cluster, err := newID()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	id.Cluster = eggs.ClusterID(cluster).String()
+	id.First, id.Cluster = true, eggs.ClusterID(cluster).String()
 	for g := range eggs.Groups {
 		id.Groups = append(id.Groups, g)
 	}
-	return id, nil
+	return nil
 }
 
 // remember updates the identity with the settings that were given.
@@ -77,6 +103,11 @@ func (n *Node) remember(id *identity) error {
 		if from != "" {
 			*to = from
 		}
+	}
+	if c.Listen != "" && c.Listen != id.Listen && c.Advertise == "" && id.Advertise != "" {
+		n.events.add("warn", fmt.Sprintf("--listen has changed to %s, so the remembered --advertise %s is dropped; "+
+			"give it again if it still applies", c.Listen, id.Advertise))
+		id.Advertise = ""
 	}
 	set(&id.Listen, c.Listen)
 	set(&id.Advertise, c.Advertise)
@@ -94,12 +125,26 @@ func (n *Node) remember(id *identity) error {
 		id.Roles = c.Roles
 	}
 	if c.Replicas != 0 {
-		if !id.First && len(c.Join) > 0 && id.Cluster == "" {
+		if !id.First && len(c.Join) > 0 && id.Cluster == "" && !n.isFirstSeed(id) {
 			return invalid("--replicas is the first node's to say; leave it out with --join")
 		}
 		id.Replicas = c.Replicas
 	}
-	return n.rememberDisks(id)
+	id.Reserve = cmp.Or(c.Reserve, id.Reserve)
+	id.RepairRate, id.ScrubRate = cmp.Or(c.RepairRate, id.RepairRate), cmp.Or(c.ScrubRate, id.ScrubRate)
+	c.Reserve, c.RepairRate, c.ScrubRate = cmp.Or(id.Reserve, DefaultReserve), id.RepairRate, id.ScrubRate
+	known := id.diskPaths()
+	if err := n.rememberDisks(id); err != nil {
+		return err
+	}
+	for _, d := range id.Disks {
+		if d.ID == "" && !(id.LogExists && slices.Contains(known, d.Path)) {
+			if err := n.checkNewDisk(d.Path); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (n *Node) rememberDisks(id *identity) error {
@@ -138,7 +183,7 @@ func (n *Node) rememberDisks(id *identity) error {
 		if !ok {
 			k = diskIdentity{Path: path}
 		}
-		k.Class = d.Class
+		k.Class, k.Added = d.Class, false
 		id.Disks = append(id.Disks, k)
 	}
 	n.leaveDisks(id, old)
@@ -147,7 +192,7 @@ func (n *Node) rememberDisks(id *identity) error {
 
 // leaveDisks decides about disks that an earlier start had and that are not named any more. Real ones are remembered as
 // absent, so that the status can say which are missing. Simulated ones go on serving beside new real ones, because they
-// hold blocks.
+// hold blocks, and so do those of 'eggs disk add'.
 func (n *Node) leaveDisks(id *identity, old []diskIdentity) {
 	absent := id.Absent
 	id.Absent = nil
@@ -158,6 +203,8 @@ func (n *Node) leaveDisks(id *identity, old []diskIdentity) {
 	for i, d := range slices.Concat(old, absent) {
 		switch {
 		case d.ID == "" || d.Retired || named(d):
+		case i < len(old) && d.Added:
+			id.Disks = append(id.Disks, d)
 		case i < len(old) && len(n.cfg.Disks) > 0 && isSimulated(n.cfg.Data, d.Path):
 			id.Disks = append(id.Disks, d)
 			kept++

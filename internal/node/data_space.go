@@ -63,6 +63,9 @@ func (n *Node) readDataSpace() dataSpace {
 	}
 	size := uint64(fs.Bsize)
 	r := dataSpace{free: fs.Bavail * size, capacity: fs.Blocks * size, own: true}
+	if fs.Files > 0 && fs.Ffree == 0 { // without inodes the log and the state store can't create files
+		r.free = 0
+	}
 	n.mu.Lock()
 	disks := slices.Clone(n.identity.Disks)
 	n.mu.Unlock()

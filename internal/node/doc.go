@@ -18,4 +18,16 @@
 //	raft.log.journal/  what was committed to it and is not in it yet
 //	state/         the Pebble store of all groups
 //	blocks/00 …    simulated disks, unless --disk names real ones
+//
+// The folder may be moved (folder_move.go), and disks are recognised by their identity at any configured path
+// (disk_match.go).
+//
+// # Copies
+//
+// A copy of a data folder has the node's id and votes, so only one copy may ever run. The epoch in node.json grows at
+// each start and once a minute, and gossip announces it. Before it listens, a node fails if it finds itself running at
+// its former address or at the one that a peer knows, or if a peer has heard a later epoch than the folder has
+// (clone.go). Two processes that could not reach each other meet later through gossip or the former address, and the
+// one that started at the later epoch ends (clone_watch.go). A disk that two nodes have stays with the node that
+// opened it first (disk_copies.go).
 package node

@@ -13,12 +13,45 @@ import (
 // enrolRetry is the time between attempts to be recorded as a member.
 const enrolRetry = 200 * time.Millisecond
 
+// stayEnrolled enrols this node, and again after each call of enrolAgain.
+func (n *Node) stayEnrolled(ctx context.Context) {
+	for {
+		n.enrol(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.reenrol:
+		}
+	}
+}
+
+// enrolAgain has the node's address and disks recorded again, in the background.
+func (n *Node) enrolAgain() {
+	select {
+	case n.reenrol <- struct{}{}:
+	default: // an enrolment is due already
+	}
+}
+
+// rememberRecorded writes into node.json the address with which this node has enrolled.
+func (n *Node) rememberRecorded() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if addr := n.identity.advertised(); n.identity.Recorded != addr {
+		n.identity.Recorded = addr
+		if err := n.identity.save(n.cfg.Data); err != nil {
+			n.log.Warn("cannot remember the node's address", "err", err)
+		}
+	}
+}
+
 // enrol has the CDC record this node and its disks, and tries until it succeeds. Gossip only shows which nodes are
 // alive: the members are those in the durable facts.
 func (n *Node) enrol(ctx context.Context) {
 	for {
 		err := n.tryEnrol(ctx)
 		if err == nil {
+			n.rememberRecorded()
 			n.enrolled.Store(true)
 			n.refused.Store(nil)
 			return

@@ -43,6 +43,16 @@ type identity struct {
 	Hosted    map[int]uint64 `json:"hosted,omitempty"` // version of the facts that last had a group hosted here
 	Protocol  uint32         `json:"protocol"`         // the cluster's version when it was last heard of
 	LogExists bool           `json:"log_exists"`       // raft.log was made; if it is gone, so are the node's votes
+
+	// Released binaries ignore the following fields, and drop them when they write the file.
+	Data       string `json:"data,omitempty"`     // where the folder was when this was written, see relocate
+	Epoch      int64  `json:"epoch,omitempty"`    // grows while the folder is in use, see advanceEpoch
+	Recorded   string `json:"recorded,omitempty"` // the address with which the node last enrolled
+	Reserve    uint64 `json:"reserve,omitempty"`  // as in Config, like the rates
+	RepairRate int64  `json:"repair_rate,omitempty"`
+	ScrubRate  int64  `json:"scrub_rate,omitempty"`
+
+	movedFrom string // the former location, if the folder has moved since the last start
 }
 
 type diskIdentity struct {
@@ -51,6 +61,8 @@ type diskIdentity struct {
 	ID    string `json:"id"` // "" until formatted
 
 	Retired bool `json:"retired,omitempty"` // for ever; another disk may take its path, see replaceRetiredDisks
+	Added   bool `json:"added,omitempty"`   // by AddDisk; it is served although --disk does not name it
+	Vacated bool `json:"vacated,omitempty"` // its disk is at another path now, so this may be a bare mount point
 }
 
 func identityPath(data string) string { return filepath.Join(data, "node.json") }
@@ -66,6 +78,10 @@ func loadIdentity(data string) (*identity, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, refuseOrphan(data)
 	}
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, fail(eggs.Permission, "run as the node's user; if a start as root has left files in the data "+
+			"folder or on the disks, give them back with 'chown -R'")
+	}
 	if err != nil {
 		return nil, fail(eggs.IO, "%w", err)
 	}
@@ -80,6 +96,10 @@ func loadIdentity(data string) (*identity, error) {
 	if _, err := eggs.ParseNodeID(id.Node); err != nil {
 		return nil, fail(eggs.Corrupt, "node id %q", id.Node)
 	}
+	id.relocate(data)
+	if id.LogExists && id.Recorded == "" {
+		id.Recorded = id.advertised()
+	}
 	return &id, nil
 }
 
@@ -90,21 +110,32 @@ func Remembered(data string) (map[string]string, error) {
 	if id == nil {
 		return nil, err
 	}
+	return id.settings(), nil
+}
+
+// settings returns the result of Remembered. Sizes and rates are numbers as in Config.
+func (id *identity) settings() map[string]string {
 	m := map[string]string{
 		"node": id.Node, "cluster": id.Cluster, "listen": id.Listen, "advertise": id.Advertise, "http": id.HTTP,
 		"key-file": id.KeyFile, "failure-domain": id.Domain, "block-tls": id.BlockTLS, "roles": RolesText(id.Roles),
 		"replicas": strconv.Itoa(id.Replicas),
 	}
+	sizes := map[string]int64{"reserve": int64(id.Reserve), "repair-rate": id.RepairRate, "scrub-rate": id.ScrubRate}
+	for name, n := range sizes {
+		if n != 0 {
+			m[name] = strconv.FormatInt(n, 10)
+		}
+	}
 	simulated := 0
 	for _, d := range id.Disks {
-		if isSimulated(data, d.Path) {
+		if isSimulated(id.Data, d.Path) {
 			simulated++
 		} else {
 			m["disk"] = strings.TrimSpace(m["disk"] + " " + d.Path)
 		}
 	}
 	m["block-services"] = strconv.Itoa(simulated)
-	return m, nil
+	return m
 }
 
 // isSimulated reports whether a disk is a folder in the node's data folder.
@@ -200,6 +231,9 @@ func newID() (uint64, error) {
 func lockData(data string) (*os.File, error) {
 	fail := func(kind eggs.Kind, err error) error {
 		return &eggs.Error{Op: "node.Lock", Name: data, Kind: kind, Err: err}
+	}
+	if err := checkOwner(data); err != nil {
+		return nil, err
 	}
 	if err := disk.MkdirAll(data, 0o700); err != nil {
 		return nil, fail(eggs.KindOf(err), err)

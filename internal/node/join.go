@@ -22,8 +22,17 @@ func (n *Node) learnCluster() error {
 	if n.identity.Cluster != "" {
 		return n.sameCluster()
 	}
+	if len(n.cfg.Join) == 0 {
+		return invalid("%s is the data folder of a node that has not joined its cluster yet: give --join; "+
+			"a new cluster needs a new data folder", n.cfg.Data)
+	}
 	for round := 0; ; round++ {
-		for _, addr := range n.cfg.Join {
+		seeds := n.otherSeeds(n.identity) // a name may resolve to other nodes later
+		if len(seeds) == 0 && round%20 == 0 {
+			n.log.Info("waiting for a node to join, but --join names only this one; the first node of a cluster is " +
+				"started without --join, or without a key")
+		}
+		for _, addr := range seeds {
 			cluster, err := n.askCluster(addr)
 			switch {
 			case err == nil:
@@ -47,15 +56,16 @@ func (n *Node) learnCluster() error {
 // sameCluster fails when a seed belongs to another cluster than this data folder. It does not wait long for seeds
 // that do not answer: after the first start they are a hint only.
 func (n *Node) sameCluster() error {
-	answers := make(chan error, len(n.cfg.Join))
-	for _, addr := range n.cfg.Join {
+	seeds := n.otherSeeds(n.identity)
+	answers := make(chan error, len(seeds))
+	for _, addr := range seeds {
 		go func() {
 			_, err := n.askCluster(addr)
 			answers <- err
 		}()
 	}
 	limit := time.After(seedLimit)
-	for range n.cfg.Join {
+	for range seeds {
 		select {
 		case err := <-answers:
 			if errors.Is(err, eggs.Version) {
@@ -95,5 +105,7 @@ func (n *Node) askCluster(addr string) (eggs.ClusterID, error) {
 }
 
 func (n *Node) hello() *wire.Hello {
-	return wire.NewHello(n.identity.cluster(), n.id, eggs.BuildVersion)
+	h := wire.NewHello(n.identity.cluster(), n.id, eggs.BuildVersion)
+	h.Start = n.start
+	return h
 }

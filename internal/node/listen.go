@@ -125,6 +125,8 @@ func (n *Node) admit(conn net.Conn, peer *wire.Hello) error {
 			Err: fmt.Errorf("the certificate is that of %s", who),
 		}
 	}
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	n.meetClone(peer, host) // it is admitted, so that it gets this process's hello
 	if peer.Node != 0 {
 		return wire.CheckCluster(n.version.Load(), peer.MinVersion, peer.MaxVersion)
 	}

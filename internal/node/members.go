@@ -179,7 +179,7 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 	n.mu.Lock()
 	info := gossip.NodeInfo{
 		ID: n.id, Addr: n.identity.advertised(), Domain: n.identity.Domain, Roles: n.identity.Roles,
-		Version: eggs.BuildVersion, Clock: n.clock(),
+		Version: eggs.BuildVersion, Clock: n.clock(), Start: n.start, Epoch: n.identity.Epoch,
 	}
 	if r := n.dataSpace.Load(); r != nil {
 		info.Short = r.short(n.cfg.Reserve)

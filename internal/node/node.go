@@ -42,6 +42,14 @@ type Node struct {
 	identity *identity
 	lock     *os.File
 
+	start     int64        // the epoch at which this process started
+	peerView  *clusterView // what a peer knew at the start; nil afterwards
+	suspects  suspects
+	cloneSeen atomic.Int64 // the start of a clone that is ending, else 0
+
+	disksMu sync.Mutex       // held while disks are opened after the start; guards copies
+	copies  map[string]error // by path: disks that another node serves
+
 	listener    *wire.Listener
 	udp         net.PacketConn
 	host        *raftgroup.Host
@@ -78,6 +86,7 @@ type Node struct {
 	serving   chan struct{} // closed when this node answers, its own requests included
 	failed    chan error    // holds why this node must stop
 	enrolled  atomic.Bool
+	reenrol   chan struct{}          // holds a token when the facts about this node must be recorded again
 	refused   atomic.Pointer[string] // why enrolment does not get on
 	dataSpace atomic.Pointer[dataSpace]
 	clocks    clocks
@@ -85,10 +94,10 @@ type Node struct {
 	isReady   atomic.Bool
 }
 
-// Start starts a node. It first locks the data folder and reads the node's identity. Then it listens on its address, so
-// that no other process can use that. Then it opens the groups and the disks, at the same time, and joins the gossip.
-// Only then does it answer requests. What needs a majority, such as becoming a member and getting replicas, goes on in
-// the background until Ready is closed.
+// Start starts a node. It first locks the data folder and reads the node's identity, and checks that the node does not
+// run elsewhere. Then it listens on its address, so that no other process can use that. Then it opens the groups and
+// the disks, at the same time, and joins the gossip. Only then does it answer requests. What needs a majority, such as
+// becoming a member and getting replicas, goes on in the background until Ready is closed.
 //
 // An error leaves nothing running. Its Kind is Invalid, InUse, Permission, WrongCluster, Version, Corrupt or IO.
 func Start(cfg Config) (*Node, error) { return StartContext(context.Background(), cfg) }
@@ -103,6 +112,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		cfg: cfg, log: cfg.Logger, started: time.Now(), events: newEvents(cfg.Logger),
 		readers: make(chan struct{}, maxReaders), hosting: make(chan struct{}, 1),
 		ready: make(chan struct{}), serving: make(chan struct{}), failed: make(chan error, 1),
+		reenrol: make(chan struct{}, 1),
 	}
 	n.clocks.file, n.clocks.offsets = cfg.TestClockFile, map[eggs.NodeID]clockOffset{}
 	n.readShift()
@@ -110,10 +120,13 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	stop := context.AfterFunc(ctx, n.cancel)
 	for _, step := range []func() error{
 		n.takeFolder,
+		n.refuseClone,
+		n.beginEpoch,
 		n.listen,
 		n.findAddress,
 		n.learnCluster, // a joining node asks a seed which cluster it is
-		n.openClient,   // our own way to the cluster, ourselves included
+		n.findDisks,
+		n.openClient, // our own way to the cluster, ourselves included
 		n.openStores,
 		n.openMigrator,
 		n.openGossip,
@@ -133,7 +146,9 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.watchClocks)
 	close(n.serving)
 	n.background(n.watchMembers)
-	n.background(n.enrol)
+	n.background(n.stayEnrolled)
+	n.background(n.watchClones)
+	n.background(n.watchDisks)
 	n.background(n.collect)
 	n.background(n.reportUsage)
 	n.background(n.migrator.Run)

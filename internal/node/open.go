@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/pprof"
 
-	"eggsfs/blockd"
 	"eggsfs/cdc"
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -89,7 +88,6 @@ func (n *Node) addGroups(groups []int) error {
 
 // openStores opens the groups and the block services at the same time, as both wait for disks.
 func (n *Node) openStores() error {
-	n.replaceRetiredDisks()
 	disks := make(chan error, 1)
 	go func() { disks <- n.openDisks() }()
 	err := n.openGroups()
@@ -104,42 +102,13 @@ func (n *Node) openStores() error {
 	return n.rememberIDs()
 }
 
-// openDisks opens the block services. A disk that fails is shown in the status, and the others serve.
-func (n *Node) openDisks() error {
-	conf := blockd.Config{
-		Auth: n.key.Blocks(), Node: n.id, Cluster: n.identity.cluster(), Reserve: n.cfg.Reserve,
-		Logger: n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },
-	}
-	for _, d := range n.identity.Disks {
-		want, _ := eggs.ParseNodeID(d.ID)
-		conf.Disks = append(conf.Disks, blockd.DiskConfig{Path: d.Path, Class: d.Class, Want: eggs.DiskID(want)})
-	}
-	blocks, err := blockd.Open(conf)
-	n.blocks = blocks
-	return err
-}
-
-// rememberIDs writes the ids of new disks into the identity.
-func (n *Node) rememberIDs() error {
-	changed := false
-	for i, st := range n.blocks.Disks() {
-		if d := &n.identity.Disks[i]; d.ID == "" && st.Id != 0 && st.Error == "" {
-			d.ID, changed = eggs.DiskID(st.Id).String(), true
-		}
-	}
-	if changed {
-		return n.identity.save(n.cfg.Data)
-	}
-	return nil
-}
-
 // openGossip joins the gossip.
 func (n *Node) openGossip() error {
 	var err error
 	n.gossip, err = gossip.Open(gossip.Config{
 		Node: n.id, Cluster: n.identity.cluster(), Advertise: n.identity.advertised(), Keys: n.key.GossipKeys(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNGossip) },
-		UDP:  n.udp, Self: n.nodeInfo, Logger: n.log,
+		UDP:  n.udp, Self: n.nodeInfo, SameID: n.suspects.announced, Logger: n.log,
 	})
 	if err != nil {
 		return err

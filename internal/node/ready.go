@@ -27,7 +27,7 @@ func (n *Node) waiting() string {
 	me := factOfNode(facts, n.id)
 	if !n.enrolled.Load() {
 		if why := n.noMajority(facts); why != "" {
-			return why
+			return why + n.movedHint()
 		}
 		text := "not recorded as a member yet"
 		if me != nil {
@@ -72,6 +72,18 @@ func (n *Node) noMajority(facts *wire.Facts) string {
 	return missing(voters, n.aliveNodes(), func(v uint64) string {
 		return cmp.Or(n.addrOf(eggs.NodeID(v)), shortNode(eggs.NodeID(v)))
 	})
+}
+
+// movedHint returns advice for a node that waits for a majority at a new address, since the others may have moved too.
+func (n *Node) movedHint() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	from, to := n.identity.Recorded, n.identity.advertised()
+	if from == "" || from == to {
+		return ""
+	}
+	return fmt.Sprintf("; this node has moved from %s to %s: if the others have new addresses too, restart it with "+
+		"those in --join", from, to)
 }
 
 const awaitsMajority = "waiting for a majority"

@@ -65,6 +65,7 @@ func (n *Node) handle(s *wire.Server) {
 	unary(s, wire.MethodChangeKey, func(_ context.Context, r *wire.ChangeKey) (wire.Message, error) {
 		return &wire.ChangeKeyReply{Error: wire.ErrorOf(n.changeKey(r.Ring))}, nil
 	})
+	unary(s, wire.MethodAddDisk, n.addDisk)
 	s.HandleStream(wire.MethodWatchRoutes, n.watchRoutes)
 	s.HandleStream(wire.MethodWatchRecalls, n.watchRecalls)
 	s.HandleStream(wire.MethodHoldViews, n.pinViews)

@@ -58,7 +58,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 	for _, nv := range n.gossip.View().Nodes {
 		st.Members = append(st.Members, &wire.MemberStatus{
 			Id: uint64(nv.ID), Address: nv.Addr, State: fmt.Sprint(nv.State), Since: int64(nv.Since),
-			TcpOnly: n.gossip.OnlyByTCP(nv.ID),
+			TcpOnly: n.gossip.OnlyByTCP(nv.ID), Epoch: nv.Epoch,
 		})
 	}
 	for _, d := range st.Disks {
@@ -124,6 +124,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 			})
 		}
 	}
+	all = append(all, inodeProblems(me, st.Disks)...)
 	all = append(all, n.downProblems()...)
 	all = append(all, placementProblems(n.router.Facts(), n.aliveNodes())...)
 	return all

@@ -1,0 +1,187 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/auth"
+	"eggsfs/wire"
+)
+
+// maxAskedPeers bounds how many remembered peers a starting node asks about itself. Gossip gives all the same view.
+const maxAskedPeers = 8
+
+// CloneError says that this node's data folder or disks are a copy that must not be used. Starting again does not help.
+type CloneError struct{ text string }
+
+func (e *CloneError) Error() string { return e.text }
+
+func (n *Node) cloneError(format string, a ...any) error {
+	return &eggs.Error{Op: "node.Start", Name: n.cfg.Data, Kind: eggs.InUse, Err: &CloneError{fmt.Sprintf(format, a...)}}
+}
+
+// refuseClone fails if this node runs elsewhere, or has run with a newer copy of its data folder. It comes before the
+// node listens, so whatever answers with this node's id is another process.
+func (n *Node) refuseClone() error {
+	id := n.identity
+	if !id.LogExists {
+		return nil
+	}
+	remembered := make(chan error, 1)
+	go func() { remembered <- n.refuseRunningAt(id.Recorded) }()
+	n.peerView = n.askPeers()
+	if err := <-remembered; err != nil || n.peerView == nil {
+		return err
+	}
+	if addr := n.peerView.addressOf(n.id); addr != id.Recorded {
+		if err := n.refuseRunningAt(addr); err != nil {
+			return err
+		}
+	}
+	// A released binary writes node.json without the epoch.
+	if m := n.peerView.member(n.id); id.Epoch != 0 && m.GetEpoch() > id.Epoch {
+		return n.cloneError("this data folder is an outdated copy, such as a clone or a snapshot: node %s has run at "+
+			"%s with a newer one, so this one lacks votes and writes; start the newer folder, or, if it is lost, move "+
+			"this one aside and join as a new node (runbook: clones)", n.id, m.Address)
+	}
+	return nil
+}
+
+// refuseRunningAt fails if this node runs at addr. If addr is a former address, and a process there accepts connections
+// without answering, it waits: that may be this node, stalled.
+func (n *Node) refuseRunningAt(addr string) error {
+	if addr == "" {
+		return nil
+	}
+	moved := !n.identity.isOwnAddress(n.ctx, addr)
+	for round := 0; n.ctx.Err() == nil; round++ {
+		node, stalled := n.nodeAt(addr)
+		switch {
+		case node == n.id:
+			return n.cloneError("node %s is already running at %s, so this process is a clone of it; to move the node, "+
+				"stop it there before you copy its data folder; to add a node, use a new data folder and new disks "+
+				"(runbook: clones)", n.id, addr)
+		case !stalled || !moved:
+			if moved && node == 0 {
+				n.suspects.add(addr, formerAddressWatch)
+			}
+			return nil
+		case round%20 == 0:
+			n.log.Warn("waiting for a process at this node's former address, which accepts connections but does not "+
+				"answer; if it is this node, kill it", "addr", addr)
+		}
+	}
+	return n.ctx.Err()
+}
+
+// nodeAt returns the node that listens at addr, by its certificate, or 0. stalled means that the connection was
+// accepted and the handshake timed out.
+func (n *Node) nodeAt(addr string) (node eggs.NodeID, stalled bool) {
+	conf, err := n.key.ClientTLS(auth.Identity{}, wire.ALPNRPC)
+	if err != nil {
+		return 0, false
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, seedLimit)
+	defer cancel()
+	raw, err := n.cfg.Network.Dial(ctx, addr)
+	if err != nil {
+		return 0, false
+	}
+	defer raw.Close()
+	conn := tls.Client(raw, conf)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return 0, ctx.Err() != nil
+	}
+	who, _ := auth.PeerOf(conn.ConnectionState()) // the handshake has verified it
+	return who.Node, false
+}
+
+// askPeers returns the view of a seed or remembered peer, preferably of one that knows this node. It returns nil if
+// none answers in time: after a power failure some node has to start first.
+func (n *Node) askPeers() *clusterView {
+	id := n.identity
+	var addrs []string
+	for _, i := range rand.Perm(len(id.Peers)) {
+		if _, addr, ok := strings.Cut(id.Peers[i], "="); ok && len(addrs) < maxAskedPeers {
+			addrs = append(addrs, addr)
+		}
+	}
+	addrs = append(addrs, n.otherSeeds(id)...)
+	slices.Sort(addrs)
+	addrs = slices.Compact(addrs)
+	ctx, cancel := context.WithTimeout(n.ctx, dialTimeout)
+	defer cancel()
+	answers := make(chan *wire.NodeStatus, len(addrs))
+	for _, addr := range addrs {
+		go func() { answers <- n.askStatus(ctx, addr) }()
+	}
+	var view *clusterView
+	for range addrs {
+		if st := <-answers; st != nil {
+			view = &clusterView{members: st.Members, facts: st.Facts}
+			if view.member(n.id) != nil || !id.LogExists && st.Facts.GetVersion() > 0 {
+				break
+			}
+		}
+	}
+	return view
+}
+
+// askStatus returns the status of the node at addr, or nil if no node of this cluster answers there. It asks as a
+// client, so that the question is no sign of life of this node.
+func (n *Node) askStatus(ctx context.Context, addr string) *wire.NodeStatus {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conf, err := n.key.ClientTLS(auth.Identity{}, wire.ALPNRPC)
+	if err != nil {
+		return nil
+	}
+	conn, err := wire.Dial(ctx, wire.DialConfig{
+		Addr: addr, Hello: wire.NewHello(n.identity.cluster(), 0, eggs.BuildVersion),
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return wire.DialTLS(ctx, n.cfg.Network, addr, conf)
+		},
+	})
+	st := &wire.NodeStatus{}
+	if err == nil {
+		defer conn.Close()
+		err = conn.Call(ctx, wire.MethodNodeStatus, &wire.GetNodeStatus{}, st)
+	}
+	if err != nil {
+		n.log.Debug("no status", "addr", addr, "err", err)
+		return nil
+	}
+	return st
+}
+
+// epochEvery is the time between advances of the epoch, and so the age at which a copy of a running node's data folder
+// is recognised as outdated. Each advance costs one synced write and one gossip message.
+const epochEvery = time.Minute
+
+// beginEpoch gives this process its start: an epoch later than all that the data folder has had.
+func (n *Node) beginEpoch() (err error) {
+	n.start, err = n.advanceEpoch(0)
+	return err
+}
+
+// advanceEpoch raises the epoch in node.json above its present value and above least, and returns it. The epoch is the
+// time in ns, unless the clock is behind. Gossip announces it only after it is durable.
+func (n *Node) advanceEpoch(least int64) (int64, error) {
+	const jitter = 1 << 20 // ns; makes the epochs of two copies differ whatever their clocks say
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	old := n.identity.Epoch
+	n.identity.Epoch = max(old, least, time.Now().UnixNano()) + 1 + rand.Int64N(jitter)
+	if err := n.identity.save(n.cfg.Data); err != nil {
+		n.identity.Epoch = old
+		return 0, err
+	}
+	return n.identity.Epoch, nil
+}

@@ -1,0 +1,213 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/gossip"
+	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/wait"
+	"eggsfs/wire"
+)
+
+const (
+	originalHost = "10.0.0.1"
+	cloneHost    = "10.0.0.2"
+	peerHost     = "10.0.0.3"
+	nodePort     = ":3447"
+)
+
+// clones is a node with one disk, a copy of both, and a peer that answers with a fixed status. No groups run.
+type clones struct {
+	t               *testing.T
+	dir             string
+	net             *memnet.Network
+	original, clone *Node
+}
+
+func newClones(t *testing.T) *clones {
+	c := &clones{t: t, dir: t.TempDir(), net: memnet.New(1)}
+	cfg := c.config(originalHost)
+	cfg.BlockServices = 1
+	id := usedFolder(t, cfg)
+	id.Peers, id.Epoch = []string{eggs.NodeID(3).String() + "=" + peerHost + nodePort}, 100
+	noError(t, errors.Join(id.save(cfg.Data), os.CopyFS(c.config(cloneHost).Data, os.DirFS(cfg.Data))))
+	c.original, c.clone = c.take(cfg), c.take(c.config(cloneHost))
+	return c
+}
+
+func (c *clones) config(host string) Config {
+	return Config{Data: c.dir + "/" + host, Listen: host + nodePort, KeyFile: c.dir + "/key", Network: c.net.Host(host)}
+}
+
+func (c *clones) take(cfg Config) *Node {
+	n, err := takeFolder(c.t, cfg)
+	noError(c.t, err)
+	return n
+}
+
+// answer serves hellos, and a status, at a host.
+func (c *clones) answer(host string, config wire.ServerConfig, st *wire.NodeStatus) {
+	conf, err := c.original.key.ServerTLS(auth.Identity{Node: eggs.NodeID(config.Hello().Node)}, wire.ALPNRPC)
+	noError(c.t, err)
+	l, err := wire.Listen(c.net.Host(host), host+nodePort, conf, false, nil)
+	noError(c.t, err)
+	s := wire.NewServer(config)
+	unary(s, wire.MethodNodeStatus, func(context.Context, *wire.GetNodeStatus) (wire.Message, error) { return st, nil })
+	rpc := l.ALPN(wire.ALPNRPC)
+	go func() {
+		for conn, err := rpc.Accept(); err == nil; conn, err = rpc.Accept() {
+			go s.ServeConn(conn)
+		}
+	}()
+	c.t.Cleanup(func() {
+		l.Close()
+		s.Close()
+	})
+}
+
+func (c *clones) run(n *Node) {
+	noError(c.t, n.beginEpoch())
+	host, _, _ := net.SplitHostPort(n.Addr())
+	c.answer(host, wire.ServerConfig{Hello: n.hello, Admit: n.admit}, nil)
+}
+
+func (c *clones) runPeer(st *wire.NodeStatus) {
+	st.Id, st.Address = 3, peerHost+nodePort
+	hello := func() *wire.Hello { return wire.NewHello(c.original.identity.cluster(), 3, "test") }
+	c.answer(peerHost, wire.ServerConfig{Hello: hello}, st)
+}
+
+// knows returns a status in which the original is a member.
+func (c *clones) knows(addr string, epoch int64) *wire.NodeStatus {
+	return &wire.NodeStatus{Members: []*wire.MemberStatus{{Id: uint64(c.original.id), Address: addr, Epoch: epoch}}}
+}
+
+func wantCloneError(t *testing.T, err error, words string) {
+	t.Helper()
+	var clone *CloneError
+	if !errors.As(err, &clone) || !strings.Contains(err.Error(), words) {
+		t.Fatalf("got %v, want a CloneError with %q", err, words)
+	}
+}
+
+// TestCloneIsRefusedAtStart: a copy of a data folder went on as the same Raft member beside the original.
+func TestCloneIsRefusedAtStart(t *testing.T) {
+	for name, test := range map[string]func(*testing.T, *clones){
+		"the original runs": func(t *testing.T, c *clones) {
+			c.run(c.original)
+			wantCloneError(t, c.clone.refuseClone(), "already running at "+originalHost)
+			wantCloneError(t, c.take(c.config(cloneHost)).refuseClone(), "already running at "+originalHost)
+			if len(c.original.failed) > 0 {
+				t.Fatal("the original ends")
+			}
+		},
+		"the original runs at an address that only a peer knows": func(t *testing.T, c *clones) {
+			c.answer("10.0.0.9", wire.ServerConfig{Hello: c.original.hello}, nil)
+			c.runPeer(c.knows("10.0.0.9"+nodePort, 0))
+			wantCloneError(t, c.clone.refuseClone(), "already running at 10.0.0.9")
+		},
+		"the original has run since the copy": func(t *testing.T, c *clones) {
+			c.runPeer(c.knows(originalHost+nodePort, 101))
+			wantCloneError(t, c.clone.refuseClone(), "outdated copy")
+		},
+		"the original is stalled": func(t *testing.T, c *clones) {
+			l, err := c.net.Host(originalHost).Listen(originalHost + nodePort)
+			noError(t, err)
+			defer l.Close()
+			ctx, cancel := context.WithTimeout(t.Context(), 10*seedLimit)
+			defer cancel()
+			c.clone.ctx = ctx
+			if err := c.clone.refuseClone(); !errors.Is(err, context.DeadlineExceeded) {
+				t.Fatalf("the start did not wait: %v", err)
+			}
+		},
+		"a stopped node has moved": func(t *testing.T, c *clones) {
+			c.runPeer(c.knows(originalHost+nodePort, 100))
+			noError(t, c.clone.refuseClone())
+		},
+		"a released binary has dropped the epoch": func(t *testing.T, c *clones) {
+			asReleased(t, c.clone.cfg.Data)
+			c.runPeer(c.knows(originalHost+nodePort, 100))
+			noError(t, c.take(c.config(cloneHost)).refuseClone())
+		},
+	} {
+		t.Run(name, func(t *testing.T) { bubble.Run(t, func(t *testing.T) { test(t, newClones(t)) }) })
+	}
+}
+
+// TestLaterCloneEnds: a clone that started while the original was cut off ends when they meet, whichever of the two
+// finds the other.
+func TestLaterCloneEnds(t *testing.T) {
+	for _, byGossip := range []bool{false, true} {
+		bubble.Run(t, func(t *testing.T) {
+			c := newClones(t)
+			c.run(c.original)
+			c.net.Set(cloneHost, originalHost, memnet.Path{Cut: true})
+			noError(t, c.clone.refuseClone())
+			c.run(c.clone)
+			c.net.Heal()
+			if byGossip {
+				c.original.suspects.announced(gossip.NodeInfo{Addr: c.clone.Addr()})
+				for _, addr := range c.original.suspects.addresses() {
+					c.original.probeClone(t.Context(), addr)
+				}
+			} else {
+				go c.clone.watchClones(t.Context())
+			}
+			wantCloneError(t, <-c.clone.failed, "also running at "+originalHost)
+			wait.Until(t, "the original reports the clone", func() bool { return c.original.cloneSeen.Load() != 0 })
+			if len(c.original.failed) > 0 {
+				t.Fatal("the original ends")
+			}
+		})
+	}
+}
+
+// TestEpochIgnoresSlowClock: a copy starts at a later epoch than its original did, also if its clock is behind.
+func TestEpochIgnoresSlowClock(t *testing.T) {
+	n, err := takeFolder(t, Config{Data: t.TempDir(), BlockServices: -1})
+	noError(t, err)
+	ahead := time.Now().Add(time.Hour).UnixNano()
+	n.identity.Epoch = ahead
+	noError(t, n.beginEpoch())
+	if saved, err := loadIdentity(n.cfg.Data); err != nil || n.start <= ahead || saved.Epoch != n.start {
+		t.Errorf("start %d after epoch %d; saved %+v, %v", n.start, ahead, saved, err)
+	}
+}
+
+// TestCopiedDisksOfNewNode: a node with an empty data folder and copied disks took them from the node that served them.
+func TestCopiedDisksOfNewNode(t *testing.T) {
+	for _, ownerServes := range []bool{true, false} {
+		bubble.Run(t, func(t *testing.T) {
+			c := newClones(t)
+			copied := c.clone.identity.Disks[0]
+			disk, _ := eggs.ParseNodeID(copied.ID)
+			st := &wire.NodeStatus{Facts: &wire.Facts{
+				Version: 1, Nodes: []*wire.NodeFact{{Id: 3, Address: peerHost + nodePort}},
+				Disks: []*wire.DiskFact{{Id: uint64(disk), Node: 3}},
+			}}
+			if ownerServes {
+				st.Disks = []*wire.DiskStatus{{Id: uint64(disk), Path: "/mnt/d1"}}
+			}
+			c.runPeer(st)
+			cfg := c.config("10.0.0.4")
+			cfg.Join, cfg.Disks = []string{peerHost + nodePort}, []Disk{{Path: copied.Path}}
+			n := c.take(cfg)
+			noError(t, n.learnCluster())
+			if err := n.findDisks(); ownerServes {
+				wantCloneError(t, err, "copy of disk "+copied.ID)
+			} else if err != nil || n.identity.Disks[0].ID != copied.ID {
+				t.Fatalf("a disk that has moved: %v, %v", err, n.identity.Disks)
+			}
+		})
+	}
+}

@@ -1,0 +1,174 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"eggsfs/blockd"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// watchDisksEvery is how soon a disk that is mounted late is opened, and a copy of a disk is noticed.
+const watchDisksEvery = 2 * time.Second
+
+// findDisks records which disk is at which path, and which of them another node serves.
+func (n *Node) findDisks() error {
+	id := n.identity
+	found := id.readDiskIDs(id.diskPaths())
+	if n.peerView == nil && !id.LogExists && len(found) > 0 {
+		n.peerView = n.askPeers()
+	}
+	n.copies = n.findCopies(n.peerView, found)
+	n.peerView = nil
+	for _, d := range id.Disks {
+		if err := n.copies[d.Path]; err != nil && !id.LogExists {
+			return &eggs.Error{Op: "node.Start", Name: d.Path, Kind: eggs.InUse, Err: &CloneError{fmt.Sprintf(
+				"%v; a new node needs disks of its own", err)}}
+		}
+	}
+	changed := n.matchDisks(id, found)
+	n.replaceRetiredDisks()
+	if changed {
+		return id.save(n.cfg.Data)
+	}
+	return nil
+}
+
+// diskConfig returns how to open a disk.
+func (n *Node) diskConfig(d diskIdentity) blockd.DiskConfig {
+	want, _ := eggs.ParseNodeID(d.ID)
+	c := blockd.DiskConfig{Path: d.Path, Class: d.Class, Want: eggs.DiskID(want), Device: deviceOf(n.cfg.Data, d.Path)}
+	switch {
+	case n.copies[d.Path] != nil:
+		c.Want, c.Refuse = 0, n.copies[d.Path]
+	case d.ID != "":
+	case d.Vacated && !isEmptyDisk(d.Path, filepath.Join(n.cfg.Data, "blocks")):
+		c.Refuse = errors.New("the disk that was here is at another path now, and no empty disk is mounted here")
+	default:
+		c.Refuse = checkDiskPath(n.cfg.Data, d.Path)
+	}
+	return c
+}
+
+// openDisks opens the block services. A disk that fails is shown in the status, and the others serve.
+func (n *Node) openDisks() error {
+	conf := blockd.Config{
+		Auth: n.key.Blocks(), Node: n.id, Cluster: n.identity.cluster(), Reserve: n.cfg.Reserve,
+		Logger: n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },
+	}
+	for _, d := range n.identity.Disks {
+		conf.Disks = append(conf.Disks, n.diskConfig(d))
+	}
+	blocks, err := blockd.Open(conf)
+	n.blocks = blocks
+	return err
+}
+
+// rememberIDs writes the ids of newly formatted disks into the identity.
+func (n *Node) rememberIDs() error {
+	served := n.blocks.Disks()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	disks, changed := slices.Clone(n.identity.Disks), false
+	for _, st := range served {
+		i := slices.IndexFunc(disks, func(d diskIdentity) bool { return d.Path == st.Path })
+		if i >= 0 && disks[i].ID == "" && st.Id != 0 && st.Error == "" {
+			disks[i].ID, disks[i].Vacated, changed = eggs.DiskID(st.Id).String(), false, true
+		}
+	}
+	if !changed {
+		return nil
+	}
+	n.identity.Disks = disks
+	return n.identity.save(n.cfg.Data)
+}
+
+// watchDisks opens disks that appear after the start, and resolves conflicts about a disk with other nodes.
+func (n *Node) watchDisks(ctx context.Context) {
+	tick := time.NewTicker(watchDisksEvery)
+	defer tick.Stop()
+	reported := map[uint64]bool{}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		if err := n.openLateDisks(); err != nil {
+			n.log.Warn("cannot record a disk that appeared", "err", err)
+		}
+		n.resolveDiskConflicts(ctx, reported)
+	}
+}
+
+// openLateDisks tries again to open the configured disks that could not be opened so far. It leaves copies alone, which
+// must not replace their originals just because those are down.
+func (n *Node) openLateDisks() error {
+	n.disksMu.Lock()
+	defer n.disksMu.Unlock()
+	paths := slices.DeleteFunc(n.blocks.Unopened(), func(path string) bool { return n.copies[path] != nil })
+	if len(paths) == 0 {
+		return nil
+	}
+	disks, err := n.identifyDisks(paths)
+	if err != nil {
+		return err
+	}
+	for _, d := range disks {
+		if id, err := n.blocks.Attach(n.diskConfig(d)); err == nil { // the status shows the error
+			n.announceDisk(id, d.Path)
+		}
+	}
+	return n.rememberIDs()
+}
+
+// identifyDisks is findDisks for some unopened paths of a running node. It returns their records. n.disksMu is held.
+func (n *Node) identifyDisks(paths []string) (disks []diskIdentity, err error) {
+	found := n.identity.readDiskIDs(paths)
+	for path, why := range n.findCopies(n.ownView(), found) {
+		n.copies[path] = why
+		n.events.add("error", fmt.Sprintf("disk at %s is not served: %v", path, why))
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, d := range n.identity.Disks {
+		if !slices.Contains(paths, d.Path) {
+			found[d.Path] = d.ID
+		}
+	}
+	if n.matchDisks(n.identity, found) {
+		err = n.identity.save(n.cfg.Data)
+	}
+	for _, d := range n.identity.Disks {
+		if slices.Contains(paths, d.Path) {
+			disks = append(disks, d)
+		}
+	}
+	return disks, err
+}
+
+// announceDisk tells the cluster about a disk that was opened after the start.
+func (n *Node) announceDisk(id eggs.DiskID, path string) {
+	n.events.add("info", fmt.Sprintf("disk %s at %s is now served", id, path))
+	n.gossip.Update()
+	n.enrolAgain()
+}
+
+// inodeProblems reports the disks that have no free inodes, for which 'df' still shows free space.
+func inodeProblems(me string, disks []*wire.DiskStatus) (all []*wire.Problem) {
+	for _, d := range disks {
+		if d.NoInodes {
+			all = append(all, &wire.Problem{
+				What:  fmt.Sprintf("disk %s of node %s is full: its file system has no free inodes", d.Path, me),
+				Doing: "each block needs an inode ('df -i'); enlarge the file system, remove files, or add disks",
+			})
+		}
+	}
+	return all
+}

@@ -1,0 +1,168 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/gossip"
+	"eggsfs/internal/raftgroup"
+	"eggsfs/wire"
+)
+
+// TestMatchDisks: after mount points were swapped, every disk was refused. Each string has one letter for each path: a
+// disk, or "-" for none.
+func TestMatchDisks(t *testing.T) {
+	for _, c := range []struct{ name, known, found, want, absent string }{
+		{"in place", "AB", "AB", "AB", ""},
+		{"swapped", "AB", "BA", "BA", ""},
+		{"rotated", "ABC", "CAB", "CAB", ""},
+		{"shifted, and one is not mounted", "ABC", "-AB", "CAB", ""},
+		{"at a new path", "A-", "-A", "-A", ""},
+		{"another disk of the cluster", "AB", "AX", "AX", "B"},
+		{"displaced to a new path", "A-", "XA", "XA", ""},
+		{"a copy", "AB", "AA", "AB", ""},
+	} {
+		id, found := &identity{}, map[string]string{}
+		for i := range c.known {
+			path := string(rune('0' + i))
+			id.Disks = append(id.Disks, diskIdentity{Path: path, ID: strings.Trim(c.known[i:i+1], "-")})
+			found[path] = strings.Trim(c.found[i:i+1], "-")
+		}
+		changed := unstarted(t, Config{Data: "x"}).matchDisks(id, found)
+		got, absent := "", ""
+		for _, d := range id.Disks {
+			got += (d.ID + "-")[:1]
+		}
+		for _, d := range id.Absent {
+			absent += d.ID
+		}
+		if got != c.want || absent != c.absent || changed != (c.want != c.known) {
+			t.Errorf("%s: %s, absent %q, changed %v; want %s and %q", c.name, got, absent, changed, c.want, c.absent)
+		}
+	}
+}
+
+// TestNewDiskPaths: a mistyped --disk was created, with all its parents, on whatever file system was there.
+func TestNewDiskPaths(t *testing.T) {
+	dir := t.TempDir()
+	for path, refused := range map[string]bool{"/typo/d1": true, "/d*": true, "/d1": false, "/data/a/b": false} {
+		_, err := Check(Config{Data: dir + "/data", Disks: []Disk{{Path: dir + path}}})
+		if refused != errors.Is(err, eggs.Invalid) || !refused && err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+	p, err := Check(Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/d1"}, {Path: dir + "/d2"}}})
+	noError(t, err)
+	if text := strings.Join(p.Warnings, "\n"); !strings.Contains(text, "share device") ||
+		!strings.Contains(text, "/d2 is a new folder") {
+		t.Errorf("warnings: %q", text)
+	}
+	if p, err = Check(Config{Data: dir + "/data"}); err != nil || len(p.Warnings) > 0 {
+		t.Errorf("simulated disks: %v, %v", p, err)
+	}
+	if names, _ := os.ReadDir(dir); len(names) > 0 {
+		t.Errorf("Check created %v", names)
+	}
+}
+
+// withDisks starts the disks and the gossip of a node, without any groups.
+func withDisks(t *testing.T, cfg Config) *Node {
+	t.Helper()
+	n, err := takeFolder(t, cfg)
+	noError(t, err)
+	n.host, n.router = &raftgroup.Host{}, newRouter(n)
+	noError(t, errors.Join(n.findDisks(), n.openDisks(), n.rememberIDs()))
+	t.Cleanup(n.blocks.Close)
+	udp, err := n.cfg.Network.ListenPacket(n.Addr())
+	noError(t, err)
+	n.udp = udp
+	n.gossip, err = gossip.Open(gossip.Config{
+		Node: n.id, Cluster: n.identity.cluster(), Advertise: n.Addr(), Keys: n.key.GossipKeys(), UDP: udp,
+		Dial: n.cfg.Network.Dial, Self: n.nodeInfo,
+	})
+	noError(t, err)
+	t.Cleanup(n.gossip.Close)
+	return n
+}
+
+// servedIDs returns the ids of the disks that a node serves, "" for the others.
+func servedIDs(n *Node) (ids []string) {
+	for _, d := range n.blocks.Disks() {
+		if ids = append(ids, ""); d.Error == "" {
+			ids[len(ids)-1] = eggs.DiskID(d.Id).String()
+		}
+	}
+	return ids
+}
+
+// TestDisksAppearLater: known disks whose volumes are not mounted neither stop the start nor are created. They are
+// served when they appear, also at each other's path.
+func TestDisksAppearLater(t *testing.T) {
+	dir := t.TempDir()
+	noError(t, os.Mkdir(dir+"/mnt", 0o755))
+	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/mnt/a"}, {Path: dir + "/mnt/b"}}}
+	known := usedFolder(t, cfg).Disks
+	noError(t, os.Rename(dir+"/mnt", dir+"/away"))
+	n := withDisks(t, cfg)
+	noError(t, n.openLateDisks())
+	if got := servedIDs(n); !slices.Equal(got, []string{"", ""}) || !isMissing(dir+"/mnt") {
+		t.Fatalf("served %q", got)
+	}
+	noError(t, errors.Join(os.MkdirAll(dir+"/mnt/a", 0o755), os.Rename(dir+"/away/a", dir+"/mnt/b")))
+	noError(t, n.openLateDisks())
+	if got := servedIDs(n); !slices.Equal(got, []string{"", known[0].ID}) || !isMissing(dir+"/mnt/a/identity") {
+		t.Fatalf("served %q; the empty mount point must stay empty", got)
+	}
+	noError(t, errors.Join(os.Remove(dir+"/mnt/a"), os.Rename(dir+"/away/b", dir+"/mnt/a")))
+	noError(t, n.openLateDisks())
+	if got := servedIDs(n); !slices.Equal(got, []string{known[1].ID, known[0].ID}) {
+		t.Fatalf("served %q", got)
+	}
+}
+
+// TestAddedDiskIsRemembered: an added disk is served at once, and after a restart with settings that lack it. A refused
+// one leaves no record.
+func TestAddedDiskIsRemembered(t *testing.T) {
+	dir := t.TempDir()
+	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/a"}}}
+	usedFolder(t, cfg)
+	n := withDisks(t, cfg)
+	formatDisk(t, dir+"/foreign", 42)
+	noError(t, os.CopyFS(dir+"/copy", os.DirFS(dir+"/a")))
+	for path, want := range map[string]eggs.Kind{
+		"/a": eggs.Exist, "/foreign": eggs.WrongCluster, "/copy": eggs.Conflict, "/typo/b": eggs.Invalid,
+		"/data": eggs.Conflict,
+	} {
+		if _, err := n.attachDisk(diskIdentity{Path: dir + path, Added: true}); eggs.KindOf(err) != want {
+			t.Errorf("%s: %v, want %v", path, err, want)
+		}
+	}
+	added, err := n.attachDisk(diskIdentity{Path: dir + "/b", Added: true})
+	noError(t, err)
+	before := servedIDs(n)
+	if len(before) != 2 || before[1] != added.String() {
+		t.Fatalf("served %q after adding %s", before, added)
+	}
+	n.blocks.Close()
+	if after := servedIDs(withDisks(t, cfg)); !slices.Equal(after, before) {
+		t.Errorf("served %q after a restart, want %q", after, before)
+	}
+}
+
+// TestLaterCopyOfDiskIsWithdrawn: of two nodes that serve one disk, the one that opened it later stops.
+func TestLaterCopyOfDiskIsWithdrawn(t *testing.T) {
+	n := withDisks(t, Config{Data: t.TempDir(), BlockServices: 2})
+	mine := n.blocks.Disks()
+	n.yieldDisks(&wire.NodeStatus{Id: 1, Address: "other:1", Disks: []*wire.DiskStatus{
+		{Id: mine[0].Id, Opened: mine[0].Opened + 1}, {Id: mine[1].Id, Opened: mine[1].Opened - 1},
+	}}, map[uint64]bool{})
+	noError(t, n.openLateDisks())
+	now := n.blocks.Disks()
+	if now[0].Error != "" || now[1].Id != 0 || !strings.Contains(now[1].Error, "other:1") {
+		t.Errorf("disks: %v", now)
+	}
+}

@@ -1,0 +1,243 @@
+package node
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/disk"
+	"eggsfs/internal/testing/memnet"
+)
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// unstarted returns a node on which single steps of a start can be run.
+func unstarted(t *testing.T, cfg Config) *Node {
+	t.Helper()
+	if cfg.Network == nil {
+		cfg.Network = memnet.New(1).Host("127.0.0.1")
+	}
+	noError(t, cfg.Validate())
+	log := slog.New(slog.DiscardHandler)
+	return &Node{cfg: cfg, log: log, events: newEvents(log), ctx: t.Context(), failed: make(chan error, 1)}
+}
+
+// takeFolder runs the first step of a start, and releases the folder.
+func takeFolder(t *testing.T, cfg Config) (*Node, error) {
+	t.Helper()
+	n := unstarted(t, cfg)
+	err := n.takeFolder()
+	if n.lock != nil {
+		n.lock.Close()
+	}
+	return n, err
+}
+
+// formatDisk makes path a disk of a cluster, and returns its id.
+func formatDisk(t *testing.T, path string, cluster eggs.ClusterID) string {
+	t.Helper()
+	f, err := disk.Open(disk.Options{Path: path, Cluster: cluster})
+	noError(t, err)
+	defer f.Close()
+	return f.Identity().Disk.String()
+}
+
+// usedFolder leaves a data folder as a start with cfg does, but without log and state.
+func usedFolder(t *testing.T, cfg Config) *identity {
+	t.Helper()
+	n, err := takeFolder(t, cfg)
+	noError(t, err)
+	id := n.identity
+	for i := range id.Disks {
+		id.Disks[i].ID = formatDisk(t, id.Disks[i].Path, id.cluster())
+	}
+	id.LogExists = true
+	noError(t, id.save(cfg.Data))
+	return id
+}
+
+func warningsOf(n *Node) (text string) {
+	for _, e := range n.events.all() {
+		if e.Level == "warn" {
+			text += e.Text + "\n"
+		}
+	}
+	return text
+}
+
+// TestNoSecondCluster: a first node whose data folder was lost created a second cluster beside its old disks.
+func TestNoSecondCluster(t *testing.T) {
+	for _, simulated := range []bool{false, true} {
+		dir := t.TempDir()
+		cfg := Config{Data: filepath.Join(dir, "data"), Disks: []Disk{{Path: dir + "/new"}, {Path: dir + "/old"}}}
+		old := cfg.Disks[1].Path
+		if simulated {
+			old = filepath.Join(cfg.Data, "blocks", "07")
+		}
+		formatDisk(t, old, 42)
+		for range 2 { // the first refusal leaves nothing that lets the second start through
+			if _, err := takeFolder(t, cfg); !errors.Is(err, eggs.WrongCluster) || !strings.Contains(err.Error(), old) {
+				t.Fatalf("start beside %s: %v", old, err)
+			}
+		}
+		if _, err := Check(cfg); !errors.Is(err, eggs.WrongCluster) {
+			t.Errorf("Check: %v", err)
+		}
+		for _, path := range []string{identityPath(cfg.Data), filepath.Join(cfg.Data, "cluster.key"), dir + "/new"} {
+			if !isMissing(path) {
+				t.Errorf("a refused start created %s", path)
+			}
+		}
+	}
+}
+
+// TestFirstSeedFounds: with seeds, only the first of them creates a cluster, and only while nothing indicates one.
+func TestFirstSeedFounds(t *testing.T) {
+	const first, second = "10.0.0.1:3447", "10.0.0.2:3447"
+	for _, c := range []struct {
+		name, listen        string
+		key, answer, founds bool
+	}{
+		{"the first seed", first, false, false, true},
+		{"the second seed", second, false, false, false},
+		{"a key exists", first, true, false, false},
+		{"another seed runs", first, false, true, false},
+	} {
+		network := memnet.New(1)
+		cfg := Config{
+			Data: t.TempDir(), Listen: c.listen, Join: []string{first, second}, Network: network.Host("10.0.0.1"),
+		}
+		if c.key {
+			noError(t, os.WriteFile(filepath.Join(cfg.Data, "cluster.key"), nil, 0o600))
+		}
+		if c.answer {
+			l, err := network.Host("10.0.0.2").Listen(second)
+			noError(t, err)
+			defer l.Close()
+		}
+		id, err := unstarted(t, cfg).prepareIdentity()
+		noError(t, err)
+		if id.First != c.founds || (id.Cluster != "") != c.founds || (len(id.Groups) > 0) != c.founds {
+			t.Errorf("%s: first %v, cluster %q, %d groups", c.name, id.First, id.Cluster, len(id.Groups))
+		}
+	}
+}
+
+// asReleased rewrites node.json as a released binary does, which drops the fields that it does not know.
+func asReleased(t *testing.T, data string) {
+	t.Helper()
+	b, err := os.ReadFile(identityPath(data))
+	noError(t, err)
+	var fields map[string]json.RawMessage
+	noError(t, json.Unmarshal(b, &fields))
+	for _, name := range []string{"data", "epoch", "recorded", "reserve", "repair_rate", "scrub_rate"} {
+		delete(fields, name)
+	}
+	b, err = json.Marshal(fields)
+	noError(t, err)
+	noError(t, os.WriteFile(identityPath(data), b, 0o600))
+}
+
+// TestMovedDataFolder: a data folder that was copied or moved went on using the blocks and the key at its old path.
+// node.json must keep format 1 and absolute paths, which released binaries need.
+func TestMovedDataFolder(t *testing.T) {
+	for variant := range 8 {
+		released, copied, ownDisks := variant&1 != 0, variant&2 != 0, variant&4 != 0
+		t.Run(fmt.Sprintf("released=%v,copied=%v,ownDisks=%v", released, copied, ownDisks), func(t *testing.T) {
+			dir := t.TempDir()
+			from, to, outside := dir+"/old", dir+"/new", dir+"/old-disk"
+			cfg, want := Config{Data: from, Disks: []Disk{{Path: outside}}}, []string{outside}
+			if ownDisks {
+				cfg.Disks, want = append(cfg.Disks, Disk{Path: from + "/blocks/00"}), append(want, to+"/blocks/00")
+			}
+			usedFolder(t, cfg)
+			if released {
+				asReleased(t, from)
+			}
+			if copied {
+				noError(t, errors.Join(os.CopyFS(to, os.DirFS(from)), os.Chmod(to+"/cluster.key", 0o600)))
+			} else {
+				noError(t, os.Rename(from, to))
+			}
+			_, err := takeFolder(t, Config{Data: to})
+			noError(t, err)
+			b, err := os.ReadFile(identityPath(to))
+			var saved identity
+			noError(t, errors.Join(err, json.Unmarshal(b, &saved)))
+			if saved.Format != 1 || saved.KeyFile != to+"/cluster.key" || !slices.Equal(saved.diskPaths(), want) {
+				t.Errorf("node.json:\n%s", b)
+			}
+		})
+	}
+}
+
+// TestOutsidePathsStay: a released node.json may name a key and simulated disks in another node's folder, and the data
+// folder may have a stale key of the same name. That is no move.
+func TestOutsidePathsStay(t *testing.T) {
+	dir := t.TempDir()
+	usedFolder(t, Config{Data: dir + "/other", BlockServices: -1})
+	noError(t, os.MkdirAll(dir+"/other/blocks", 0o755))
+	cfg := Config{Data: dir + "/data", KeyFile: dir + "/other/cluster.key", Disks: []Disk{{Path: dir + "/other/blocks/00"}}}
+	usedFolder(t, cfg)
+	formatDisk(t, cfg.Data+"/blocks/00", 42)
+	noError(t, os.WriteFile(cfg.Data+"/cluster.key", nil, 0o600))
+	asReleased(t, cfg.Data)
+	id, err := loadIdentity(cfg.Data)
+	noError(t, err)
+	if id.KeyFile != cfg.KeyFile || id.Disks[0].Path != cfg.Disks[0].Path {
+		t.Errorf("key %s, disks %v", id.KeyFile, id.diskPaths())
+	}
+}
+
+// TestRememberedSettings: the reserve and the rates were forgotten, and --advertise outlived a change of --listen.
+func TestRememberedSettings(t *testing.T) {
+	data := t.TempDir()
+	usedFolder(t, Config{
+		Data: data, BlockServices: -1, Listen: "10.0.0.1:1", Advertise: "a:1", Reserve: 5, RepairRate: -1, ScrubRate: 7,
+	})
+	n, err := takeFolder(t, Config{Data: data, Listen: "10.0.0.1:1", ScrubRate: 8})
+	noError(t, err)
+	if c := n.cfg; c.Reserve != 5 || c.RepairRate != -1 || c.ScrubRate != 8 || n.identity.advertised() != "a:1" {
+		t.Errorf("reserve %d, rates %d and %d, address %s", c.Reserve, c.RepairRate, c.ScrubRate, n.Addr())
+	}
+	n, err = takeFolder(t, Config{Data: data, Listen: "10.0.0.2:1"})
+	noError(t, err)
+	if n.Addr() != "10.0.0.2:1" || !strings.Contains(warningsOf(n), "a:1") {
+		t.Errorf("address %s, warnings %q", n.Addr(), warningsOf(n))
+	}
+	if hint := n.movedHint(); !strings.Contains(hint, "from a:1 to 10.0.0.2:1") || !strings.Contains(hint, "--join") {
+		t.Errorf("hint without a majority: %q", hint)
+	}
+	if n, err = takeFolder(t, Config{Data: t.TempDir()}); err != nil || n.cfg.Reserve != DefaultReserve {
+		t.Errorf("default reserve %d: %v", n.cfg.Reserve, err)
+	}
+}
+
+// TestRootOnAnotherUsersFolder: a start as root left files that the node's user could not read.
+func TestRootOnAnotherUsersFolder(t *testing.T) {
+	const uid = 54321
+	cfg := Config{Data: t.TempDir(), BlockServices: -1}
+	if os.Geteuid() != 0 { // other users are never refused, and can't give files away
+		usedFolder(t, cfg)
+		noError(t, checkOwner(cfg.Data))
+		return
+	}
+	noError(t, os.Chown(cfg.Data, uid, uid))
+	usedFolder(t, cfg) // as in a container on a user's volume
+	noError(t, os.Chown(identityPath(cfg.Data), uid, uid))
+	if _, err := takeFolder(t, cfg); !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), "sudo -u") {
+		t.Fatal(err)
+	}
+}
