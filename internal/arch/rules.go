@@ -12,6 +12,7 @@ var Rules = []Rule{
 	{"eggs", nil, "ids, kinds and limits; standard library only"},
 	{"internal/disk", []string{"eggs"}, "one disk's folder; eggs, the standard library and x/sys"},
 	{"internal/auth", []string{"eggs"}, "keys know no protocol"},
+	{"internal/display", []string{"eggs"}, "text for people; it knows no protocol"},
 	{"internal/arch", []string{"internal/testing/patch"}, "knows the source as text only"},
 	{"internal/procs", nil, "starts programs; it knows nothing inside them"},
 	{"internal/testing/patch", nil, "knows the source as text only"},
@@ -103,8 +104,12 @@ var Rules = []Rule{
 		"uses client, and never wire",
 	},
 	{"internal/node", []string{"*"}, "the only package that knows all others"},
-	{"cmd/eggsnode", []string{"internal/node", "eggs"}, "flags, Config, Start, signal, Close"},
-	{"cmd/eggsfuse", []string{"fuse", "client", "eggs", "internal/metrics/..."}, "flags, Config, Mount, signal"},
+	{"cmd/eggsnode", []string{"internal/node", "internal/display", "eggs"}, "flags, Config, Start, signal, Close"},
+	{
+		"cmd/eggsfuse",
+		[]string{"fuse", "client", "eggs", "internal/display", "internal/metrics/..."},
+		"flags, Config, Mount, signal",
+	},
 	{"cmd/eggsfs", nil, "eggsfuse under the name of the file system"},
 	{
 		"cmd/eggs",
@@ -112,12 +117,13 @@ var Rules = []Rule{
 			".", "client", "internal/gc", "internal/repair", "internal/clusterfacts", "internal/fsck",
 			"internal/safety",
 			"internal/backup", "internal/procs", "internal/mountctl", "internal/metrics", "eggs", "wire",
+			"internal/display",
 		},
 		"one file a verb",
 	},
 	{
 		"cmd/eggss3/...",
-		[]string{"client", "eggs", "internal/metrics/...", "cmd/eggss3/..."},
+		[]string{"client", "eggs", "internal/display", "internal/metrics/...", "cmd/eggss3/..."},
 		"S3 over the client library, in a module of its own for its many dependencies",
 	},
 	{

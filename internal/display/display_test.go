@@ -1,0 +1,74 @@
+package display
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"syscall"
+	"testing"
+
+	"eggsfs/eggs"
+)
+
+// TestWriter: no control character reaches a terminal, and ordinary text is unchanged.
+func TestWriter(t *testing.T) {
+	for text, want := range map[string]string{
+		"a\tb\n": "a\tb\n", "über 日本\u00a0\ufffd": "über 日本\u00a0\ufffd", `a\033`: `a\033`,
+		"\x1b]0;title\a": `\033]0;title\007`, "a\rb\b\x7f\x00": `a\015b\010\177\000`,
+		"\u009b2J": `\302\2332J`, "\x9b2J": `\2332J`, "\xe6\x97": `\346\227`, "a\u202eb": `a\342\200\256b`,
+	} {
+		var got strings.Builder
+		if n, err := NewWriter(&got).Write([]byte(text)); n != len(text) || err != nil || got.String() != want {
+			t.Errorf("%q: wrote %q (%d, %v), want %q", text, got.String(), n, err, want)
+		}
+	}
+	if got := Line("a\nb\tc"); got != `a\nb\tc` {
+		t.Errorf("Line returned %q", got)
+	}
+}
+
+// TestJSONWriter: encoding/json leaves C1 controls in strings. Escaping them does not change the value.
+func TestJSONWriter(t *testing.T) {
+	const name = "\x1b\x7f\u009b\u202eü"
+	var out strings.Builder
+	if err := json.NewEncoder(NewJSONWriter(&out)).Encode(name); err != nil {
+		t.Fatal(err)
+	}
+	var got string
+	if err := json.Unmarshal([]byte(out.String()), &got); err != nil || got != name {
+		t.Errorf("decoded %q, %v", got, err)
+	}
+	if want := `"\u001b\u007f\u009b\u202eü"` + "\n"; out.String() != want {
+		t.Errorf("wrote %q, want %q", out.String(), want)
+	}
+}
+
+// TestErrorText: a message has no Go names, does not repeat the program's name, and quotes names.
+func TestErrorText(t *testing.T) {
+	dial := &eggs.Error{Op: "client.Open", Err: &eggs.Error{
+		Op: "client.Dial", Name: "a:1", Kind: eggs.Unavailable,
+		Err: &eggs.Error{Op: "wire.Dial", Name: "a:1", Kind: eggs.Unavailable, Err: syscall.ECONNREFUSED},
+	}}
+	const refused = `"a:1": unavailable: connection refused`
+	for _, x := range []struct {
+		err  error
+		want string
+	}{
+		{dial, refused},
+		{fmt.Errorf("mount: %w (3 attempts)", dial), "mount: " + refused + " (3 attempts)"},
+		{errors.Join(dial, eggs.E("cdc.PutKey", eggs.Exist, "")), refused + "\nexists already"},
+		{eggs.E("cdc.Do: raftgroup.Apply", eggs.IO, "raftlog.Sync: no space"), "input/output error: no space"},
+		{&eggs.Error{Op: "eggs", Name: "/f", Kind: eggs.Corrupt}, `"/f": corrupt`},
+		{&eggs.Error{Op: "eggs node drain", Name: "ab", Kind: eggs.Busy}, `node drain: "ab": busy`},
+		{&eggs.Error{Op: "client.Read", Inode: eggs.Root, Kind: eggs.IsDir}, "inode 2000000000000001: is a directory"},
+		{&eggs.Error{Op: "client.Lookup", Name: "a\nb", Kind: eggs.Busy}, `$'a\nb': busy`},
+		{&fs.PathError{Op: "open", Path: "\x1b", Err: syscall.EIO}, `open $'\033': input/output error`},
+		{errors.New("report.PDF: not a regular file"), "report.PDF: not a regular file"},
+	} {
+		if got := ErrorText(x.err); got != x.want {
+			t.Errorf("got  %s\nwant %s", got, x.want)
+		}
+	}
+}
