@@ -20,6 +20,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/fuse"
+	"eggsfs/internal/display"
 )
 
 // Exit codes, as the help says them.
@@ -82,9 +83,9 @@ func run(args []string) int {
 		code = exitUsage
 	}
 	if err != nil && report == nil { // otherwise the parent prints it
-		fmt.Fprintln(os.Stderr, "eggsfuse:", inWords(err))
+		fmt.Fprintln(display.Stderr, "eggsfuse:", inWords(err))
 		if code == exitUsage {
-			fmt.Fprintln(os.Stderr, "Try 'eggsfuse --help'.")
+			fmt.Fprintln(display.Stderr, "Try 'eggsfuse --help'.")
 		}
 	}
 	if helper {
@@ -154,7 +155,7 @@ func (s *settings) serve(ready func() error) (err error) {
 	}
 	s.log.Info("mounted", "path", m.Path())
 	if err := m.CacheError(); err != nil && !s.foreground {
-		fmt.Fprintln(os.Stderr, "eggsfuse: mounted without a cache:", err)
+		fmt.Fprintln(display.Stderr, "eggsfuse: mounted without a cache:", display.ErrorText(err))
 	}
 	if err := ready(); err != nil {
 		return errors.Join(err, m.Unmount())
@@ -208,7 +209,7 @@ func (s *settings) closeClient(c client.API) error {
 
 // inWords adds to the first failures that people meet what to do about them.
 func inWords(err error) string {
-	text := err.Error()
+	text := display.ErrorText(err)
 	switch eggs.KindOf(err) {
 	case eggs.Unavailable, eggs.Timeout:
 		return text + "\nIs a node running there? Addresses are HOST:PORT of any nodes of the cluster."

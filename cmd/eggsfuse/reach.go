@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 const (
@@ -39,7 +39,8 @@ func (s *settings) reach() (client.API, error) {
 		}
 		if !said {
 			said = true
-			fmt.Fprintf(os.Stderr, "eggsfuse: the cluster does not answer yet, waiting up to %v: %v\n", s.wait, err)
+			fmt.Fprintf(display.Stderr, "eggsfuse: the cluster does not answer yet, waiting up to %v: %s\n", s.wait,
+				display.ErrorText(err))
 		}
 		select {
 		case <-ctx.Done():

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/node"
 )
 
@@ -218,10 +219,11 @@ func newLogger(w io.Writer, format, level string) (*slog.Logger, error) {
 	}
 	switch format {
 	case "json":
-		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: l})), nil
+		return slog.New(slog.NewJSONHandler(display.NewJSONWriter(w), &slog.HandlerOptions{Level: l})), nil
 	case "text", "":
 		return slog.New(tint.NewTextHandler(w, &tint.Options{
 			Level: l, TimeFormat: time.RFC3339, NoColor: !isTerminal(w) || os.Getenv("NO_COLOR") != "",
+			ReplaceAttr: display.EscapeAttr,
 		})), nil
 	}
 	return nil, eggs.E("eggsnode", eggs.Invalid, "--log-format "+format+": must be text or json")

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/node"
 )
 
@@ -61,7 +62,7 @@ func main() {
 		}
 		code = exitFailure
 		if only, _ := cmd.Flags().GetBool("check"); only {
-			if err = check(os.Stdout, &cfg, set); err == nil {
+			if err = check(display.NewWriter(os.Stdout), &cfg, set); err == nil {
 				code = 0
 			}
 			return err
@@ -81,9 +82,9 @@ func main() {
 		if code == 0 {
 			code = exitUsage
 		}
-		fmt.Fprintln(os.Stderr, "eggsnode:", err)
+		fmt.Fprintln(display.Stderr, "eggsnode:", display.ErrorText(err))
 		if code == exitUsage {
-			fmt.Fprintln(os.Stderr, "Try 'eggsnode --help'.")
+			fmt.Fprintln(display.Stderr, "Try 'eggsnode --help'.")
 		}
 		os.Exit(code)
 	}
@@ -111,7 +112,7 @@ func restore(cfg node.Config, file string) error {
 	fmt.Printf("restored: cluster %s as of %s, %d records of %d groups\n", r.Cluster,
 		r.Taken.Local().Format("2006-01-02 15:04:05"), r.Pairs, r.Groups)
 	for _, f := range r.Faults {
-		fmt.Fprintln(os.Stderr, "eggsnode: the backup breaks a rule:", f)
+		fmt.Fprintln(display.Stderr, "eggsnode: the backup breaks a rule:", f)
 	}
 	return nil
 }
@@ -123,7 +124,7 @@ func run(cfg node.Config) error {
 		debug.SetGCPercent(gcPercent)
 	}
 	cfg.Fatal = func(err error) {
-		fmt.Fprintln(os.Stderr, "eggsnode: cannot go on safely:", err)
+		fmt.Fprintln(display.Stderr, "eggsnode: cannot go on safely:", display.ErrorText(err))
 		os.Exit(exitFailure)
 	}
 	beat := time.NewTicker(extendEvery)
@@ -199,7 +200,7 @@ func endLate(signals <-chan os.Signal) {
 	select {
 	case <-signals:
 	case <-time.After(closeTimeout):
-		fmt.Fprintln(os.Stderr, "eggsnode: closing takes too long, ending; nothing acknowledged is lost")
+		fmt.Fprintln(display.Stderr, "eggsnode: closing takes too long, ending; nothing acknowledged is lost")
 	}
 	os.Exit(exitFailure)
 }

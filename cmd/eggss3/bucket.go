@@ -14,6 +14,7 @@ import (
 	"eggsfs/cmd/eggss3/gateway"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 func bucketCommand(s *settings) *cobra.Command {
@@ -51,7 +52,7 @@ func bucketListCommand(s *settings) *cobra.Command {
 			if s.output == "json" {
 				return printJSON(rows)
 			}
-			w := tabwriter.NewWriter(os.Stdout, 0, 1, 2, ' ', 0)
+			w := tabwriter.NewWriter(display.NewWriter(os.Stdout), 0, 1, 2, ' ', 0)
 			fmt.Fprintln(w, "BUCKET\tOWNER")
 			for _, r := range rows {
 				fmt.Fprintf(w, "%s\t%s\n", r.Name, r.Owner)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"eggsfs/internal/display"
 )
 
 const long = `eggss3 answers S3's requests from a cluster of EggsFS: a bucket is a directory,
@@ -164,7 +166,7 @@ func newLogger(format, level string) (*slog.Logger, error) {
 	case "text":
 		return slog.New(slog.NewTextHandler(os.Stderr, o)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(os.Stderr, o)), nil
+		return slog.New(slog.NewJSONHandler(display.NewJSONWriter(os.Stderr), o)), nil
 	}
 	return nil, fmt.Errorf("--log-format %s: must be text or json", format)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // Exit codes, as the help says them.
@@ -43,10 +44,10 @@ func report(err error) int {
 	if err == nil {
 		return exitOK
 	}
-	fmt.Fprintln(os.Stderr, "eggss3:", inWords(err))
+	fmt.Fprintln(display.Stderr, "eggss3:", inWords(err))
 	var usage usageError
 	if errors.As(err, &usage) {
-		fmt.Fprintln(os.Stderr, "Try 'eggss3 --help'.")
+		fmt.Fprintln(display.Stderr, "Try 'eggss3 --help'.")
 		return exitUsage
 	}
 	switch eggs.KindOf(err) {
@@ -62,7 +63,7 @@ func report(err error) int {
 
 // inWords adds to the first failures that people meet what to do about them.
 func inWords(err error) string {
-	text := err.Error()
+	text := display.ErrorText(err)
 	switch eggs.KindOf(err) {
 	case eggs.Unavailable, eggs.Timeout:
 		return text + "\nIs a node running there? Addresses are HOST:PORT of any nodes of the cluster."

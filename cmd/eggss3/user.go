@@ -16,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 func userCommand(s *settings) *cobra.Command {
@@ -129,7 +130,7 @@ func userListCommand(s *settings) *cobra.Command {
 			if s.output == "json" {
 				return printJSON(append([]users.User{}, list...))
 			}
-			w := tabwriter.NewWriter(os.Stdout, 0, 1, 2, ' ', 0)
+			w := tabwriter.NewWriter(display.NewWriter(os.Stdout), 0, 1, 2, ' ', 0)
 			fmt.Fprintln(w, "NAME\tACCESS KEY\tROLE\tUID\tGID")
 			for _, u := range list {
 				role := "user"
@@ -158,7 +159,7 @@ objects stay.
 
 // printJSON prints a value on standard output.
 func printJSON(v any) error {
-	e := json.NewEncoder(os.Stdout)
+	e := json.NewEncoder(display.NewJSONWriter(os.Stdout))
 	e.SetIndent("", "  ")
 	return e.Encode(v)
 }
