@@ -27,6 +27,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	binaries = dir
+	os.Setenv("EGGS_SETTINGS", os.DevNull) // not the settings of the user who runs the tests
 	code := m.Run()
 	os.RemoveAll(dir)
 	os.Exit(code)

@@ -21,7 +21,7 @@ func catCommand(o *options) *cobra.Command {
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			fsys := at.fs(ctx, c)
 			for _, p := range paths {
-				if err := readTo(fsys, p, stdout, nil); err != nil {
+				if err := readTo(fsys, p, stdout.exact(), nil); err != nil {
 					return err
 				}
 			}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -44,7 +45,7 @@ func checkShards(ctx context.Context, o *options, c *client.Client) error {
 		for _, f := range fs.GetFaults() {
 			faults = append(faults, faultItem{where, f.Invariant, f.Text})
 			if !o.json() {
-				fmt.Fprintf(stdout, "%s: invariant %d: %s\n", where, f.Invariant, f.Text)
+				fmt.Fprintf(stdout, "%s: invariant %d: %s\n", where, f.Invariant, display.Line(f.Text))
 			}
 		}
 	}

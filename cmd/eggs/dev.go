@@ -265,7 +265,7 @@ func (d *devCluster) advise() {
 		d.o.say("  files         cp -a /usr/share/doc %s/ && ls %s/doc | head", d.mount, d.mount)
 	}
 	flags := ""
-	if d.port != devFirstPort {
+	if d.port != devFirstPort || d.o.cluster != d.addr(0) { // a variable or the settings file may name another cluster
 		flags = " --cluster " + d.addr(0)
 	}
 	if d.gateway != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/internal/display"
 )
 
 // doctorTime bounds everything that doctor does. Each check has a shorter time of its own.
@@ -47,8 +48,12 @@ need, and mounts that hang. It works without a cluster in reach, takes some seco
 nothing. Each line begins with ok, WARN or FAIL, with what to do below. -q leaves out what is ok.
 
 Exit codes: 0 nothing fails, 1 something does, 2 usage.`,
+		Example: "  eggs doctor -q\n  eggs doctor -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if asJSON {
+			if asJSON && !o.json() {
+				if err := refuseFlags(cmd, "with --json", "output"); err != nil {
+					return err
+				}
 				o.output = "json"
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), doctorTime)
@@ -60,7 +65,7 @@ Exit codes: 0 nothing fails, 1 something does, 2 usage.`,
 			return o.printFindings(all)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as -o json")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	return cmd
 }
 
@@ -114,9 +119,9 @@ func (o *options) printFindings(all findings) error {
 		if o.json() || o.quiet && f.State == fine {
 			continue
 		}
-		fmt.Fprintf(stdout, "%s  %s\n", labels[f.State], f.What)
+		fmt.Fprintf(stdout, "%s  %s\n", labels[f.State], display.Line(f.What))
 		if f.Do != "" {
-			fmt.Fprintf(stdout, "      %s\n", f.Do)
+			fmt.Fprintf(stdout, "      %s\n", display.Line(f.Do))
 		}
 	}
 	if o.json() {

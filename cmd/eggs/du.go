@@ -45,6 +45,9 @@ second later for each level, up to five where files are written all the time.
 ` + exitCodes,
 		Example: "  eggs du /home\n  eggs du -s /home /scratch\n  eggs du -d 3 -o json / | jq 'sort_by(.bytes)'",
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if err := o.checkHumanFlag(cmd); err != nil {
+				return err
+			}
 			if depth < 0 {
 				return usageError{fmt.Errorf("--depth %d: must not be negative", depth)}
 			}
@@ -84,6 +87,7 @@ second later for each level, up to five where files are written all the time.
 	}
 	cmd.Flags().IntVarP(&depth, "depth", "d", 1, "show so many levels of directories below each path")
 	cmd.Flags().BoolVarP(&sum, "summary", "s", false, "each path by itself, as --depth 0")
+	addHumanFlag(cmd, new(bool), "sizes with units, which is the default")
 	return cmd
 }
 

@@ -9,10 +9,11 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // pathKinds are the kinds of errors that are about a path. A user reads them in a few words. Errors about the cluster
-// are printed with every step, for whoever looks after it.
+// are printed with every object and cause.
 var pathKinds = map[eggs.Kind]bool{
 	eggs.NotExist: true, eggs.Exist: true, eggs.NotDir: true, eggs.IsDir: true, eggs.NotEmpty: true,
 	eggs.NameTooLong: true, eggs.Invalid: true, eggs.ReadOnly: true, eggs.CrossDir: true, eggs.Loop: true,
@@ -114,14 +115,14 @@ func userMessage(err error) string {
 	}
 	kind, p := eggs.KindOf(err), pathOf(err)
 	if _, ok := err.(*eggs.Error); !ok || !pathKinds[kind] || p == "" && kind != eggs.NoSpace {
-		return err.Error()
+		return display.ErrorText(err)
 	}
 	why := ""
 	for e := errors.Unwrap(err); e != nil && why == ""; e = errors.Unwrap(e) {
 		switch e.(type) {
 		case *eggs.Error, eggs.Kind:
 		default:
-			why = e.Error()
+			why = display.ErrorText(e)
 		}
 	}
 	switch {

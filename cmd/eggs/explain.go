@@ -332,7 +332,7 @@ func printExplainedLines(all []*explained) error {
 		if x.Full {
 			full++
 		}
-		fmt.Fprintf(stdout, "%s: %s\n", x.Path, x.verdict())
+		fmt.Fprintf(stdout, "%s: %s\n", shown(x.Path), x.verdict())
 	}
 	fmt.Fprintf(stdout, "%d files, %d of them with full redundancy\n", len(all), full)
 	return nil
@@ -351,7 +351,7 @@ func (s explainedSpan) lacks() string {
 }
 
 func printExplained(x *explained) error {
-	fmt.Fprintf(stdout, "%s (inode %s, %s)\n", x.Path, x.ID, humanize.IBytes(uint64(x.Size)))
+	fmt.Fprintf(stdout, "%s (inode %s, %s)\n", shown(x.Path), x.ID, humanize.IBytes(uint64(x.Size)))
 	fmt.Fprintf(stdout, "metadata: shard %d, group %d, led by %s, voters %v\n", x.Shard, x.Group, x.Leader, x.Voters)
 	fmt.Fprintln(stdout, x.verdict())
 	for _, s := range x.Spans {
@@ -360,7 +360,7 @@ func printExplained(x *explained) error {
 		w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
 		for i, b := range s.Blocks {
 			fmt.Fprintf(w, "  %d\tblock %s\tdisk %s\tnode %s\tdomain %s\t%s\n",
-				i, b.Block, b.Disk, b.Node, b.Domain, b.State)
+				i, b.Block, b.Disk, b.Node, shown(b.Domain), b.State)
 		}
 		if err := w.Flush(); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // silentFailures is how many things may fail one after the other because no node answers, each after --timeout, until
@@ -94,7 +95,7 @@ func (f *failures) printLocked(line string) {
 	if f.out == nil {
 		f.out = os.Stderr
 	}
-	fmt.Fprintln(f.out, line)
+	fmt.Fprintln(display.NewWriter(f.out), line)
 }
 
 // end ends the work, whose context is ctx, and returns the error of all of it. It began at some places, of which some

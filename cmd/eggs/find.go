@@ -54,6 +54,9 @@ With -o json each line but the first and last is an object of the list.
 				return usageError{fmt.Errorf("find: there is no %q here: what is printed meets all conditions",
 					cmd.Flags().Arg(i))}
 			}
+			if err := o.applySettings(cmd.Flags().Changed); err != nil {
+				return err
+			}
 			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 				if len(paths) == 0 {
 					paths = []string{"/"}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"path"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 const (
@@ -180,7 +182,14 @@ func (w *findOutput) write(text []byte) error {
 		text = text[1:] // the first element has no comma before it
 	}
 	w.some = true
-	_, err := stdout.Write(text)
+	var out io.Writer = stdout
+	switch {
+	case w.json:
+		out = display.NewJSONWriter(stdout)
+	case w.zero:
+		out = stdout.exact()
+	}
+	_, err := out.Write(text)
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/internal/display"
 	"eggsfs/internal/fsck"
 )
 
@@ -100,14 +101,14 @@ func printFsck(o *options, r *fsck.Report) {
 		}
 		fmt.Fprintln(stdout)
 		for _, e := range f.Examples {
-			fmt.Fprintf(stdout, "    %s\n", e)
+			fmt.Fprintf(stdout, "    %s\n", display.Line(e))
 		}
 		if more := f.Count - len(f.Examples); more > 0 {
 			fmt.Fprintf(stdout, "    and %s more\n", humanize.Comma(int64(more)))
 		}
 	}
 	for _, u := range r.Unchecked {
-		fmt.Fprintf(stdout, "not checked: %s\n", u)
+		fmt.Fprintf(stdout, "not checked: %s\n", display.Line(u))
 	}
 	for _, n := range r.Notes {
 		o.say("%s", n)

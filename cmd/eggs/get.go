@@ -27,8 +27,10 @@ device or a pipe is written to. With --at it copies what was there then.
 
 With -r it copies directories with all that is in them, many files at a time, and keeps
 permissions, times and symlinks. DIR/. means what is in DIR, without DIR itself. Files that are
-there already, with the same size and time, are left alone: so the same command again goes on
-with a copy that was interrupted. What can't be copied is told, and the rest goes on.
+there already, with the same size and time, are skipped. Errors are reported, and the copy continues.
+
+As with cp(1), "get -r DIR LOCAL" creates LOCAL if it does not exist, and LOCAL/DIR if it does.
+To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOCAL itself.
 
 ` + timeHelp + "\n\n" + exitCodes,
 		Example: `  eggs get -r /home/ann/photos .
@@ -39,7 +41,7 @@ with a copy that was interrupted. What can't be copied is told, and the rest goe
 				return o.getAll(ctx, fsys, at.tree(c), a[:last], a[last], recursive)
 			}
 			if a[1] == "-" {
-				return readTo(fsys, a[0], stdout, nil)
+				return readTo(fsys, a[0], stdout.exact(), nil)
 			}
 			local := a[1]
 			if st, err := os.Stat(local); err == nil && st.IsDir() {

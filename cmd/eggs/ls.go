@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io/fs"
 	"sort"
+	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
@@ -48,7 +50,7 @@ func itemOf(name string, a client.Attr) item {
 }
 
 func lsCommand(o *options) *cobra.Command {
-	var long bool
+	var long, human bool
 	var at timeFlag
 	cmd := &cobra.Command{
 		Use: "ls [PATH…]", Short: "list directories", Args: args(cobra.ArbitraryArgs),
@@ -59,6 +61,7 @@ that are not UTF-8 are in JSON under name_base64, too, and such paths of other c
 path_base64.
 
 ` + timeHelp + "\n\n" + exitCodes,
+		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.checkHumanFlag(cmd) },
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			if len(paths) == 0 {
 				paths = []string{"/"}
@@ -74,7 +77,7 @@ path_base64.
 					}
 					fmt.Fprintf(stdout, "%s:\n", printed(p))
 				}
-				if err := printItems(o, items, long); err != nil {
+				if err := printItems(o, items, long, human); err != nil {
 					return err
 				}
 			}
@@ -82,6 +85,7 @@ path_base64.
 		}),
 	}
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "with kind, mode, owner, size and time")
+	addHumanFlag(cmd, &human, "with -l: sizes with units, such as 1.5GiB")
 	at.addFlag(cmd.Flags(), "as they were at this moment")
 	return cmd
 }
@@ -116,7 +120,7 @@ func list(ctx context.Context, c client.API, p string, attrs bool) ([]item, erro
 	return items, nil
 }
 
-func printItems(o *options, items []item, long bool) error {
+func printItems(o *options, items []item, long, human bool) error {
 	if o.json() {
 		return printJSON(items)
 	}
@@ -132,7 +136,11 @@ func printItems(o *options, items []item, long bool) error {
 		if i.Symlink != "" {
 			name += " -> " + printed(i.Symlink)
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%s\n", modeString(i), i.UID, i.GID, i.Size,
+		size := fmt.Sprint(i.Size)
+		if human {
+			size = strings.ReplaceAll(humanize.IBytes(uint64(i.Size)), " ", "") // one field, as without -h
+		}
+		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", modeString(i), i.UID, i.GID, size,
 			i.Mtime.Format("2006-01-02 15:04:05"), name)
 	}
 	return w.Flush()

@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // Exit codes, as in the help.
@@ -59,7 +61,7 @@ func report(err error) int {
 	if errors.As(err, &code) {
 		return code.code
 	}
-	fmt.Fprintln(os.Stderr, "eggs:", userMessage(err))
+	fmt.Fprintln(display.Stderr, "eggs:", userMessage(err))
 	return exitCode(err)
 }
 
@@ -68,7 +70,7 @@ func exitCode(err error) int {
 	var partly partlyError
 	switch {
 	case errors.As(err, &usage):
-		fmt.Fprintln(os.Stderr, "Try 'eggs help'.")
+		fmt.Fprintln(display.Stderr, "Try 'eggs help'.")
 		return exitUsage
 	case errors.As(err, &partly):
 		return exitPartly
@@ -92,7 +94,7 @@ func newRoot() *cobra.Command {
 		Long: `eggs works on a cluster of EggsFS: on its files (ls, put, get, …), and on the
 cluster itself (status, gc, …). Paths are absolute in the file system.
 
-` + exitCodes,
+` + settingsHelp + "\n\n" + exitCodes,
 		Example: `  eggs dev --nodes 3 --mount /tmp/mnt     a whole cluster on this machine, until Ctrl-C
   eggs put big.tar /data/big.tar
   eggs ls -l /data
@@ -100,6 +102,12 @@ cluster itself (status, gc, …). Paths are absolute in the file system.
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       eggs.BuildVersion,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if !usesSettings(cmd) {
+				return nil
+			}
+			return o.applySettings(cmd.Flags().Changed)
+		},
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	o.addFlags(root.PersistentFlags())
@@ -121,6 +129,15 @@ cluster itself (status, gc, …). Paths are absolute in the file system.
 	root.SetHelpCommandGroupID("tools")
 	root.SetCompletionCommandGroupID("tools")
 	return root
+}
+
+// usesSettings reports whether the settings file is read before a verb runs. A verb that parses its own flags reads it
+// afterwards, and the help must work with a broken file.
+func usesSettings(cmd *cobra.Command) bool {
+	for cmd.Parent().HasParent() {
+		cmd = cmd.Parent()
+	}
+	return !cmd.DisableFlagParsing && !slices.Contains([]string{"help", "completion", "version"}, cmd.Name())
 }
 
 // args is a check of cobra's for positional arguments, with the exit code for usage.

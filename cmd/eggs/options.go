@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // options are the flags of every verb.
@@ -24,16 +24,20 @@ type options struct {
 	output  string
 	quiet   bool
 	timeout time.Duration
+
+	settings string // path of the settings file
 }
 
 func (o *options) addFlags(f *pflag.FlagSet) {
 	cluster := (*addressesFlag)(&o.cluster)
-	if cluster.Set(strings.Trim(os.Getenv("EGGS_CLUSTER"), "\"' \r")) != nil { // as files of variables leave it
+	if cluster.Set(variable("EGGS_CLUSTER")) != nil {
 		_ = cluster.Set("127.0.0.1")
 	}
 	f.Var(cluster, "cluster", "addresses of any nodes, ADDR[,ADDR…] (EGGS_CLUSTER)")
 	f.StringVar(&o.keyFile, "key-file", "", "the cluster's key (EGGS_KEY_FILE, then "+
 		"$XDG_CONFIG_HOME/eggsfs/cluster.key, then /etc/eggsfs/cluster.key)")
+	f.Var((*targetFlag)(&o.settings), "settings", "file with defaults for these flags (EGGS_SETTINGS, then "+
+		"$XDG_CONFIG_HOME/eggsfs/eggs.yaml, then /etc/eggsfs/eggs.yaml)")
 	o.output = "table"
 	f.VarP((*outputFlag)(&o.output), "output", "o", "table or json")
 	f.BoolVarP(&o.quiet, "quiet", "q", false, "no talk, no progress")
@@ -114,13 +118,13 @@ func (run verb) connectedBy(open func(context.Context) (*client.Client, error)) 
 // say prints a message for people on standard error, unless --quiet or JSON is asked for.
 func (o *options) say(format string, a ...any) {
 	if !o.quiet && !o.json() {
-		fmt.Fprintf(os.Stderr, format+"\n", a...)
+		fmt.Fprintf(display.Stderr, format+"\n", a...)
 	}
 }
 
 // printJSON prints a value on standard output.
 func printJSON(v any) error {
-	e := json.NewEncoder(stdout)
+	e := json.NewEncoder(display.NewJSONWriter(stdout))
 	e.SetIndent("", "  ")
 	return e.Encode(v)
 }

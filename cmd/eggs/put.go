@@ -26,8 +26,10 @@ file appears whole, or not at all; one that had the name becomes a snapshot.
 
 With -r it copies directories with all that is in them, many files at a time, and keeps
 permissions, times and symlinks. DIR/. means what is in DIR, without DIR itself. Files that are
-there already, with the same size and time, are left alone: so the same command again goes on
-with a copy that was interrupted. What can't be copied is told, and the rest goes on.
+there already, with the same size and time, are skipped. Errors are reported, and the copy continues.
+
+As with cp(1), "put -r DIR PATH" creates PATH if it does not exist, and PATH/DIR if it does.
+To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH itself.
 
 ` + exitCodes,
 		Example: `  eggs put -r photos /home/ann           makes /home/ann/photos, or brings it up to date
@@ -90,7 +92,7 @@ func checkSources(sources []string, recursive bool) error {
 }
 
 func needsRecursive(from string) error {
-	return fmt.Errorf("%s: is a directory: give -r to copy it", from)
+	return fmt.Errorf("%s: is a directory: give -r to copy it", shown(from))
 }
 
 // openLocal opens a local file, or standard input for "-". The size is -1 if it is unknown.
@@ -112,7 +114,7 @@ func openLocal(ctx context.Context, name string) (f *os.File, size int64, mode u
 	case st.IsDir():
 		err = needsRecursive(name)
 	default:
-		err = fmt.Errorf("%s: not a regular file", name)
+		err = fmt.Errorf("%s: not a regular file", shown(name))
 	}
 	f.Close()
 	return nil, 0, 0, err

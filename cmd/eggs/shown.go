@@ -1,15 +1,14 @@
 package main
 
 import (
-	"fmt"
 	"os"
-	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 	"golang.org/x/term"
+
+	"eggsfs/internal/display"
 )
 
 // count returns a number with its noun: 1 directory, 1,204 directories.
@@ -19,35 +18,7 @@ func count[N int | uint64](n N, thing string) string {
 
 // shown returns a name or path for people to read. If it has characters that are invisible, move the cursor or colour
 // the screen, it is quoted as for a shell: $'a\nb'.
-func shown(name string) string {
-	plain := true
-	var b strings.Builder
-	for rest := name; rest != ""; {
-		r, n := utf8.DecodeRuneInString(rest)
-		switch {
-		case r == utf8.RuneError && n == 1 || !unicode.IsPrint(r) && r != '\n' && r != '\t':
-			plain = false
-			for _, x := range []byte(rest[:n]) {
-				fmt.Fprintf(&b, `\%03o`, x)
-			}
-		case r == '\n':
-			plain = false
-			b.WriteString(`\n`)
-		case r == '\t':
-			plain = false
-			b.WriteString(`\t`)
-		case r == '\'' || r == '\\':
-			b.WriteString(`\` + rest[:n])
-		default:
-			b.WriteString(rest[:n])
-		}
-		rest = rest[n:]
-	}
-	if plain {
-		return name
-	}
-	return "$'" + b.String() + "'"
-}
+func shown(name string) string { return display.Quote(name) }
 
 // pathField is a path in JSON.
 type pathField struct {

@@ -1,17 +1,36 @@
 package main
 
-import "os"
+import (
+	"io"
+	"os"
 
-// output is standard output. It remembers the first error, so that a verb fails whose output was lost, such as on a
-// full disk: a script would take it for an empty answer.
+	"golang.org/x/term"
+
+	"eggsfs/internal/display"
+)
+
+// output is standard output. On a terminal it escapes control characters. It remembers the first error, so that a verb
+// fails whose output was lost, such as on a full disk: a script would take it for an empty answer.
 type output struct{ err error }
 
 var stdout = &output{}
 
 func (o *output) Write(p []byte) (int, error) {
+	if term.IsTerminal(int(os.Stdout.Fd())) {
+		return display.NewWriter(o.exact()).Write(p)
+	}
+	return o.exact().Write(p)
+}
+
+// exact returns standard output for data, which is written unchanged to a terminal too.
+func (o *output) exact() io.Writer { return exactOutput{o} }
+
+type exactOutput struct{ o *output }
+
+func (e exactOutput) Write(p []byte) (int, error) {
 	n, err := os.Stdout.Write(p)
-	if o.err == nil {
-		o.err = err
+	if e.o.err == nil {
+		e.o.err = err
 	}
 	return n, err
 }

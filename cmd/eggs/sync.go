@@ -37,7 +37,7 @@ func syncMount(path string) error {
 	defer d.Close()
 	var at unix.Statfs_t
 	if err := unix.Fstatfs(int(d.Fd()), &at); err != nil || at.Type != unix.FUSE_SUPER_MAGIC {
-		return fmt.Errorf("%s: not on a mount of EggsFS", path)
+		return fmt.Errorf("%s: not on a mount of EggsFS", shown(path))
 	}
 	return d.Sync()
 }

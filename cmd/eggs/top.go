@@ -83,7 +83,7 @@ func follow[T any, R printer](
 			before = after
 		}
 		if live {
-			fmt.Fprint(stdout, clearScreen)
+			fmt.Fprint(stdout.exact(), clearScreen)
 		}
 		if _, err := stdout.Write(out.Bytes()); err != nil || !live {
 			return err

@@ -33,7 +33,7 @@ was meant to be called and its deadline. The collector destroys one after its de
 			}
 			for _, f := range files {
 				fmt.Fprintf(stdout, "%s  %12d bytes  until %s  %s/%s\n", f.ID, f.Size,
-					f.Deadline.Format(time.RFC3339), f.Dir, f.Name)
+					f.Deadline.Format(time.RFC3339), f.Dir, shown(f.Name))
 			}
 			o.say("%d transient files", len(files))
 			return nil

@@ -90,7 +90,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 			fmt.Fprintln(stdout, printed(p))
 		}
 		if u.Unfinished {
-			o.say("%s: this version is unfinished, its program was killed", printed(p))
+			o.say("%s: this version is unfinished, its program was killed", shown(p))
 		}
 	}
 	for _, p := range paths {
@@ -110,7 +110,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		case err == nil && back == before && !r.Recursive:
 			o.explainNothingRestored(ctx, c, p)
 		case bare:
-			o.say("%s came back empty: -r brings back what was in it", printed(p))
+			o.say("%s came back empty: -r brings back what was in it", shown(p))
 		}
 	}
 	if o.json() {
@@ -132,7 +132,7 @@ func (o *options) explainNothingRestored(ctx context.Context, c *client.Client, 
 	if a, err := c.Walk(ctx, p); err == nil && a.ID.IsDir() {
 		more = "; -r brings back what is gone from it"
 	}
-	o.say("%s is there already%s", printed(p), more)
+	o.say("%s is there already%s", shown(p), more)
 }
 
 // nameTakenAdvice adds to an error what to do if a name is taken. wanted is what should get the name, or 0 if that is a

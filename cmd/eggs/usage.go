@@ -29,7 +29,14 @@ func execute(ctx context.Context, line []string) error {
 			cmd.Args = args(checkTopic)
 		}
 	}
-	if err := root.ExecuteContext(ctx); err != nil {
+	accepted, prepare := false, root.PersistentPreRunE
+	root.PersistentPreRunE = func(cmd *cobra.Command, a []string) error {
+		accepted = true
+		return prepare(cmd, a)
+	}
+	if err := root.ExecuteContext(ctx); err != nil && !accepted && stdout.err == nil {
+		return usageError{err} // cobra refused the line, as it does for an unknown verb
+	} else if err != nil {
 		return err
 	}
 	if refused != nil {
@@ -39,7 +46,7 @@ func execute(ctx context.Context, line []string) error {
 }
 
 // checkHelp fails if the help is not what a command line asks for. -h asks for it only when the verb has no arguments
-// and none of its own flags: in "du -sh", "ls -lh" and "chown -h" it is meant as in the system's commands.
+// and none of its own flags: in "chown -h" it is meant as in the system's command.
 func checkHelp(cmd *cobra.Command, line []string) error {
 	flags := cmd.Flags()
 	if !cmd.Runnable() && flags.NArg() > 0 {
@@ -48,12 +55,37 @@ func checkHelp(cmd *cobra.Command, line []string) error {
 	if !flags.Changed("help") || slices.Contains(line, "--help") || slices.Contains(line, "-help") {
 		return nil
 	}
-	alone := flags.NArg() == 0
-	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { alone = alone && (!f.Changed || f.Name == "help") })
-	if alone {
+	if givenAlone(cmd, "help") {
 		return nil
 	}
 	return fmt.Errorf("%s: -h is not supported with arguments or other flags; --help prints the help", cmd.Name())
+}
+
+// givenAlone reports whether a flag is given, without arguments or other flags of the verb.
+func givenAlone(cmd *cobra.Command, name string) bool {
+	alone := cmd.Flags().NArg() == 0
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { alone = alone && f.Changed == (f.Name == name) })
+	return alone
+}
+
+// humanFlag is the flag -h of ls(1), du(1) and df(1).
+const humanFlag = "human-readable"
+
+// addHumanFlag makes -h mean humanFlag instead of --help.
+func addHumanFlag(cmd *cobra.Command, human *bool, usage string) {
+	cmd.Flags().BoolVarP(human, humanFlag, "h", false, usage)
+	cmd.Flags().Bool("help", false, "help for "+cmd.Name())
+}
+
+// checkHumanFlag asks for the help if -h is given alone, as it does for other verbs. JSON has exact sizes only.
+func (o *options) checkHumanFlag(cmd *cobra.Command) error {
+	if givenAlone(cmd, humanFlag) {
+		return pflag.ErrHelp
+	}
+	if o.json() {
+		return refuseFlags(cmd, "with -o json", humanFlag)
+	}
+	return nil
 }
 
 // checkTopic fails if the arguments of "eggs help" do not name a verb.

@@ -37,9 +37,12 @@ func TestUnsupportedIsRefused(t *testing.T) {
 		line, want string
 		code       int
 	}{
-		{"du -sh", "-h is not supported", exitUsage},
-		{"du -h /", "-h is not supported", exitUsage},
-		{"ls -lh", "-h is not supported", exitUsage},
+		{"ls -lh -o json", "--human-readable is not supported with -o json", exitUsage},
+		{"lss /", `unknown command "lss"`, exitUsage},
+		{"--nothing ls /", "unknown", exitUsage},
+		{"ls --nothing", "unknown flag", exitUsage},
+		{"completion bash more", `unknown command "more"`, exitUsage},
+		{"doctor --json -o table", "--output is not supported with --json", exitUsage},
 		{"chown -h 1 /", "-h is not supported", exitUsage},
 		{"find / -h", "-h is not supported", exitUsage},
 		{"policy sett / snapshot=0", `unknown command "sett"`, exitUsage},
@@ -74,6 +77,42 @@ func TestUnsupportedIsRefused(t *testing.T) {
 		if code, out := run(x.line); code != x.code || !strings.Contains(out, x.want) {
 			t.Errorf("eggs %s: exit code %d, want %d and %q; it printed %.200q", x.line, code, x.code, x.want, out)
 		}
+	}
+}
+
+// TestHumanSizes: -h of ls and du means what it does in the system's commands. It once printed the help.
+func TestHumanSizes(t *testing.T) {
+	run := withCluster(t)
+	if err := os.WriteFile("f", make([]byte, 1536), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, x := range [][2]string{
+		{"put f /", ""}, {"ls -l", " 1536 "}, {"ls -lh", " 1.5KiB "}, {"du -sh", "1.5 KiB "}, {"du -h /", "1.5 KiB "},
+	} {
+		if code, out := run(x[0]); code != exitOK || !strings.Contains(out, x[1]) || strings.Contains(out, "Usage:") {
+			t.Errorf("eggs %s: exit code %d; it printed %q, want %q", x[0], code, out, x[1])
+		}
+	}
+}
+
+// TestRepeatedCopy: as the help says, DIR/. copies to the same place whether or not that exists, and DIR does not.
+func TestRepeatedCopy(t *testing.T) {
+	run := withCluster(t)
+	if err := os.MkdirAll("d/e", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		for _, line := range []string{"put -r d/. /same", "put -r d /nested", "get -r /same/. back"} {
+			if code, out := run(line); code != exitOK {
+				t.Fatalf("eggs %s: exit code %d: %s", line, code, out)
+			}
+		}
+	}
+	if _, out := run("ls /same /nested"); out != "/same:\ne\n\n/nested:\nd\ne\n" {
+		t.Errorf("the copies have %q", out)
+	}
+	if all, err := filepath.Glob("back/*"); err != nil || len(all) != 1 || all[0] != "back/e" {
+		t.Errorf("the local copy has %q, %v", all, err)
 	}
 }
 

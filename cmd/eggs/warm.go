@@ -100,7 +100,7 @@ func (w *warming) find(ctx context.Context, path string) error {
 	}
 	var at unix.Statfs_t
 	if err := unix.Statfs(real, &at); err != nil || at.Type != unix.FUSE_SUPER_MAGIC {
-		return fmt.Errorf("%s: not on a mount of EggsFS", path)
+		return fmt.Errorf("%s: not on a mount of EggsFS", shown(path))
 	}
 	return filepath.WalkDir(real, func(p string, d fs.DirEntry, err error) error {
 		if ctx.Err() != nil {
@@ -207,7 +207,7 @@ func warmError(path string, err error) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", shown(path), err)
 	}
 	return nil
 }

@@ -212,7 +212,10 @@ func (c *Cluster) EggsOf(ctx context.Context, bin string, args ...string) ([]byt
 	return out.Bytes(), nil
 }
 
-func (c *Cluster) env() []string { return append(os.Environ(), c.cfg.Env...) }
+// env is the environment of the cluster's programs. They do not read the user's settings file.
+func (c *Cluster) env() []string {
+	return append(append(os.Environ(), "EGGS_SETTINGS="+os.DevNull), c.cfg.Env...)
+}
 
 // tail is the end of an output, for an error.
 func tail(b []byte) []byte { return b[max(0, len(b)-procs.Tail):] }
