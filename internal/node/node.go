@@ -152,6 +152,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.collect)
 	n.background(n.reportUsage)
 	n.background(n.migrator.Run)
+	n.background(n.upgradeParity)
 	n.background(n.scrub)
 	n.background(n.retire)
 	n.background(n.watchReady)

@@ -1,0 +1,16 @@
+package node
+
+import (
+	"context"
+
+	"eggsfs/eggs"
+)
+
+// upgradeParity gives files that a smaller cluster wrote the parity of the present default policy. That is a walk of
+// the whole tree, so only the coordinator's leader does it.
+func (n *Node) upgradeParity(ctx context.Context) {
+	n.migrator.UpgradeParity(ctx, n.client, func() bool {
+		g := n.host.Group(eggs.CDCGroup)
+		return g != nil && g.Leads()
+	})
+}
