@@ -34,6 +34,7 @@ type Machine struct {
 	unreported atomic.Uint64            // as state.unreported, for other goroutines
 	narrow     atomic.Uint64            // as state.narrow
 	hasBlocks  atomic.Bool              // state.blocks is not 0
+	time       atomic.Int64             // as state.time
 	leased     atomic.Bool              // directories were leased in this group
 	behind     atomic.Pointer[[]uint64] // holders that may answer changes before they send them
 }
@@ -87,6 +88,7 @@ func (m *Machine) Restored(r statestore.Reader) {
 	st := readState(r)
 	m.unreported.Store(st.unreported)
 	m.narrow.Store(st.narrow)
+	m.time.Store(int64(st.time))
 	m.hasBlocks.Store(st.blocks > 0)
 	if v, ok := r.Get([]byte{tableVersion}); ok {
 		m.version = binary.BigEndian.Uint32(v)
@@ -231,6 +233,7 @@ func (a *apply) finish() {
 	a.m.steps.forget(a.purged)
 	a.m.unreported.Store(a.state.unreported)
 	a.m.narrow.Store(a.state.narrow)
+	a.m.time.Store(int64(a.state.time))
 	a.m.hasBlocks.Store(a.state.blocks > 0)
 }
 

@@ -27,18 +27,22 @@ const (
 
 // clocks has what this node knows of its own and other nodes' clocks.
 type clocks struct {
-	file  string       // in tests: holds how far this node's clock is off, in ns
-	shift atomic.Int64 // what the file says
+	began   time.Time    // zero of the monotonic clock
+	file    string       // in tests: holds how far this node's clock is off, in ns
+	shift   atomic.Int64 // what the file says
+	skipped atomic.Int64 // how much of that counts as time in suspend
 
 	mu      sync.Mutex
+	steady  steadyClock
 	offsets map[eggs.NodeID]clockOffset
 	verdict clockVerdict
 }
 
-// clockOffset is how far another node's clock was ahead of ours.
+// clockOffset is the last comparison with another node's clock.
 type clockOffset struct {
-	ahead time.Duration
-	at    time.Time
+	ahead  time.Duration // its wall clock, of ours
+	origin eggs.Time     // of its steady clock, by our monotonic clock: it stays true when our wall clock jumps
+	at     time.Time
 }
 
 // clockVerdict is the result of the last comparison of clocks.
@@ -79,12 +83,47 @@ func compareClocks(ahead []time.Duration, was bool) clockVerdict {
 	return v
 }
 
-// clock returns the time of this node's clock, which it writes into entries and reports to others.
-func (n *Node) clock() eggs.Time {
-	return eggs.TimeOf(time.Now().Add(time.Duration(n.clocks.shift.Load())))
+// openClocks sets up this node's clock. It trusts the wall clock that it finds.
+func (n *Node) openClocks() {
+	c := &n.clocks
+	c.began, c.file, c.offsets = time.Now(), n.cfg.TestClockFile, map[eggs.NodeID]clockOffset{}
+	n.readShift()
+	c.steady = newSteadyClock(c.read(), func() time.Duration {
+		return timeSuspended() + time.Duration(c.skipped.Load())
+	})
 }
 
-// readShift reads a test's clock file. If there is none, the clock is right.
+func (c *clocks) read() clockReading {
+	now := time.Now()
+	return clockReading{wall: eggs.TimeOf(now) + eggs.Time(c.shift.Load()), running: now.Sub(c.began)}
+}
+
+// now returns the steady time, and how far the wall clock is ahead of it.
+func (c *clocks) now() (steady eggs.Time, held time.Duration) {
+	if c.began.IsZero() { // the node is not started, as in a restore
+		return eggs.TimeOf(time.Now()), 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.read()
+	steady = c.steady.now(r)
+	return steady, time.Duration(r.wall - steady)
+}
+
+// clock returns the time that this node writes into entries, and by which it judges what has expired.
+func (n *Node) clock() eggs.Time {
+	now, _ := n.clocks.now()
+	return now
+}
+
+// pong answers another node's question for the clock.
+func (n *Node) pong() *wire.Pong {
+	now, held := n.clocks.now()
+	return &wire.Pong{Clock: int64(now) + int64(held), Held: int64(held)}
+}
+
+// readShift reads a test's clock file. If there is none, the clock is right. A number with a plus sign says that the
+// time has really passed, as if the machine had been suspended.
 func (n *Node) readShift() {
 	if n.clocks.file == "" {
 		return
@@ -98,7 +137,11 @@ func (n *Node) readShift() {
 		n.log.Warn("the clock file cannot be read", "path", n.clocks.file, "err", err, "text", string(b))
 		return
 	}
-	n.clocks.shift.Store(shift)
+	n.clocks.mu.Lock()
+	defer n.clocks.mu.Unlock()
+	if was := n.clocks.shift.Swap(shift); b[0] == '+' {
+		n.clocks.skipped.Add(max(shift-was, 0))
+	}
 }
 
 // watchClocks compares this node's clock with those of the other members. While it is wrong, the node leads no group.
@@ -106,6 +149,7 @@ func (n *Node) watchClocks(ctx context.Context) {
 	tick := time.NewTicker(clockEvery)
 	defer tick.Stop()
 	var left time.Time
+	var held time.Duration
 	for {
 		select {
 		case <-ctx.Done():
@@ -115,6 +159,7 @@ func (n *Node) watchClocks(ctx context.Context) {
 		n.readShift()
 		n.askClocks(ctx)
 		was, is := n.judgeClock()
+		held = n.logJump(held)
 		switch {
 		case is.off && !was.off:
 			n.events.add("warn", n.clockProblem(is).What)
@@ -134,6 +179,18 @@ func (n *Node) watchClocks(ctx context.Context) {
 	}
 }
 
+// logJump logs when the node begins or ends to hold back a jump. It takes and returns how much is held.
+func (n *Node) logJump(was time.Duration) time.Duration {
+	_, held := n.clocks.now()
+	switch {
+	case held > 0 && was == 0:
+		n.events.add("warn", n.jumpProblem(held).What)
+	case held == 0 && was > 0:
+		n.events.add("info", "this node follows its clock again")
+	}
+	return held
+}
+
 // askClocks asks all members at once.
 func (n *Node) askClocks(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, clockSlow)
@@ -145,38 +202,44 @@ func (n *Node) askClocks(ctx context.Context) {
 			continue
 		}
 		all.Go(func() {
-			begin := n.clock()
+			begin := n.clocks.read()
 			m, err := n.client.CallNode(ctx, id, wire.MethodPing, &wire.Ping{},
 				func() wire.Message { return &wire.Pong{} })
-			end := n.clock()
+			end := n.clocks.read()
 			pong, ok := m.(*wire.Pong)
 			if err != nil || !ok {
 				return
 			}
-			middle := begin + (end-begin)/2
+			half := (end.running - begin.running) / 2
 			n.clocks.mu.Lock()
-			n.clocks.offsets[id] = clockOffset{time.Duration(eggs.Time(pong.Clock) - middle), time.Now()}
+			n.clocks.offsets[id] = clockOffset{
+				ahead:  time.Duration(eggs.Time(pong.Clock)-end.wall) + half,
+				origin: eggs.Time(pong.Clock-pong.Held) - eggs.Time(end.running-half), at: time.Now(),
+			}
 			n.clocks.mu.Unlock()
 		})
 	}
 	all.Wait()
 }
 
-// judgeClock compares the clocks that answered lately, and returns the last verdict and the new one.
+// judgeClock compares the clocks that answered lately, confirms a jump if they allow it, and returns the last verdict
+// and the new one.
 func (n *Node) judgeClock() (was, is clockVerdict) {
 	c := &n.clocks
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var ahead []time.Duration
+	var origins []eggs.Time
 	for id, s := range c.offsets {
 		if time.Since(s.at) > clockOld {
 			delete(c.offsets, id)
 			continue
 		}
-		ahead = append(ahead, s.ahead)
+		ahead, origins = append(ahead, s.ahead), append(origins, s.origin)
 	}
 	was = c.verdict
 	c.verdict = compareClocks(ahead, was.off)
+	c.steady.confirm(c.read(), origins, c.verdict.off || c.verdict.unsure)
 	return was, c.verdict
 }
 

@@ -22,8 +22,8 @@ type minutes struct {
 // watchMinutes ends each minute when it is over.
 func (n *Node) watchMinutes(ctx context.Context) {
 	for {
-		n.lastMinutes(time.Now())
-		now := time.Now()
+		now := n.clock().Std()
+		n.lastMinutes(now)
 		select {
 		case <-ctx.Done():
 			return

@@ -114,8 +114,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		ready: make(chan struct{}), serving: make(chan struct{}), failed: make(chan error, 1),
 		reenrol: make(chan struct{}, 1),
 	}
-	n.clocks.file, n.clocks.offsets = cfg.TestClockFile, map[eggs.NodeID]clockOffset{}
-	n.readShift()
+	n.openClocks()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	stop := context.AfterFunc(ctx, n.cancel)
 	for _, step := range []func() error{

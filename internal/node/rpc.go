@@ -139,7 +139,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 	case *wire.ChangeMembers:
 		return &wire.ChangeMembersReply{Error: wire.ErrorOf(n.changeMembers(ctx, r))}, nil
 	case *wire.Ping:
-		return &wire.Pong{Clock: int64(n.clock())}, nil
+		return n.pong(), nil
 	}
 	return nil, eggs.E("node.Serve", eggs.Unsupported, fmt.Sprint(m))
 }

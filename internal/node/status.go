@@ -44,7 +44,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 		Id: uint64(n.id), Address: id.advertised(), Version: eggs.BuildVersion, Started: n.started.UnixNano(),
 		Ready: n.isReady.Load(), Events: n.events.all(), Cluster: uint64(id.cluster()), Domain: id.Domain,
 		Http: n.WebAddr(), Memory: resident(), CpuSeconds: cpuSeconds(), Disks: n.blocks.Disks(),
-		Facts: n.router.Facts(), Minutes: n.lastMinutes(time.Now()),
+		Facts: n.router.Facts(), Minutes: n.lastMinutes(n.clock().Std()),
 	}
 	st.Disks = append(st.Disks, id.absentDisks(n.id, st.Disks, st.Facts)...)
 	for s := range eggs.Shards {
@@ -99,7 +99,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	default:
 		all = append(all, &wire.Problem{What: fmt.Sprintf("node %s is not ready: %s", me, why)})
 	}
-	if p := n.clockProblem(n.clockVerdict()); p != nil {
+	if p := n.timeProblem(); p != nil {
 		all = append(all, p)
 	}
 	if r := n.dataSpace.Load(); r != nil {

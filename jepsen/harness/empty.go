@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
@@ -28,9 +27,10 @@ func (r *run) empty(ctx context.Context) error {
 	if err := r.clients[0].RemoveAll(ctx, eggs.Root); err != nil {
 		return err
 	}
-	// Unfinished files of writers that were killed are kept for hours. So all clocks are set ahead.
+	// Unfinished files of writers that were killed are kept for hours. So all clocks are set ahead. The plus sign
+	// says that the time has passed, as in a suspend, so that nodes follow at once.
 	for _, c := range r.clocks {
-		if err := os.WriteFile(c, []byte(strconv.FormatInt(int64(later), 10)), 0o644); err != nil {
+		if err := os.WriteFile(c, fmt.Appendf(nil, "%+d", int64(later)), 0o644); err != nil {
 			return err
 		}
 	}

@@ -77,6 +77,11 @@ func (s *Server) Shift(by time.Duration) error {
 	return os.WriteFile(s.clock, []byte(strconv.FormatInt(int64(by), 10)), 0o644)
 }
 
+// Skip sets the node's clock ahead as a suspend of its machine would, so that the node follows it at once.
+func (s *Server) Skip(by time.Duration) error {
+	return os.WriteFile(s.clock, fmt.Appendf(nil, "%+d", int64(by)), 0o644)
+}
+
 // Start starts the node. A node without data joins the others, if there is a cluster.
 func (s *Server) Start() error {
 	cfg := node.Config{

@@ -71,7 +71,7 @@ func (r *run) empty(ctx context.Context) error {
 		return err
 	}
 	for _, s := range r.cluster.Servers { // files whose writers gave up are kept for hours
-		if err := s.Shift(clockAhead); err != nil {
+		if err := s.Skip(clockAhead); err != nil {
 			return err
 		}
 	}
