@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -106,7 +107,13 @@ func (s *settings) start(f *pflag.FlagSet, args []string) error {
 		}
 		return err
 	case s.foreground:
-		return s.serve(func() error { return nil })
+		return s.serve(func() error {
+			_, err := daemon.SdNotify(true, daemon.SdNotifyReady) // nothing unless systemd has started it
+			if err != nil {
+				s.log.Warn("systemd was not told that the mount is ready", "err", err)
+			}
+			return nil
+		})
 	}
 	return background(args)
 }
