@@ -17,12 +17,14 @@ import (
 
 func diskCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "disk", Short: "list, drain and retire disks", Args: args(cobra.NoArgs),
+		Use: "disk", Short: "list, add, drain and retire disks", Args: args(cobra.NoArgs),
 		Long: `A disk is named by its id or the beginning of it.
 
 ` + exitCodes,
 	}
-	cmd.AddCommand(diskListCommand(o), diskDrainCommand(o), diskNoWriteCommand(o), diskRetireCommand(o))
+	cmd.AddCommand(
+		diskListCommand(o), diskAddCommand(o), diskDrainCommand(o), diskNoWriteCommand(o), diskRetireCommand(o),
+	)
 	return cmd
 }
 

@@ -45,6 +45,7 @@ func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 	all = append(all, checkHearing(st.Nodes, time.Now())...)
 	all = append(all, checkVersions(st)...)
 	all = append(all, checkRoom(st.Nodes)...)
+	all = append(all, checkDevices(st.Nodes)...)
 	return append(all, checkClock(nodeClocks(ctx, c, st.Nodes))...)
 }
 

@@ -1,0 +1,22 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"eggsfs/wire"
+)
+
+// TestSharedDevices: doctor warns of disks on one device of one node. Simulated disks, and those of released nodes,
+// name no device.
+func TestSharedDevices(t *testing.T) {
+	found := checkDevices([]*wire.NodeStatus{
+		{Id: 1, Disks: []*wire.DiskStatus{
+			{Path: "/a", Device: "sda"}, {Path: "/b", Device: "sdb"}, {Path: "/c", Device: "sda"},
+		}},
+		{Id: 2, Disks: []*wire.DiskStatus{{Path: "/a", Device: "sdb"}, {Path: "/blocks/00"}, {Path: "/blocks/01"}}},
+	})
+	if len(found) != 1 || found[0].State != warns || !strings.Contains(found[0].What, "disks /a, /c of node") {
+		t.Errorf("findings: %+v", found)
+	}
+}
