@@ -255,8 +255,8 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 		must(t, n.Start())
 		must(t, n.WaitReady(t.Context()))
 		out := run(t, c, "-o", "json", "status")
-		if strings.Count(out, `does not serve`) < 5 {
-			t.Fatalf("status does not say that five disks do not serve:\n%s", out)
+		if strings.Count(out, `does not serve`) != 3 {
+			t.Fatalf("status must say that three disks do not serve, and the swapped ones do:\n%s", out)
 		}
 		must(t, n.Stop())
 		must(t, os.WriteFile(blocks+"04/identity", whole, 0o600))

@@ -1,7 +1,7 @@
 # Settings of eggsnode. Remove the "#" before a setting to change it; a restart puts it in force.
 #
-# The first node of a cluster needs only data, and listen unless all is on one machine. Every other node needs join and
-# key-file as well: without them it would make a cluster of its own.
+# Every node of a cluster needs data, listen, join and key-file. The node that is first in join creates the cluster and
+# its key at its first start, which must be without key-file. A node without join creates a cluster of its own.
 #
 #     eggsnode --config /etc/eggsfs/eggsnode.yaml --check
 #
@@ -19,8 +19,8 @@
 # status page, /metrics, /healthz, /readyz, /api/; "off" for none
 #http: 127.0.0.1:5000
 
-# addresses of any nodes of the cluster; only a hint after the first start
-#join: [10.0.0.1:3447, 10.0.0.3:3447]
+# addresses of nodes of the cluster, the first node's first; only a hint later
+#join: [10.0.0.1:3447, 10.0.0.2:3447]
 
 # the cluster's key (default DATA/cluster.key)
 #key-file: /etc/eggsfs/cluster.key

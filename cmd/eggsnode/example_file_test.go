@@ -26,8 +26,8 @@ const (
 
 const exampleHead = `# Settings of eggsnode. Remove the "#" before a setting to change it; a restart puts it in force.
 #
-# The first node of a cluster needs only data, and listen unless all is on one machine. Every other node needs join and
-# key-file as well: without them it would make a cluster of its own.
+# Every node of a cluster needs data, listen, join and key-file. The node that is first in join creates the cluster and
+# its key at its first start, which must be without key-file. A node without join creates a cluster of its own.
 #
 #     eggsnode --config /etc/eggsfs/eggsnode.yaml --check
 #
@@ -37,7 +37,7 @@ const exampleHead = `# Settings of eggsnode. Remove the "#" before a setting to 
 // examples are values of settings that have no default, or whose default is of no use to others.
 var examples = map[string]string{
 	"data": "/var/lib/eggsfs", "listen": "10.0.0.2:3447", "advertise": "eggs2.example.org:3447",
-	"http": "127.0.0.1:5000", "join": "[10.0.0.1:3447, 10.0.0.3:3447]", "key-file": "/etc/eggsfs/cluster.key",
+	"http": "127.0.0.1:5000", "join": "[10.0.0.1:3447, 10.0.0.2:3447]", "key-file": "/etc/eggsfs/cluster.key",
 	"disk": "[/mnt/d1, /mnt/d2]", "failure-domain": "rack1", "roles": "[meta, block, upkeep]", "replicas": "3",
 	"block-tls": "auto", "pprof": "127.0.0.1:6060",
 }
@@ -122,6 +122,9 @@ func TestExitCode(t *testing.T) {
 		t.Setenv("NOTIFY_SOCKET", socket)
 		if code := exitCode(errors.Join(removed, nil)); code != want {
 			t.Errorf("with NOTIFY_SOCKET=%s a removed node ends with %d, want %d", socket, code, want)
+		}
+		if code := exitCode(&eggs.Error{Kind: eggs.InUse, Err: &node.CloneError{}}); code != want {
+			t.Errorf("with NOTIFY_SOCKET=%s a clone ends with %d, want %d", socket, code, want)
 		}
 		if code := exitCode(eggs.E("", eggs.Permission, "")); code != exitFailure {
 			t.Errorf("another refusal is %d", code)

@@ -40,7 +40,8 @@ always repairs, scrubs and collects for it, with or without the role upkeep.
 Exit codes: 0 stopped, 1 failure, 2 usage. A node also ends with 1 when others
 could have taken its leaderships and did not within 10 s of SIGTERM. Nothing is
 lost then, but requests wait until the groups have elected new leaders. Under
-systemd a node ends with 3 when it was removed from the cluster.`
+systemd a node ends with 3 when it was removed from the cluster, or when it is
+a clone or an outdated copy of a node.`
 
 const example = `  eggsnode --data /srv/eggs                                    the first node
   eggsnode --data /srv/eggs --listen 10.0.0.2:3447 --join 10.0.0.1:3447 --key-file cluster.key
@@ -58,7 +59,7 @@ func addFlags(f *pflag.FlagSet) {
 	add("string", "advertise", "", "what others dial (default: the listen address, or for 0.0.0.0 this machine's)")
 	add("string", "http", "", `status page, /metrics, /healthz, /readyz, /api/; "off" for none (default `+
 		node.DefaultHTTP+")")
-	add("strings", "join", "", "addresses of any nodes of the cluster; only a hint after the first start")
+	add("strings", "join", "", "addresses of nodes of the cluster, the first node's first; only a hint later")
 	add("string", "key-file", "", "the cluster's key (default DATA/cluster.key)")
 	add("int", "block-services", strconv.Itoa(node.DefaultBlockServices), "disks simulated as folders DATA/blocks/00 …")
 	add("strings", "disk", "", "a real disk, PATH[,class=hdd|flash]; once for each, instead of --block-services")
@@ -151,7 +152,7 @@ func (s *settings) config() (node.Config, error) {
 	if err := cmp.Or(cfg.Validate(), s.checkRestore()); err != nil {
 		return cfg, err
 	}
-	for _, text := range s.ignored(&cfg) {
+	for _, text := range append(s.ignored(&cfg), s.unitWarnings()...) {
 		cfg.Logger.Warn(text)
 	}
 	return cfg, s.firstStart(&cfg)

@@ -91,13 +91,15 @@ func main() {
 }
 
 // exitCode returns the code for the error of a node. systemd would start a removed one again and again, so it gets a
-// code of its own; elsewhere that is a failure, as scripts know it.
+// code of its own; elsewhere that is a failure, as scripts know it. A clone gets the same code, since it would replace
+// its original as soon as that restarts.
 func exitCode(err error) int {
 	var removed *node.RemovedError
+	var clone *node.CloneError
 	switch {
 	case errors.Is(err, eggs.Invalid):
 		return exitUsage
-	case errors.As(err, &removed) && os.Getenv("NOTIFY_SOCKET") != "":
+	case (errors.As(err, &removed) || errors.As(err, &clone)) && os.Getenv("NOTIFY_SOCKET") != "":
 		return exitRemoved
 	}
 	return exitFailure

@@ -24,7 +24,8 @@ type CloneError struct{ text string }
 func (e *CloneError) Error() string { return e.text }
 
 func (n *Node) cloneError(format string, a ...any) error {
-	return &eggs.Error{Op: "node.Start", Name: n.cfg.Data, Kind: eggs.InUse, Err: &CloneError{fmt.Sprintf(format, a...)}}
+	cause := &CloneError{fmt.Sprintf(format, a...)}
+	return &eggs.Error{Op: "node.Start", Name: n.cfg.Data, Kind: eggs.InUse, Err: cause}
 }
 
 // refuseClone fails if this node runs elsewhere, or has run with a newer copy of its data folder. It comes before the
@@ -65,9 +66,9 @@ func (n *Node) refuseRunningAt(addr string) error {
 		node, stalled := n.nodeAt(addr)
 		switch {
 		case node == n.id:
-			return n.cloneError("node %s is already running at %s, so this process is a clone of it; to move the node, "+
-				"stop it there before you copy its data folder; to add a node, use a new data folder and new disks "+
-				"(runbook: clones)", n.id, addr)
+			return n.cloneError("node %s is already running at %s, so this process is a clone of it; to move the "+
+				"node, stop it there before you copy its data folder; to add a node, use a new data folder and new "+
+				"disks (runbook: clones)", n.id, addr)
 		case !stalled || !moved:
 			if moved && node == 0 {
 				n.suspects.add(addr, formerAddressWatch)

@@ -116,8 +116,8 @@ func (n *Node) yieldDisks(other *wire.NodeStatus, reported map[uint64]bool) {
 		if theirs == nil || d.Error != "" || other.Id == uint64(n.id) {
 			continue
 		}
-		// Released nodes open their disks only when they start.
-		order := cmp.Or(cmp.Compare(d.Opened, cmp.Or(theirs.Opened, other.Started)), cmp.Compare(uint64(n.id), other.Id))
+		opened := cmp.Or(theirs.Opened, other.Started) // released nodes open their disks only when they start
+		order := cmp.Or(cmp.Compare(d.Opened, opened), cmp.Compare(uint64(n.id), other.Id))
 		switch {
 		case order > 0:
 			n.blocks.Withdraw(eggs.DiskID(d.Id), copyError(other, theirs))
