@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
@@ -13,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 
@@ -29,8 +29,11 @@ type explained struct {
 	Full     bool            `json:"full_redundancy"`
 	Readable bool            `json:"readable"`
 	// How many disks, or failure domains, can fail without loss, whichever they are.
-	Disks   int `json:"survives_disks"`
-	Domains int `json:"survives_domains"`
+	Disks   int      `json:"survives_disks"`
+	Domains int      `json:"survives_domains"`
+	Classes []string `json:"classes"` // as status counts them
+
+	classes safety.Classes
 }
 
 type explainedSpan struct {
@@ -50,7 +53,7 @@ type explainedBlock struct {
 	Disk   string `json:"disk"`
 	Node   string `json:"node"`
 	Domain string `json:"domain"`
-	State  string `json:"state"` // good, draining, out of reach, retired, missing, wrong
+	State  string `json:"state"` // good, draining, out of reach, retired, damaged; with --check missing, wrong
 }
 
 func explainCommand(o *options) *cobra.Command {
@@ -63,7 +66,8 @@ or domains may be lost, whichever they are, before bytes are. A span that has mo
 a failure domain than it must, as the others stand now, or fewer blocks than its policy asks
 for, has less than full redundancy.
 
-With -r it says so of all files below PATH, a line each. With --check the disks
+With -r it says so of all files below PATH, a line each, and counts them in the classes of
+status, which also counts deleted files that snapshots keep. With --check the disks
 verify each block first. With --exit-code: 0 full redundancy, 1 less, 2 not readable.
 Otherwise: ` + exitCodes,
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -133,8 +137,9 @@ type explainer struct {
 	check     bool
 	leaving   map[eggs.DiskID]clusterfacts.Leaving
 	groups    map[uint32]*wire.PutReplicas
-	disks     map[uint64]*wire.RouteDisk
-	home      map[uint64]uint64 // disk → the node where it was last seen
+	topology  safety.Topology
+	domains   map[uint64]string // by disk
+	survives  bool              // the disks are in enough failure domains for the cluster to survive the loss of one
 	alive     map[uint64]bool
 	placement *repair.Placement
 	leaders   []uint64
@@ -146,18 +151,16 @@ func (e *explainer) load(ctx context.Context) error {
 		return err
 	}
 	e.leaving = clusterfacts.LeavingDisks(a.Facts)
-	e.groups, e.home = map[uint32]*wire.PutReplicas{}, map[uint64]uint64{}
+	e.groups = map[uint32]*wire.PutReplicas{}
 	for _, g := range a.Facts.GetGroups() {
 		e.groups[g.Group] = g
 	}
-	for _, d := range a.Facts.GetDisks() {
-		e.home[d.Id] = d.Node
-	}
 	r := e.c.Routes()
-	e.placement = repair.NewPlacement(r)
-	e.disks, e.alive, e.leaders = map[uint64]*wire.RouteDisk{}, map[uint64]bool{}, r.GetLeaders()
+	e.placement, e.topology = repair.NewPlacement(r), safety.NewTopology(a.Facts, r)
+	e.survives = len(a.Facts.MemberDisks()) >= safety.SurvivingDomains
+	e.domains, e.alive, e.leaders = map[uint64]string{}, map[uint64]bool{}, r.GetLeaders()
 	for _, d := range r.GetDisks() {
-		e.disks[d.Id] = d
+		e.domains[d.Id] = d.Domain
 	}
 	for _, n := range r.GetNodes() {
 		e.alive[n.Id] = n.Alive
@@ -209,7 +212,7 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 	g := uint32(shard.Group())
 	x := &explained{
 		pathField: fieldOf(p), ID: a.ID.String(), Size: a.Size, Shard: int(shard), Group: int(g),
-		Voters: []string{}, Spans: []explainedSpan{}, Full: true, Readable: true,
+		Voters: []string{}, Classes: []string{}, Spans: []explainedSpan{}, Full: true, Readable: true,
 	}
 	if int(g) < len(e.leaders) {
 		x.Leader = eggs.NodeID(e.leaders[g]).String()
@@ -226,7 +229,7 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 	x.Readable = most >= 0
 	x.Disks, x.Domains = 1<<30, max(most, 0)
 	if a.ID.Kind() != eggs.KindFile {
-		x.Disks = 0
+		x.Disks = x.Domains
 		return x, nil
 	}
 	for offset := int64(0); ; {
@@ -235,7 +238,11 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 			return nil, err
 		}
 		for _, s := range spans {
-			y := e.span(ctx, s)
+			y, classes, err := e.span(ctx, s)
+			if err != nil {
+				return nil, err
+			}
+			x.classes = x.classes.With(classes)
 			x.Full = x.Full && y.Good == len(y.Blocks) && !y.Crowded && y.Wanted == ""
 			x.Readable = x.Readable && y.Disks >= 0
 			x.Disks, x.Domains = min(x.Disks, max(y.Disks, 0)), min(x.Domains, max(y.Domains, 0))
@@ -245,95 +252,50 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 			break
 		}
 	}
+	if x.classes&safety.BelowPolicy != 0 || x.classes&safety.AtRiskCrowded != 0 && e.survives {
+		x.Full = false
+	}
+	for _, c := range safety.Shown {
+		if x.classes&c.Bit != 0 {
+			x.Classes = append(x.Classes, c.Name)
+		}
+	}
 	if len(x.Spans) == 0 { // its content is in the metadata
 		x.Disks = x.Domains
 	}
 	return x, nil
 }
 
-func (e *explainer) span(ctx context.Context, s *client.BlockSpan) explainedSpan {
-	y := explainedSpan{Offset: s.Offset, Size: s.Size, Parity: s.Parity.String(), Crowded: e.placement.Unbalanced(s)}
-	if s.Want != (eggs.Parity{}) {
-		y.Wanted = s.Want.String()
-	}
-	domains := map[string]int{}
-	for _, b := range s.Blocks {
-		x := explainedBlock{
-			Block: eggs.BlockID(b.Block).String(), Disk: eggs.DiskID(b.Disk).String(), State: "good",
-		}
-		d := e.disks[b.Disk]
-		node := e.home[b.Disk]
-		if d != nil {
-			node, x.Domain = d.Node, d.Domain
-		}
-		x.Node = eggs.NodeID(node).String()
-		switch why := e.leaving[eggs.DiskID(b.Disk)]; {
-		case why == clusterfacts.Retired:
-			x.State = "retired"
-		case d == nil || !e.alive[d.Node]:
-			x.State = "out of reach"
-		case why == clusterfacts.Draining:
-			x.State = "draining"
-		}
-		if e.check && (x.State == "good" || x.State == "draining") {
-			switch eggs.KindOf(e.c.CheckBlock(ctx, b)) {
-			case eggs.Other:
-			case eggs.NotExist:
-				x.State = "missing"
-			case eggs.Corrupt:
-				x.State = "wrong"
-			default:
-				x.State = "out of reach"
-			}
-		}
-		if x.State == "good" || x.State == "draining" {
-			y.Good++
-			domains[x.Domain]++
-		}
-		y.Blocks = append(y.Blocks, x)
-	}
-	y.Disks = y.Good - int(s.Parity.D)
-	y.Domains = survivesDomains(domains, y.Disks)
-	return y
-}
-
-// survivesDomains returns how many failure domains can fail, whichever they are, if as many blocks as spare can be
-// missing.
-func survivesDomains(blocks map[string]int, spare int) int {
-	var counts []int
-	for _, n := range blocks {
-		counts = append(counts, n)
-	}
-	slices.Sort(counts)
-	slices.Reverse(counts)
-	for i, n := range counts {
-		if spare -= n; spare < 0 {
-			return i
-		}
-	}
-	return len(counts)
-}
-
 func (x *explained) verdict() string {
+	text := "full redundancy"
 	switch {
+	case x.classes&safety.Lost != 0:
+		return "NOT READABLE: lost, too few blocks are left"
 	case !x.Readable:
 		return "NOT READABLE now"
-	case x.Full:
-		return fmt.Sprintf("full redundancy: survives the loss of any %d disks, or of any %d failure domains",
-			x.Disks, x.Domains)
+	case !x.Full && x.classes&(safety.BelowPolicy|safety.Degraded) == safety.BelowPolicy:
+		text = "DEGRADED, below policy"
+	case !x.Full:
+		text = "DEGRADED"
+	case len(x.Spans) == 0:
+		return fmt.Sprintf("stored in the metadata, which has %s and survives the loss of %s",
+			count(len(x.Voters), "replica"), count(x.Domains, "node"))
+	case x.Disks == 0:
+		return "no redundancy: its policy has no parity"
 	}
-	return fmt.Sprintf("DEGRADED: survives the loss of any %d disks, or of any %d failure domains",
-		x.Disks, x.Domains)
+	return fmt.Sprintf("%s: survives the loss of any %d disks, or of any %d failure domains", text, x.Disks, x.Domains)
 }
 
 func printExplainedLines(all []*explained) error {
-	full := 0
+	full, sum := 0, &wire.Safety{}
 	for _, x := range all {
+		safety.Count(sum, x.classes, 1, uint64(x.Size))
 		if x.Full {
 			full++
 		}
 		fmt.Fprintf(stdout, "%s: %s\n", shown(x.Path), x.verdict())
 	}
+	fmt.Fprintln(stdout, classCounts(sum))
 	fmt.Fprintf(stdout, "%d files, %d of them with full redundancy\n", len(all), full)
 	return nil
 }

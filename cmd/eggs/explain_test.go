@@ -1,6 +1,57 @@
 package main
 
-import "testing"
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/wire"
+)
+
+// TestExplainAgreesWithShards: what --check finds reaches the shard, and from then on explain and the shard's counts
+// both say that the file is lost. Without --check it once said "full redundancy".
+func TestExplainAgreesWithShards(t *testing.T) {
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
+	ctx := t.Context()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	f, err := c.Create(ctx, eggs.Root, "f", client.CreateOptions{})
+	check(err)
+	_, err = f.Write(make([]byte, 60_000))
+	check(err)
+	_, err = f.Close(ctx)
+	check(err)
+	for _, d := range w.Disks()[:3] {
+		d.Lose()
+	}
+	_, err = explain(ctx, c, "/f", false, true)
+	check(err)
+	m := repair.NewMigrator(repair.MigratorConfig{
+		Client: c, Bad: func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(eggs.Root.Shard()).TakeBad() },
+	})
+	if _, err := m.Once(ctx, nil); err == nil {
+		t.Fatal("a lost span was repaired")
+	}
+	all, err := explain(ctx, c, "/f", false, false)
+	check(err)
+	counts := w.Shard(eggs.Root.Shard()).CountSafety(nil).Safety
+	if x := all[0]; x.Readable || !slices.Equal(x.Classes, []string{"lost", "at_risk"}) || counts.Lost.GetFiles() != 1 {
+		t.Errorf("explain says %v, the shard %v", x.Classes, counts)
+	}
+	all, err = explain(ctx, c, "/", false, false)
+	check(err)
+	if text := all[0].verdict(); strings.Contains(text, "disks") {
+		t.Errorf("of a directory: %s", text)
+	}
+}
 
 // TestSurvivesDomains: what explain promises holds whichever domains are lost, so the
 // fullest ones count first.

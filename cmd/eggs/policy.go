@@ -82,7 +82,11 @@ what is there removes nothing.
 					o.say("%s", text)
 				}
 				policies.Quota = limit.over(dir.Policies.GetQuota())
-				return c.SetPolicy(ctx, dir.ID, policies, clear)
+				err := c.SetPolicy(ctx, dir.ID, policies, clear)
+				if err == nil && policies.Span != nil && dir.Usage.Files > 0 {
+					o.say("note: existing files keep their layout; 'eggs rewrite' applies the policy to them")
+				}
+				return err
 			})(cmd, a)
 		},
 	}

@@ -9,6 +9,10 @@ const Version = 7
 // cluster of six disks.
 const FullParity = 2
 
+// SurvivingDomains is the number of failure domains from which a cluster keeps a majority without one of them. In a
+// smaller cluster, files at risk are not a problem that can be solved.
+const SurvivingDomains = 3
+
 // State says whether a block can be read.
 type State uint8
 
