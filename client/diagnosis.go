@@ -45,6 +45,7 @@ func (e *diagnosis) run() {
 		e.narrowSpans()
 	}
 	e.nodeProblems()
+	e.fileSafety()
 	slices.SortStableFunc(e.Problems, func(a, b *wire.Problem) int {
 		switch {
 		case a.Unavailable == b.Unavailable:

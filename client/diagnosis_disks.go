@@ -160,24 +160,14 @@ func (e *diagnosis) diskSpace() {
 // spans is how files are written: as the root's policy says, or else by default for the disks that belong to the
 // cluster, whether they are served or not.
 func (e *diagnosis) spans() eggs.SpanPolicy {
-	domains, disks := map[string]bool{}, 0
-	for _, d := range e.facts.Disks {
-		if n := e.node(d.Node); !d.Retired && !n.GetLost() && !n.GetRemoved() {
-			disks++
-			domain := n.GetDomain()
-			if domain == "" {
-				domain = shortID(d.Node)
-			}
-			domains[domain] = true
-		}
-	}
+	disks := e.facts.MemberDisks()
 	switch {
-	case disks == 0:
+	case len(disks) == 0:
 		return nil
 	case len(e.rootSpans) > 0:
 		return e.rootSpans
 	}
-	return eggs.DefaultPolicies(len(domains), disks).Span
+	return eggs.DefaultSpans(disks)
 }
 
 // enoughWithout reports whether the disks that are served and open for writing are enough for the widest spans.

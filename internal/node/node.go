@@ -21,6 +21,7 @@ import (
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/raftgroup"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/safety"
 	"eggsfs/internal/usage"
 	"eggsfs/internal/web"
 	"eggsfs/raftshard"
@@ -68,6 +69,7 @@ type Node struct {
 	hosting     chan struct{} // holds a token while replicas come or go
 	web         *web.Server
 	migrator    *repair.Migrator
+	safety      *safety.Monitor
 	scrubber    atomic.Pointer[repair.Scrubber]
 	usage       atomic.Pointer[usage.Reporter]
 	requests    requests
@@ -152,6 +154,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.reportUsage)
 	n.background(n.migrator.Run)
 	n.background(n.upgradeParity)
+	n.background(n.safety.Run)
 	n.background(n.scrub)
 	n.background(n.retire)
 	n.background(n.watchReady)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -23,13 +24,14 @@ type router struct {
 	n       *Node
 	chooser Chooser
 
-	mu      sync.Mutex
-	routes  *wire.Routes
-	without []byte // what routes are without the free space of disks
-	told    time.Time
-	stale   bool // those who wait for changes have older routes
-	changed chan struct{}
-	facts   *wire.Facts // the last ones asked for, where this node has no replica of the CDC
+	mu       sync.Mutex
+	routes   *wire.Routes
+	without  []byte // what routes are without the free space of disks
+	told     time.Time
+	stale    bool // those who wait for changes have older routes
+	changed  chan struct{}
+	facts    *wire.Facts // the last ones asked for, where this node has no replica of the CDC
+	topology atomic.Pointer[topologyOf]
 }
 
 func newRouter(n *Node) *router {
@@ -144,7 +146,7 @@ func (r *router) build(view *gossip.View, facts *wire.Facts) *wire.Routes {
 	for _, d := range facts.GetDisks() {
 		closed[d.Id] = closed[d.Id] || d.NoWrite
 	}
-	p.MemberDisks, p.MemberDomains = memberDisks(facts)
+	p.SetDefaults(facts.MemberDisks())
 	for _, nv := range view.Nodes {
 		if gone[uint64(nv.ID)] {
 			continue
@@ -164,17 +166,4 @@ func (r *router) build(view *gossip.View, facts *wire.Facts) *wire.Routes {
 		p.Leaders = append(p.Leaders, uint64(l))
 	}
 	return p
-}
-
-// memberDisks counts the disks that belong to the cluster, and their failure domains. Disks that no node serves at the
-// moment count too, as they do not change how a span should be cut.
-func memberDisks(facts *wire.Facts) (disks, domains uint32) {
-	in := map[string]bool{}
-	for _, d := range facts.GetDisks() {
-		if n := factOfNode(facts, eggs.NodeID(d.Node)); !d.Retired && !n.GetRemoved() {
-			disks++
-			in[domainOf(facts, d.Node)] = true
-		}
-	}
-	return disks, uint32(len(in))
 }

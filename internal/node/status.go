@@ -52,6 +52,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 			st.NarrowSpans += shard.Narrow()
 		}
 	}
+	st.Safety = n.fileSafety()
 	for _, g := range n.host.Groups() {
 		st.Groups = append(st.Groups, g.Status())
 	}

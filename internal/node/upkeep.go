@@ -6,6 +6,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/safety"
 	"eggsfs/internal/usage"
 	"eggsfs/wire"
 )
@@ -41,11 +42,12 @@ func (n *Node) reportUsage(ctx context.Context) {
 	u.Run(ctx)
 }
 
-// openMigrator makes the migrator, which repairs blocks.
+// openMigrator makes the migrator, which repairs blocks, and the monitor that counts unsafe files.
 func (n *Node) openMigrator() error {
+	n.safety = safety.NewMonitor(ledShards{n}, n.log)
 	n.migrator = repair.NewMigrator(repair.MigratorConfig{
 		Client: n.client, Rate: n.cfg.RepairRate, Logger: n.log, Event: n.events.add,
-		Leads: n.leads, Facts: n.router.Facts,
+		Leads: n.leads, Facts: n.router.Facts, Risks: n.risks,
 		Bad: func(s eggs.ShardID) []*wire.BadBlock {
 			if shard := n.shards[s].Load(); shard != nil {
 				return shard.TakeBad()

@@ -1,0 +1,70 @@
+package client
+
+import (
+	"fmt"
+
+	"github.com/dustin/go-humanize"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/wire"
+)
+
+// fileSafety sums the nodes' counts of unsafe files, and reports them.
+func (e *diagnosis) fileSafety() {
+	e.Safety, e.Notes = nil, e.layoutNotes()
+	if e.facts.Protocol < safety.Version {
+		return
+	}
+	s := &wire.Safety{}
+	for _, n := range e.Nodes {
+		safety.Add(s, n.Safety)
+	}
+	e.Safety = s
+	const list = "'eggs explain -r /' lists them"
+	e.files(s.Lost, true, "if a disk that had their blocks still exists, serve it again; otherwise replace or delete "+
+		"them, and their snapshots; "+list, "lost: too few blocks are left")
+	e.files(s.Unavailable, true, "bring back the nodes and disks that are missing; "+list,
+		"unavailable: too few blocks are reachable")
+	e.files(s.Degraded, false, "they can be read; the nodes rebuild damaged blocks and those of retired disks",
+		"degraded: blocks are damaged or on missing disks")
+	e.files(s.Provisional, false, "the nodes add parity to them",
+		"below the default policy, which has more parity since disks were added")
+	if len(e.facts.MemberDisks()) >= safety.SurvivingDomains {
+		e.files(s.Crowded, false, "the nodes move blocks if other nodes have disks with free space; otherwise add "+
+			"disks to those, or run 'eggs rewrite' with a policy that fits (the default does)",
+			"at risk: the loss of one node would make them unreadable")
+	}
+	if s.Reported > 0 {
+		e.problem(false, "the nodes verify them, and repair those that are", "%s reported as damaged",
+			count(int(s.Reported), "block"))
+	}
+	// A shard without a leader, or with one that does not answer, is reported as such.
+	if uncounted := eggs.Shards - int(s.Shards); s.Incomplete > 0 || uncounted > 0 && len(e.Problems) == 0 {
+		e.problem(false, "the nodes are counting; until then the numbers may be too low",
+			"the files of %s are not counted yet", count(int(s.Incomplete)+max(uncounted, 0), "shard"))
+	}
+}
+
+// files reports a class of files, if it has any.
+func (e *diagnosis) files(t *wire.Tally, unavailable bool, doing, state string) {
+	if t.GetFiles() > 0 {
+		e.problem(unavailable, doing, "%s (%s) %s", count(int(t.Files), "file"), humanize.IBytes(t.Bytes), state)
+	}
+}
+
+// layoutNotes says what the cluster can't survive by its size. That is no problem: nothing is missing.
+func (e *diagnosis) layoutNotes() (notes []string) {
+	voters := safety.SurvivingDomains
+	for _, g := range e.facts.Groups {
+		voters = min(voters, len(g.Voters))
+	}
+	if voters < safety.SurvivingDomains {
+		notes = append(notes, fmt.Sprintf("the metadata has %s: without one node no file can be read; "+
+			"surviving that takes three nodes", count(voters, "replica")))
+	}
+	if len(e.facts.MemberDisks()) == 1 {
+		notes = append(notes, "all disks are in one failure domain: no layout survives its loss")
+	}
+	return notes
+}

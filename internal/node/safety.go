@@ -1,0 +1,65 @@
+package node
+
+import (
+	"context"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/wire"
+)
+
+// topologyOf is a topology with what it was made from.
+type topologyOf struct {
+	routes *wire.Routes
+	facts  uint64 // version
+	safety.Topology
+}
+
+// Topology returns the disks as this node sees them now. It is cheap while routes and facts stay the same.
+func (r *router) Topology() safety.Topology {
+	routes, facts := r.Routes(), r.Facts()
+	t := r.topology.Load()
+	if t == nil || t.routes != routes || t.facts != facts.Version {
+		t = &topologyOf{routes, facts.Version, safety.NewTopology(facts, routes)}
+		r.topology.Store(t)
+	}
+	return t.Topology
+}
+
+// ledShards implements safety.Shards.
+type ledShards struct{ n *Node }
+
+func (s ledShards) Topology() safety.Topology { return s.n.router.Topology() }
+
+func (s ledShards) CountSafety(id eggs.ShardID, q *wire.CountSafety) *wire.SafetyPage {
+	shard := s.n.shards[id].Load()
+	if shard == nil || !s.n.leads(id) || s.n.writes() < safety.Version {
+		return nil
+	}
+	return shard.CountSafety(q)
+}
+
+func (s ledShards) AssessSpans(ctx context.Context, id eggs.ShardID) error {
+	_, err := s.n.client.Shard(ctx, id, &wire.Verb{Verb: &wire.Verb_AssessSpans{AssessSpans: &wire.AssessSpans{}}})
+	return err
+}
+
+// risks returns the risks that the files of a shard have, as far as this node's replica knows.
+func (n *Node) risks(id eggs.ShardID) safety.Risks {
+	if shard := n.shards[id].Load(); shard != nil {
+		return shard.Risks()
+	}
+	return 0
+}
+
+// fileSafety counts the unsafe files of the shards that this node leads. It returns nil below protocol 7.
+func (n *Node) fileSafety() *wire.Safety {
+	if n.writes() < safety.Version {
+		return nil
+	}
+	// A report moves from a shard to the migrator and then into the shard's index, possibly while the shards are read.
+	before := n.migrator.Unverified()
+	s := n.safety.Report()
+	s.Reported += max(before, n.migrator.Unverified())
+	return s
+}
