@@ -28,6 +28,7 @@ const (
 type Server struct {
 	c     *Cluster
 	index int // from 1
+	disks int
 	host  *memnet.Host
 	data  string
 	clock string // the file with the offset of its clock
@@ -54,7 +55,7 @@ func NewCluster(n int, seed uint64, dir, out string, say func(format string, a .
 	c := &Cluster{Net: memnet.New(seed), dir: dir, say: say}
 	for i := 1; i <= n; i++ {
 		s := &Server{
-			c: c, index: i, host: c.Net.Host(fmt.Sprintf("10.0.0.%d", i)),
+			c: c, index: i, disks: disksEach, host: c.Net.Host(fmt.Sprintf("10.0.0.%d", i)),
 			data: filepath.Join(dir, fmt.Sprint("node", i)), clock: filepath.Join(dir, fmt.Sprint("clock", i)),
 		}
 		var err error
@@ -86,7 +87,7 @@ func (s *Server) Skip(by time.Duration) error {
 func (s *Server) Start() error {
 	cfg := node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
-		BlockServices: disksEach, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host,
+		BlockServices: s.disks, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host,
 		TestClockFile: s.clock, UnsafeTestKnobs: true,
 		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
