@@ -66,6 +66,10 @@ var (
 	DataFree   = ofNode.gauge("node_data_free_bytes", "room for log and state, in the data folder")
 	DataShort  = ofNode.gauge("node_data_short",
 		"1 when that is too little, as the cluster's status says, too")
+	BackupAge = ofNode.gauge("backup_age_seconds",
+		"age of the newest automatic backup in this node's backup folder; absent while there is none")
+	BackupFailing = ofNode.gauge("backup_failing",
+		"1 when this node's automatic backup has failed or is overdue; absent without --backup-dir")
 	NodesDown = ofNode.gauge("nodes_down", "members of the cluster that this node does not reach")
 	NodesLost = ofNode.gauge("nodes_lost", "nodes that were declared lost and whose replicas are not replaced yet")
 	Health    = ofNode.gauge("cluster_health",

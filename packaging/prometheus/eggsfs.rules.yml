@@ -169,6 +169,16 @@ groups:
         annotations:
           summary: "Files are degraded, below their policy, or would not survive the loss of a node: {{ $value }}."
           runbook_url: docs/runbook/files-unsafe.md
+      - alert: EggsBackupFailing
+        expr: |-
+          eggsfs_backup_failing > 0
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsNoMajority"}
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Automatic backups of {{ $labels.instance }} fail or are overdue."
+          runbook_url: docs/runbook/backup-failing.md
       - alert: EggsBadBlocks
         expr: |-
           (sum by (job) (increase(eggsfs_upkeep_scrub_bad_blocks_total[6h])) > 0

@@ -117,6 +117,11 @@ func redundancyAlerts() []Alert {
 			"files-unsafe",
 		},
 		{
+			"EggsBackupFailing", "warning", "15m",
+			fmt.Sprintf("%s > 0", metrics.BackupFailing) + unlessFiring(`alertname="EggsNoMajority"`),
+			"Automatic backups of {{ $labels.instance }} fail or are overdue.", "backup-failing",
+		},
+		{
 			"EggsBadBlocks", "warning", "15m",
 			fmt.Sprintf("(%[1]s(increase(%[2]s[6h])) > 0\nor %[1]s(increase(%[3]s[6h]) unless %[4]s > 0) > 0)", sum,
 				metrics.ScrubBadBlocks, metrics.DiskBadReads, metrics.DiskFailed) +

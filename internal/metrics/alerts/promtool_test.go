@@ -164,6 +164,7 @@ func lastingStories() []story {
 		{"files stay degraded", node("1", at(metrics.UnsafeFiles, "a", "degraded"), one), fire("EggsFilesUnsafe")},
 		{"a node holds too many blocks", node("1", at(metrics.UnsafeFiles, "a", "at_risk"), one), fire("EggsFilesUnsafe")},
 		{"a single node holds all blocks", node("0", at(metrics.UnsafeFiles, "a", "at_risk"), one), nil},
+		{"backups fail", node("1", at(metrics.BackupFailing, "a"), one), fire("EggsBackupFailing")},
 		{"degraded for another reason", node("1"), fire("EggsDegraded")},
 		{"unavailable for another reason", node("2"), fire("EggsUnavailable")},
 	}
