@@ -23,7 +23,7 @@ func drainBlocked(ctx context.Context, c *client.Client, disks ...eggs.DiskID) s
 	if err != nil || why == "" {
 		return ""
 	}
-	return why + "; or make the files fit the disks that stay, with 'eggs policy set / span=" +
+	return why + "; or reduce the files' redundancy to fit, with 'eggs policy set / span=" +
 		policyWithout(c.Routes(), disks) + "' and 'eggs rewrite /'; or take the drain back with --undo"
 }
 

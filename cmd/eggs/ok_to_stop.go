@@ -109,6 +109,7 @@ func checkStop(ctx context.Context, c *client.Client, m *members, nodes []uint64
 	r := &stopReport{}
 	verdict, detail := m.majoritiesWithout(nodes)
 	r.add("metadata", verdict, detail)
+	majority := verdict != stopRefused
 	if m.status.NoMajority() { // the shards would be waited for
 		r.add("files", stopUnknown, "not counted, because some groups have no majority")
 		return r, nil
@@ -123,6 +124,10 @@ func checkStop(ctx context.Context, c *client.Client, m *members, nodes []uint64
 		r.Unreadable, r.Degraded = &cost.Unreadable, &cost.Degraded
 		verdict, detail = judgeFiles(cost)
 		r.add("files", verdict, detail)
+	}
+	if !majority {
+		r.add("writes", stopRefused, "would fail without a majority")
+		return r, nil
 	}
 	policy, err := c.Policies(ctx, eggs.Root)
 	if err != nil {

@@ -189,14 +189,63 @@ func TestRewriteNarrow(t *testing.T) {
 	wantParity(t, c, "2+2", id)
 }
 
-// oneDisk routes as the cluster did when it had one disk.
-type oneDisk struct{ *memcluster.World }
+// TestRewriteDamaged: a damaged block is rebuilt by the rewrite, and its mark ends with it.
+func TestRewriteDamaged(t *testing.T) {
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
+	id, data := putBytes(t, c, "f", 60_000)
+	spans, _, err := c.BlockSpans(bg, id, 0)
+	must(t, err)
+	w.Disk(eggs.DiskID(spans[0].Blocks[0].Disk)).Lose()
+	_, err = c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
+		MarkDamaged: &wire.MarkDamaged{File: uint64(id), Damaged: spans[0].BlockIDs()[:1]},
+	}})
+	must(t, err)
+	setParity(t, c, eggs.Root, 2, 1)
+	for _, want := range []uint64{1, 0} {
+		count, _, err := c.CountSafety(bg, nil, nil)
+		if must(t, err); count.GetDegraded().GetFiles() != want {
+			t.Errorf("%v; want %d degraded files", count, want)
+		}
+		rewrite(t, repair.RewriteConfig{Client: c}, "/")
+	}
+	reads(t, c, id, data)
+}
 
-func (o oneDisk) Routes() *wire.Routes {
+// earlyClient returns a client whose default policy is that of a cluster with so many disks.
+func earlyClient(t *testing.T, w *memcluster.World, disks uint32) *client.Client {
+	t.Helper()
+	c, err := client.New(client.Options{Router: fewDisks{w, disks}, Key: w.Key, Network: w.Network})
+	must(t, err)
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// TestProvisionalKeepsSpread: 1+1 on two nodes survives the loss of one, and 4+2 on them does not. Only an operator
+// makes that trade.
+func TestProvisionalKeepsSpread(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{Nodes: 2, Disks: 3})
+	c := w.Client()
+	id := memcluster.Put(t, earlyClient(t, w, 2), eggs.Root, "f", 20_000)
+	setParity(t, c, eggs.Root, 4, 2)
+	if stats, _ := rewrite(t, repair.RewriteConfig{Client: c, Provisional: true}, "/"); stats.Relabeled != 1 {
+		t.Errorf("%+v", stats)
+	}
+	wantParity(t, c, "1+1", id)
+	rewrite(t, repair.RewriteConfig{Client: c}, "/")
+	wantParity(t, c, "4+2", id)
+}
+
+// fewDisks routes as the cluster did when it had fewer disks.
+type fewDisks struct {
+	*memcluster.World
+	disks uint32
+}
+
+func (o fewDisks) Routes() *wire.Routes {
 	r := o.World.Routes()
 	return &wire.Routes{
 		Cluster: r.Cluster, Version: r.Version, Nodes: r.Nodes, Leaders: r.Leaders, Terms: r.Terms, Disks: r.Disks,
-		MemberDisks: 1, MemberDomains: 1,
+		MemberDisks: o.disks, MemberDomains: 1,
 	}
 }
 
@@ -205,9 +254,7 @@ func (o oneDisk) Routes() *wire.Routes {
 func TestUpgradeParity(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
-	early, err := client.New(client.Options{Router: oneDisk{w}, Key: w.Key, Network: w.Network})
-	must(t, err)
-	defer early.Close()
+	early := earlyClient(t, w, 1)
 	dirs, files := map[string]eggs.InodeID{}, map[string]eggs.InodeID{}
 	for _, name := range []string{"default", "removed", "scratch", "archive", "deliberate"} {
 		dirs[name] = memcluster.Mkdir(t, c, eggs.Root, name)
