@@ -36,7 +36,6 @@ type lossReport struct {
 	Lost       repair.Tally `json:"lost"`
 	Unreadable repair.Tally `json:"unreadable"` // includes Lost
 	Degraded   repair.Tally `json:"degraded"`
-	Complete   bool         `json:"complete"` // false: the numbers may be too low
 }
 
 // confirm prints what the loss of disks costs. Unless the operator accepts data loss, it fails if files depend on them.
@@ -47,9 +46,6 @@ func (l *lossFlags) confirm(
 	cost, err := repair.OutageCost{}, error(plainError{"some groups have no majority", eggs.Unavailable})
 	if !m.status.NoMajority() {
 		cost, err = m.costOf(ctx, c, repair.Outage{Gone: disks})
-	}
-	if err == nil && cost.Incomplete && cost.Unreadable.Files == 0 {
-		err = plainError{"the shards are still counting", eggs.Unavailable}
 	}
 	switch {
 	case err != nil && l.accept:
@@ -74,7 +70,7 @@ func (l *lossFlags) confirm(
 
 func printLoss(o *options, cost repair.OutageCost) error {
 	if o.json() {
-		return printJSON(lossReport{cost.Lost, cost.Unreadable, cost.Degraded, !cost.Incomplete})
+		return printJSON(lossReport{cost.Lost, cost.Unreadable, cost.Degraded})
 	}
 	o.say("would be lost: %s", filesText(cost.Lost))
 	if cost.Unreadable.Files > cost.Lost.Files {

@@ -25,8 +25,8 @@ given the nodes, disks and blocks that are missing already:
   files can still be written under the root's policy, if need be in fewer blocks.
 
 It changes and reserves nothing, so ask again before each node of a rolling restart. Until all
-nodes are upgraded to protocol 7 it reads the spans of every file on these nodes, which takes
-longer.
+nodes are upgraded to protocol 7 and have counted their files, it reads the spans of every
+file on these nodes, which takes longer.
 
 Exit codes: 0 ok to stop, 1 not ok, 2 usage, 3 no such node, 4 it can't tell, 5 permission.`,
 		Example: "  until eggs node ok-to-stop 10.0.0.2:3447; do sleep 10; done",
@@ -195,8 +195,6 @@ func judgeFiles(cost repair.OutageCost) (verdict, detail string) {
 	switch {
 	case cost.Unreadable.Files > 0:
 		return stopRefused, filesText(cost.Unreadable) + " would be unreadable" + examplesText(cost.Examples)
-	case cost.Incomplete:
-		return stopUnknown, "the shards are still counting"
 	case cost.Unverified > 0:
 		return stopUnknown, fmt.Sprintf("%d blocks were reported as bad, and are not verified yet", cost.Unverified)
 	}

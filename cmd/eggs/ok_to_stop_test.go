@@ -96,9 +96,8 @@ func TestJudgeFiles(t *testing.T) {
 		want string
 	}{
 		{repair.OutageCost{Degraded: one}, stopOK},
-		{repair.OutageCost{Incomplete: true}, stopUnknown},
 		{repair.OutageCost{Unverified: 1}, stopUnknown},
-		{repair.OutageCost{Unreadable: one, Incomplete: true}, stopRefused},
+		{repair.OutageCost{Unreadable: one, Unverified: 1}, stopRefused},
 	} {
 		r := &stopReport{}
 		got, detail := judgeFiles(x.cost)

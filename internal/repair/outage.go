@@ -22,10 +22,8 @@ type OutageCost struct {
 	Lost       Tally // files that could never be read again
 	Unreadable Tally // files that could not be read, including Lost
 	Degraded   Tally // other files that would lack blocks, and lack none now
-	// Examples are some files that would be unreadable, or are already.
+	// Examples are some files that would be unreadable.
 	Examples []eggs.InodeID
-	// Incomplete says that shards are still counting, so the numbers may be too low.
-	Incomplete bool
 	// Unverified is the number of blocks that were reported as bad, and count as good until they are checked.
 	Unverified uint64
 }
@@ -46,12 +44,27 @@ type Outage struct {
 // counts as readable in the present one, so the result is what depends on the further disks. protocol is the
 // cluster's. It fails unless every shard answers.
 func CostOf(ctx context.Context, c *client.Client, protocol uint32, present, further Outage) (OutageCost, error) {
-	count := func(o Outage) (*wire.Safety, []eggs.InodeID, error) {
-		if protocol < safety.Version {
-			return countByListing(ctx, c, o)
+	var reported uint64
+	if protocol >= safety.Version {
+		complete := true
+		cost, err := compare(present, further, func(o Outage) (*wire.Safety, []eggs.InodeID, error) {
+			count, unreadable, err := c.CountSafety(ctx, o.Down, o.Gone)
+			complete, reported = complete && count.GetIncomplete() == 0, max(reported, count.GetReported())
+			return count, unreadable, err
+		})
+		if cost.Unverified = reported; complete || err != nil {
+			return cost, err
 		}
-		return c.CountSafety(ctx, o.Down, o.Gone)
 	}
+	cost, err := compare(present, further, func(o Outage) (*wire.Safety, []eggs.InodeID, error) {
+		return countByListing(ctx, c, o)
+	})
+	cost.Unverified = reported
+	return cost, err
+}
+
+// compare counts the files with and without the further outage, and returns the difference.
+func compare(present, further Outage, count func(Outage) (*wire.Safety, []eggs.InodeID, error)) (OutageCost, error) {
 	disks := slices.Concat(further.Down, further.Gone)
 	without := func(all []eggs.DiskID) []eggs.DiskID {
 		return slices.DeleteFunc(slices.Clone(all), func(d eggs.DiskID) bool { return slices.Contains(disks, d) })
@@ -73,8 +86,6 @@ func CostOf(ctx context.Context, c *client.Client, protocol uint32, present, fur
 		Unreadable: increase(sum(before.Lost, before.Unavailable), sum(after.Lost, after.Unavailable)),
 		Degraded:   increase(sum(before.Degraded), sum(after.Degraded)),
 		Examples:   examples[:min(len(examples), maxExamples)],
-		Incomplete: before.Incomplete+after.Incomplete > 0,
-		Unverified: after.Reported,
 	}, nil
 }
 
@@ -89,8 +100,8 @@ func increase(from, to Tally) Tally {
 	return Tally{to.Files - min(from.Files, to.Files), to.Bytes - min(from.Bytes, to.Bytes)}
 }
 
-// countByListing is Client.CountSafety for clusters below protocol 7, which know of no damaged blocks. It reads the
-// spans of every file that has a block on one of the disks, and counts the lost, unavailable and degraded ones.
+// countByListing replaces Client.CountSafety below protocol 7, and while shards are still building their counts. It
+// reads the spans of every file that has a block on one of the disks, and counts the lost, unavailable and degraded.
 func countByListing(ctx context.Context, c client.Operator, o Outage) (*wire.Safety, []eggs.InodeID, error) {
 	total := &wire.Safety{Lost: &wire.Tally{}, Unavailable: &wire.Tally{}, Degraded: &wire.Tally{}}
 	var mu sync.Mutex
@@ -155,10 +166,10 @@ func classify(ctx context.Context, c client.Operator, id eggs.InodeID, o Outage,
 		}
 		for _, s := range spans {
 			size = uint64(s.Offset + s.Size)
-			switch gone := blocksOn(s, o.Gone); {
+			switch down, gone := o.missing(s); {
 			case gone > int(s.Parity.P):
 				class = total.Lost
-			case gone+blocksOn(s, o.Down) > int(s.Parity.P) && class != total.Lost:
+			case gone+down > int(s.Parity.P) && class != total.Lost:
 				class = total.Unavailable
 			}
 		}
@@ -168,11 +179,15 @@ func classify(ctx context.Context, c client.Operator, id eggs.InodeID, o Outage,
 	}
 }
 
-func blocksOn(s *client.BlockSpan, disks []eggs.DiskID) (n int) {
+// missing counts the blocks of a span that can't be read for now, and for good.
+func (o Outage) missing(s *client.BlockSpan) (down, gone int) {
 	for _, b := range s.Blocks {
-		if slices.Contains(disks, eggs.DiskID(b.Disk)) {
-			n++
+		switch disk := eggs.DiskID(b.Disk); {
+		case slices.Contains(o.Gone, disk) || slices.Contains(s.Damaged, b.Block):
+			gone++
+		case slices.Contains(o.Down, disk):
+			down++
 		}
 	}
-	return n
+	return down, gone
 }

@@ -38,9 +38,18 @@ func TestCostOf(t *testing.T) {
 		for _, protocol := range []uint32{6, wire.MaxVersion} {
 			got, err := repair.CostOf(bg, c, protocol, x.present, x.further)
 			if err != nil || got.Lost != x.lost || got.Unreadable != x.unreadable || got.Degraded != x.degraded ||
-				got.Incomplete || slices.Contains(got.Examples, id) != (x.unreadable == one) {
+				slices.Contains(got.Examples, id) != (x.unreadable == one) {
 				t.Errorf("%s, protocol %d: %+v, %v", x.name, protocol, got, err)
 			}
+		}
+	}
+	_, err = c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
+		MarkDamaged: &wire.MarkDamaged{File: uint64(id), Damaged: spans[0].BlockIDs()[:1]},
+	}})
+	must(t, err)
+	for _, protocol := range []uint32{6, wire.MaxVersion} {
+		if got, err := repair.CostOf(bg, c, protocol, outage{}, outage{Gone: d[1:3]}); err != nil || got.Lost != one {
+			t.Errorf("a third block is damaged, protocol %d: %+v, %v", protocol, got, err)
 		}
 	}
 }
