@@ -120,6 +120,9 @@ func (a *applier) putNode(op *wire.PutNode) *wire.Error {
 	if want.Domain != "" {
 		have.Domain = want.Domain
 	}
+	if want.Host != "" && a.version >= hostVersion {
+		have.Host = want.Host
+	}
 	if want.Roles != 0 {
 		have.Roles = want.Roles
 	}

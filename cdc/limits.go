@@ -38,6 +38,8 @@ const (
 	maxKeys = 1000
 	// keysVersion is the first version of entries that may list a key.
 	keysVersion = 4
+	// hostVersion is the first version of entries that record the host name of a node.
+	hostVersion = 7
 	// signerVersion is the first version of entries that record which cluster key signed a listed key.
 	signerVersion = 7
 	// maxAbove directories are visited on the way from a directory's future parent to the root. Each takes some

@@ -133,7 +133,7 @@ func validateFact(r *wire.CdcRequest) *wire.Error {
 	case *wire.CdcRequest_PutNode:
 		n := op.PutNode.GetNode()
 		if n.GetId() == 0 || op.PutNode.Mask > 7 || len(n.GetAddress()) > maxFactText ||
-			len(n.GetDomain()) > maxFactText {
+			len(n.GetDomain()) > maxFactText || len(n.GetHost()) > maxFactText {
 			return bad("a node needs an id, a mask of bits 1, 2 and 4, and short texts")
 		}
 	case *wire.CdcRequest_RemoveNode:

@@ -27,6 +27,9 @@ type Config struct {
 	// nobody can notice: this client holds its directory alone. Client.Sync and Close wait for what is left. It
 	// implies Lease.
 	WriteBehind bool
+
+	// MountPoint is where the program has mounted the file system, if it has. It is shown in the list of clients.
+	MountPoint string
 }
 
 // Attr is what stat shows. For directories Size is 0 and Owner the parent.

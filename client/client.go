@@ -64,6 +64,8 @@ type Options struct {
 	// Dial connects and speaks TLS with that ALPN, or plain TCP when alpn is empty. Default: Network and Key. Tests
 	// bring their own.
 	Dial func(ctx context.Context, addr, alpn string) (net.Conn, error)
+
+	process *wire.Process // set by Open
 }
 
 // Client is the library's one type. It implements Operator, and is safe for concurrent use.
@@ -124,6 +126,7 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	c, err := New(Options{
 		Router: w, Key: file.key, Logger: cfg.Logger, Timeout: cfg.Timeout, BlockTLS: cfg.BlockTLS,
 		Network: cfg.Network, Dial: file.dial, Lease: cfg.Lease, WriteBehind: cfg.WriteBehind,
+		Software: eggs.BuildVersion, process: thisProcess(cfg.MountPoint),
 	})
 	if err != nil {
 		return nil, err

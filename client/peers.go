@@ -197,7 +197,7 @@ func (c *Client) dial(ctx context.Context, addr string, want eggs.NodeID, ping t
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			return c.o.Dial(ctx, addr, wire.ALPNRPC)
 		},
-		Hello:       wire.NewHello(cluster, c.o.Self, c.o.Software),
+		Hello:       c.hello(cluster),
 		WantNode:    want,
 		WantCluster: cluster,
 		Ping:        ping,

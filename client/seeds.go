@@ -53,7 +53,7 @@ func (c *Client) clusterAt(ctx context.Context, addr string) eggs.ClusterID {
 	conn, err := wire.Dial(ctx, wire.DialConfig{
 		Addr:  addr,
 		Dial:  func(ctx context.Context, addr string) (net.Conn, error) { return c.o.Dial(ctx, addr, wire.ALPNRPC) },
-		Hello: wire.NewHello(0, 0, c.o.Software),
+		Hello: c.hello(0),
 	})
 	if err != nil {
 		return 0

@@ -9,15 +9,18 @@ import (
 
 // StatFS tells how much can be stored, and how much of that is left. A span needs distinct disks, so free space on one
 // disk is no use when the others are full.
-func (c *Client) StatFS(ctx context.Context) (StatFS, error) {
-	p, err := c.Policies(ctx, eggs.Root)
+func (c *Client) StatFS(ctx context.Context) (StatFS, error) { return c.StatFSIn(ctx, eggs.Root) }
+
+// StatFSIn is StatFS for the span policy of a directory. It does not consider quotas.
+func (c *Client) StatFSIn(ctx context.Context, dir eggs.InodeID) (StatFS, error) {
+	p, err := c.Policies(ctx, dir)
 	if err != nil {
 		return StatFS{}, err
 	}
 	s := StatFS{Expansion: 1}
-	k := eggs.Parity{D: 1}
+	k, class := eggs.Parity{D: 1}, uint8(0)
 	if n := len(p.Span); n > 0 && p.Span[n-1].Parity.D > 0 {
-		k = p.Span[n-1].Parity
+		k, class = p.Span[n-1].Parity, p.Span[n-1].Class
 		s.Expansion = float64(k.Blocks()) / float64(k.D)
 	}
 	cluster := c.currentMap()
@@ -27,6 +30,9 @@ func (c *Client) StatFS(ctx context.Context) (StatFS, error) {
 			continue
 		}
 		s.Capacity += int64(d.Capacity)
+		if class != 0 && d.Class != uint32(class) {
+			continue
+		}
 		if n := cluster.node(eggs.NodeID(d.Node)); d.Writable && (n == nil || n.Alive) {
 			free = append(free, float64(d.Free))
 		}

@@ -56,7 +56,7 @@ func (s *settings) try(ctx context.Context) (client.API, error) {
 	defer cancel()
 	c, err := connect(ctx, client.Config{
 		Addrs: s.addrs, KeyFile: s.keyFile, Logger: s.log, Timeout: s.timeout, BlockTLS: s.blockTLS,
-		Lease: true, WriteBehind: s.writeBehind,
+		Lease: true, WriteBehind: s.writeBehind, MountPoint: s.mount.Mountpoint,
 	})
 	if err != nil {
 		return nil, err

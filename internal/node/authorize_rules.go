@@ -45,6 +45,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodCopyGroup:     {least: auth.Operator},
 	wire.MethodEraseLeaked:   {least: auth.Operator},
 	wire.MethodHashGroups:    {least: auth.Operator},
+	wire.MethodListClients:   {least: auth.Operator},
 	wire.MethodChangeKey:     {least: auth.Operator},
 	wire.MethodAddDisk:       {least: auth.Operator},
 }

@@ -142,6 +142,7 @@ func TestRoles(t *testing.T) {
 	n := startNode(t, Config{BlockServices: 3, BlockTLS: "on"})
 	// A new shard's leader writes its first entry in the background, possibly after the node is ready.
 	wait.Until(t, "shard 0 has its first entry", func() bool { return n.host.Group(0).Hash() != 0 })
+	wait.Until(t, "the host name is recorded", func() bool { return !n.lacksHostName(n.cdcState.Facts()) })
 	for _, role := range []auth.Role{auth.Reader, auth.Client} {
 		k, _ := keyFor(t, n, role, "asks-as-"+role.String())
 		entry, sum := n.host.Group(0).HashAt()
@@ -156,6 +157,7 @@ func TestRoles(t *testing.T) {
 				role, now.Version, len(now.Groups), facts.Version, len(facts.Groups))
 		}
 	}
+	checkClientList(t, n)
 	workWithRoles(t, n)
 }
 

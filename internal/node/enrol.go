@@ -107,7 +107,7 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 	return n.record(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
 		Node: &wire.NodeFact{
 			Id: uint64(n.id), Address: id.advertised(), Domain: domain, Roles: id.Roles, Joined: int64(n.clock()),
-			Protocol: announces(facts.Protocol),
+			Protocol: announces(facts.Protocol), Host: hostName(),
 		},
 	}}})
 }

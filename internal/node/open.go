@@ -124,7 +124,7 @@ func (n *Node) openClient() error {
 	n.router = newRouter(n)
 	var err error
 	n.client, err = client.New(client.Options{
-		Router: n.router, Key: n.key, Cluster: n.identity.cluster(), Self: n.id, Local: n.local,
+		Router: n.router, Key: n.key, Cluster: n.identity.cluster(), Self: n.id, Local: n.own,
 		Software: eggs.BuildVersion, Logger: n.log, BlockTLS: n.identity.BlockTLS, Network: n.cfg.Network,
 	})
 	if err != nil {

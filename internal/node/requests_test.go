@@ -24,6 +24,22 @@ func TestNarrowSpansAreNoFailure(t *testing.T) {
 	}
 }
 
+// TestStartIsNotMeasured: a starting node polls for the root directory. The status page of a new cluster once showed
+// that as a failed request.
+func TestStartIsNotMeasured(t *testing.T) {
+	n := &Node{}
+	query := &wire.ShardQuery{Shard: eggs.Shards, Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{}}}
+	for want, ready := range []bool{false, true} {
+		n.isReady.Store(ready)
+		if _, err := n.own(t.Context(), wire.MethodShardQuery, query); err == nil {
+			t.Fatal("the query succeeded")
+		}
+		if counts := n.requests.took[methodOf(query)].Counts(); counts.Total() != uint64(want) {
+			t.Errorf("ready %t: %d requests were measured, want %d", ready, counts.Total(), want)
+		}
+	}
+}
+
 // BenchmarkMeasure is what a request to the metadata costs more for being measured.
 func BenchmarkMeasure(b *testing.B) {
 	var r requests

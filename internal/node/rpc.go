@@ -66,6 +66,7 @@ func (n *Node) handle(s *wire.Server) {
 		return &wire.ChangeKeyReply{Error: wire.ErrorOf(n.changeKey(r.Ring))}, nil
 	})
 	unary(s, wire.MethodAddDisk, n.addDisk)
+	unary(s, wire.MethodListClients, n.listClients)
 	s.HandleStream(wire.MethodWatchRoutes, n.watchRoutes)
 	s.HandleStream(wire.MethodWatchRecalls, n.watchRecalls)
 	s.HandleStream(wire.MethodHoldViews, n.pinViews)
@@ -74,7 +75,16 @@ func (n *Node) handle(s *wire.Server) {
 	s.HandleStream(wire.MethodHashGroups, n.hashGroups)
 }
 
-// local answers a request on this node, and measures it. The node's own client calls it without the network.
+// own answers a request of the node's own client, without the network. Until the node is ready, that client polls for
+// what does not exist yet, such as the root directory. Those requests are not measured: they would count as failures.
+func (n *Node) own(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error) {
+	if !n.isReady.Load() {
+		return n.answer(ctx, m, req)
+	}
+	return n.local(ctx, m, req)
+}
+
+// local answers a request on this node, and measures it.
 func (n *Node) local(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error) {
 	method := methodOf(req)
 	if method < 0 {

@@ -44,7 +44,7 @@ func (n *Node) followVersion(facts *wire.Facts) error {
 		n.log.Warn("the cluster's version is not noted", "err", err) // log and state have it, too
 	}
 	n.version.Store(v)
-	if v < wire.MaxVersion {
+	if v < wire.MaxVersion || n.lacksHostName(facts) {
 		n.background(n.enrol)
 	}
 	n.events.add("info", fmt.Sprintf("the cluster speaks protocol %d now", v))

@@ -1,0 +1,32 @@
+package cdc
+
+import (
+	"testing"
+
+	"eggsfs/internal/statestore"
+	"eggsfs/wire"
+)
+
+// TestHostName: older replicas do not know the host name, so only an entry of version 7 may store it. A request that
+// sets a flag keeps it.
+func TestHostName(t *testing.T) {
+	l := newLoneMachine(t)
+	session := l.open()
+	for i, step := range []struct {
+		version    uint32
+		host, want string
+	}{{hostVersion - 1, "a", ""}, {hostVersion, "a", "a"}, {hostVersion, "", "a"}, {hostVersion, "b", "b"}} {
+		l.clock++
+		l.m.Apply(l.state, statestore.Entry{Data: encode(&wire.CdcEntry{
+			Version: step.version, Clock: l.clock, Begin: []*wire.CdcRequest{{
+				Session: session, Sequence: uint64(i + 1), Op: &wire.CdcRequest_PutNode{PutNode: &wire.PutNode{
+					Node: &wire.NodeFact{Id: 1, Address: "a:1", Host: step.host},
+				}},
+			}},
+		})})
+		l.state.commit()
+		if got := l.m.Facts().Nodes[0].Host; got != step.want {
+			t.Errorf("step %d: host %q, want %q", i, got, step.want)
+		}
+	}
+}

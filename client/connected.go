@@ -1,0 +1,118 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+	"sync"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/auth"
+	"eggsfs/wire"
+)
+
+// ConnectedClient is a program that is connected to the cluster. Address, key and times are observed by the nodes; the
+// rest is reported by the program, and is empty for one that is older than protocol 7.
+type ConnectedClient struct {
+	Address    string // without the port, which differs for each connection
+	Host       string
+	Program    string
+	PID        int
+	Version    string
+	MountPoint string
+
+	KeyID, KeyName string // empty for the cluster key
+	Role           string
+
+	Since       eggs.Time // of its oldest open connection
+	LastRequest eggs.Time // 0: none on its open connections
+
+	// Count is 1, except for older programs: those with the same address, version and key cannot be told apart.
+	Count int
+}
+
+// ConnectedClients asks all nodes for their clients, and returns them without the caller. If unanswered is not empty,
+// the list may be incomplete; the error of a node that is too old has Kind Unsupported. It takes the cluster key, and
+// fails with Kind Permission for others.
+func (c *Client) ConnectedClients(ctx context.Context) (
+	all []ConnectedClient, unanswered map[eggs.NodeID]error, err error,
+) {
+	ctx, cancel := context.WithTimeout(ctx, c.withSlack(statusTimeout))
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	var connections []*wire.ClientConnection
+	unanswered = map[eggs.NodeID]error{}
+	for _, n := range c.Routes().Nodes {
+		wg.Go(func() {
+			reply, failed := c.CallNode(ctx, eggs.NodeID(n.Id), wire.MethodListClients, &wire.ListClients{},
+				func() wire.Message { return &wire.ListClientsReply{} })
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case failed == nil:
+				connections = append(connections, reply.(*wire.ListClientsReply).Connections...)
+			case eggs.KindOf(failed) == eggs.Permission:
+				err = fail("ConnectedClients", 0, "", failed)
+			default:
+				unanswered[eggs.NodeID(n.Id)] = failed
+			}
+		})
+	}
+	wg.Wait()
+	if err != nil {
+		return nil, nil, err
+	}
+	return clientsOf(connections, c.o.process.GetId()), unanswered, nil
+}
+
+// clientsOf merges the connections that each client has to several nodes. It leaves out the process with the id self.
+func clientsOf(connections []*wire.ClientConnection, self uint64) []ConnectedClient {
+	type identity struct {
+		process, key      uint64
+		address, software string
+	}
+	var all []ConnectedClient
+	index := map[identity]int{}
+	slices.SortStableFunc(connections, func(a, b *wire.ClientConnection) int { return cmp.Compare(a.Since, b.Since) })
+	for _, conn := range connections {
+		x := clientOf(conn)
+		id := identity{process: conn.Process.GetId(), key: conn.Key}
+		switch id.process {
+		case 0:
+			id.address, id.software = x.Address, x.Version
+		case self:
+			continue
+		}
+		at, ok := index[id]
+		if !ok {
+			at, index[id], all = len(all), len(all), append(all, x)
+		}
+		all[at].LastRequest = max(all[at].LastRequest, x.LastRequest)
+		if id.process == 0 && conn.Watches {
+			all[at].Count++
+		}
+	}
+	for i := range all {
+		all[i].Count = max(all[i].Count, 1)
+	}
+	slices.SortStableFunc(all, func(a, b ConnectedClient) int { return cmp.Compare(a.Address, b.Address) })
+	return all
+}
+
+func clientOf(conn *wire.ClientConnection) ConnectedClient {
+	p := conn.Process
+	x := ConnectedClient{
+		Address: conn.Address, Host: p.GetHost(), Program: p.GetProgram(), PID: int(p.GetPid()), Version: conn.Software,
+		MountPoint: string(p.GetMountPoint()), KeyName: conn.KeyName, Role: conn.Role,
+		Since: eggs.Time(conn.Since), LastRequest: eggs.Time(conn.LastRequest),
+	}
+	if host, _, err := net.SplitHostPort(conn.Address); err == nil {
+		x.Address = host
+	}
+	if conn.Key != 0 {
+		x.KeyID = auth.KeyID(conn.Key).String()
+	}
+	return x
+}

@@ -1,0 +1,41 @@
+package client
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"eggsfs/wire"
+)
+
+// TestClientsOf: a client is listed once however many nodes it talks to. Released clients, which do not describe
+// themselves, are counted by the connections on which they watch the routes.
+func TestClientsOf(t *testing.T) {
+	mount := &wire.Process{Id: 1, Host: "h", Program: "eggsfuse", Pid: 7, MountPoint: []byte("/mnt")}
+	got := clientsOf([]*wire.ClientConnection{
+		{Address: "b:1", Process: mount, Since: 5, LastRequest: 9},
+		{Address: "b:2", Process: mount, Since: 3, Watches: true},
+		{Address: "b:3", Process: &wire.Process{Id: 2}, Since: 1, Watches: true},
+		{Address: "a:1", Since: 1, Watches: true},
+		{Address: "a:2", Since: 2, Watches: true},
+		{Address: "a:3", Since: 3, LastRequest: 4},
+		{Address: "a:4", Since: 4, Key: 0xab, KeyName: "ci", Role: "reader"},
+	}, 2)
+	want := []ConnectedClient{
+		{Address: "a", Since: 1, LastRequest: 4, Count: 2},
+		{Address: "a", KeyID: "00000000000000ab", KeyName: "ci", Role: "reader", Since: 4, Count: 1},
+		{Address: "b", Host: "h", Program: "eggsfuse", PID: 7, MountPoint: "/mnt", Since: 3, LastRequest: 9, Count: 1},
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+// TestProcessFitsHello: a node refuses a larger hello, so a long mount point would make the mount fail.
+func TestProcessFitsHello(t *testing.T) {
+	hello := wire.NewHello(1, 0, "version")
+	hello.Process = thisProcess(strings.Repeat("/directory", 409))
+	if size := hello.SizeVT(); size > wire.MaxHello {
+		t.Errorf("the hello has %d bytes", size)
+	}
+}

@@ -1,0 +1,40 @@
+package node
+
+import (
+	"context"
+	"fmt"
+
+	"eggsfs/wire"
+)
+
+// listClients returns this node's connections from clients.
+func (n *Node) listClients(context.Context, *wire.ListClients) (wire.Message, error) {
+	reply := &wire.ListClientsReply{}
+	for _, p := range n.rpc.Peers() {
+		if p.Hello.Node == 0 {
+			reply.Connections = append(reply.Connections, connectionOf(p))
+		}
+	}
+	return reply, nil
+}
+
+func connectionOf(p wire.Peer) *wire.ClientConnection {
+	who := holder(p.Conn)
+	c := &wire.ClientConnection{
+		Address: p.Conn.RemoteAddr().String(), Software: p.Hello.Software, Process: p.Hello.Process,
+		Key: uint64(who.Key), KeyName: who.Name, Role: who.Role.String(), Since: p.Since.UnixNano(),
+	}
+	if c.Software == "" { // released clients send none
+		c.Software = fmt.Sprint("protocol ", p.Hello.MaxVersion)
+	}
+	for method, at := range p.LastRequests {
+		switch method {
+		case wire.MethodWatchRoutes:
+			c.Watches = true
+		case wire.MethodPing, wire.MethodWatchRecalls, wire.MethodKeepLeases, wire.MethodRenewKey: // idle clients, too
+		default:
+			c.LastRequest = max(c.LastRequest, at.UnixNano())
+		}
+	}
+	return c
+}

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"testing"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/wait"
+)
+
+// checkClientList is a part of TestRoles: the cluster key lists the clients with their keys, and no other key does.
+func checkClientList(t *testing.T, n *Node) {
+	_, file := keyFor(t, n, auth.Client, "listed")
+	mount, err := client.Open(t.Context(), client.Config{Addrs: []string{n.Addr()}, KeyFile: file, MountPoint: "/mnt"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mount.Close()
+	if _, _, err := mount.ConnectedClients(t.Context()); !errors.Is(err, eggs.Permission) {
+		t.Errorf("a client key lists the clients: %v", err)
+	}
+	if _, err := mount.Stat(t.Context(), eggs.Root); err != nil {
+		t.Fatal(err)
+	}
+	operator := open(t, n, n.identity.KeyFile)
+	listed := func() []client.ConnectedClient {
+		all, unanswered, err := operator.ConnectedClients(t.Context())
+		if err != nil || len(unanswered) > 0 {
+			t.Fatal(unanswered, err)
+		}
+		return slices.DeleteFunc(all, func(c client.ConnectedClient) bool { return c.KeyName != "listed" })
+	}
+	all := listed()
+	if len(all) != 1 {
+		t.Fatalf("got %+v, want one client", all)
+	}
+	if c := all[0]; c.Address != "127.0.0.1" || c.Host != hostName() || c.PID != os.Getpid() || c.Role != "client" ||
+		c.MountPoint != "/mnt" || c.Version != eggs.BuildVersion || c.Since == 0 || c.LastRequest == 0 {
+		t.Errorf("got %+v", c)
+	}
+	mount.Close()
+	wait.Until(t, "the closed client is not listed", func() bool { return len(listed()) == 0 })
+}
