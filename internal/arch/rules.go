@@ -12,6 +12,7 @@ var Rules = []Rule{
 	{"eggs", nil, "ids, kinds and limits; standard library only"},
 	{"internal/disk", []string{"eggs"}, "one disk's folder; eggs, the standard library and x/sys"},
 	{"internal/auth", []string{"eggs"}, "keys know no protocol"},
+	{"docs/runbook", nil, "the pages, for the status page"},
 	{"internal/display", []string{"eggs"}, "text for people; it knows no protocol"},
 	{"internal/arch", []string{"internal/testing/patch"}, "knows the source as text only"},
 	{"internal/procs", nil, "starts programs; it knows nothing inside them"},
@@ -92,7 +93,10 @@ var Rules = []Rule{
 	{"internal/metrics/alerts", []string{"internal/metrics", "eggs"}, "what Prometheus and Grafana make of metrics"},
 	{
 		"internal/web",
-		[]string{"eggs", "wire", "client", "internal/metrics/...", "internal/safety"},
+		[]string{
+			"eggs", "wire", "client", "internal/metrics/...", "internal/safety",
+			"internal/display", "docs/runbook",
+		},
 		"an ordinary client of the cluster",
 	},
 	{".", []string{"eggs", "client"}, "what programs import: the client by names of io/fs"},

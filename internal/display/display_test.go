@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -70,5 +71,48 @@ func TestErrorText(t *testing.T) {
 		if got := ErrorText(x.err); got != x.want {
 			t.Errorf("got  %s\nwant %s", got, x.want)
 		}
+	}
+}
+
+// TestAnnotate: a node gets its host name in a sentence, but not in a command that a user copies.
+func TestAnnotate(t *testing.T) {
+	hosts := Hosts{0x1a2b3c4d00000001: "db1", 0x2222222200000002: "a\nb"}
+	for text, want := range map[string]string{
+		"node 1a2b3c4d is lost":            "node 1a2b3c4d (db1) is lost",
+		"node 1a2b3c4d00000001 (a:1) is":   "node 1a2b3c4d00000001 (db1, a:1) is",
+		"node 22222222 and node 33333333":  `node 22222222 ($'a\nb') and node 33333333`,
+		"eggs node remove --lost 1a2b3c4d": "eggs node remove --lost 1a2b3c4d",
+	} {
+		if got := hosts.Annotate(text); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// TestFoldDisks: the disks of one node make one line. Other nodes, repetitions and later incidents keep their own.
+func TestFoldDisks(t *testing.T) {
+	var events []Event
+	add := func(second int, format string, a ...any) {
+		events = append(events, Event{Time: eggs.Time(second) * 1e9, Text: fmt.Sprintf(format, a...)})
+	}
+	const retired = "disk %08x of node %08x is retired after 1h0m%ds"
+	add(0, "ready after 1s")
+	add(0, "ready after 2s")
+	for i := range 10 {
+		add(i, retired, i, 1, i)
+	}
+	add(10, retired, 10, 2, 0)
+	add(11, retired, 10, 2, 0)
+	add(100, retired, 11, 1, 0)
+	var got []string
+	for _, e := range FoldDisks(events) {
+		got = append(got, e.Text)
+	}
+	want := []string{
+		"ready after 1s", "ready after 2s", fmt.Sprintf(retired, 0, 1, 0) + "; likewise 9 other disks",
+		fmt.Sprintf(retired, 10, 2, 0), fmt.Sprintf(retired, 10, 2, 0), fmt.Sprintf(retired, 11, 1, 0),
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }

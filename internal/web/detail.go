@@ -66,6 +66,7 @@ func (l *look) node(id uint64) *detail {
 		view: l.view, Kind: "Node", ID: row.ID, State: row.State, Why: row.Left, Bad: row.Bad,
 		HasRoom: row.hasRoom, Fill: row.Fill, Room: row.Room(),
 	}
+	d.add("Host", row.Host)
 	d.add("Address", row.Address)
 	d.add("Failure domain", row.Domain)
 	if f.GetJoined() != 0 {
@@ -134,6 +135,7 @@ func (l *look) disk(id uint64) *detail {
 		HasRoom: s.GetCapacity() > 0, Fill: row.Fill, Room: row.Room,
 	}
 	d.Facts = append(d.Facts, fact{"Node", row.Node, row.NodeLink})
+	d.add("Host", row.Host)
 	d.add("Path", row.Path)
 	d.add("Class", className(max(f.GetClass(), s.GetClass())))
 	d.add("Blocks", row.Blocks)

@@ -9,6 +9,7 @@
 //	/node/ID      a node; the beginning of its id will do
 //	/disk/ID      a disk
 //	/groups       who leads each group, and how far its replicas are behind
+//	/runbook/     the runbook of this version
 //	/healthz      200 as long as the process answers
 //	/readyz       200 when the node is ready, else 503 with what is missing, in words
 //	/metrics      Prometheus text

@@ -23,13 +23,14 @@ type members struct {
 	served  map[uint64]*wire.DiskStatus // disks that a node which answers knows
 	holds   map[uint64]int              // by node: groups that name it
 	leads   map[uint64]int
+	hosts   map[eggs.NodeID]string
 }
 
 func membersOf(st *client.ClusterStatus) *members {
 	m := &members{
 		nodes: map[uint64]*wire.NodeFact{}, disks: map[uint64]*wire.DiskFact{}, disksOf: map[uint64][]*wire.DiskFact{},
 		said: map[uint64]*wire.NodeStatus{}, served: map[uint64]*wire.DiskStatus{}, holds: map[uint64]int{},
-		leads: map[uint64]int{},
+		leads: map[uint64]int{}, hosts: st.Hosts(),
 	}
 	for _, n := range st.Nodes {
 		m.said[n.Id] = n
@@ -111,7 +112,7 @@ func (m *members) removed() (all []string) {
 
 // nodeRow is a node in a table.
 type nodeRow struct {
-	ID, Short, Link, Address, Domain, State, Version string
+	ID, Short, Link, Host, Address, Domain, State, Version string
 
 	Left             string // what is still on it if it is leaving
 	Bad              bool   // an operator should look at it
@@ -132,7 +133,7 @@ func (r nodeRow) HasRoom() bool { return r.hasRoom }
 func (m *members) node(top string, id uint64, address, domain string, now time.Time) nodeRow {
 	row := nodeRow{
 		ID: eggs.NodeID(id).String(), Short: short(id), Link: top + "node/" + eggs.NodeID(id).String(),
-		Address: address, Domain: domain, Leads: m.leads[id], Holds: m.holds[id],
+		Address: address, Domain: domain, Leads: m.leads[id], Holds: m.holds[id], Host: m.hosts[eggs.NodeID(id)],
 	}
 	row.State, row.Left, row.Bad = m.state(id)
 	row.leaving = row.Left != ""
@@ -160,7 +161,7 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 
 // diskRow is a disk in a table.
 type diskRow struct {
-	ID, Short, Link, Path, Node, NodeLink string
+	ID, Short, Link, Path, Node, NodeLink, Host string
 
 	State  string // "ok" when there is nothing to say
 	Why    string // and since when
@@ -204,7 +205,7 @@ func (m *members) disksAt(top string, id uint64) (rows []diskRow, retired int) {
 func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) diskRow {
 	f := m.disks[id]
 	row := diskRow{
-		State: "ok", Path: d.GetPath(), Node: short(node),
+		State: "ok", Path: d.GetPath(), Node: short(node), Host: m.hosts[eggs.NodeID(node)],
 		NodeLink: top + "node/" + eggs.NodeID(node).String(), Serves: d != nil && d.Error == "",
 		Fill: fill(d.GetFree(), d.GetCapacity()), Room: roomText(d.GetFree(), d.GetCapacity()),
 	}

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -37,6 +38,8 @@ type view struct {
 
 	Top    string // the way to the first page: a proxy may serve the pages below some path
 	Health string
+
+	hosts display.Hosts
 }
 
 // look is the cluster at one moment, as the pages show it.
@@ -53,7 +56,7 @@ func newLook(st *client.ClusterStatus, now time.Time, top string) *look {
 	return &look{
 		view: view{
 			Cluster: st.Cluster.String(), Taken: taken(now), Top: top, Health: st.Health,
-			Title: "EggsFS " + st.Cluster.String(),
+			Title: "EggsFS " + st.Cluster.String(), hosts: st.Hosts(),
 		},
 		st: st, m: membersOf(st), now: now,
 	}
@@ -195,8 +198,9 @@ func (l *look) group(all []*wire.Problem, doing func(*wire.Problem) string) (gro
 // idInText finds the ids of nodes and disks in a sentence. That of a disk may stand in brackets behind its path.
 var idInText = regexp.MustCompile(`\b(node|disk) ([0-9a-f]{8,16})\b|\(([0-9a-f]{8})\)`)
 
-// linked returns a sentence in which each id leads to its page.
+// linked returns a sentence in which each id leads to its page, and each node has its host name.
 func (v *view) linked(text string) template.HTML {
+	text = v.hosts.Annotate(text)
 	var b strings.Builder
 	end := 0
 	for _, m := range idInText.FindAllStringSubmatchIndex(text, -1) {
@@ -332,24 +336,23 @@ func sumOfDisks(all []diskRow) string {
 
 // events lists what happened lately on some nodes.
 func (l *look) events(nodes []*wire.NodeStatus) events {
-	type at struct {
-		node uint64
-		e    *wire.Event
-	}
-	var all []at
+	var all []display.Event
 	for _, n := range nodes {
 		for _, e := range n.Events {
-			all = append(all, at{n.Id, e})
+			all = append(all, display.Event{
+				Time: eggs.Time(e.Time), Node: eggs.NodeID(n.Id), Level: e.Level, Text: e.Text,
+			})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b at) int { return cmp.Compare(b.e.Time, a.e.Time) })
+	all = display.FoldDisks(all)
+	slices.Reverse(all)
 	today := l.now.Local().Format(time.DateOnly)
 	var rows []eventRow
-	for _, a := range all[:min(len(all), maxEvents+oldEvents)] {
-		when := strings.TrimPrefix(day(a.e.Time), today+" ")
+	for _, e := range all[:min(len(all), maxEvents+oldEvents)] {
+		when := strings.TrimPrefix(day(int64(e.Time)), today+" ")
 		rows = append(rows, eventRow{
-			Time: when, Node: short(a.node), Link: l.Top + "node/" + eggs.NodeID(a.node).String(),
-			Warn: a.e.Level != "info", Text: l.linked(a.e.Text),
+			Time: when, Node: short(uint64(e.Node)), Link: l.Top + "node/" + e.Node.String(),
+			Warn: e.Level != "info", Text: l.linked(e.Text),
 		})
 	}
 	late := min(len(rows), maxEvents)

@@ -97,6 +97,31 @@ func TestLargePage(t *testing.T) {
 	}
 }
 
+// TestDeadNodeOnPage: a dead node has its host name, its disks make one event, and the runbook is a click away.
+func TestDeadNodeOnPage(t *testing.T) {
+	now := time.Now()
+	st, dead := large(now), madeUpID(40)
+	for _, n := range st.Nodes {
+		n.Events = nil
+		for _, f := range n.Facts.GetNodes() {
+			if f.Id == dead {
+				f.Host = "db40"
+			}
+		}
+	}
+	for i := range 10 {
+		st.Nodes[0].Events = append(st.Nodes[0].Events, &wire.Event{
+			Time: now.UnixNano() + int64(i), Text: fmt.Sprintf("no living node serves disk %08x of node %s", i, short(dead)),
+		})
+	}
+	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
+	inOrder(t, page, "node "+short(dead)+" (db40) at", "The runbook says what to do", "Used space includes parity",
+		"Nodes", short(dead)+" db40", "Recent events", short(dead)+" (db40); likewise 9 other disks")
+	if n := strings.Count(page, "no living node serves disk"); n != 1 {
+		t.Errorf("%d events about the disks of one node", n)
+	}
+}
+
 // TestAsksNobody: the pages must work where there is no way to the Internet, and tell nobody who looks at them. A
 // browser runs what is in them only if their policy has its sum.
 func TestAsksNobody(t *testing.T) {

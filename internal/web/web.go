@@ -94,6 +94,8 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /node/{id}", s.detailPage("node", (*look).nodeIDs, (*look).node))
 	mux.HandleFunc("GET /disk/{id}", s.detailPage("disk", (*look).diskIDs, (*look).disk))
 	mux.HandleFunc("GET /groups", s.groupsPage)
+	mux.HandleFunc("GET /runbook/{$}", s.runbookPage)
+	mux.HandleFunc("GET /runbook/{page}", s.runbookPage)
 	return mux
 }
 
