@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -31,6 +32,7 @@ func diskCommand(o *options) *cobra.Command {
 type diskRow struct {
 	ID       string `json:"id"`
 	Node     string `json:"node"`
+	Host     string `json:"host,omitempty"`
 	Path     string `json:"path,omitempty"`
 	Class    string `json:"class"`
 	State    string `json:"state"` // ok, no-write, draining, drained, not served or retired
@@ -44,7 +46,7 @@ type diskRow struct {
 func (m *members) diskRow(f *wire.DiskFact) diskRow {
 	r := diskRow{
 		ID: eggs.DiskID(f.Id).String(), Node: eggs.NodeID(f.Node).String(), Class: className(f.Class), State: "ok",
-		Why: f.Why,
+		Why: f.Why, Host: m.host(f.Node),
 	}
 	s := m.disks[f.Id]
 	if s != nil {
@@ -112,11 +114,12 @@ the blocks on it. With --all retired disks as well.
 				return printJSON(rows)
 			}
 			w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "DISK\tNODE\tCLASS\tSTATE\tBLOCKS\tFREE\tCAPACITY\tPATH")
+			fmt.Fprintln(w, "DISK\tNODE\tCLASS\tSTATE\tBLOCKS\tFREE\tCAPACITY\tHOST\tPATH")
 			for _, r := range rows {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\n", r.ID, r.Node, r.Class,
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", r.ID, r.Node, r.Class,
 					strings.TrimSpace(r.State+" "+r.Since), r.Blocks, humanize.IBytes(r.Free),
-					humanize.IBytes(r.Capacity), strings.TrimSpace(r.Path+" "+r.Why))
+					humanize.IBytes(r.Capacity), display.Cell(r.Host),
+					strings.TrimSpace(shown(r.Path)+" "+display.Line(r.Why)))
 			}
 			return w.Flush()
 		}),

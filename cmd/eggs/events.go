@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 func eventsCommand(o *options) *cobra.Command {
@@ -102,7 +103,7 @@ func showEvents(o *options, all []shownEvent, follow bool) error {
 			}
 			continue
 		}
-		fmt.Fprintf(stdout, "%s  %s  %-5s  %s\n", e.Time, e.Node[:8], e.Level, e.Text)
+		fmt.Fprintf(stdout, "%s  %s  %-5s  %s\n", e.Time, e.Node[:8], e.Level, display.Line(e.Text))
 	}
 	return stdout.err
 }
@@ -110,15 +111,22 @@ func showEvents(o *options, all []shownEvent, follow bool) error {
 // printEvents shows the last few events of all nodes, oldest first.
 func printEvents(out io.Writer, st *client.ClusterStatus) error {
 	const last = 8 // events: what fits under the table on a small terminal
-	events := eventsOf(st, 0)
+	var events []display.Event
+	for _, n := range st.Nodes {
+		for _, e := range n.Events {
+			events = append(events, display.Event{
+				Time: eggs.Time(e.Time), Node: eggs.NodeID(n.Id), Level: e.Level, Text: e.Text,
+			})
+		}
+	}
 	if len(events) == 0 {
 		return nil
 	}
-	events = events[max(0, len(events)-last):]
+	events, hosts := display.FoldDisks(events), display.Hosts(st.Hosts())
 	fmt.Fprintln(out, "\nrecent events")
-	for _, e := range events {
-		at := eggs.Time(e.Nanoseconds).Std().Local().Format(time.TimeOnly)
-		if _, err := fmt.Fprintf(out, "  %s  %s  %s\n", at, e.Node[:8], e.Text); err != nil {
+	for _, e := range events[max(0, len(events)-last):] {
+		at, text := e.Time.Std().Local().Format(time.TimeOnly), display.Line(hosts.Annotate(e.Text))
+		if _, err := fmt.Fprintf(out, "  %s  %.8s  %s\n", at, e.Node, text); err != nil {
 			return err
 		}
 	}

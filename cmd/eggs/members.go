@@ -21,6 +21,7 @@ type members struct {
 	speaking map[uint64]*wire.NodeStatus
 	disks    map[uint64]*wire.DiskStatus // those that a node serves
 	failed   map[uint64]*wire.DiskStatus // those that a node knows and does not serve
+	hosts    map[eggs.NodeID]string      // see host
 	// old: the coordinator has no leader, so the facts are those that the nodes remember, and nobody can change them.
 	old bool
 }
@@ -109,12 +110,15 @@ func checkMajority(ctx context.Context, c *client.Client) error {
 	return plainError{"this needs all groups" + outage(st), eggs.Unavailable}
 }
 
-// node finds a node by its id, the beginning of its id, or its address. Of several at one address it returns the
-// newest.
+// node finds a node by its id, the beginning of its id, its address, or its host name with or without the domain. Of
+// several at one address it returns the newest.
 func (m *members) node(name string) (*wire.NodeFact, error) {
 	var found []*wire.NodeFact
 	for _, n := range m.facts.Nodes {
-		if strings.HasPrefix(eggs.NodeID(n.Id).String(), name) || n.Address == name && !n.Removed {
+		host := m.host(n.Id)
+		short, _, _ := strings.Cut(host, ".")
+		named := n.Address == name || host != "" && (strings.EqualFold(host, name) || strings.EqualFold(short, name))
+		if strings.HasPrefix(eggs.NodeID(n.Id).String(), name) || named && !n.Removed {
 			found = append(found, n)
 		}
 	}
@@ -128,7 +132,19 @@ func (m *members) node(name string) (*wire.NodeFact, error) {
 	case 1:
 		return found[0], nil
 	}
-	return nil, usageError{fmt.Errorf("%s: %d nodes begin so; give more of the id", name, len(found))}
+	var ids []string
+	for _, n := range found {
+		ids = append(ids, eggs.NodeID(n.Id).String()+" at "+n.Address)
+	}
+	return nil, usageError{fmt.Errorf("%s is ambiguous; give one of the ids %s", shown(name), strings.Join(ids, ", "))}
+}
+
+// host returns a node's host name, or "" if it is not known.
+func (m *members) host(node uint64) string {
+	if m.hosts == nil {
+		m.hosts = m.status.Hosts()
+	}
+	return m.hosts[eggs.NodeID(node)]
 }
 
 // disk finds a disk by its id or the beginning of its id.

@@ -10,13 +10,15 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
 func nodeCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "node", Short: "list, drain and remove nodes", Args: args(cobra.NoArgs),
-		Long: `A node is named by its id, the beginning of it, or its address.
+		Long: `A node is named by its id, the beginning of it, its address, or its host name. A name that
+matches several nodes is refused.
 
 ` + exitCodes,
 	}
@@ -26,6 +28,7 @@ func nodeCommand(o *options) *cobra.Command {
 
 type nodeRow struct {
 	ID       string `json:"id"`
+	Host     string `json:"host,omitempty"`
 	Address  string `json:"address"`
 	Domain   string `json:"failure_domain"`
 	State    string `json:"state"` // ready, starting, down, draining, drained, lost or removed
@@ -41,6 +44,7 @@ type nodeRow struct {
 func (m *members) nodeRow(f *wire.NodeFact) nodeRow {
 	r := nodeRow{
 		ID: eggs.NodeID(f.Id).String(), Address: f.Address, Domain: f.Domain, State: "down", Protocol: f.Protocol,
+		Host: m.host(f.Id),
 	}
 	r.Replicas, r.Leads = m.replicas(f.Id)
 	r.Blocks, r.Known = m.blocks(f.Id)
@@ -92,14 +96,15 @@ those that were removed as well.
 				return printJSON(rows)
 			}
 			w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "NODE\tADDRESS\tDOMAIN\tSTATE\tREPLICAS\tLEADS\tDISKS\tBLOCKS\tVERSION\tPROTOCOL")
+			fmt.Fprintln(w, "NODE\tADDRESS\tDOMAIN\tSTATE\tREPLICAS\tLEADS\tDISKS\tBLOCKS\tVERSION\tPROTOCOL\tHOST")
 			for _, r := range rows {
 				blocks := fmt.Sprint(r.Blocks)
 				if !r.Known {
 					blocks += "+?"
 				}
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\n", r.ID, r.Address, r.Domain, r.State,
-					r.Replicas, r.Leads, r.Disks, blocks, r.Version, r.Protocol)
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s\n", r.ID, shown(r.Address), shown(r.Domain),
+					r.State, r.Replicas, r.Leads, r.Disks, blocks, display.Cell(r.Version), r.Protocol,
+					display.Cell(r.Host))
 			}
 			return w.Flush()
 		}),

@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/display"
 	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
@@ -81,6 +82,7 @@ type statusProblem struct {
 
 type statusNode struct {
 	ID       string `json:"id"`
+	Host     string `json:"host,omitempty"`
 	Address  string `json:"address"`
 	State    string `json:"state"`
 	Version  string `json:"version,omitempty"`
@@ -96,7 +98,8 @@ type statusNode struct {
 func statusJSON(st *client.ClusterStatus) statusReport {
 	r := statusReport{
 		Cluster: st.Cluster.String(), Health: st.Health, Groups: eggs.Groups,
-		Problems: []statusProblem{}, Nodes: statusNodes(st), Safety: safetyOf(st), Notes: append([]string{}, st.Notes...),
+		Problems: []statusProblem{}, Nodes: statusNodes(st), Safety: safetyOf(st),
+		Notes:   append([]string{}, st.Notes...),
 		Backups: statusBackups(st),
 	}
 	for _, p := range st.Problems {
@@ -136,10 +139,11 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 	for _, l := range st.Routes.GetLeaders() {
 		led[l]++
 	}
-	nodes := []statusNode{}
+	nodes, hosts := []statusNode{}, st.Hosts()
 	for _, rn := range st.Routes.GetNodes() {
 		n := statusNode{
 			ID: eggs.NodeID(rn.Id).String(), Address: rn.Address, State: "down", Leads: led[rn.Id],
+			Host: hosts[eggs.NodeID(rn.Id)],
 		}
 		if s := byID[rn.Id]; s != nil {
 			n.State, n.Version, n.Memory = "starting", s.Version, s.Memory
@@ -166,12 +170,12 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 }
 
 func printStatus(out io.Writer, st *client.ClusterStatus) error {
-	r := statusJSON(st)
+	r, hosts := statusJSON(st), display.Hosts(st.Hosts())
 	fmt.Fprintf(out, "cluster %s is %s\n", r.Cluster, r.Health)
 	for _, p := range r.Problems {
-		fmt.Fprintf(out, "  ! %s\n", p.What)
+		fmt.Fprintf(out, "  ! %s\n", display.Line(hosts.Annotate(p.What)))
 		if p.Doing != "" {
-			fmt.Fprintf(out, "    %s\n", p.Doing)
+			fmt.Fprintf(out, "    %s\n", display.Line(hosts.Annotate(p.Doing)))
 		}
 	}
 	fmt.Fprintf(out, "\n%d of %d groups have a leader; %s free of %s on %s; protocol %d\n", r.Led, r.Groups,
@@ -183,14 +187,14 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 	}
 	fmt.Fprintln(out)
 	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', 0)
-	fmt.Fprintln(w, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY")
+	fmt.Fprintln(w, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY\tHOST")
 	for _, n := range r.Nodes {
 		disks := fmt.Sprint(n.Disks)
 		if n.DisksBad > 0 {
 			disks += fmt.Sprintf(" (%d failed)", n.DisksBad)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", n.ID, n.Address, n.State, n.Leads, n.Holds, disks,
-			humanize.IBytes(n.Free), humanize.IBytes(n.Memory))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", n.ID, shown(n.Address), n.State, n.Leads, n.Holds,
+			disks, humanize.IBytes(n.Free), humanize.IBytes(n.Memory), display.Cell(n.Host))
 	}
 	if err := w.Flush(); err != nil {
 		return err

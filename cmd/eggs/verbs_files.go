@@ -7,6 +7,6 @@ func fileVerbs(o *options) []*cobra.Command {
 	return []*cobra.Command{
 		lsCommand(o), duCommand(o), findCommand(o), statCommand(o), catCommand(o), mkdirCommand(o), putCommand(o),
 		getCommand(o), syncCommand(), warmCommand(o), mvCommand(o), rmCommand(o), lnCommand(o), chownCommand(o),
-		chmodCommand(o), snapshotsCommand(o), undeleteCommand(o), transientCommand(o),
+		chmodCommand(o), snapshotsCommand(o), undeleteCommand(o), transientCommand(o), dfCommand(o),
 	}
 }

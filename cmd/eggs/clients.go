@@ -1,0 +1,143 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+)
+
+type clientsReport struct {
+	Clients    []clientRow      `json:"clients"`
+	Unanswered []unansweredNode `json:"unanswered_nodes"`
+}
+
+type clientRow struct {
+	Address     string     `json:"address"`
+	Host        string     `json:"host,omitempty"`
+	Program     string     `json:"program,omitempty"`
+	PID         int        `json:"pid,omitempty"`
+	Version     string     `json:"version"`
+	MountPoint  string     `json:"mount_point,omitempty"`
+	Exact       []byte     `json:"mount_point_base64,omitempty"` // the exact mount point, if it is not UTF-8
+	KeyName     string     `json:"key_name,omitempty"`
+	KeyID       string     `json:"key_id,omitempty"`
+	Role        string     `json:"role"`
+	Since       time.Time  `json:"since"`
+	LastRequest *time.Time `json:"last_request"`
+	Count       int        `json:"count"`
+}
+
+type unansweredNode struct {
+	ID    string `json:"id"`
+	Host  string `json:"host,omitempty"`
+	Error string `json:"error"`
+}
+
+func clientsCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use: "clients", Short: "list the connected mounts, gateways and programs", Args: args(cobra.NoArgs),
+		Long: `clients asks every node which clients are connected, with which key, since when, and when each
+sent its last request for metadata. It needs the cluster key.
+
+Host, program, version and mount point are reported by the client and are not verified. Clients
+older than protocol 7 do not report them; those with the same address and key share one line.
+If a node does not answer, it is named, the list may be incomplete, and the exit code is 6.
+
+` + exitCodes,
+		Example: `  eggs clients -o json | jq '.clients[] | select(.key_name == "ci")'`,
+		RunE: verb(func(ctx context.Context, c *client.Client, _ []string) error {
+			all, unanswered, err := c.ConnectedClients(ctx)
+			if err != nil {
+				return err
+			}
+			var hosts display.Hosts
+			if len(unanswered) > 0 {
+				st, err := c.ClusterStatus(ctx)
+				if err != nil {
+					return err
+				}
+				hosts = st.Hosts()
+			}
+			return clientsReportOf(all, unanswered, hosts).print(o)
+		}).connectedBy(o.openToLook),
+	}
+}
+
+func clientsReportOf(all []client.ConnectedClient, unanswered map[eggs.NodeID]error, h display.Hosts) clientsReport {
+	r := clientsReport{Clients: []clientRow{}, Unanswered: []unansweredNode{}}
+	for _, x := range all {
+		row := clientRow{
+			Address: x.Address, Host: x.Host, Program: x.Program, PID: x.PID, Version: x.Version,
+			MountPoint: x.MountPoint, Exact: unlessUTF8(x.MountPoint), KeyName: x.KeyName, KeyID: x.KeyID, Role: x.Role,
+			Since: x.Since.Std().UTC(), Count: x.Count,
+		}
+		if x.LastRequest != 0 {
+			row.LastRequest = new(x.LastRequest.Std().UTC())
+		}
+		r.Clients = append(r.Clients, row)
+	}
+	for _, id := range slices.Sorted(maps.Keys(unanswered)) {
+		why := userMessage(unanswered[id])
+		if errors.Is(unanswered[id], eggs.Unsupported) {
+			why = "it is older than protocol 7"
+		}
+		r.Unanswered = append(r.Unanswered, unansweredNode{id.String(), h[id], why})
+	}
+	return r
+}
+
+// print prints the report, and returns a partlyError if it may be incomplete.
+func (r clientsReport) print(o *options) (err error) {
+	if o.json() {
+		err = printJSON(r)
+	} else {
+		err = r.printTable(stdout)
+	}
+	if err != nil || len(r.Unanswered) == 0 {
+		return err
+	}
+	var missing []error
+	for _, n := range r.Unanswered {
+		name := n.ID
+		if n.Host != "" {
+			name += " (" + shown(n.Host) + ")"
+		}
+		missing = append(missing, fmt.Errorf("node %s did not list its clients: %s", name, n.Error))
+	}
+	return partlyError{errors.Join(missing...)}
+}
+
+func (r clientsReport) printTable(out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', 0)
+	fmt.Fprintln(w, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
+	for _, x := range r.Clients {
+		program, key, last := display.Cell(x.Program), shown(x.KeyName), "-"
+		if x.PID != 0 {
+			program += fmt.Sprintf("[%d]", x.PID)
+		}
+		if x.Count > 1 {
+			program = count(x.Count, "client")
+		}
+		if key == "" {
+			key = "(cluster key)"
+		}
+		if x.LastRequest != nil {
+			last = x.LastRequest.Local().Format(time.DateTime)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", x.Address, display.Cell(x.Host), program,
+			display.Cell(x.Version), key, x.Role, x.Since.Local().Format(time.DateTime), last,
+			display.Cell(x.MountPoint))
+	}
+	return w.Flush()
+}

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"text/tabwriter"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+type dfReport struct {
+	Paths []dfLine  `json:"paths"`
+	Disks diskSpace `json:"disks"`
+}
+
+// dfLine is the space of one directory, in bytes of file content.
+type dfLine struct {
+	pathField
+	Used      int64      `json:"used_bytes"`
+	Available int64      `json:"available_bytes"`
+	Expansion float64    `json:"expansion"`       // bytes on disks for one byte of a large file
+	Quota     *quotaLine `json:"quota,omitempty"` // if it leaves less than the disks do
+}
+
+// diskSpace is the raw space of the disks that are served.
+type diskSpace struct {
+	Count    int    `json:"count"`
+	Capacity uint64 `json:"capacity_bytes"`
+	Free     uint64 `json:"free_bytes"`
+}
+
+func dfCommand(o *options) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "df [PATH…]", Short: "show how much space is used and available", Args: args(cobra.ArbitraryArgs),
+		Long: `df shows for each directory (default /) the size of the files in it and below it, and how much
+more can be written to it. Both are bytes of file content. The available space follows from the
+directory's layout for large files and the free space of the writable disks, or from a quota
+if that leaves less. For a file, df shows its directory.
+
+The last line shows the raw space of the disks. Their used space includes parity, snapshots,
+the reserve, and other data on the same file systems. Disks that share a file system each
+report all of it.
+
+` + exitCodes,
+		Example: "  eggs df\n  eggs df /home/ann /scratch\n  eggs df -o json | jq '.paths[0].available_bytes'",
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if o.json() {
+				return refuseFlags(cmd, "with -o json", humanFlag)
+			}
+			return nil
+		},
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
+			if len(paths) == 0 {
+				paths = []string{"/"}
+			}
+			r := dfReport{Disks: diskSpaceOf(c.Routes())}
+			for _, p := range paths {
+				line, err := df(ctx, c, p)
+				if err != nil {
+					return err
+				}
+				r.Paths = append(r.Paths, line)
+			}
+			if o.json() {
+				return printJSON(r)
+			}
+			return r.print(stdout)
+		}),
+	}
+	addHumanFlag(cmd, new(bool), "sizes with units, which is the default")
+	return cmd
+}
+
+func df(ctx context.Context, c *client.Client, p string) (dfLine, error) {
+	p, dir, err := walkTo(ctx, c, p)
+	if err == nil && !dir.ID.IsDir() {
+		p, dir, err = walkTo(ctx, c, path.Dir(p))
+	}
+	if err != nil {
+		return dfLine{}, err
+	}
+	space, err := c.StatFSIn(ctx, dir.ID)
+	if err != nil {
+		return dfLine{}, errorAt(p, err)
+	}
+	quotas, err := quotasOf(ctx, c, p, dir.ID)
+	if err != nil {
+		return dfLine{}, errorAt(p, err)
+	}
+	line := dfLine{
+		pathField: fieldOf(p), Used: dir.Usage.Bytes, Available: int64(float64(space.Free) / space.Expansion),
+		Expansion: space.Expansion,
+	}
+	for _, q := range quotas {
+		left := line.Available
+		if q.MaxBytes > 0 {
+			left = max(q.MaxBytes-q.Used.Bytes, 0)
+		}
+		if q.MaxFiles > 0 && q.Used.Files+q.Used.Directories >= q.MaxFiles {
+			left = 0
+		}
+		if left < line.Available {
+			line.Available, line.Quota = left, &q
+		}
+	}
+	return line, nil
+}
+
+func diskSpaceOf(routes *wire.Routes) (s diskSpace) {
+	alive := map[eggs.NodeID]bool{}
+	for _, n := range routes.Nodes {
+		alive[eggs.NodeID(n.Id)] = n.Alive
+	}
+	for _, d := range routes.Disks {
+		if alive[eggs.NodeID(d.Node)] {
+			s.Count, s.Capacity, s.Free = s.Count+1, s.Capacity+d.Capacity, s.Free+min(d.Free, d.Capacity)
+		}
+	}
+	return s
+}
+
+func (r dfReport) print(out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', 0)
+	fmt.Fprintln(w, "USED\tAVAILABLE\tLIMITED BY\tPATH")
+	for _, l := range r.Paths {
+		limit := fmt.Sprintf("disks (%.3gx with parity)", l.Expansion)
+		if l.Quota != nil {
+			limit = "quota of " + shown(l.Quota.Path)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(max(l.Used, 0))),
+			humanize.IBytes(uint64(l.Available)), limit, printed(l.Path))
+	}
+	d := r.Disks
+	fmt.Fprintf(w, "\n%s: %s used, %s free of %s\n", count(d.Count, "disk"), humanize.IBytes(d.Capacity-d.Free),
+		humanize.IBytes(d.Free), humanize.IBytes(d.Capacity))
+	return w.Flush()
+}

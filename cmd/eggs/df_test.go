@@ -1,0 +1,43 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+)
+
+// TestDF: the available space follows the layout and the quotas of the directory that is asked about.
+func TestDF(t *testing.T) {
+	run := withCluster(t)
+	if err := os.WriteFile("f", make([]byte, 1000), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{
+		"mkdir /mirror /plain /q /q/sub /full", "policy set /mirror span=1MiB:1+1", "policy set /plain span=1MiB:1+0",
+		"policy set /q quota=5000", "put f /q", "policy set /full files=1", "put f /full",
+	} {
+		if code, out := run(line); code != exitOK {
+			t.Fatalf("eggs %s: %s", line, out)
+		}
+	}
+	var r dfReport
+	code, out := run("df -o json /mirror /plain /q/f /q/sub /full")
+	if err := json.Unmarshal([]byte(out), &r); code != exitOK || err != nil || len(r.Paths) != 5 {
+		t.Fatalf("exit code %d, %v: %s", code, err, out)
+	}
+	mirror, plain, q, sub, full := r.Paths[0], r.Paths[1], r.Paths[2], r.Paths[3], r.Paths[4]
+	if ratio := float64(plain.Available) / float64(mirror.Available); !(ratio > 1.99 && ratio < 2.01) {
+		t.Errorf("available: %d bytes with one copy, %d with two", plain.Available, mirror.Available)
+	}
+	if q.Path != "/q" || q.Used != 1000 || q.Available != 4000 || sub.Used != 0 || sub.Available != 4000 ||
+		sub.Quota.Path != "/q" || full.Available != 0 || plain.Quota != nil || r.Disks.Free == 0 {
+		t.Errorf("got %s", out)
+	}
+	if code, out := run("df -h"); code != exitOK || !strings.HasPrefix(out, "USED") {
+		t.Errorf("eggs df -h: exit code %d: %s", code, out)
+	}
+	if code, out := run("df /no"); code != exitNotFound {
+		t.Errorf("eggs df /no: exit code %d: %s", code, out)
+	}
+}

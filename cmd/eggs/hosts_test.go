@@ -1,0 +1,70 @@
+package main
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/display"
+	"eggsfs/wire"
+)
+
+// TestNodeByHost: a host name selects a node only if nothing else could be meant, since commands remove nodes for ever.
+func TestNodeByHost(t *testing.T) {
+	facts := &wire.Facts{Version: 1, Nodes: []*wire.NodeFact{
+		{Id: 0x1 << 60, Address: "a:1", Host: "web.example.com"},
+		{Id: 0x2 << 60, Address: "a:2", Host: "twin"},
+		{Id: 0x3 << 60, Address: "a:3", Host: "twin"},
+		{Id: 0x4 << 60, Address: "a:4", Host: "db1"},
+		{Id: 0xdb1 << 52, Address: "a:5"},
+		{Id: 0x6 << 60, Address: "a:6", Host: "web.example.com", Removed: true},
+	}}
+	m := &members{facts: facts, status: &client.ClusterStatus{Nodes: []*wire.NodeStatus{{Facts: facts}}}}
+	for name, want := range map[string]string{
+		"web.example.com": "a:1", "WEB": "a:1", "2": "a:2", "a:3": "a:3", "db10": "a:5",
+		"twin": "ambiguous", "db1": "ambiguous", "we": "does not exist", "web.example": "does not exist",
+	} {
+		f, err := m.node(name)
+		if err == nil && f.Address != want || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, %v; want %s", name, f, err, want)
+		}
+	}
+}
+
+// TestStatusNamesHosts: a node that is down keeps its host name, and nothing that nodes report can forge a line.
+func TestStatusNamesHosts(t *testing.T) {
+	const up, down = 0x11111111 << 32, 0x22222222 << 32
+	st := &client.ClusterStatus{
+		Routes: &wire.Routes{Nodes: []*wire.RouteNode{{Id: up, Address: "a:1"}, {Id: down, Address: "a:2"}}},
+		Nodes: []*wire.NodeStatus{{
+			Id: up, Host: hostile, Events: []*wire.Event{{Time: 1, Text: hostile}},
+			Facts: &wire.Facts{Version: 1, Nodes: []*wire.NodeFact{{Id: down, Host: "db2"}}},
+		}},
+		Problems: []*wire.Problem{{What: "node 22222222 does not answer"}, {What: hostile, Doing: hostile}},
+	}
+	var out strings.Builder
+	if err := printStatus(&out, st); err != nil {
+		t.Fatal(err)
+	}
+	checkEscaped(t, "status", out.String())
+	if !strings.Contains(out.String(), "node 22222222 (db2) does not") || !strings.Contains(out.String(), " db2\n") {
+		t.Errorf("status printed\n%s", &out)
+	}
+}
+
+// TestClientsReport: a list that may be incomplete says which nodes are missing, and is not a success.
+func TestClientsReport(t *testing.T) {
+	r := clientsReportOf(
+		[]client.ConnectedClient{{Host: hostile, Program: hostile, Version: hostile, MountPoint: hostile}, {Count: 2}},
+		map[eggs.NodeID]error{1: eggs.Unsupported, 2: errors.New("connection refused")}, display.Hosts{2: "db2"})
+	var err error
+	out := captureStdout(t, func() { err = r.print(&options{}) })
+	checkEscaped(t, "clients", out)
+	const want = "node 0000000000000001 did not list its clients: it is older than protocol 7\n" +
+		"node 0000000000000002 (db2) did not list its clients: connection refused"
+	if err == nil || exitCode(err) != exitPartly || userMessage(err) != want || !strings.Contains(out, "2 clients") {
+		t.Errorf("got %v after\n%s", err, out)
+	}
+}
