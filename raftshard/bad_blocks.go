@@ -36,10 +36,11 @@ func (b *badBlocks) add(blocks []*wire.BadBlock) {
 	}
 }
 
-func (b *badBlocks) count() uint64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return uint64(len(b.list))
+// Reported returns the number of bad blocks that TakeBad would return.
+func (s *Shard) Reported() uint64 {
+	s.bad.mu.Lock()
+	defer s.bad.mu.Unlock()
+	return uint64(len(s.bad.list))
 }
 
 // TakeBad returns the bad blocks that were reported to this node, and forgets them.

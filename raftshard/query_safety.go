@@ -53,7 +53,7 @@ func (a *query) safetyPage(v *wire.CountSafety) *wire.SafetyPage {
 	page, topology := &wire.SafetyPage{Safety: &wire.Safety{}}, a.s.topology()
 	nodes, stale := a.diskNodes(topology)
 	if v.GetAfter() == 0 {
-		page.Safety.Shards, page.Safety.Reported = 1, a.s.bad.count()
+		page.Safety.Shards, page.Safety.Reported = 1, a.s.Reported()
 		page.Assess = readState(a.r).blocks > 0 && (stale || unassessed(a.r) != nil)
 		if page.Assess {
 			page.Safety.Incomplete = 1

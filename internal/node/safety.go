@@ -57,9 +57,15 @@ func (n *Node) fileSafety() *wire.Safety {
 	if n.writes() < safety.Version {
 		return nil
 	}
-	// A report moves from a shard to the migrator and then into the shard's index, possibly while the shards are read.
-	before := n.migrator.Unverified()
+	// A report moves from a shard to the migrator, and then into the shard's index. Reading in that order can't miss it.
+	pending := uint64(0)
+	for i := range n.shards {
+		if shard := n.shards[i].Load(); shard != nil {
+			pending += shard.Reported()
+		}
+	}
+	pending += n.migrator.Unverified()
 	s := n.safety.Report()
-	s.Reported += max(before, n.migrator.Unverified())
+	s.Reported = max(s.Reported, pending)
 	return s
 }

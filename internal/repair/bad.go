@@ -20,6 +20,22 @@ type reports map[uint64]bool
 func (m *Migrator) Report(b *wire.BadBlock) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.addReport(b)
+}
+
+// takeReports moves the reports of this node's shards here, also of those that it no longer leads. It holds the lock, so
+// that Unverified sees each report that has left its shard.
+func (m *Migrator) takeReports() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for s := range eggs.Shards {
+		for _, b := range m.cfg.Bad(eggs.ShardID(s)) {
+			m.addReport(b)
+		}
+	}
+}
+
+func (m *Migrator) addReport(b *wire.BadBlock) {
 	id := eggs.InodeID(b.GetFile())
 	if m.bad[id] == nil && len(m.bad) < remembered {
 		m.bad[id] = reports{}
@@ -81,18 +97,12 @@ func (m *Migrator) forget(id eggs.InodeID) {
 }
 
 // verify takes the reports of the shards and verifies all that are new. It returns at once if another call is running.
-func (m *Migrator) verify(ctx context.Context, takes func(eggs.ShardID) bool) {
+func (m *Migrator) verify(ctx context.Context) {
 	if !m.verifying.CompareAndSwap(false, true) {
 		return
 	}
 	defer m.verifying.Store(false)
-	for s := range eggs.Shards {
-		if takes(eggs.ShardID(s)) {
-			for _, b := range m.cfg.Bad(eggs.ShardID(s)) {
-				m.Report(b)
-			}
-		}
-	}
+	m.takeReports()
 	for _, id := range m.reported(false) {
 		if ctx.Err() != nil || m.unverified.Pauses(id) {
 			continue

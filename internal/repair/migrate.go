@@ -46,7 +46,7 @@ func (m *Migrator) round(ctx context.Context, takes func(eggs.ShardID) bool, onl
 	if only != nil {
 		maps.DeleteFunc(leaving, func(d eggs.DiskID, _ clusterfacts.Leaving) bool { return !slices.Contains(only, d) })
 	}
-	m.verify(ctx, takes)
+	m.verify(ctx)
 	tasks, err := m.find(ctx, takes, leaving)
 	if err != nil {
 		return 0, nil, err
@@ -97,7 +97,11 @@ func (m *Migrator) find(
 	var tasks []task
 	var confirmed [eggs.Shards][]uint64
 	for _, id := range m.reported(true) {
-		confirmed[id.Shard()] = append(confirmed[id.Shard()], uint64(id))
+		if takes(id.Shard()) {
+			confirmed[id.Shard()] = append(confirmed[id.Shard()], uint64(id))
+		} else {
+			m.forget(id) // the shard's leader finds it in the index
+		}
 	}
 	for s := range eggs.Shards {
 		shard := eggs.ShardID(s)

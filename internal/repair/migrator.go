@@ -142,7 +142,7 @@ func (m *Migrator) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	// A round can take hours, and the status must learn of damage meanwhile.
-	wg.Go(func() { m.again(ctx, func(ctx context.Context) { m.verify(ctx, m.cfg.Leads) }) })
+	wg.Go(func() { m.again(ctx, m.verify) })
 	wg.Go(func() { m.again(ctx, newBalancer(m).look) })
 	if _, ok := m.c.(widening); ok {
 		wg.Go(func() { m.again(ctx, newWidener(m).look) })
