@@ -21,7 +21,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 .PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow grow-figures upgrade
 .PHONY: jepsen jepsen-short soak
 .PHONY: alerts release install uninstall deb deb-test image module
-.PHONY: programs lease-figures sim sim-mutants sim-whole bench bench-large bench-peers bench-s3 mutants proto needs clean
+.PHONY: programs lease-figures sim sim-mutants sim-safety sim-whole bench bench-large bench-peers bench-s3 mutants proto needs clean
 
 help: ## list the targets
 	@echo "EggsFS: make TARGET"
@@ -107,6 +107,9 @@ sim-mutants: ## plant known bugs in the metadata, one by one, and see that the s
 
 sim-whole: ## RUNS=n whole clusters in a process each, on a false clock, with faults by seed (SEED=s: that one)
 	EGGS_WHOLE_RUNS=$(or $(RUNS),20) EGGS_WHOLE_ONLY=$(SEED) $(GO) test ./internal/testing/whole -count=1 -v -timeout 24h
+
+sim-safety: ## check for RUNS (20) seeds that a healthy status means that all files are safe (a minute)
+	@for s in $$(seq $(or $(RUNS),20)); do EGGS_SEED=$$s $(GO) test ./internal/testing/whole -count=1 -run HealthyMeansSafe || exit 1; done
 
 mutants: ## plant known bugs in the binaries, one by one, and see that the fault harness finds each (15 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft
