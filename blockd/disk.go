@@ -60,7 +60,7 @@ func openService(c Config, dc DiskConfig, say func(level, text string)) *service
 		return s
 	}
 	f, err := disk.Open(disk.Options{
-		Path: dc.Path, Want: dc.Want, Cluster: c.Cluster, Node: c.Node, Fault: dc.fault,
+		Path: dc.Path, Want: dc.Want, Cluster: c.Cluster, Node: c.Node, Adopt: c.Adopt, Fault: dc.fault,
 	})
 	if err != nil {
 		s.setGone(err)

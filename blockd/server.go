@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/disk"
 	"eggsfs/wire"
 )
 
@@ -23,7 +24,8 @@ type Config struct {
 	Logger  *slog.Logger
 	Event   func(level, text string) // for the node's list of events; nil: the Logger
 
-	Admits func(net.Conn) bool // asked before each request; false ends the connection. nil: all are good
+	Adopt  func(disk.Identity) (bool, error) // see disk.Options
+	Admits func(net.Conn) bool               // asked before each request; false ends the connection. nil: all are good
 
 	MaxRequests int // requests in progress, at most half of them on one disk; more wait, and then get Busy
 	MaxConns    int // open connections; one more replaces the one that has been idle longest

@@ -9,15 +9,49 @@ import (
 	"eggsfs/wire"
 )
 
+// Records are the coordinator's records that a restore reads before it writes anything.
+type Records struct {
+	Cluster wire.PutCluster
+	Nodes   []*wire.NodeFact
+	Disks   []*wire.DiskFact
+	Keys    []*wire.KeyFact
+}
+
+// Add takes one of the coordinator's pairs.
+func (r *Records) Add(k, v []byte) {
+	switch k[0] {
+	case prefixCluster:
+		decode(v, &r.Cluster)
+	case prefixNode:
+		r.Nodes = append(r.Nodes, &wire.NodeFact{})
+		decode(v, r.Nodes[len(r.Nodes)-1])
+	case prefixDisk:
+		r.Disks = append(r.Disks, &wire.DiskFact{})
+		decode(v, r.Disks[len(r.Disks)-1])
+	case prefixKey:
+		r.Keys = append(r.Keys, &wire.KeyFact{})
+		decode(v, r.Keys[len(r.Keys)-1])
+	}
+}
+
+// Generation describes the cluster that a restore makes.
+type Generation struct {
+	Cluster eggs.ClusterID
+	Lineage *wire.Lineage
+	First   *wire.NodeFact  // its only node
+	Revoke  map[uint64]bool // ids of keys that are valid in the backup, and must not be
+}
+
 // Revive changes the pairs of a backup, which next returns, so that a new cluster of one node can go on from them.
 //
-// That node holds all groups. The other nodes are marked as removed, so that none of them comes back with its old
-// state. Their disks stay in the facts, and are in use again as soon as a node serves them. Silent disks are not
+// The cluster gets a new id and the protocol of its first node, which holds all groups. The other nodes are marked as
+// removed. Their disks stay in the facts, and are in use again as soon as a node serves them. Silent disks are not
 // retired until an operator turns that on again, as it may take days until all disks are back.
 //
 // Ids of new directories continue from the present time, for the reasons that raftshard.Revive gives. So do those of
-// sessions, as old clients may still run.
-func Revive(first *wire.NodeFact, now eggs.Time, next func() (k, v []byte, err error)) func() (k, v []byte, err error) {
+// sessions.
+func Revive(gen Generation, now eggs.Time, next func() (k, v []byte, err error)) func() (k, v []byte, err error) {
+	first := gen.First
 	var version uint64
 	last := false
 	return func() ([]byte, []byte, error) {
@@ -35,13 +69,14 @@ func Revive(first *wire.NodeFact, now eggs.Time, next func() (k, v []byte, err e
 			s := &wire.CdcState{}
 			decode(v, s)
 			s.NextDirectory = max(s.NextDirectory, uint64(max(now, eggs.Time(s.Time)))>>4)
+			s.Protocol = max(s.Protocol, first.Protocol)
 			s.Facts++
 			version = s.Facts
 			m = s
 		case prefixCluster:
 			c := &wire.PutCluster{}
 			decode(v, c)
-			c.RetireAfterNs = -1
+			c.Id, c.Lineage, c.RetireAfterNs = uint64(gen.Cluster), gen.Lineage, -1
 			m = c
 		case prefixNode:
 			n := &wire.NodeFact{}
@@ -61,6 +96,13 @@ func Revive(first *wire.NodeFact, now eggs.Time, next func() (k, v []byte, err e
 			g := &wire.PutReplicas{}
 			decode(v, g)
 			m = &wire.PutReplicas{Group: g.Group, Voters: []uint64{first.Id}, Version: version}
+		case prefixKey:
+			key := &wire.KeyFact{}
+			decode(v, key)
+			if gen.Revoke[key.Id] {
+				key.Revoked = int64(now)
+			}
+			m = key
 		case prefixSession:
 			if len(k) == 2 && len(v) == 8 { // how many there were, from which the next one gets its id
 				v = binary.BigEndian.AppendUint64(nil, max(binary.BigEndian.Uint64(v), uint64(now)))

@@ -18,7 +18,7 @@ func TestReviveSessions(t *testing.T) {
 		return true
 	})
 	late := old.open()
-	next := Revive(&wire.NodeFact{Id: 1}, 1e9, func() (k, v []byte, err error) {
+	next := Revive(Generation{First: &wire.NodeFact{Id: 1}}, 1e9, func() (k, v []byte, err error) {
 		if len(pairs) == 0 {
 			return nil, nil, io.EOF
 		}

@@ -5,13 +5,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"eggsfs/internal/testing/wait"
 )
 
 // TestBackup: all three nodes lose their metadata, which is restored from a backup that was taken while files were
 // written. Every file that was complete at the backup is read back, byte by byte, from the blocks on the disks. Then two
-// nodes start with the old metadata. They are a majority of the old cluster, and must not take over.
+// nodes start with the old metadata. They are a majority of the old cluster, and must stay a separate one.
 func TestBackup(t *testing.T) {
 	c := start(t, 3, "--block-services", "4")
 	src, safe := t.TempDir(), filepath.Join(t.TempDir(), "eggs.backup")
@@ -48,9 +46,13 @@ func TestBackup(t *testing.T) {
 		must(t, os.Rename(data, back.Data))
 		must(t, back.Start())
 	}
-	wait.Until(t, "the nodes of the old cluster end", func() bool { return !c.Node(3).Running() && !c.Node(4).Running() })
-	if log := c.Node(3).LogTail(); !strings.Contains(log, "was removed from the cluster") {
-		t.Errorf("the old node does not say why it ends: %s", log)
+	must(t, c.WaitReady(t.Context()))
+	if _, err := c.Eggs(t.Context(), "ls", "/"); err == nil || !strings.Contains(err.Error(), "two clusters") {
+		t.Errorf("with the addresses of both clusters: %v", err)
+	}
+	for _, back := range c.Nodes()[3:] {
+		back.Kill()
+		back.SetRemoved()
 	}
 	mnt = mount(t, c)
 	sh(t, "diff -r %s/a %s/a", src, mnt)

@@ -55,6 +55,15 @@
 # bytes a second that disks read to find rot; 0: no limit
 #scrub-rate: 8 MiB
 
+# existing folder for automatic backups of all metadata; "off" for none
+#backup-dir: /mnt/safe
+
+# time between automatic backups
+#backup-interval: 1h0m0s
+
+# number of automatic backups to keep
+#backup-keep: 24
+
 # HOST:PORT for Go's profiler, for whoever looks into speed (default: none)
 #pprof: 127.0.0.1:6060
 

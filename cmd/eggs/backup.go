@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -13,20 +14,27 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/backup"
 )
 
 func backupCommand(o *options) *cobra.Command {
-	return &cobra.Command{
+	var data string
+	cmd := &cobra.Command{
 		Use: "backup FILE|DIR", Short: "copy all metadata into a file, while the cluster serves",
 		Args: args(cobra.ExactArgs(1)),
 		Long: `backup writes the metadata of the whole cluster, as they are at one moment, into FILE, or into a new
 file in DIR that is named after the time: names, attributes, small files, and where the blocks of the others are. The
 blocks themselves stay on their disks. Clients go on; for some milliseconds directories can't be made, removed or moved.
 
-The file appears when it is complete and on the disk, for its owner alone to read; one that had the name is replaced
-then, but a device or a pipe is written to. It holds no key: keep a copy of the cluster's key with it, and both away
-from the cluster. 'eggs restore' makes a cluster of it.
+The file appears when it is complete and on the disk, for its owner alone to read. It replaces only an empty file or a
+backup of the same cluster; a device or a pipe is written to. It holds no key: keep a copy of the cluster's key with
+it, and both away from the cluster. 'eggs restore' makes a cluster of it. Nodes make backups on a schedule with
+'eggsnode --backup-dir'.
+
+With --data it reads the data folder of a stopped node instead, and needs no cluster: the way to continue from one
+surviving node. Changes that this node had not received are missing. The folder is not changed; its log and state are
+copied to a temporary folder beside FILE. If the metadata is inconsistent, the file is kept and the exit code is 1.
 
 ` + exitCodes,
 		Example: "  eggs backup /mnt/safe/\n  eggs backup /mnt/safe/eggs.backup\n" +
@@ -40,23 +48,53 @@ from the cluster. 'eggs restore' makes a cluster of it.
 			}
 			return nil
 		},
-		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
-			if err := checkMajority(ctx, c); err != nil {
-				return err
-			}
+		RunE: func(cmd *cobra.Command, a []string) error {
 			name := a[0]
 			if st, err := os.Stat(name); err == nil && st.IsDir() {
 				name = filepath.Join(name, time.Now().UTC().Format("eggs-20060102T150405Z.backup"))
 			}
-			show, stop := fraction(o, "copying")
-			t, err := writeBackup(ctx, c, name, show)
-			stop()
-			if err != nil {
-				return err
+			if cmd.Flags().Changed("data") {
+				return backupOffline(cmd.Context(), o, data, name)
 			}
-			return tellBackup(o, name, t)
-		}),
+			return withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+				return backupOnline(ctx, o, c, name)
+			})(cmd, a)
+		},
 	}
+	cmd.Flags().StringVar(&data, "data", "", "read this data folder of a stopped node, not the cluster")
+	return cmd
+}
+
+func backupOnline(ctx context.Context, o *options, c *client.Client, name string) error {
+	if err := checkMajority(ctx, c); err != nil {
+		return err
+	}
+	show, stop := fraction(o, "copying")
+	t, err := writeBackup(ctx, c, name, show)
+	stop()
+	if err != nil {
+		return err
+	}
+	return tellBackup(o, name, t)
+}
+
+// backupOffline has eggsnode export a data folder. The variables of this shell are not that node's settings.
+func backupOffline(ctx context.Context, o *options, data, name string) error {
+	if data == "" {
+		return usageError{errors.New("backup: --data needs a folder")}
+	}
+	out := io.Writer(os.Stderr)
+	if o.quiet || o.json() {
+		out = io.Discard
+	}
+	if err := runNode(ctx, out, environWithoutSettings(), "--data", data, "--export", name); err != nil {
+		return err
+	}
+	_, t, err := verifyBackup(name)
+	if err != nil {
+		return err
+	}
+	return tellBackup(o, name, t)
 }
 
 func tellBackup(o *options, name string, t backup.Totals) error {
@@ -90,12 +128,19 @@ const backupMode = 0o600
 
 // writeBackup writes the metadata into a file, which gets its name when it is complete and on the disk.
 func writeBackup(ctx context.Context, c *client.Client, name string, show func(float64)) (backup.Totals, error) {
+	cluster := eggs.ClusterID(c.Routes().GetCluster()).String()
+	if err := backup.CheckReplace(name, cluster); err != nil {
+		return backup.Totals{}, err
+	}
 	f, err := createLocal(name)
 	if err != nil {
 		return backup.Totals{}, err
 	}
 	defer f.drop()
 	t, err := backup.Write(ctx, c, f, show)
+	if err == nil {
+		err = backup.CheckReplace(name, cluster) // the file may have appeared meanwhile
+	}
 	if err == nil {
 		err = f.finish(backupMode, true)
 	}

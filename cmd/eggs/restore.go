@@ -21,13 +21,13 @@ import (
 
 func restoreCommand(o *options) *cobra.Command {
 	var data string
-	var check bool
+	var check, drill bool
 	cmd := &cobra.Command{
 		Use: "restore FILE --data DIR [-- FLAGS]", Short: "make a cluster of a backup",
 		Args: args(cobra.MinimumNArgs(1)),
 		Long: `restore makes DIR, on this machine, the data folder of the first node of a cluster that goes
-on from the backup in FILE. All nodes of the old cluster must have stopped, and must not come back as
-they were. FLAGS are eggsnode's; it warns of those that it does not remember. Then:
+on from the backup in FILE. It refuses while a node that the backup names answers: a single lost node
+is replaced with --join, not restored. FLAGS are eggsnode's; it warns of those that it does not remember. Then:
 
   1  eggsnode --data DIR                          the first node, with all names and small files
   2  eggsnode --data NEW --join … --disk OLD      the others, each new, with the disks of the old ones
@@ -36,6 +36,15 @@ they were. FLAGS are eggsnode's; it warns of those that it does not remember. Th
 Files whose blocks are on disks that are not there yet can be read when they are. No disk is given up for being
 silent until you say so again: eggs cluster set retire-after=1h.
 
+The restored cluster has a new id. Nodes and clients of the old one can't connect to it, so restart all mounts. It
+adopts the old disks, which the old cluster can't use afterwards.
+
+Keys are as in the backup: one that was revoked since is valid again, unless a newer backup in the same folder has
+the revocation, and newer ones are refused. Without a key file, restore makes a new key and revokes all others.
+
+With --drill it makes a copy that can't touch the live cluster, which may keep running: the copy has a key of its own,
+listens on loopback, has no disks, and neither collects nor repairs. EGGS_ variables are ignored.
+
 A file that is damaged or was cut off is refused before anything is written, and so is a folder that is a node's
 already. With --check nothing is made: the file is read and checked.
 
@@ -43,7 +52,7 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 		Example: "  eggs restore /mnt/safe/eggs.backup --data /srv/eggs -- --listen 10.0.0.1:3447 " +
 			"--key-file /safe/cluster.key",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			if check == (data != "") || check && len(a) > 1 {
+			if check == (data != "") || check && (len(a) > 1 || drill) {
 				return usageError{errors.New("restore: give --data DIR, or --check")}
 			}
 			if check {
@@ -54,10 +63,14 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 					return err
 				}
 			}
-			if !o.json() {
-				return restoreHere(cmd.Context(), stdout, a[0], data, a[1:])
+			flags, env := append([]string{"--data", data, "--restore", a[0]}, a[1:]...), os.Environ()
+			if drill {
+				flags, env = append(flags, "--restore-drill"), environWithoutSettings()
 			}
-			if err := restoreHere(cmd.Context(), io.Discard, a[0], data, a[1:]); err != nil {
+			if !o.json() {
+				return runNode(cmd.Context(), stdout, env, flags...)
+			}
+			if err := runNode(cmd.Context(), io.Discard, env, flags...); err != nil {
 				return err
 			}
 			return checkBackup(o, a[0])
@@ -65,18 +78,27 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 	}
 	cmd.Flags().StringVar(&data, "data", "", "folder to make")
 	cmd.Flags().BoolVar(&check, "check", false, "only check the file")
+	cmd.Flags().BoolVar(&drill, "drill", false, "make an isolated copy without disks, to test the backup")
 	return cmd
 }
 
-func checkBackup(o *options, name string) error {
+func verifyBackup(name string) (backup.Header, backup.Totals, error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return err
+		return backup.Header{}, backup.Totals{}, err
 	}
 	defer f.Close()
 	h, t, err := backup.Verify(f)
 	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+		err = fmt.Errorf("%s: %w", name, err)
+	}
+	return h, t, err
+}
+
+func checkBackup(o *options, name string) error {
+	h, t, err := verifyBackup(name)
+	if err != nil {
+		return err
 	}
 	if o.json() {
 		return printJSON(struct {
@@ -89,14 +111,19 @@ func checkBackup(o *options, name string) error {
 	return nil
 }
 
-// restoreHere runs eggsnode, which knows the format of a data folder.
-func restoreHere(ctx context.Context, out io.Writer, file, data string, flags []string) error {
+// environWithoutSettings returns the environment without the variables that eggsnode takes for settings.
+func environWithoutSettings() []string {
+	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "EGGS_") })
+}
+
+// runNode runs eggsnode, which knows the format of a data folder.
+func runNode(ctx context.Context, out io.Writer, env []string, flags ...string) error {
 	bin, err := nodeBinary()
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, bin, append([]string{"--data", data, "--restore", file}, flags...)...)
-	cmd.Stdout, cmd.Stderr = out, os.Stderr
+	cmd := exec.CommandContext(ctx, bin, flags...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = env, out, os.Stderr
 	err = cmd.Run()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() > 0 {
@@ -119,7 +146,7 @@ func nodeBinary() (string, error) {
 	if err != nil {
 		return "", &eggs.Error{
 			Op: "eggs.restore", Name: "eggsnode", Kind: eggs.NotExist,
-			Err: errors.New("restore needs the server's binary, and it is neither beside eggs nor in PATH"),
+			Err: errors.New("this command needs the server's binary, and it is neither beside eggs nor in PATH"),
 		}
 	}
 	return found, nil

@@ -79,6 +79,13 @@ func valuesOf(c *node.Config) map[string]string {
 		"repair-rate": rateText(c.RepairRate), "scrub-rate": rateText(c.ScrubRate), "test-clock-file": c.TestClockFile,
 		"unsafe-test-knobs": strconv.FormatBool(c.UnsafeTestKnobs), "roles": node.RolesText(c.Roles),
 	}
+	v["backup-dir"] = c.BackupDir
+	if c.BackupInterval != 0 {
+		v["backup-interval"] = c.BackupInterval.String()
+	}
+	if c.BackupKeep != 0 {
+		v["backup-keep"] = strconv.Itoa(c.BackupKeep)
+	}
 	if c.Replicas != 0 {
 		v["replicas"] = strconv.Itoa(c.Replicas)
 	}

@@ -67,14 +67,16 @@ func addFlags(f *pflag.FlagSet) {
 	add("string", "roles", "", "meta: holds replicas; block: has disks; upkeep: no effect (default meta,block,upkeep)")
 	add("int", "replicas", "", fmt.Sprintf("first node only: voters of each group once there are nodes enough "+
 		"(default %d)", node.DefaultReplicas))
-	f.String("restore", "", "make DATA the first node's of a cluster that goes on from this backup, and end; "+
-		"see 'eggs restore'")
+	addRestoreFlags(f)
 	add("string", "block-tls", "", "TLS for blocks: auto (all but loopback), on, off (default auto)")
 	add("string", "reserve", "1 GiB", "room kept free on each disk, for log and state")
 	add("duration", "gc-interval", "1m0s", "how often the collector looks for garbage")
 	add("string", "repair-rate", "64 MiB",
 		"bytes a second that this node makes anew of blocks lost or leaving; 0: no limit")
 	add("string", "scrub-rate", "8 MiB", "bytes a second that disks read to find rot; 0: no limit")
+	add("string", "backup-dir", "", `existing folder for automatic backups of all metadata; "off" for none`)
+	add("duration", "backup-interval", node.DefaultBackupInterval.String(), "time between automatic backups")
+	add("int", "backup-keep", strconv.Itoa(node.DefaultBackupKeep), "number of automatic backups to keep")
 	add("string", "pprof", "", "HOST:PORT for Go's profiler, for whoever looks into speed (default: none)")
 	add("string", "test-clock-file", "", "for tests: a file that holds how far the clock is off, in ns")
 	add("bool", "unsafe-test-knobs", "", "for tests: allow what can lose data")
@@ -109,7 +111,8 @@ func (s *settings) config() (node.Config, error) {
 		HTTP: r.address("http"), KeyFile: r.path("key-file"), FailureDomain: r.text("failure-domain"),
 		Replicas: r.integer("replicas"), BlockTLS: r.switched("block-tls"), GCInterval: r.duration("gc-interval"),
 		Pprof: r.address("pprof"), TestClockFile: r.text("test-clock-file"),
-		UnsafeTestKnobs: r.boolean("unsafe-test-knobs"),
+		UnsafeTestKnobs: r.boolean("unsafe-test-knobs"), BackupDir: r.path("backup-dir"),
+		BackupInterval: r.duration("backup-interval"), BackupKeep: r.integer("backup-keep"),
 	}
 	for _, seed := range r.words("join") {
 		cfg.Join = append(cfg.Join, withPort(seed))
@@ -148,6 +151,8 @@ func (s *settings) config() (node.Config, error) {
 		return cfg, err
 	}
 	s.noteZero("replicas", cfg.Replicas == 0)
+	s.noteZero("backup-interval", cfg.BackupInterval == 0)
+	s.noteZero("backup-keep", cfg.BackupKeep == 0)
 	s.noteZero("gc-interval", cfg.GCInterval == 0)
 	if err := cmp.Or(cfg.Validate(), s.checkRestore()); err != nil {
 		return cfg, err

@@ -67,11 +67,7 @@ func main() {
 			}
 			return err
 		}
-		do := run
-		if file, _ := cmd.Flags().GetString("restore"); file != "" {
-			do = func(cfg node.Config) error { return restore(cfg, file) }
-		}
-		if err := do(cfg); err != nil {
+		if err := action(cmd.Flags())(cfg); err != nil {
 			code = exitCode(err)
 			return err
 		}
@@ -105,30 +101,13 @@ func exitCode(err error) int {
 	return exitFailure
 }
 
-// restore makes the data folder from a backup and prints what it restored.
-func restore(cfg node.Config, file string) error {
-	r, err := node.Restore(cfg, file)
-	if err != nil {
-		return err
-	}
-	fmt.Printf("restored: cluster %s as of %s, %d records of %d groups\n", r.Cluster,
-		r.Taken.Local().Format("2006-01-02 15:04:05"), r.Pairs, r.Groups)
-	for _, f := range r.Faults {
-		fmt.Fprintln(display.Stderr, "eggsnode: the backup breaks a rule:", f)
-	}
-	return nil
-}
-
 func run(cfg node.Config) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
-	cfg.Fatal = func(err error) {
-		fmt.Fprintln(display.Stderr, "eggsnode: cannot go on safely:", display.ErrorText(err))
-		os.Exit(exitFailure)
-	}
+	cfg.Fatal = fatal
 	beat := time.NewTicker(extendEvery)
 	defer beat.Stop()
 	extend("starting")

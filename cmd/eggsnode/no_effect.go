@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -15,19 +14,6 @@ func (s *settings) noteZero(name string, zero bool) {
 	if set := s.given[name]; set != nil && zero {
 		s.odd = append(s.odd, fmt.Sprintf("%s (%s): 0 is not supported; leave it out for the default", name, set.from))
 	}
-}
-
-// checkRestore fails for a --restore that would restore nothing.
-func (s *settings) checkRestore() error {
-	file, _ := s.flags.GetString("restore")
-	check, _ := s.flags.GetBool("check")
-	switch {
-	case file == "" && s.flags.Changed("restore"):
-		return errors.New("--restore needs a backup file")
-	case file != "" && check:
-		return errors.New("--check is not supported with --restore; 'eggs restore --check' verifies a backup")
-	}
-	return nil
 }
 
 // noteReplicas notes that a later start changes --replicas, which only the cluster's first start uses. The start goes

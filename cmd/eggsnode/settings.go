@@ -37,7 +37,7 @@ type settings struct {
 }
 
 // onlyFlags can't be set by the environment or the file: they say what to do now.
-var onlyFlags = []string{"config", "restore", "check", "help", "version"}
+var onlyFlags = []string{"config", "restore", "restore-drill", "restore-ignore", "export", "check", "help", "version"}
 
 // readSettings reads the flags, the environment and the file.
 func readSettings(f *pflag.FlagSet, environ []string) (*settings, error) {

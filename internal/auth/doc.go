@@ -58,5 +58,6 @@
 //
 // HMAC-SHA256 cut to 16 bytes, over a letter that says what it allows (w, r, e:
 // write, read, erase; W, E: proof of write, of erase) and the fields it covers,
-// 8 bytes each, little end first. Comparison takes constant time.
+// 8 bytes each, little end first. Comparison takes constant time. In a restored cluster the first field of a block
+// MAC, the disk, is XORed with the cluster id: see Blocks.Bind.
 package auth

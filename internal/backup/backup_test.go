@@ -2,12 +2,17 @@ package backup_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"hash/crc32"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +21,7 @@ import (
 	"eggsfs/internal/backup"
 	"eggsfs/internal/fsck"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -27,8 +33,11 @@ func must(t testing.TB, err error) {
 }
 
 func config(data string) node.Config {
+	// A restore asks the old address. On 127.0.0.1 another test's node may have that port by then.
+	sum := crc32.ChecksumIEEE([]byte(data))
+	listen := fmt.Sprintf("127.%d.%d.2:0", byte(sum>>8), byte(sum))
 	return node.Config{
-		Data: data, Listen: "127.0.0.1:0", HTTP: "off", BlockServices: 6, GCInterval: time.Hour, ScrubRate: 1,
+		Data: data, Listen: listen, HTTP: "off", BlockServices: 6, GCInterval: time.Hour, ScrubRate: 1,
 	}
 }
 
@@ -100,11 +109,18 @@ func TestRestore(t *testing.T) {
 	_, err = backup.Write(t.Context(), c, &file, nil)
 	must(t, err)
 	put(t, c, dir.ID, "later", 80_000)
-	stop()
-
 	path := filepath.Join(t.TempDir(), "b")
 	must(t, os.WriteFile(path, file.Bytes(), 0o600))
-	if _, err := node.Restore(config(data), path); eggs.KindOf(err) != eggs.Exist {
+	beside := filepath.Join(t.TempDir(), "beside")
+	if _, err := node.Restore(config(beside), path, node.RestoreOptions{}); eggs.KindOf(err) != eggs.InUse {
+		t.Errorf("restored beside the running cluster: %v", err)
+	}
+	if _, err := os.Stat(beside); err == nil {
+		t.Error("a refused restore made a data folder")
+	}
+	stop()
+
+	if _, err := node.Restore(config(data), path, node.RestoreOptions{}); eggs.KindOf(err) != eggs.Exist {
 		t.Fatalf("restored over a node: %v", err)
 	}
 	get0, stop := open(t, data) // the refusal left it as it was
@@ -113,9 +129,9 @@ func TestRestore(t *testing.T) {
 	for _, name := range []string{"node.json", "raft.log", "raft.log.journal", "state"} {
 		must(t, os.RemoveAll(filepath.Join(data, name)))
 	}
-	r, err := node.Restore(config(data), path)
+	r, err := node.Restore(config(data), path, node.RestoreOptions{})
 	must(t, err)
-	if len(r.Faults) > 0 || r.Groups != eggs.Groups {
+	if len(r.Faults) > 0 || r.Groups != eggs.Groups || r.NewCluster.String() == r.Cluster {
 		t.Errorf("restored %+v", r)
 	}
 
@@ -143,6 +159,82 @@ func TestRestore(t *testing.T) {
 			t.Errorf("fsck, run %d: %+v", i, r)
 		}
 	}
+}
+
+// TestSurvivor: a cluster continues from the data folder of a stopped node, without any backup or key. The restored
+// node also makes automatic backups.
+func TestSurvivor(t *testing.T) {
+	data, path := t.TempDir(), filepath.Join(t.TempDir(), "b")
+	c, stop := open(t, data)
+	dir, err := c.Mkdir(t.Context(), eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
+	must(t, err)
+	put(t, c, dir.ID, "large", 80_000)
+	_, err = c.MakeKey(t.Context(), "reader", "old", filepath.Join(t.TempDir(), "key"))
+	must(t, err)
+	if _, err := node.Export(config(data), path); eggs.KindOf(err) != eggs.InUse {
+		t.Errorf("exported a running node: %v", err)
+	}
+	stop()
+	exported, err := node.Export(config(data), path)
+	must(t, err)
+	if left, _ := os.ReadDir(filepath.Dir(path)); len(exported.Faults) > 0 || len(left) != 1 {
+		t.Errorf("faults %q, files %v", exported.Faults, left)
+	}
+	for _, name := range []string{"node.json", "raft.log", "raft.log.journal", "state", "cluster.key"} {
+		must(t, os.RemoveAll(filepath.Join(data, name)))
+	}
+	cfg := config(data)
+	cfg.BackupDir = t.TempDir()
+	r, err := node.Restore(cfg, path, node.RestoreOptions{})
+	must(t, err)
+	c, stop = open(t, data)
+	defer stop()
+	get(t, c, "/dir/large")
+	if keys, err := c.Keys(t.Context()); err != nil || len(keys) != 1 || keys[0].Revoked == 0 {
+		t.Errorf("keys after a restore without the cluster key: %+v, %v", keys, err)
+	}
+	wait.Until(t, "an automatic backup", func() bool {
+		files, _ := backup.List(cfg.BackupDir, "eggs-auto-"+r.NewCluster.String())
+		return len(files) == 1
+	})
+}
+
+// TestDrillOfReleases restores what 'eggs backup' of each release wrote, of a cluster with the file /dir/small. The
+// drill must not dial the address in the backup.
+func TestDrillOfReleases(t *testing.T) {
+	for _, name := range []string{"protocol2.backup", "protocol6.backup"} {
+		network := &dialRecorder{Network: wire.Machine}
+		cfg := node.Config{Data: t.TempDir(), Network: network}
+		r, err := node.Restore(cfg, filepath.Join("testdata", name), node.RestoreOptions{Drill: true})
+		must(t, err)
+		n, err := node.Start(cfg)
+		must(t, err)
+		t.Cleanup(n.Close)
+		wait.Until(t, "the drill is ready", func() bool { return n.Waiting() == "" })
+		c := dial(t, n, cfg.Data, false)
+		get(t, c, "/dir/small")
+		if len(r.Faults) > 0 || len(c.Routes().Disks) > 0 {
+			t.Errorf("%s: faults %q, disks %v", name, r.Faults, c.Routes().Disks)
+		}
+		for addr := range network.dialed.Range {
+			if addr != n.Addr() && addr != "127.0.0.1:0" { // its own, after and before it has a port
+				t.Errorf("%s: the drill dials %s", name, addr)
+			}
+		}
+		c.Close()
+		n.Close()
+	}
+}
+
+// dialRecorder is a network that refuses and records all dials.
+type dialRecorder struct {
+	wire.Network
+	dialed sync.Map
+}
+
+func (d *dialRecorder) Dial(_ context.Context, addr string) (net.Conn, error) {
+	d.dialed.Store(addr, true)
+	return nil, syscall.ECONNREFUSED
 }
 
 // TestBehind: a backup has all that a program had been told is done, also if its client had not sent it yet.
@@ -207,7 +299,7 @@ func TestDamage(t *testing.T) {
 
 	path, data := filepath.Join(t.TempDir(), "b"), filepath.Join(t.TempDir(), "data")
 	must(t, os.WriteFile(path, whole[:len(whole)-1], 0o600))
-	if _, err := node.Restore(config(data), path); eggs.KindOf(err) != eggs.Corrupt {
+	if _, err := node.Restore(config(data), path, node.RestoreOptions{}); eggs.KindOf(err) != eggs.Corrupt {
 		t.Errorf("restored from a damaged file: %v", err)
 	}
 	if _, err := os.Stat(data); err == nil {

@@ -27,6 +27,10 @@ type Options struct {
 	Cluster eggs.ClusterID // refuse another cluster's disk; 0: take any
 	Node    eggs.NodeID    // recorded when formatting
 
+	// Adopt, if not nil, is asked about a disk of another cluster while Want is 0. If it agrees, the disk becomes
+	// Cluster's.
+	Adopt func(Identity) (bool, error)
+
 	// Fault is for tests. It is called with an operation (sync, write, open, read, send, uncache, rename,
 	// remove, check) and a name, and returns the error that the operating system should seem to return.
 	Fault func(op, name string) error
@@ -97,7 +101,10 @@ func (f *Folder) open(o Options) error {
 	case err != nil:
 		return err
 	}
-	if err := id.mustBe(o); err != nil {
+	if id, err = f.adopt(id, o); err == nil {
+		err = id.mustBe(o)
+	}
+	if err != nil {
 		return &eggs.Error{Op: op, Name: f.path, Err: err}
 	}
 	f.identity = id

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -47,8 +48,11 @@ func start(t testing.TB) *world {
 }
 
 func (w *world) config() node.Config {
+	// A restore asks the old address. On 127.0.0.1 another test's node may have that port by then.
+	sum := crc32.ChecksumIEEE([]byte(w.data))
+	listen := fmt.Sprintf("127.%d.%d.2:0", byte(sum>>8), byte(sum))
 	return node.Config{
-		Data: w.data, Listen: "127.0.0.1:0", HTTP: "off", BlockServices: 8, GCInterval: time.Hour, ScrubRate: 1,
+		Data: w.data, Listen: listen, HTTP: "off", BlockServices: 8, GCInterval: time.Hour, ScrubRate: 1,
 	}
 }
 

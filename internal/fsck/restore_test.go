@@ -39,7 +39,7 @@ func (w *world) restored(backup string) {
 		w.must(os.RemoveAll(filepath.Join(w.data, name)))
 	}
 	began := time.Now()
-	r, err := node.Restore(w.config(), backup)
+	r, err := node.Restore(w.config(), backup, node.RestoreOptions{})
 	w.must(err)
 	if len(r.Faults) > 0 {
 		w.Errorf("the backup breaks rules: %v", r.Faults)

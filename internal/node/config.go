@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net"
@@ -64,6 +65,13 @@ type Config struct {
 
 	// ScrubRate is how many bytes/s disks read to find rot; default 8 MiB/s; negative: no limit.
 	ScrubRate int64
+
+	// BackupDir is the folder for automatic backups; "off" turns them off. A shorter interval loses less in a restore;
+	// each backup reads all metadata.
+	BackupDir      string
+	BackupInterval time.Duration
+	BackupKeep     int
+
 	// Fatal ends the process when going on would not be safe. Default: panic.
 	Fatal func(error)
 }
@@ -78,7 +86,7 @@ func (c *Config) Validate() error {
 		return invalid("--data %s: %v", c.Data, err)
 	}
 	c.Data = abs
-	if err := c.checkAddresses(); err != nil {
+	if err := cmp.Or(c.checkAddresses(), c.checkBackups()); err != nil {
 		return err
 	}
 	if c.TestClockFile != "" && !c.UnsafeTestKnobs {

@@ -99,6 +99,9 @@ func (id *identity) newCluster() error {
 // remember updates the identity with the settings that were given.
 func (n *Node) remember(id *identity) error {
 	c := &n.cfg
+	if err := cmp.Or(checkDrill(c, id.Lineage), id.rememberBackups(c)); err != nil {
+		return err
+	}
 	set := func(to *string, from string) {
 		if from != "" {
 			*to = from

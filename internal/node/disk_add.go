@@ -21,6 +21,9 @@ func (n *Node) addDisk(ctx context.Context, r *wire.AddDisk) (wire.Message, erro
 }
 
 func (n *Node) tryAddDisk(ctx context.Context, r *wire.AddDisk, reply *wire.AddDiskReply) error {
+	if n.identity.Lineage.isDrill() {
+		return addDiskError(r.Path, eggs.Invalid, "a restore drill has no disks")
+	}
 	if !filepath.IsAbs(r.Path) || r.Class > uint32(eggs.ClassFlash) {
 		return addDiskError(r.Path, eggs.Invalid, "expected an absolute path, and a known class")
 	}

@@ -60,6 +60,7 @@ func (n *Node) diskConfig(d diskIdentity) blockd.DiskConfig {
 func (n *Node) openDisks() error {
 	conf := blockd.Config{
 		Auth: n.key.Blocks(), Node: n.id, Cluster: n.identity.cluster(), Reserve: n.cfg.Reserve,
+		Adopt:  n.diskAdopter(),
 		Logger: n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },
 	}
 	for _, d := range n.identity.Disks {

@@ -30,4 +30,10 @@
 // (clone.go). Two processes that could not reach each other meet later through gossip or the former address, and the
 // one that started at the later epoch ends (clone_watch.go). A disk that two nodes have stays with the node that
 // opened it first (disk_copies.go).
+//
+// # Restores
+//
+// A restore makes a cluster with a new id (restore.go). Its nodes know its ancestors (lineage.go), and adopt their
+// disks once those clusters are silent (adopt.go). A drill is a restore without disks or peers (drill.go). export.go
+// makes a backup of a stopped node's folder, and backups.go runs the automatic ones.
 package node

@@ -6,6 +6,7 @@ import "eggsfs/internal/metrics"
 func (r reporter) Measure(to metrics.Sink) {
 	r.n.measureSelf(to)
 	r.n.measureUpkeep(to)
+	r.n.measureBackups(to)
 	r.n.measureRequests(to)
 	r.n.measureDisks(to)
 }

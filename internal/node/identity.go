@@ -15,6 +15,7 @@ import (
 	"syscall"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backup"
 	"eggsfs/internal/disk"
 )
 
@@ -51,6 +52,9 @@ type identity struct {
 	Reserve    uint64 `json:"reserve,omitempty"`  // as in Config, like the rates
 	RepairRate int64  `json:"repair_rate,omitempty"`
 	ScrubRate  int64  `json:"scrub_rate,omitempty"`
+
+	Backup  *backup.Schedule `json:"backup,omitempty"`
+	Lineage *lineage         `json:"lineage,omitempty"` // only from protocol 7 on, so no released binary drops it
 
 	movedFrom string // the former location, if the folder has moved since the last start
 }
@@ -126,6 +130,7 @@ func (id *identity) settings() map[string]string {
 			m[name] = strconv.FormatInt(n, 10)
 		}
 	}
+	id.addBackupSettings(m)
 	simulated := 0
 	for _, d := range id.Disks {
 		if isSimulated(id.Data, d.Path) {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,9 @@ func (n *Node) learnCluster() error {
 		}
 		for _, addr := range seeds {
 			cluster, err := n.askCluster(addr)
+			if err == nil {
+				err = n.learnLineage(addr, cluster)
+			}
 			switch {
 			case err == nil:
 				n.identity.Cluster = cluster.String()
@@ -61,6 +65,9 @@ func (n *Node) sameCluster() error {
 	for _, addr := range seeds {
 		go func() {
 			_, err := n.askCluster(addr)
+			if errors.Is(err, eggs.WrongCluster) {
+				err = cmp.Or(n.supersededBy(addr), err)
+			}
 			answers <- err
 		}()
 	}
@@ -68,7 +75,7 @@ func (n *Node) sameCluster() error {
 	for range seeds {
 		select {
 		case err := <-answers:
-			if errors.Is(err, eggs.Version) {
+			if errors.Is(err, eggs.Version) || errors.Is(err, errSuperseded) {
 				return err
 			}
 			if errors.Is(err, eggs.Permission) || errors.Is(err, eggs.WrongCluster) {

@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/backup"
 	"eggsfs/internal/lease"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/raftgroup"
@@ -68,6 +69,7 @@ type Node struct {
 	holders     lease.Streams // of leases
 	hosting     chan struct{} // holds a token while replicas come or go
 	web         *web.Server
+	backups     *backup.Scheduler // nil without automatic backups
 	migrator    *repair.Migrator
 	safety      *safety.Monitor
 	scrubber    atomic.Pointer[repair.Scrubber]
@@ -126,10 +128,12 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.listen,
 		n.findAddress,
 		n.learnCluster, // a joining node asks a seed which cluster it is
+		n.bindGeneration,
 		n.findDisks,
 		n.openClient, // our own way to the cluster, ourselves included
 		n.openStores,
 		n.openMigrator,
+		n.openBackups,
 		n.openGossip,
 		n.serve, // from here on others can ask
 		n.openWeb,
@@ -150,13 +154,16 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.background(n.stayEnrolled)
 	n.background(n.watchClones)
 	n.background(n.watchDisks)
-	n.background(n.collect)
 	n.background(n.reportUsage)
-	n.background(n.migrator.Run)
-	n.background(n.upgradeParity)
 	n.background(n.safety.Run)
-	n.background(n.scrub)
-	n.background(n.retire)
+	if !n.identity.Lineage.isDrill() {
+		n.background(n.collect)
+		n.background(n.migrator.Run)
+		n.background(n.upgradeParity)
+		n.background(n.scrub)
+		n.background(n.retire)
+		n.background(n.runBackups)
+	}
 	n.background(n.watchReady)
 	n.background(n.logWaiting)
 	n.background(n.reportDisks)

@@ -71,6 +71,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 			st.Cdc = n.cdcStat(c)
 		}
 	}
+	st.Lineage, st.Backup = id.Lineage.message(), n.backupStatus()
 	st.Problems = n.problems(st)
 	return st
 }
@@ -92,6 +93,12 @@ func (n *Node) cdcStat(c interface {
 func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	var all []*wire.Problem
 	me := n.id.String()[:8]
+	if st.Lineage.GetDrill() {
+		all = append(all, drillProblem())
+	}
+	if p := backupProblem(me, st.Backup, time.Now()); p != nil {
+		all = append(all, p)
+	}
 	switch why := n.waiting(); {
 	case why == "":
 	case len(st.Facts.GetGroups()) == 0 && strings.HasPrefix(why, awaitsMajority):

@@ -45,7 +45,8 @@ func (o *Offline) Replay(id eggs.GroupID, m statestore.Machine) (*statestore.Gro
 	for i := r.state.AppliedIndex() + 1; i <= last; i++ {
 		var l raft.Log
 		if err := r.log.GetLog(i, &l); err != nil {
-			return nil, &eggs.Error{Op: op, Name: fmt.Sprintf("group %v, entry %d", id, i), Kind: eggs.Corrupt, Err: err}
+			name := fmt.Sprintf("group %v, entry %d", id, i)
+			return nil, &eggs.Error{Op: op, Name: name, Kind: eggs.Corrupt, Err: err}
 		}
 		if l.Term < previous.Term { // left by a deposed leader, and superseded by a snapshot: see raftlog.Group.Settle
 			break

@@ -1,0 +1,55 @@
+package disk
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+
+	"eggsfs/eggs"
+)
+
+// TestAdopt: a disk belongs to exactly one cluster, also when its adoption is declined or interrupted.
+func TestAdopt(t *testing.T) {
+	path := t.TempDir()
+	open := func(o Options) (Identity, error) {
+		o.Path = path
+		f, err := Open(o)
+		if err != nil {
+			return Identity{}, err
+		}
+		return f.Identity(), f.Close()
+	}
+	before, err := open(Options{Cluster: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	agree := func(Identity) (bool, error) { return true, nil }
+	failAt := func(at string) func(op, name string) error {
+		return func(op, _ string) error {
+			if op == at {
+				return syscall.EIO
+			}
+			return nil
+		}
+	}
+	for say, o := range map[string]Options{
+		"declined":       {Adopt: func(Identity) (bool, error) { return false, nil }},
+		"served before":  {Adopt: agree, Want: before.Disk},
+		"a write fails":  {Adopt: agree, Fault: failAt("write")},
+		"a rename fails": {Adopt: agree, Fault: failAt("rename")},
+	} {
+		o.Cluster = 2
+		if _, err := open(o); err == nil {
+			t.Errorf("%s: the disk is served", say)
+		}
+		if _, err := open(Options{Cluster: 1}); err != nil {
+			t.Errorf("%s: the old cluster: %v", say, err)
+		}
+	}
+	if after, err := open(Options{Cluster: 2, Adopt: agree}); err != nil || after.Disk != before.Disk {
+		t.Errorf("adopted: %+v, %v", after, err)
+	}
+	if _, err := open(Options{Cluster: 1, Want: before.Disk}); !errors.Is(err, eggs.WrongCluster) {
+		t.Errorf("the old cluster after the adoption: %v", err)
+	}
+}
