@@ -31,7 +31,8 @@ func (c *Client) CountSafety(ctx context.Context, down, gone []eggs.DiskID) (*wi
 	}
 	if v := a.GetFacts().GetProtocol(); v < safety.Version {
 		return nil, nil, fail(op, 0, "", eggs.E("", eggs.Version, fmt.Sprintf(
-			"the cluster uses protocol %d, and files are counted from %d on: upgrade all nodes first", v, safety.Version)))
+			"the cluster uses protocol %d, and files are counted from %d on: upgrade all nodes first",
+			v, safety.Version)))
 	}
 	var mu sync.Mutex
 	var unreadable []eggs.InodeID

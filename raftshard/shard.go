@@ -64,7 +64,8 @@ type Config struct {
 
 	// Version returns the cluster's version, in which entries are written. nil: the lowest that this binary speaks.
 	Version func() uint32
-	// Topology returns the nodes of the disks and the default parity. It is called for each new span. nil: none is known.
+	// Topology returns the nodes of the disks and the default parity. It is called for each new span.
+	// nil: none is known.
 	Topology func() safety.Topology
 }
 

@@ -57,7 +57,7 @@ func (n *Node) fileSafety() *wire.Safety {
 	if n.writes() < safety.Version {
 		return nil
 	}
-	// A report moves from a shard to the migrator, and then into the shard's index. Reading in that order can't miss it.
+	// A report moves from a shard to the migrator, then into the shard's index. Reading in that order can't miss it.
 	pending := uint64(0)
 	for i := range n.shards {
 		if shard := n.shards[i].Load(); shard != nil {

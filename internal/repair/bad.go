@@ -15,6 +15,11 @@ import (
 // reports are the reported blocks of one file, by id: true once the disk has confirmed the damage.
 type reports map[uint64]bool
 
+func (r reports) unconfirmed(block uint64) bool {
+	confirmed, ok := r[block]
+	return ok && !confirmed
+}
+
 // Report has a block verified. If it is damaged, its shard records that and the block is rebuilt. Readers and scrubbers
 // report such blocks. A report is only in memory: if it is lost, the next reader or scrub finds the block again.
 func (m *Migrator) Report(b *wire.BadBlock) {
@@ -23,8 +28,8 @@ func (m *Migrator) Report(b *wire.BadBlock) {
 	m.addReport(b)
 }
 
-// takeReports moves the reports of this node's shards here, also of those that it no longer leads. It holds the lock, so
-// that Unverified sees each report that has left its shard.
+// takeReports moves the reports of this node's shards here, also of those that it no longer leads. It holds the lock,
+// so that Unverified sees each report that has left its shard.
 func (m *Migrator) takeReports() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -120,7 +125,7 @@ func (m *Migrator) verify(ctx context.Context) {
 func (m *Migrator) verifyFile(ctx context.Context, id eggs.InodeID) (done bool) {
 	taken, results := m.reportsOf(id), map[uint64]finding{}
 	err := m.eachSpan(ctx, id, 0, math.MaxInt64, func(s *client.BlockSpan) error {
-		found := m.check(ctx, s, func(block uint64) bool { confirmed, ok := taken[block]; return ok && !confirmed }, nil)
+		found := m.check(ctx, s, taken.unconfirmed, nil)
 		if slices.Contains(found, damaged) { // whether the span is lost depends on all its blocks
 			found = m.check(ctx, s, func(uint64) bool { return true }, found)
 		}

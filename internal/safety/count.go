@@ -20,7 +20,9 @@ var Shown = []Class{
 
 // tallies returns the fields of s by the number of their bit in Classes.
 func tallies(s *wire.Safety) [7]**wire.Tally {
-	return [...]**wire.Tally{&s.Lost, &s.Unavailable, &s.Degraded, &s.BelowPolicy, &s.AtRisk, &s.Crowded, &s.Provisional}
+	return [...]**wire.Tally{
+		&s.Lost, &s.Unavailable, &s.Degraded, &s.BelowPolicy, &s.AtRisk, &s.Crowded, &s.Provisional,
+	}
 }
 
 // Tally returns the count of one class, nil if there is none. s may be nil.
