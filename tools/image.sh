@@ -2,6 +2,7 @@
 # image.sh BIN: builds localhost/eggsfs of the static programs in folder BIN, with the builder that this machine has.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+mkdir -p "$1"/volumes/{data,key}
 for builder in buildah podman docker; do
   command -v $builder >/dev/null && exec $builder build ${BUILDFLAGS:-} -t localhost/eggsfs -f packaging/Containerfile "$1"
 done

@@ -67,6 +67,10 @@ func main() {
 			}
 			return err
 		}
+		backup, _ := cmd.Flags().GetString("restore")
+		if err := dropRoot(&cfg, backup); err != nil {
+			return err
+		}
 		if err := action(cmd.Flags())(cfg); err != nil {
 			code = exitCode(err)
 			return err
