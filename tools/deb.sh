@@ -10,8 +10,8 @@ DEB_VERSION=$(git describe --tags --match 'v[0-9]*' 2>/dev/null | sed 's/^v//; s
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 ARCH=$(go env GOARCH)
 MAINTAINER=${MAINTAINER:-EggsFS <root@localhost>}
-# The newest symbol of the C library that a program uses.
-GLIBC=$(grep -aoh 'GLIBC_[0-9.]*' "$1"/* | sort -uV | tail -1)
+# The newest symbol of the C library that a program uses. Programs built without cgo use none.
+GLIBC=$(grep -aoh 'GLIBC_[0-9.]*' "$1"/* | sort -uV | tail -1) || GLIBC=GLIBC_2
 GLIBC=${GLIBC#GLIBC_}
 STAGE=$(mktemp -d)
 trap 'rm -rf "$STAGE"' EXIT
