@@ -24,8 +24,7 @@ func TestNarrowSpansAreNoFailure(t *testing.T) {
 	}
 }
 
-// TestStartIsNotMeasured: a starting node polls for the root directory. The status page of a new cluster once showed
-// that as a failed request.
+// TestStartIsNotMeasured: what a starting node asks its own groups is not counted, so it cannot count as a failure.
 func TestStartIsNotMeasured(t *testing.T) {
 	n := &Node{}
 	query := &wire.ShardQuery{Shard: eggs.Shards, Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{}}}

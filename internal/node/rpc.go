@@ -75,8 +75,8 @@ func (n *Node) handle(s *wire.Server) {
 	s.HandleStream(wire.MethodHashGroups, n.hashGroups)
 }
 
-// own answers a request of the node's own client, without the network. Until the node is ready, that client polls for
-// what does not exist yet, such as the root directory. Those requests are not measured: they would count as failures.
+// own answers a request of the node's own client, without the network. Until the node is ready, that client retries
+// requests to groups that are still starting. Those are not measured: they would count as failures.
 func (n *Node) own(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error) {
 	if !n.isReady.Load() {
 		return n.answer(ctx, m, req)

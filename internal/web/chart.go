@@ -46,7 +46,10 @@ func (h *hour) charts() []chart {
 	operations := h.chart("Operations", perSecond,
 		series{"queries", func(m *minute) float64 { return float64(m.queries) / 60 }},
 		series{"changes", func(m *minute) float64 { return float64(m.changes) / 60 }})
-	operations.Warn = h.failed()
+	operations.Warn = h.failed(false)
+	if text := h.failed(true); text != "" { // expected while groups are formed and leaders move
+		operations.Note = "While nodes were starting, " + text + "; clients retry."
+	}
 	throughput := h.chart("Throughput", bytesPerSecond,
 		series{"read", func(m *minute) float64 { return float64(m.read) / 60 }},
 		series{"written", func(m *minute) float64 { return float64(m.written) / 60 }})

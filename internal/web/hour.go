@@ -24,6 +24,8 @@ type minute struct {
 	read, written            uint64 // bytes
 	// Microseconds: 1 of 100 took longer, at the node where that is most. Nodes don't tell enough to have it of all.
 	slowQueries, slowChanges uint64
+
+	starting bool // a node started in this minute or the one before
 }
 
 func (m *minute) add(o *wire.Minute) {
@@ -48,6 +50,10 @@ func hourOf(nodes []*wire.NodeStatus, now time.Time) *hour {
 		}
 		h.nodes++
 		h.known = max(h.known, knownMinutes(n, now))
+		started := eggs.Time(n.Started).Std().Unix()/60 - h.last + hourMinutes - 1
+		for i := max(started, 0); i < min(started+2, hourMinutes); i++ {
+			h.minutes[i].starting = true
+		}
 		for _, m := range n.Minutes {
 			if i := m.Number - h.last + hourMinutes - 1; i >= 0 && i < hourMinutes {
 				h.minutes[i].add(m)
@@ -68,11 +74,11 @@ func (h *hour) at(i int) string {
 	return time.Unix((h.last-hourMinutes+1+int64(i))*60, 0).Local().Format("15:04")
 }
 
-// failed says how many operations nodes could not do; "" for none.
-func (h *hour) failed() string {
+// failed says how many operations nodes could not do while a node was starting, or else at other times; "" for none.
+func (h *hour) failed(starting bool) string {
 	sum, last := uint64(0), 0
 	for i, m := range h.minutes {
-		if m.failed > 0 {
+		if m.failed > 0 && m.starting == starting {
 			sum, last = sum+m.failed, i
 		}
 	}

@@ -109,3 +109,16 @@ func TestUntil(t *testing.T) {
 		t.Errorf("a new drain has the pace of the last: %q", got)
 	}
 }
+
+// TestFailuresAtStart: a new cluster once showed a warning for an hour because of one request that was retried.
+func TestFailuresAtStart(t *testing.T) {
+	minutes := map[int64]*wire.Minute{5: {Queries: 9, Failed: 1}}
+	c := hourOf([]*wire.NodeStatus{told(5, minutes)}, noon).charts()[0]
+	if c.Warn != "" || !strings.Contains(c.Note, "starting, 1 failed") {
+		t.Errorf("a failure at the start: warning %q, note %q", c.Warn, c.Note)
+	}
+	minutes[3] = &wire.Minute{Queries: 9, Failed: 2}
+	if c := hourOf([]*wire.NodeStatus{told(5, minutes)}, noon).charts()[0]; !strings.HasPrefix(c.Warn, "2 failed") {
+		t.Errorf("later failures: warning %q", c.Warn)
+	}
+}
