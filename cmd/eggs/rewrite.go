@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/repair"
 )
 
@@ -144,7 +144,7 @@ func (r *rewriteReport) addFailure(path string, past bool, err error) {
 	if past {
 		path += " (past version)"
 	}
-	fmt.Fprintln(os.Stderr, "eggs:", userMessage(&eggs.Error{Op: "eggs", Name: path, Err: err}))
+	fmt.Fprintln(display.Stderr, "eggs:", userMessage(&eggs.Error{Op: "eggs", Name: path, Err: err}))
 }
 
 // print prints the totals on standard output.
