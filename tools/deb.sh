@@ -3,8 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# The newest entry of the changelog says which release this is, or comes after, unless a tag does.
-release=$(sed -n 's/^## //p' CHANGELOG.md | head -1)
+# The newest numbered entry of the changelog says which release this is, or comes after, unless a tag does.
+release=$(sed -n 's/^## \([0-9]\)/\1/p' CHANGELOG.md | head -1)
 DEB_VERSION=$(git describe --tags --match 'v[0-9]*' 2>/dev/null | sed 's/^v//; s/-\([0-9]*\)-g/+\1.g/') ||
   DEB_VERSION=$release+$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h)
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
