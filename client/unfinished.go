@@ -117,8 +117,8 @@ type UnfinishedFile struct {
 // Unfinished lists the unfinished files of a directory, or with dir 0 all. Kind Permission with a client or reader key.
 func (c *Client) Unfinished(ctx context.Context, dir eggs.InodeID, each func(UnfinishedFile) error) error {
 	if c.o.Key != nil && c.o.Key.Holder().Role != auth.Operator {
-		return fail("Unfinished", 0, "", eggs.E("", eggs.Permission, "unfinished files need the cluster's key: until a "+
-			"file is closed only its writer has access to it, and a client or reader key can't act as another writer"))
+		return fail("Unfinished", 0, "", eggs.E("", eggs.Permission, "unfinished files need the cluster's key: "+
+			"only its writer has access to a file until it is closed, and a client or reader key can't act for others"))
 	}
 	paths := map[eggs.InodeID]string{}
 	named := func(u UnfinishedFile) error {

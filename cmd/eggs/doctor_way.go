@@ -49,8 +49,9 @@ func (o *options) checkKey() (all findings, usable bool) {
 func (o *options) refusedKey(addr string, cause error) (all findings) {
 	if key, err := client.ReadKeyFile(o.keyFile); err == nil && key.Role != "" {
 		all.add(fails, fmt.Sprintf("it was revoked, was not renewed during a key rotation, or belongs to another "+
-			"cluster: have an operator run 'eggs key list', revoke it if it is expired, and 'eggs key make --role %s %s'",
-			key.Role, key.Name), "the node at %s refuses the %s key %s: %s", addr, key.Role, key.Name, innermost(cause))
+			"cluster: have an operator run 'eggs key list', revoke it if it is expired, and "+
+			"'eggs key make --role %s %s'", key.Role, key.Name),
+			"the node at %s refuses the %s key %s: %s", addr, key.Role, key.Name, innermost(cause))
 		return all
 	}
 	all.add(fails, "copy the key from that node, and see that all nodes have the same: it is cluster.key in "+

@@ -109,7 +109,8 @@ func keyListCommand(o *options) *cobra.Command {
 					r.Revoked = keys[i].Revoked.Std().Format(layout)
 				}
 				r.Made = keys[i].Made.Std().Format(layout)
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Role, r.ID, r.Made, cmp.Or(r.Revoked, "-"), r.State)
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Role, r.ID, r.Made,
+					cmp.Or(r.Revoked, "-"), r.State)
 			}
 			return w.Flush()
 		}),
