@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -39,7 +40,7 @@ func (n *Node) refuseClone() error {
 	go func() { remembered <- n.refuseRunningAt(id.Recorded) }()
 	n.peerView = n.askPeers()
 	if err := <-remembered; err != nil || n.peerView == nil {
-		return err
+		return cmp.Or(err, n.ctx.Err())
 	}
 	if addr := n.peerView.addressOf(n.id); addr != id.Recorded {
 		if err := n.refuseRunningAt(addr); err != nil {
@@ -73,7 +74,7 @@ func (n *Node) refuseRunningAt(addr string) error {
 			if moved && node == 0 {
 				n.suspects.add(addr, formerAddressWatch)
 			}
-			return nil
+			return n.ctx.Err() // an interrupted probe proves nothing
 		case round%20 == 0:
 			n.log.Warn("waiting for a process at this node's former address, which accepts connections but does not "+
 				"answer; if it is this node, kill it", "addr", addr)

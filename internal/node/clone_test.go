@@ -81,7 +81,7 @@ func (c *clones) run(n *Node) {
 }
 
 func (c *clones) runPeer(st *wire.NodeStatus) {
-	st.Id, st.Address = 3, peerHost+nodePort
+	st.Id, st.Address, st.Cluster = 3, peerHost+nodePort, uint64(c.original.identity.cluster())
 	hello := func() *wire.Hello { return wire.NewHello(c.original.identity.cluster(), 3, "test") }
 	c.answer(peerHost, wire.ServerConfig{Hello: hello}, st)
 }
@@ -123,7 +123,7 @@ func TestCloneIsRefusedAtStart(t *testing.T) {
 			l, err := c.net.Host(originalHost).Listen(originalHost + nodePort)
 			noError(t, err)
 			defer l.Close()
-			ctx, cancel := context.WithTimeout(t.Context(), 10*seedLimit)
+			ctx, cancel := context.WithTimeout(t.Context(), 5*seedLimit+seedLimit/2) // during the sixth probe
 			defer cancel()
 			c.clone.ctx = ctx
 			if err := c.clone.refuseClone(); !errors.Is(err, context.DeadlineExceeded) {
@@ -172,6 +172,25 @@ func TestLaterCloneEnds(t *testing.T) {
 	}
 }
 
+// TestOwnClientIsNoClone: a node that had rejoined at the address of its lost predecessor ended as a clone when its own
+// client dialed that address.
+func TestOwnClientIsNoClone(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := newClones(t)
+		n := c.original
+		c.run(n)
+		conn, err := wire.Dial(t.Context(), wire.DialConfig{
+			Addr: n.Addr(), Hello: wire.NewHello(n.identity.cluster(), n.id, "test"),
+			Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNRPC) },
+		})
+		noError(t, err)
+		conn.Close()
+		if n.probeClone(t.Context(), n.Addr()) || len(n.failed) > 0 {
+			t.Fatal("the node takes itself for a clone")
+		}
+	})
+}
+
 // TestEpochIgnoresSlowClock: a copy starts at a later epoch than its original did, also if its clock is behind.
 func TestEpochIgnoresSlowClock(t *testing.T) {
 	n, err := takeFolder(t, Config{Data: t.TempDir(), BlockServices: -1})
@@ -202,7 +221,7 @@ func TestCopiedDisksOfNewNode(t *testing.T) {
 			cfg := c.config("10.0.0.4")
 			cfg.Join, cfg.Disks = []string{peerHost + nodePort}, []Disk{{Path: copied.Path}}
 			n := c.take(cfg)
-			noError(t, n.learnCluster())
+			n.identity.Cluster = c.original.identity.Cluster
 			if err := n.findDisks(); ownerServes {
 				wantCloneError(t, err, "copy of disk "+copied.ID)
 			} else if err != nil || n.identity.Disks[0].ID != copied.ID {

@@ -125,8 +125,10 @@ func (n *Node) admit(conn net.Conn, peer *wire.Hello) error {
 			Err: fmt.Errorf("the certificate is that of %s", who),
 		}
 	}
-	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	n.meetClone(peer, host) // it is admitted, so that it gets this process's hello
+	if peer.Start != 0 { // a node's client sends no start, and may dial its own node
+		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+		n.meetClone(peer, host) // it is admitted, so that it gets this process's hello
+	}
 	if peer.Node != 0 {
 		return wire.CheckCluster(n.version.Load(), peer.MinVersion, peer.MaxVersion)
 	}
