@@ -47,6 +47,9 @@ func (e *diagnosis) missingDisks() {
 			case strings.Contains(d.Error, "--disk"): // the disk may be whole: the node was started without it
 				reported[d.Id] = true
 				e.missing(f, disk(d), n.Id, PlainCause(d.Error))
+			case d.Id == 0 && strings.Contains(d.Error, "is a copy of"): // the original is served
+				e.problem(false, "remove the copy from the node's disks and restart the node; do not retire the "+
+					"original", "disk %s of node %s does not serve: %s", disk(d), shortID(n.Id), PlainCause(d.Error))
 			case d.Error != "":
 				if reported[d.Id] = true; d.Id == 0 {
 					nameless[n.Id]++ // it is one of this node's disks that no node serves

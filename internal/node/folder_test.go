@@ -217,8 +217,8 @@ func TestRememberedSettings(t *testing.T) {
 	if n.Addr() != "10.0.0.2:1" || !strings.Contains(warningsOf(n), "a:1") {
 		t.Errorf("address %s, warnings %q", n.Addr(), warningsOf(n))
 	}
-	if hint := n.movedHint(); !strings.Contains(hint, "from a:1 to 10.0.0.2:1") || !strings.Contains(hint, "--join") {
-		t.Errorf("hint without a majority: %q", hint)
+	if p := n.movedProblem(); !strings.Contains(p.GetWhat(), "from a:1 to 10.0.0.2:1") {
+		t.Errorf("advice without a majority: %v", p)
 	}
 	if n, err = takeFolder(t, Config{Data: t.TempDir()}); err != nil || n.cfg.Reserve != DefaultReserve {
 		t.Errorf("default reserve %d: %v", n.cfg.Reserve, err)

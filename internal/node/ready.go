@@ -27,7 +27,10 @@ func (n *Node) waiting() string {
 	me := factOfNode(facts, n.id)
 	if !n.enrolled.Load() {
 		if why := n.noMajority(facts); why != "" {
-			return why + n.movedHint()
+			if p := n.movedProblem(); p != nil {
+				return why + "; " + p.What + ": " + p.Doing
+			}
+			return why
 		}
 		text := "not recorded as a member yet"
 		if me != nil {
@@ -74,16 +77,19 @@ func (n *Node) noMajority(facts *wire.Facts) string {
 	})
 }
 
-// movedHint returns advice for a node that waits for a majority at a new address, since the others may have moved too.
-func (n *Node) movedHint() string {
+// movedProblem returns the advice for a node without a majority that has not enrolled with its new address, since the
+// others may have moved too. It returns nil if the address has not changed.
+func (n *Node) movedProblem() *wire.Problem {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	from, to := n.identity.Recorded, n.identity.advertised()
 	if from == "" || from == to {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("; this node has moved from %s to %s: if the others have new addresses too, restart it with "+
-		"those in --join", from, to)
+	return &wire.Problem{
+		Unavailable: true, What: fmt.Sprintf("node %s has moved from %s to %s", shortNode(n.id), from, to),
+		Doing: "if the others have new addresses too, restart it with those in --join",
+	}
 }
 
 const awaitsMajority = "waiting for a majority"

@@ -99,6 +99,9 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	if p := backupProblem(me, st.Backup, time.Now()); p != nil {
 		all = append(all, p)
 	}
+	if p := n.movedProblem(); p != nil && n.noMajority(st.Facts) != "" {
+		all = append(all, p)
+	}
 	switch why := n.waiting(); {
 	case why == "":
 	case len(st.Facts.GetGroups()) == 0 && strings.HasPrefix(why, awaitsMajority):
