@@ -37,6 +37,7 @@ const (
 	repairLimit = 90 * time.Second // until every lost block is rebuilt
 	emptyLimit  = 4 * time.Minute
 	hangLimit   = 20 * time.Minute // of all phases but the torment: then the harness hangs, and panics to say where
+	endLimit    = time.Minute      // for the last operations of the workloads; then the mounts are killed
 	keepDeleted = 5 * time.Second
 	clients     = 4
 	moreTime    = 40 * time.Second // for workloads that have done too few operations
@@ -76,8 +77,8 @@ type run struct {
 	needs   nemesis.Needs
 	cluster *cluster.Cluster
 	disks   []*lossy.FS
-	clocks  []string        // files that set the nodes' clocks; nil when the binaries have none to set
-	target  *nemesis.Target // from runFaults on
+	clocks  []string // files that set the nodes' clocks; nil when the binaries have none to set
+	target  *nemesis.Target
 	mounts  []*cluster.Mount
 	clients []*client.Client
 	loads   []workload.Workload
@@ -118,15 +119,18 @@ func Run(ctx context.Context, o Options) (*report.Report, error) {
 		return nil, fmt.Errorf("set-up: %w\n%s", err, r.logTails())
 	}
 	r.phase("set-up", begin)
-	r.runFaults(ctx, steps)
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
+	failed := r.runFaults(ctx, steps)
+	if failed == nil && ctx.Err() == nil {
+		r.checkFinalState(ctx)
 	}
-	r.checkFinalState(ctx)
-	if ctx.Err() != nil { // an interrupted run shows nothing
+	switch {
+	case ctx.Err() != nil: // an interrupted run shows nothing
 		return nil, ctx.Err()
+	case failed != nil: // the checkers need the final state
+		r.verdict(check.Verdict{Check: "fault", Text: failed.Error()})
+	default:
+		r.judge()
 	}
-	r.judge()
 	if err := r.rec.Close(); err != nil {
 		return nil, err
 	}
@@ -196,8 +200,11 @@ func (r *run) expect(name, good string, err error) {
 	r.verdict(check.Verdict{Check: name, OK: true, Text: good})
 }
 
-// runFaults is the torment: it runs the workloads and injects the faults.
-func (r *run) runFaults(ctx context.Context, steps []nemesis.Step) {
+// runFaults is the torment: it runs the workloads and injects the faults. It ends early, with an error, if a fault
+// can't be injected.
+func (r *run) runFaults(ctx context.Context, steps []nemesis.Step) error {
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
 	begin := r.rec.Now()
 	r.say("torment for %s: %d faults, seed %d", r.o.Time, len(steps), r.o.Seed)
 	tctx, cancel := context.WithTimeout(ctx, r.o.Time)
@@ -215,11 +222,33 @@ func (r *run) runFaults(ctx context.Context, steps []nemesis.Step) {
 	r.target = &nemesis.Target{
 		Cluster: r.cluster, Client: r.clients[clients], Disks: r.disks, Mounts: r.mounts, Clocks: r.clocks,
 	}
-	r.rep.Faults = nemesis.Run(tctx, r.target, steps, r.rec.Now, r.rec.InFlight, r.say)
+	var err error
+	if r.rep.Faults, err = nemesis.Run(tctx, r.target, steps, r.rec.Now, r.rec.InFlight, r.say); err != nil {
+		abort()
+	}
 	<-tctx.Done()
 	r.endWorkloads(ctx, ends)
-	wg.Wait()
+	r.awaitWorkloads(ctx, &wg)
 	r.phase("torment", begin)
+	return err
+}
+
+// awaitWorkloads waits for the last operations of the workloads. A call to a mount has no time limit, and may block
+// for as long as the cluster is down. So the mounts are killed after endLimit, or at once if the run is aborted.
+func (r *run) awaitWorkloads(ctx context.Context, workloads *sync.WaitGroup) {
+	ended := make(chan struct{})
+	go func() { workloads.Wait(); close(ended) }()
+	select {
+	case <-ended:
+		return
+	case <-ctx.Done():
+	case <-time.After(endLimit):
+		r.expect("workloads", "", fmt.Errorf("operations still block %s after the last fault", endLimit))
+	}
+	for _, m := range r.mounts {
+		m.Kill()
+	}
+	<-ended
 }
 
 // endWorkloads ends each workload as soon as it has done enough for the run to count. A busy machine may need some

@@ -88,7 +88,7 @@ func (m *FS) unmount() error {
 		if err == nil {
 			break
 		}
-		if time.Now().After(limit) {
+		if err != syscall.EBUSY || time.Now().After(limit) {
 			if derr := syscall.Unmount(m.dir, syscall.MNT_DETACH); derr != nil {
 				return fmt.Errorf("lossy: unmount %s: %w", m.dir, err)
 			}

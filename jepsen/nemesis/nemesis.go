@@ -5,6 +5,7 @@ package nemesis
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -92,9 +93,15 @@ func Want(kinds []string) Needs {
 // Run goes through the steps until ctx is done; all is healed when it returns, or
 // the error of an Injected says what is not. A fault waits until the one before of its class is
 // healed, which can take longer than its time, and is left out when the run ends meanwhile.
+//
+// A fault whose injection fails may be half done, and nothing heals it. Run then begins no further fault, heals the
+// others, and returns the error.
 func Run(ctx context.Context, t *Target, steps []Step, clock func() int64, under func() int,
 	say func(format string, a ...any),
-) []Injected {
+) ([]Injected, error) {
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
+	var failed error
 	var mu sync.Mutex
 	var done []Injected
 	var wg sync.WaitGroup
@@ -116,15 +123,22 @@ func Run(ctx context.Context, t *Target, steps []Step, clock func() int64, under
 			case <-ctx.Done():
 				return
 			}
-			in := t.inject(ctx, s, clock, under, say)
+			if ctx.Err() != nil { // select chooses at random if both are ready
+				return
+			}
+			in, err := t.inject(ctx, s, clock, under, say)
 			mu.Lock()
+			defer mu.Unlock()
 			done = append(done, in)
-			mu.Unlock()
+			if err != nil {
+				failed = errors.Join(failed, err)
+				abort()
+			}
 		})
 	}
 	wg.Wait()
 	slices.SortFunc(done, func(a, b Injected) int { return int(a.Begin - b.Begin) })
-	return done
+	return done, failed
 }
 
 func sleep(ctx context.Context, d time.Duration) bool {
@@ -136,21 +150,21 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// inject injects one fault and heals it after its time.
+// inject injects one fault and heals it after its time. It fails if the injection does.
 func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under func() int,
 	say func(format string, a ...any),
-) Injected {
+) (Injected, error) {
 	in := Injected{Kind: s.Kind, Seed: s.Seed, Begin: clock()}
 	r, err := kindNamed(s.Kind).start(ctx, t, rand.New(rand.NewPCG(s.Seed, 1)))
 	if err != nil {
 		in.End = clock()
+		say("%s: %v", s.Kind, err)
 		if errors.Is(err, errSkipped) {
 			in.What, in.Begin = err.Error(), in.End // it has hit nothing
-		} else {
-			in.Err = err.Error()
+			return in, nil
 		}
-		say("%s: %v", s.Kind, err)
-		return in
+		in.Err = err.Error()
+		return in, fmt.Errorf("%s could not be injected: %w", s.Kind, err)
 	}
 	in.What = r.what
 	say("%s: %s for %s, %d operations under way", s.Kind, r.what, s.For.Round(100*time.Millisecond), under())
@@ -163,5 +177,5 @@ func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under f
 	}
 	in.End = clock()
 	say("%s: healed %s", s.Kind, in.Err)
-	return in
+	return in, nil
 }

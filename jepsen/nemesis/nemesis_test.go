@@ -1,10 +1,14 @@
 package nemesis
 
 import (
+	"context"
+	"errors"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -53,6 +57,27 @@ func TestSchedule(t *testing.T) {
 	if steps, _ := Schedule(kinds, 5*time.Second, 1); len(steps) != 0 {
 		t.Fatalf("%d faults when there is no time to meet them", len(steps))
 	}
+}
+
+// TestRunEndsAtFailedInjection: a fault that fails may leave all nodes down, so the rest of the schedule is dropped. A
+// skipped fault ends nothing.
+func TestRunEndsAtFailedInjection(t *testing.T) {
+	broken := errors.New("cannot unmount")
+	failing := func(name string, err error) Kind {
+		return Kind{name, name, 0, "process", func(context.Context, *Target, *rand.Rand) (*activeFault, error) {
+			return nil, err
+		}}
+	}
+	defer func(old []Kind) { processKinds = old }(processKinds)
+	processKinds = []Kind{failing("skipped", errSkipped), failing("broken", broken)}
+	synctest.Test(t, func(t *testing.T) {
+		steps := []Step{{Kind: "skipped"}, {At: time.Second, Kind: "broken"}, {At: time.Hour, Kind: "skipped"}}
+		clock := func() int64 { return time.Now().UnixNano() }
+		done, err := Run(t.Context(), &Target{}, steps, clock, func() int { return 0 }, t.Logf)
+		if !errors.Is(err, broken) || len(done) != 2 || done[0].Err != "" || done[1].Err == "" {
+			t.Errorf("Run = %+v, %v", done, err)
+		}
+	})
 }
 
 // TestBlocks: rot and the count of what is left must find blocks and nothing else.
