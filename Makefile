@@ -19,7 +19,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
 .PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow grow-figures upgrade
-.PHONY: jepsen jepsen-short soak
+.PHONY: jepsen jepsen-short jepsen-operator soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs lease-figures sim sim-mutants sim-safety sim-whole bench bench-large bench-peers bench-s3 mutants proto needs clean
 
@@ -164,6 +164,11 @@ jepsen-short: build ## three nodes, half a minute of faults (a minute and a half
 	@tools/needs.sh fusermount3 ip nft
 	@# The same faults each time: a gate does not depend on chance.
 	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --seed 280372 --nemesis kill-one,partition-leader,power-all,pause-one $(JEPSEN)
+
+jepsen-operator: build ## three nodes, 20 seeds of operator mistakes; reports in run/operator (half an hour, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@# 17s is the shortest time in which these seeds have each mistake four times. At this pace repair keeps up on 2 cores.
+	@$(BIN)/eggsjepsen run --nodes 3 --time 17s --pace 200ms --nemesis operator --seed 1 --runs 20 --out run/operator $(JEPSEN)
 
 alerts: build ## break clusters in the ways that there are alerts for, and see which fire (4 minutes, as root)
 	@tools/needs.sh fusermount3 ip promtool

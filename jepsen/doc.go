@@ -7,7 +7,7 @@
 //	cluster   nodes, mounts and the eggs command, as processes
 //	netns     a network for the nodes, with partitions and slow, lossy links
 //	lossy     a file system below the nodes' data, which fails and loses what was not synced
-//	nemesis   the faults, and their schedule, which a seed decides
+//	nemesis   the faults, among them mistakes of an operator, and their schedule, which a seed decides
 //	workload  what clients do meanwhile
 //	history   the record of their operations
 //	check     checkers, which judge a history

@@ -54,6 +54,7 @@ func TestRefusals(t *testing.T) {
 		{"run", "--nemesis", "kill-none", "--out", dir},
 		{"run", "--nemesis", "none", "--bin", dir, "--out", dir},
 		{"run", "--workload", "x", "--out", dir},
+		{"run", "--nemesis", "operator", "--nodes", "1", "--out", dir},
 		{"run", "surplus"},
 		{"judge", filepath.Join(dir, "none")},
 	} {

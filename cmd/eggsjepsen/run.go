@@ -55,7 +55,8 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.IntVar(&f.o.Voters, "replicas", 3, "voters of each group, 3 or 5")
 	l.DurationVar(&f.o.Time, "time", 2*time.Minute, "how long clients work under faults")
 	l.StringSliceVar(&f.workloads, "workload", []string{"all"}, "names from list, or all")
-	l.StringSliceVar(&f.nemeses, "nemesis", []string{"mixed"}, "names from list, mixed, all, or none")
+	l.StringSliceVar(&f.nemeses, "nemesis", []string{"mixed"},
+		"names from list, mixed, all (but for operator mistakes), operator, or none")
 	l.Uint64Var(&f.o.Seed, "seed", 0, "of the schedule (default: by chance)")
 	l.StringVar(&f.o.Out, "out", "run/jepsen", "folder of the report")
 	l.StringVar(&f.o.Bin, "bin", "", "folder of the binaries (default: this one's)")
@@ -158,8 +159,12 @@ func (f *flags) fill(out io.Writer) error {
 	for _, n := range f.nemeses {
 		switch n {
 		case "none":
-		case "mixed", "all":
-			f.o.Nemeses = append(f.o.Nemeses, f.possible(n, out)...)
+		case "mixed", "all", "operator":
+			some := f.possible(n, out)
+			if len(some) == 0 {
+				return fmt.Errorf("--nemesis %s: none of its faults can be injected here", n)
+			}
+			f.o.Nemeses = append(f.o.Nemeses, some...)
 		default:
 			f.o.Nemeses = append(f.o.Nemeses, n)
 		}
@@ -191,6 +196,7 @@ func (f *flags) possible(group string, out io.Writer) []string {
 	var some, left []string
 	for _, k := range nemesis.Kinds() {
 		switch {
+		case k.Operator() != (group == "operator"):
 		case group == "mixed" && !slices.Contains(mixed, k.Name):
 		case k.Needs&not != 0:
 			left = append(left, k.Name)
@@ -235,7 +241,12 @@ func listCommand() *cobra.Command {
 				fmt.Fprintf(out, "  %-18s %s\n", w.Name(), workload.About[w.Name()])
 			}
 			fmt.Fprintln(out, "\nFaults (* is among mixed):")
+			operator := false
 			for _, k := range nemesis.Kinds() {
+				if k.Operator() && !operator {
+					operator = true
+					fmt.Fprintln(out, "\nOperator mistakes (the group operator; a run has these or other faults):")
+				}
 				star := ""
 				if slices.Contains(mixed, k.Name) {
 					star = "*"

@@ -98,6 +98,7 @@ func (c *Cluster) Add() (*Node, error) {
 		c: c, Index: i, Bin: c.cfg.Bin, Args: slices.Clone(c.cfg.Args),
 		Data: filepath.Join(c.cfg.Dir, fmt.Sprintf("node%d", i+1)),
 	}
+	n.log = n.Data + ".log"
 	if c.cfg.NodeArgs != nil {
 		n.own = c.cfg.NodeArgs(i)
 	}
@@ -193,6 +194,11 @@ func (c *Cluster) Client(ctx context.Context) (*client.Client, error) {
 	return client.Open(ctx, client.Config{Addrs: addrs, KeyFile: c.Key(), Timeout: c.cfg.Timeout, Lease: lease})
 }
 
+// ClientFlags are the flags with which the eggs command finds the cluster.
+func (c *Cluster) ClientFlags() []string {
+	return []string{"--cluster", strings.Join(c.Addrs(), ","), "--key-file", c.Key()}
+}
+
 // Eggs runs the eggs command against the cluster and returns its standard output.
 func (c *Cluster) Eggs(ctx context.Context, args ...string) ([]byte, error) {
 	return c.EggsOf(ctx, c.cfg.Bin, args...)
@@ -200,8 +206,7 @@ func (c *Cluster) Eggs(ctx context.Context, args ...string) ([]byte, error) {
 
 // EggsOf is Eggs with the command in the folder bin.
 func (c *Cluster) EggsOf(ctx context.Context, bin string, args ...string) ([]byte, error) {
-	a := append([]string{"--cluster", strings.Join(c.Addrs(), ","), "--key-file", c.Key()}, args...)
-	cmd := exec.CommandContext(ctx, filepath.Join(bin, "eggs"), a...)
+	cmd := exec.CommandContext(ctx, filepath.Join(bin, "eggs"), append(c.ClientFlags(), args...)...)
 	cmd.WaitDelay = time.Second
 	var out, talk bytes.Buffer
 	cmd.Stdout, cmd.Stderr, cmd.Env = &out, &talk, c.env()

@@ -23,8 +23,9 @@ type Node struct {
 	Index int    // from 0
 	Addr  string // HOST:PORT
 	HTTP  string // HOST:PORT
-	Data  string // its data folder
+	log   string
 
+	Data string   // its data folder, from the next start on
 	Bin  string   // folder of its binary, from the next start on
 	Args []string // flags, from the next start on; at first those that every node has
 	own  []string // flags that only this node has, always
@@ -39,14 +40,16 @@ type Node struct {
 func (n *Node) Name() string { return fmt.Sprintf("n%d", n.Index+1) }
 
 // Log is the file of its standard error, over all starts.
-func (n *Node) Log() string { return n.Data + ".log" }
+func (n *Node) Log() string { return n.log }
 
 // LogTail is the end of the node's log.
 func (n *Node) LogTail() string { return procs.LogTail(n.Log()) }
 
 // Start starts the node if it does not run, and does not wait until it is ready. A node without power starts when it
 // has it again.
-func (n *Node) Start() error {
+func (n *Node) Start() error { return n.start(n.flags) }
+
+func (n *Node) start(makeFlags func() ([]string, error)) error {
 	n.power.Lock()
 	defer n.power.Unlock()
 	n.mu.Lock()
@@ -54,7 +57,7 @@ func (n *Node) Start() error {
 	if n.Running() {
 		return nil
 	}
-	flags, err := n.flags()
+	flags, err := makeFlags()
 	if err != nil {
 		return err
 	}
@@ -66,9 +69,7 @@ func (n *Node) Start() error {
 	log.Close()
 	cmd := procs.Command{
 		Name: n.Name(), Path: filepath.Join(n.Bin, "eggsnode"), Args: flags, Env: n.c.env(), Log: n.Log(),
-	}
-	if n.c.net != nil {
-		cmd.Within = func(start func() error) error { return n.c.net.Within(n.Index, start) }
+		Within: n.within,
 	}
 	p, err := procs.Start(cmd)
 	if err == nil {
@@ -77,10 +78,18 @@ func (n *Node) Start() error {
 	return err
 }
 
+// within calls start in the node's network namespace, if it has one.
+func (n *Node) within(start func() error) error {
+	if n.c.net == nil {
+		return start()
+	}
+	return n.c.net.Within(n.Index, start)
+}
+
 // flags are those for the next start. A node that belongs to a cluster knows all that it needs; another one joins,
 // but for the first start of the first node, which makes the cluster.
 func (n *Node) flags() ([]string, error) {
-	a := []string{"--data", n.Data, "--listen", n.Addr, "--http", n.HTTP, "--key-file", n.c.Key()}
+	a := n.addressFlags()
 	_, err := os.Stat(filepath.Join(n.Data, "node.json"))
 	switch {
 	case err == nil:
@@ -96,6 +105,11 @@ func (n *Node) flags() ([]string, error) {
 		a = append(a, "--join", strings.Join(seeds, ","))
 	}
 	return slices.Concat(a, n.Args, n.own), nil
+}
+
+// addressFlags say where the node's data, servers and key are.
+func (n *Node) addressFlags() []string {
+	return []string{"--data", n.Data, "--listen", n.Addr, "--http", n.HTTP, "--key-file", n.c.Key()}
 }
 
 // waitKey waits until the first node has made the key.
@@ -146,13 +160,7 @@ func (n *Node) Damage() string {
 	if n.Running() || n.Err() == nil {
 		return ""
 	}
-	b, err := os.ReadFile(n.Log())
-	if err != nil {
-		return ""
-	}
-	log := string(b)
-	log = log[max(0, strings.LastIndex(log, startLine)):]
-	for line := range strings.Lines(log) {
+	for line := range strings.Lines(n.LastLog()) {
 		if strings.HasPrefix(line, "eggsnode: ") && strings.Contains(line, "corrupt") {
 			return strings.TrimSpace(line)
 		}

@@ -103,7 +103,10 @@ func (r *run) heal(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.startMissing(ctx)
+	if err := r.startMissing(ctx); err != nil {
+		return err
+	}
+	return r.target.Finish(ctx)
 }
 
 // startMissing starts the nodes that do not run. A node can end long after its state was damaged, when it reads that

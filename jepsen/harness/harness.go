@@ -115,7 +115,7 @@ func Run(ctx context.Context, o Options) (*report.Report, error) {
 	})
 	defer hangs.Stop()
 	begin := r.rec.Now()
-	if err := r.setup(ctx); err != nil {
+	if err := r.setup(ctx, steps); err != nil {
 		return nil, fmt.Errorf("set-up: %w\n%s", err, r.logTails())
 	}
 	r.phase("set-up", begin)
@@ -219,11 +219,12 @@ func (r *run) runFaults(ctx context.Context, steps []nemesis.Step) error {
 	if r.o.Cache && len(r.mounts) > 0 {
 		wg.Go(func() { r.warm(tctx) })
 	}
-	r.target = &nemesis.Target{
-		Cluster: r.cluster, Client: r.clients[clients], Disks: r.disks, Mounts: r.mounts, Clocks: r.clocks,
+	faults := tctx
+	if nemesis.Mistakes(steps) { // their remedies can outlast the run's time, and a seed must get all its mistakes
+		faults = ctx
 	}
 	var err error
-	if r.rep.Faults, err = nemesis.Run(tctx, r.target, steps, r.rec.Now, r.rec.InFlight, r.say); err != nil {
+	if r.rep.Faults, err = nemesis.Run(faults, r.target, steps, r.rec.Now, r.rec.InFlight, r.say); err != nil {
 		abort()
 	}
 	<-tctx.Done()

@@ -24,7 +24,7 @@ func HasClock(bin string) bool {
 		"--version").Run() == nil
 }
 
-func (r *run) setup(ctx context.Context) error {
+func (r *run) setup(ctx context.Context, steps []nemesis.Step) error {
 	ctx, cancel := context.WithTimeout(ctx, setupLimit)
 	defer cancel()
 	data, err := filepath.Abs(filepath.Join(r.o.Out, "data"))
@@ -72,7 +72,13 @@ func (r *run) setup(ctx context.Context) error {
 	if err := r.setRetention(ctx, "/", keepDeleted); err != nil {
 		return err
 	}
-	return r.open(ctx)
+	if err := r.open(ctx); err != nil {
+		return err
+	}
+	r.target = &nemesis.Target{
+		Cluster: r.cluster, Client: r.clients[clients], Disks: r.disks, Mounts: r.mounts, Clocks: r.clocks,
+	}
+	return r.target.Prepare(ctx, steps)
 }
 
 // setRetention sets how long deleted files below a path are kept.

@@ -157,7 +157,15 @@ func (t *Target) rejoin(ctx context.Context, n *cluster.Node, old string) error 
 	if err := n.StartWith(args...); err != nil {
 		return err
 	}
-	err = t.waitFor(ctx, "disk", "the disks are at the new node", func(all []member) bool {
+	if err := t.waitDisksMoved(ctx, disks, old); err != nil {
+		return err
+	}
+	return t.replaceMember(ctx, n, old)
+}
+
+// waitDisksMoved waits until the disks at some paths are served by another node than old.
+func (t *Target) waitDisksMoved(ctx context.Context, disks []string, old string) error {
+	return t.waitFor(ctx, "disk", "the disks are at the new node", func(all []member) bool {
 		served := 0
 		for _, m := range all {
 			if slices.Contains(disks, m.Path) && m.State == "ok" && m.Node != old {
@@ -166,10 +174,6 @@ func (t *Target) rejoin(ctx context.Context, n *cluster.Node, old string) error 
 		}
 		return served == len(disks)
 	})
-	if err != nil {
-		return err
-	}
-	return t.replaceMember(ctx, n, old)
 }
 
 // shell runs a script in a folder, as a process of its own: this process may be the one that serves the folder's file

@@ -1,5 +1,5 @@
-// Package nemesis injects faults into a running cluster: into processes, network, disks and clocks. A seed decides
-// the schedule. What was injected, and when, is recorded.
+// Package nemesis injects faults into a running cluster: into processes, network, disks and clocks, and as
+// mistakes of an operator. A seed decides the schedule. What was injected, and when, is recorded.
 package nemesis
 
 import (
@@ -67,7 +67,7 @@ type Injected struct {
 
 // Kinds are all faults, in the order of the help.
 func Kinds() []Kind {
-	return slices.Concat(processKinds, clientKinds, memberKinds, networkKinds, diskKinds, clockKinds)
+	return slices.Concat(processKinds, clientKinds, memberKinds, networkKinds, diskKinds, clockKinds, operatorKinds)
 }
 
 func kindNamed(name string) *Kind {

@@ -27,6 +27,7 @@ func TestSchedule(t *testing.T) {
 	if slices.Sort(kinds); len(slices.Compact(slices.Clone(kinds))) != len(kinds) {
 		t.Fatal("two kinds have one name")
 	}
+	kinds = slices.DeleteFunc(kinds, func(name string) bool { return kindNamed(name).Operator() })
 	for seed := range uint64(200) {
 		total := 60 * time.Second
 		steps, err := Schedule(kinds[:5], total, seed)
@@ -53,6 +54,9 @@ func TestSchedule(t *testing.T) {
 	}
 	if _, err := Schedule([]string{"kill-none"}, time.Minute, 1); err == nil {
 		t.Fatal("an unknown kind is scheduled")
+	}
+	if _, err := Schedule([]string{"kill-one", "clone-node"}, time.Minute, 1); err == nil {
+		t.Fatal("an operator mistake is scheduled with another fault")
 	}
 	if steps, _ := Schedule(kinds, 5*time.Second, 1); len(steps) != 0 {
 		t.Fatalf("%d faults when there is no time to meet them", len(steps))

@@ -31,6 +31,10 @@ func Schedule(kinds []string, total time.Duration, seed uint64) ([]Step, error) 
 		if kindNamed(k) == nil {
 			return nil, fmt.Errorf("nemesis: there is no %q; see eggsjepsen list", k)
 		}
+		if kindNamed(k).Operator() != kindNamed(kinds[0]).Operator() {
+			return nil, fmt.Errorf("nemesis: %s and %s can't be in one run: operator mistakes check reactions that "+
+				"other faults would change", kinds[0], k)
+		}
 	}
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var steps []Step

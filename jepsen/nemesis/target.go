@@ -30,6 +30,10 @@ type Target struct {
 	replaced    bool         // a node has lost all its blocks in this run
 	temporary   map[int]bool // nodes that joined for a while, by index
 	repairing   sync.Mutex
+
+	// Of operator mistakes, which run one at a time.
+	spare       *cluster.Node // the machine of clones
+	cloneServed bool
 }
 
 // leaveAlone keeps other faults away from a node.
