@@ -42,6 +42,9 @@ func checkClientList(t *testing.T, n *Node) {
 		c.MountPoint != "/mnt" || c.Version != eggs.BuildVersion || c.Since == 0 || c.LastRequest == 0 {
 		t.Errorf("got %+v", c)
 	}
+	if host := n.nodeStatus().Host; host != hostName() {
+		t.Errorf("the node reports the host name %q", host)
+	}
 	mount.Close()
 	wait.Until(t, "the closed client is not listed", func() bool { return len(listed()) == 0 })
 }

@@ -44,7 +44,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 		Id: uint64(n.id), Address: id.advertised(), Version: eggs.BuildVersion, Started: n.started.UnixNano(),
 		Ready: n.isReady.Load(), Events: n.events.all(), Cluster: uint64(id.cluster()), Domain: id.Domain,
 		Http: n.WebAddr(), Memory: resident(), CpuSeconds: cpuSeconds(), Disks: n.blocks.Disks(),
-		Facts: n.router.Facts(), Minutes: n.lastMinutes(n.clock().Std()),
+		Host: hostName(), Facts: n.router.Facts(), Minutes: n.lastMinutes(n.clock().Std()),
 	}
 	st.Disks = append(st.Disks, id.absentDisks(n.id, st.Disks, st.Facts)...)
 	for s := range eggs.Shards {
