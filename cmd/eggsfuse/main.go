@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coreos/go-systemd/v22/daemon"
+	systemd "github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -108,7 +108,7 @@ func (s *settings) start(f *pflag.FlagSet, args []string) error {
 		return err
 	case s.foreground:
 		return s.serve(func() error {
-			_, err := daemon.SdNotify(true, daemon.SdNotifyReady) // nothing unless systemd has started it
+			_, err := systemd.SdNotify(true, systemd.SdNotifyReady) // nothing unless systemd has started it
 			if err != nil {
 				s.log.Warn("systemd was not told that the mount is ready", "err", err)
 			}
