@@ -278,7 +278,10 @@ func mountDied(err error) bool {
 // read opens a file and reads it several times, as tail does.
 func (s *session) read(key, op string, times int) {
 	if err := s.open(key, os.O_RDONLY); err != nil {
-		_ = s.e.record(s.event(op, key), func(context.Context, *history.Event) error { return err })
+		_ = s.e.record(s.event(op, key), func(_ context.Context, ev *history.Event) error {
+			ev.Begin = s.begun // the file may have been created while the answer was on its way
+			return err
+		})
 		return
 	}
 	defer s.close()
