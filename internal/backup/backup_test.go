@@ -46,6 +46,11 @@ func open(t testing.TB, data string) (*client.Client, func()) {
 	n := start(t, data)
 	c := dial(t, n, data, false)
 	return c, func() {
+		select {
+		case err := <-n.Failed(): // an automatic backup has the node dial itself, which once looked like a clone
+			t.Errorf("the node must stop: %v", err)
+		default:
+		}
 		c.Close()
 		n.Close()
 	}

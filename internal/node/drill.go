@@ -68,7 +68,8 @@ func onLoopback(addr string) bool {
 // drillProblem explains why a drill is never healthy.
 func drillProblem() *wire.Problem {
 	return &wire.Problem{
-		What:  "this is a restore drill: it has names, attributes and small files, and no disks",
-		Doing: "missing disks and unreadable large files are expected; when done, stop the node and delete its folder",
+		Unavailable: true,
+		What:        "this is a restore drill: it has names, attributes and small files, and no disks",
+		Doing:       "missing disks and unreadable large files are expected; when done, stop the node and delete its folder",
 	}
 }
