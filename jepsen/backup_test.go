@@ -5,11 +5,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/wait"
 )
 
 // TestBackup: all three nodes lose their metadata, which is restored from a backup that was taken while files were
 // written. Every file that was complete at the backup is read back, byte by byte, from the blocks on the disks. Then two
-// nodes start with the old metadata. They are a majority of the old cluster, and must stay a separate one.
+// nodes start with the old metadata. They must remain a separate cluster.
 func TestBackup(t *testing.T) {
 	c := start(t, 3, "--block-services", "4")
 	src, safe := t.TempDir(), filepath.Join(t.TempDir(), "eggs.backup")
@@ -46,10 +48,10 @@ func TestBackup(t *testing.T) {
 		must(t, os.Rename(data, back.Data))
 		must(t, back.Start())
 	}
-	must(t, c.WaitReady(t.Context()))
-	if _, err := c.Eggs(t.Context(), "ls", "/"); err == nil || !strings.Contains(err.Error(), "two clusters") {
-		t.Errorf("with the addresses of both clusters: %v", err)
-	}
+	wait.Until(t, "a client refuses the addresses of both clusters", func() bool {
+		_, err := c.Eggs(t.Context(), "ls", "/")
+		return err != nil && strings.Contains(err.Error(), "two clusters")
+	})
 	for _, back := range c.Nodes()[3:] {
 		back.Kill()
 		back.SetRemoved()

@@ -70,6 +70,6 @@ func drillProblem() *wire.Problem {
 	return &wire.Problem{
 		Unavailable: true,
 		What:        "this is a restore drill: it has names, attributes and small files, and no disks",
-		Doing:       "missing disks and unreadable large files are expected; when done, stop the node and delete its folder",
+		Doing:       "missing disks and unreadable files are expected; when done, stop the node and delete its folder",
 	}
 }
