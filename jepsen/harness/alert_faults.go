@@ -122,7 +122,7 @@ var alertFaults = []alertFault{
 	},
 	{
 		"rot-blocks", "a bit flips in each block of three disks: more than parity makes up for",
-		[]string{"EggsSpansLost"},
+		[]string{"EggsFilesUnreadable", "EggsSpansLost"},
 		func(ctx context.Context, c *brokenCluster) (err error) {
 			c.end()
 			if c.before, err = promtool.Get(c.web()); err != nil {
@@ -142,7 +142,7 @@ var alertFaults = []alertFault{
 			for i := range filesEach {
 				_ = c.readFile(ctx, fmt.Sprint("0-", i)) // it tells the nodes which blocks are bad
 			}
-			return c.await(ctx, "eggsfs_upkeep_lost_spans_total", 1)
+			return errors.Join(c.await(ctx, "eggsfs_upkeep_lost_spans_total", 1), c.await(ctx, "eggsfs_unsafe_files", 1))
 		},
 	},
 	{
