@@ -48,7 +48,8 @@ func (a *query) countSafety(v *wire.CountSafety) error {
 }
 
 // safetyPage counts one page. The first one has the totals, so the files that are examined add only what outages and
-// damage add to their risks.
+// damage add to their risks. A node's status waits for the first page, so that leaves a file with more spans than the
+// limit to the second.
 func (a *query) safetyPage(v *wire.CountSafety) *wire.SafetyPage {
 	page, topology := &wire.SafetyPage{Safety: &wire.Safety{}}, a.s.topology()
 	nodes, stale := a.diskNodes(topology)
@@ -63,11 +64,19 @@ func (a *query) safetyPage(v *wire.CountSafety) *wire.SafetyPage {
 		})
 	}
 	outage := safety.Topology{Parity: topology.Parity, Down: sortedDisks(v.GetDown()), Gone: sortedDisks(v.GetGone())}
-	budget := listLimit(v.GetLimit()) // spans
-	ids, end := a.affected(v, budget)
-	for len(ids) > 0 && budget > 0 {
-		page.Next, ids = ids[0], ids[1:]
-		budget -= max(a.countFile(page, eggs.InodeID(page.Next), nodes, outage), 1)
+	limit := listLimit(v.GetLimit()) // spans
+	ids, end := a.affected(v, limit)
+	for budget := limit; len(ids) > 0 && budget > 0; ids = ids[1:] {
+		id := eggs.InodeID(ids[0])
+		f, linked := load[FileRecord](a.r, key1(tableFile, id))
+		if v.GetAfter() == 0 && f.GetSpans() > uint64(limit) {
+			page.Next = ids[0] - 1
+			break
+		}
+		if linked {
+			a.countFile(page, id, f.Size, nodes, outage)
+		}
+		page.Next, budget = ids[0], budget-max(int(f.GetSpans()), 1)
 	}
 	page.End = end && len(ids) == 0
 	return page
@@ -114,19 +123,14 @@ func (a *query) affected(v *wire.CountSafety, limit int) (ids []uint64, end bool
 	return ids, end
 }
 
-// countFile adds a linked file to the classes that the totals don't have it in. It returns how many spans it read.
+// countFile adds a linked file to the classes that the totals don't have it in.
 func (a *query) countFile(
-	page *wire.SafetyPage, id eggs.InodeID, nodes map[uint64]eggs.NodeID, outage safety.Topology,
-) (spans int) {
-	f, ok := load[FileRecord](a.r, key1(tableFile, id))
-	if !ok {
-		return 0
-	}
+	page *wire.SafetyPage, id eggs.InodeID, size uint64, nodes map[uint64]eggs.NodeID, outage safety.Topology,
+) {
 	var classes safety.Classes
 	var inTotals safety.Risks
 	prefix := key1(tableSpan, id)
 	a.r.Scan(prefix, after(prefix), false, func(_, val []byte) bool {
-		spans++
 		rec := &SpanRecord{}
 		if rec.UnmarshalVT(val) != nil {
 			return true
@@ -138,11 +142,10 @@ func (a *query) countFile(
 		}
 		return true
 	})
-	safety.Count(page.Safety, classes&^inTotals.Classes(outage.Parity), 1, f.Size)
+	safety.Count(page.Safety, classes&^inTotals.Classes(outage.Parity), 1, size)
 	if !classes.Readable() {
 		page.Unreadable = append(page.Unreadable, uint64(id))
 	}
-	return spans
 }
 
 // listUnsafe lists the linked files of a class.
