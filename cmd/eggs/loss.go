@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/wire"
 )
 
 // lossFlags are the flags with which an operator declares a node or a disk lost.
@@ -84,6 +85,31 @@ func printLoss(o *options, cost repair.OutageCost) error {
 func (m *members) costOf(ctx context.Context, c *client.Client, further repair.Outage) (repair.OutageCost, error) {
 	down, gone := client.MissingDisks(m.status)
 	return repair.CostOf(ctx, c, m.facts.GetProtocol(), repair.Outage{Down: down, Gone: gone}, further)
+}
+
+// retiredDisksOf lists the retired disks of a node that no node serves. The disks of a node that is down are retired
+// automatically, and can be read again when it starts.
+func (m *members) retiredDisksOf(node uint64) (all []eggs.DiskID) {
+	for _, d := range m.facts.Disks {
+		if d.Node == node && d.Retired && m.disks[d.Id] == nil {
+			all = append(all, eggs.DiskID(d.Id))
+		}
+	}
+	return all
+}
+
+// checkRetiredDisks fails if a node is down, is not declared lost, and files depend on its retired disks.
+func (m *members) checkRetiredDisks(ctx context.Context, c *client.Client, op string, f *wire.NodeFact) error {
+	disks := m.retiredDisksOf(f.Id)
+	if len(disks) == 0 || f.Lost || m.speaking[f.Id] != nil {
+		return nil
+	}
+	cost, err := m.costOf(ctx, c, repair.Outage{Gone: disks})
+	if err != nil || cost.Lost.Files == 0 {
+		return err
+	}
+	return refuse(op, eggs.NodeID(f.Id).String(), "%s would be lost with its retired disks%s: start it, or say --lost "+
+		"if it is gone for good", filesText(cost.Lost), examplesText(cost.Examples))
 }
 
 func filesText(t repair.Tally) string {

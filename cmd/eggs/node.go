@@ -241,6 +241,9 @@ func removeNode(ctx context.Context, o *options, c *client.Client, m *members, f
 			return err
 		}
 	}
+	if err := m.checkRetiredDisks(ctx, c, op, f); err != nil {
+		return err
+	}
 	for _, d := range m.facts.Disks {
 		if d.Node == f.Id && !d.Retired {
 			if err := putDisk(ctx, c, &wire.DiskFact{Id: d.Id, Retired: true, Why: "its node was removed"},
@@ -285,7 +288,8 @@ func declareLost(
 		return err
 	}
 	if !f.Lost {
-		if err := loss.confirm(ctx, o, c, m, op, name, m.disksOf(f.Id)); err != nil {
+		disks := append(m.disksOf(f.Id), m.retiredDisksOf(f.Id)...)
+		if err := loss.confirm(ctx, o, c, m, op, name, disks); err != nil {
 			return err
 		}
 	}
