@@ -21,9 +21,9 @@ import (
 //	5  2026-12-21  a directory may keep its names in byte order, and files be joined: see package raftshard
 //	6  2026-12-21  files may change: a directory's policy says where, and a change names the version that it began
 //	               from, of which the shard makes a thin past edge: see packages raftshard and gc
-//	7  2026-12-26  shards index unsafe files and damaged blocks, and a span can be rewritten in any layout: see packages
-//	               raftshard and safety (since 02a5df4). The coordinator records which cluster key signed a key with a
-//	               role, and the host names of nodes
+//	7  2026-12-26  shards index unsafe files and damaged blocks, and a span can be rewritten in any layout: see
+//	               packages raftshard and safety (since 02a5df4). The coordinator records which cluster key signed a
+//	               key with a role, and the host names of nodes
 //
 // A change that raises it adds a line, and follows these rules:
 //

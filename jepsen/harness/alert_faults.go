@@ -142,7 +142,8 @@ var alertFaults = []alertFault{
 			for i := range filesEach {
 				_ = c.readFile(ctx, fmt.Sprint("0-", i)) // it tells the nodes which blocks are bad
 			}
-			return errors.Join(c.await(ctx, "eggsfs_upkeep_lost_spans_total", 1), c.await(ctx, "eggsfs_unsafe_files", 1))
+			return errors.Join(c.await(ctx, "eggsfs_upkeep_lost_spans_total", 1),
+				c.await(ctx, "eggsfs_unsafe_files", 1))
 		},
 	},
 	{
