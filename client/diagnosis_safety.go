@@ -21,7 +21,7 @@ func (e *diagnosis) fileSafety() {
 		safety.Add(s, n.Safety)
 	}
 	e.Safety = s
-	const list = "'eggs explain -r /' lists them"
+	const list = "'eggs explain -r /' lists those that are not deleted"
 	e.files(s.Lost, true, "if a disk that had their blocks still exists, serve it again; otherwise replace or delete "+
 		"them, and their snapshots; "+list, "lost: too few blocks are left")
 	e.files(s.Unavailable, true, "bring back the nodes and disks that are missing; "+list,
