@@ -15,8 +15,13 @@ import (
 	"eggsfs/jepsen/netns"
 )
 
-// exitLimit is how long a node that must refuse to run may take to end, on a busy machine.
-const exitLimit = 30 * time.Second
+// Time limits, on a busy machine.
+const (
+	exitLimit = 30 * time.Second // until a node that must refuse to run has ended
+	// remedyLimit is for a remedy and the repair after it. The longest one replaces all replicas of a node while the
+	// workloads run, which takes half a minute on two cores, and over two minutes if other programs saturate them.
+	remedyLimit = 5 * time.Minute
+)
 
 const (
 	operatorClass = "operator"
@@ -95,7 +100,7 @@ func mistake(play func(ctx context.Context, s *scenario) (remedy, error)) inject
 			return nil, errors.Join(append(s.wrong, err)...)
 		}
 		return &activeFault{what: s.what, heal: func() error {
-			ctx, cancel := detached(ctx)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), remedyLimit)
 			defer cancel()
 			err := fix(ctx)
 			if err == nil {
