@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -136,28 +135,13 @@ func (n *Node) askPeers() *clusterView {
 	return view
 }
 
-// askStatus returns the status of the node at addr, or nil if no node of this cluster answers there. It asks as a
-// client, so that the question is no sign of life of this node.
+// askStatus returns the status of the node at addr, or nil if no node of this cluster answers there.
 func (n *Node) askStatus(ctx context.Context, addr string) *wire.NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conf, err := n.key.ClientTLS(auth.Identity{}, wire.ALPNRPC)
-	if err != nil {
-		return nil
-	}
-	conn, err := wire.Dial(ctx, wire.DialConfig{
-		Addr: addr, Hello: wire.NewHello(n.identity.cluster(), 0, eggs.BuildVersion),
-		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-			return wire.DialTLS(ctx, n.cfg.Network, addr, conf)
-		},
-	})
-	st := &wire.NodeStatus{}
-	if err == nil {
-		defer conn.Close()
-		err = conn.Call(ctx, wire.MethodNodeStatus, &wire.GetNodeStatus{}, st)
-	}
-	if err != nil {
-		n.log.Debug("no status", "addr", addr, "err", err)
+	st, err := n.statusAt(ctx, addr)
+	if err != nil || st.Cluster != uint64(n.identity.cluster()) {
+		n.log.Debug("no status of this cluster", "addr", addr, "err", err)
 		return nil
 	}
 	return st

@@ -230,3 +230,73 @@ func TestCopiedDisksOfNewNode(t *testing.T) {
 		})
 	}
 }
+
+// TestCopiedDiskOfMember: a member that had refused a copy of another node's disk served it after a power failure, in
+// place of the original. It also went on expecting the copy after the operator had emptied it.
+func TestCopiedDiskOfMember(t *testing.T) {
+	for _, remedy := range []string{"add", "empty"} {
+		t.Run(remedy, func(t *testing.T) { bubble.Run(t, func(t *testing.T) { checkCopiedDisk(t, remedy) }) })
+	}
+}
+
+func checkCopiedDisk(t *testing.T, remedy string) {
+	c := newClones(t)
+	path := c.dir + "/" + originalHost + "/blocks/01"
+	copied := formatDisk(t, path, c.original.identity.cluster())
+	disk, _ := eggs.ParseNodeID(copied)
+	cfg := c.config(originalHost)
+	cfg.BlockServices = 2
+	n := c.take(cfg)
+	c.runPeer(&wire.NodeStatus{
+		Facts: &wire.Facts{
+			Nodes: []*wire.NodeFact{{Id: 3, Address: peerHost + nodePort}},
+			Disks: []*wire.DiskFact{{Id: uint64(disk), Node: 3}},
+		},
+		Disks: []*wire.DiskStatus{{Id: uint64(disk), Path: "/mnt/d1"}},
+	})
+	noError(t, errors.Join(n.refuseClone(), n.findDisks()))
+
+	if remedy == "empty" {
+		noError(t, errors.Join(os.RemoveAll(path), os.Mkdir(path, 0o755)))
+	}
+	n = withDisks(t, cfg) // it hears from no peer
+	noError(t, n.openLateDisks())
+	served := servedIDs(n)[1]
+	if remedy == "empty" {
+		if served == "" || served == copied {
+			t.Errorf("the emptied disk: %v", n.blocks.Disks()[1])
+		}
+		return
+	}
+	if served != "" {
+		t.Fatal("the copy is served")
+	}
+	_, err := n.attachDisk(diskIdentity{Path: path, Added: true})
+	noError(t, err)
+	if d := n.identity.Disks[1]; servedIDs(n)[1] != copied || d != (diskIdentity{Path: path, ID: copied}) {
+		t.Errorf("after it was added: %v, %+v", n.blocks.Disks()[1], d)
+	}
+}
+
+// TestSeedsOfTwoClusters: a new node joined whichever of two clusters with one key was named first.
+func TestSeedsOfTwoClusters(t *testing.T) {
+	for _, same := range []bool{true, false} {
+		bubble.Run(t, func(t *testing.T) {
+			c := newClones(t)
+			c.runPeer(&wire.NodeStatus{})
+			cluster := c.original.identity.cluster()
+			if !same {
+				cluster++
+			}
+			hello := func() *wire.Hello { return wire.NewHello(cluster, 9, "test") }
+			c.answer("10.0.0.9", wire.ServerConfig{Hello: hello}, nil)
+			cfg := c.config("10.0.0.4")
+			cfg.Join = []string{peerHost + nodePort, "10.0.0.8" + nodePort, "10.0.0.9" + nodePort}
+			err := c.take(cfg).learnCluster()
+			joined := c.take(cfg).identity.Cluster != ""
+			if joined != same || errors.Is(err, eggs.WrongCluster) == same {
+				t.Errorf("one cluster: %v, joined: %v, %v", same, joined, err)
+			}
+		})
+	}
+}

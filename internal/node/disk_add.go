@@ -83,7 +83,11 @@ func (n *Node) attachDisk(d diskIdentity) (eggs.DiskID, error) {
 		return 0, addDiskError(d.Path, eggs.InUse, err.Error())
 	}
 	delete(n.copies, d.Path)
-	id, err := n.blocks.Attach(n.diskConfig(d))
+	wanted := d
+	if wanted.Copy = ""; d.Copy != "" && found[d.Path] == d.Copy { // the operator puts it in place of its original
+		wanted.ID = d.Copy
+	}
+	id, err := n.blocks.Attach(n.diskConfig(wanted))
 	if err != nil {
 		return 0, err
 	}
@@ -95,6 +99,7 @@ func (n *Node) attachDisk(d diskIdentity) (eggs.DiskID, error) {
 		i, disks = len(disks), append(disks, d)
 	}
 	disks[i] = d
+	disks[i].Copy = ""
 	n.identity.Disks = disks
 	n.matchDisks(n.identity, map[string]string{d.Path: id.String()})
 	if err := n.identity.save(n.cfg.Data); err != nil {

@@ -66,6 +66,30 @@ func (n *Node) findCopies(view *clusterView, found map[string]string) map[string
 	return copies
 }
 
+// excludeCopies removes the copies from found, and records them. It adds to copies those that were recorded earlier: a
+// copy must not replace its original just because that is down now. It reports whether a record changed.
+func (id *identity) excludeCopies(found map[string]string, copies map[string]error) (changed bool) {
+	disks := slices.Clone(id.Disks)
+	for i := range disks {
+		d, here := &disks[i], found[disks[i].Path]
+		if here == "" {
+			continue
+		}
+		if here == d.Copy && copies[d.Path] == nil {
+			copies[d.Path] = fmt.Errorf("it is a copy of disk %s, which another node has served; to serve it in place "+
+				"of the original, use 'eggs disk add'", here)
+		}
+		before := d.Copy
+		if d.Copy = ""; copies[d.Path] != nil {
+			d.Copy = here
+			delete(found, d.Path)
+		}
+		changed = changed || d.Copy != before
+	}
+	id.Disks = disks
+	return changed
+}
+
 // servedDisk returns the status of a disk if the node serves it, else nil.
 func servedDisk(node *wire.NodeStatus, disk uint64) *wire.DiskStatus {
 	for _, d := range node.GetDisks() {

@@ -32,7 +32,8 @@ func (n *Node) findDisks() error {
 				"%v; a new node needs disks of its own", err)}}
 		}
 	}
-	changed := n.matchDisks(id, found)
+	changed := id.excludeCopies(found, n.copies)
+	changed = n.matchDisks(id, found) || changed
 	n.replaceRetiredDisks()
 	if changed {
 		return id.save(n.cfg.Data)
@@ -50,6 +51,8 @@ func (n *Node) diskConfig(d diskIdentity) blockd.DiskConfig {
 	case d.ID != "":
 	case d.Vacated && !isEmptyDisk(d.Path, filepath.Join(n.cfg.Data, "blocks")):
 		c.Refuse = errors.New("the disk that was here is at another path now, and no empty disk is mounted here")
+	case d.Copy != "" && !isEmptyDisk(d.Path, filepath.Join(n.cfg.Data, "blocks")):
+		c.Refuse = errors.New("a copy of another node's disk was here, and no empty disk is mounted in its place")
 	default:
 		c.Refuse = checkDiskPath(n.cfg.Data, d.Path)
 	}
@@ -138,12 +141,13 @@ func (n *Node) identifyDisks(paths []string) (disks []diskIdentity, err error) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	changed := n.identity.excludeCopies(found, n.copies)
 	for _, d := range n.identity.Disks {
 		if !slices.Contains(paths, d.Path) {
 			found[d.Path] = d.ID
 		}
 	}
-	if n.matchDisks(n.identity, found) {
+	if n.matchDisks(n.identity, found) || changed {
 		err = n.identity.save(n.cfg.Data)
 	}
 	for _, d := range n.identity.Disks {

@@ -67,6 +67,8 @@ type diskIdentity struct {
 	Retired bool `json:"retired,omitempty"` // for ever; another disk may take its path, see replaceRetiredDisks
 	Added   bool `json:"added,omitempty"`   // by AddDisk; it is served although --disk does not name it
 	Vacated bool `json:"vacated,omitempty"` // its disk is at another path now, so this may be a bare mount point
+
+	Copy string `json:"copy,omitempty"` // id of a copy of another node's disk that was found here, see excludeCopies
 }
 
 func identityPath(data string) string { return filepath.Join(data, "node.json") }

@@ -8,13 +8,15 @@ import (
 	"net"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
 const (
 	joinRetry = 250 * time.Millisecond // between rounds over the seeds
-	seedLimit = time.Second            // how long a later start waits for seeds that belong to another cluster
+	seedLimit = time.Second            // how long a start waits for seeds that belong to another cluster
 )
 
 // learnCluster asks the seeds for the cluster's id at the first start. At later ones it only refuses seeds that
@@ -34,7 +36,10 @@ func (n *Node) learnCluster() error {
 				"started without --join, or without a key")
 		}
 		for _, addr := range seeds {
-			cluster, err := n.askCluster(addr)
+			cluster, err := n.askCluster(n.ctx, addr)
+			if err == nil {
+				err = n.checkSeedsAgree(seeds, addr, cluster)
+			}
 			if err == nil {
 				err = n.learnLineage(addr, cluster)
 			}
@@ -57,6 +62,27 @@ func (n *Node) learnCluster() error {
 	}
 }
 
+// checkSeedsAgree fails with Kind WrongCluster if a seed accepts the key and belongs to another cluster than source
+// does, as the two sides of a restore do. It does not wait long for seeds that do not answer.
+func (n *Node) checkSeedsAgree(seeds []string, source string, cluster eggs.ClusterID) error {
+	ctx, cancel := context.WithTimeout(n.ctx, seedLimit)
+	defer cancel()
+	var asking errgroup.Group
+	for _, addr := range seeds {
+		if addr == source {
+			continue
+		}
+		asking.Go(func() error {
+			if other, err := n.askCluster(ctx, addr); err == nil && other != cluster {
+				return eggs.E("node.Join", eggs.WrongCluster, fmt.Sprintf("--join names two clusters: %s is a node of "+
+					"cluster %s, and %s of cluster %s; name the nodes of one only", source, cluster, addr, other))
+			}
+			return nil
+		})
+	}
+	return asking.Wait()
+}
+
 // sameCluster fails when a seed belongs to another cluster than this data folder. It does not wait long for seeds
 // that do not answer: after the first start they are a hint only.
 func (n *Node) sameCluster() error {
@@ -64,7 +90,7 @@ func (n *Node) sameCluster() error {
 	answers := make(chan error, len(seeds))
 	for _, addr := range seeds {
 		go func() {
-			_, err := n.askCluster(addr)
+			_, err := n.askCluster(n.ctx, addr)
 			if errors.Is(err, eggs.WrongCluster) {
 				err = cmp.Or(n.supersededBy(addr), err)
 			}
@@ -92,8 +118,8 @@ func (n *Node) sameCluster() error {
 	return nil
 }
 
-func (n *Node) askCluster(addr string) (eggs.ClusterID, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, dialTimeout)
+func (n *Node) askCluster(ctx context.Context, addr string) (eggs.ClusterID, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := wire.Dial(ctx, wire.DialConfig{
 		Addr:  addr,

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
+	"eggsfs/internal/auth"
 	"eggsfs/wire"
 )
 
@@ -82,14 +83,20 @@ func descendant(records *cdc.Records, drill bool) *wire.Lineage {
 	return l
 }
 
-// statusAt asks whichever node is at addr for its status, whatever its cluster.
-func (n *Node) statusAt(addr string) (*wire.NodeStatus, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, 2*dialTimeout)
+// statusAt asks whichever node is at addr for its status, whatever its cluster. It asks as a client, so that the
+// question is no sign of life of this node. If only the hello is answered, it returns its ids with the error.
+func (n *Node) statusAt(ctx context.Context, addr string) (*wire.NodeStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
 	defer cancel()
+	conf, err := n.key.ClientTLS(auth.Identity{}, wire.ALPNRPC)
+	if err != nil {
+		return nil, err
+	}
 	conn, err := wire.Dial(ctx, wire.DialConfig{
-		Addr:  addr,
-		Dial:  func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNRPC) },
-		Hello: wire.NewHello(0, n.id, eggs.BuildVersion),
+		Addr: addr, Hello: wire.NewHello(0, 0, eggs.BuildVersion),
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return wire.DialTLS(ctx, n.cfg.Network, addr, conf)
+		},
 	})
 	if err != nil {
 		return nil, err
@@ -109,7 +116,7 @@ func (n *Node) checkRelativesStopped(l *lineage, own eggs.ClusterID, addrs []str
 	var asking sync.WaitGroup
 	for i, addr := range addrs {
 		asking.Go(func() {
-			st, err := n.statusAt(addr)
+			st, err := n.statusAt(n.ctx, addr)
 			cluster := eggs.ClusterID(st.GetCluster())
 			switch {
 			case st != nil && cluster == own:
@@ -137,7 +144,7 @@ func (n *Node) checkRelativesStopped(l *lineage, own eggs.ClusterID, addrs []str
 // learnLineage takes the lineage from the seed that has named the cluster. A joining node needs it before it opens
 // its disks.
 func (n *Node) learnLineage(seed string, cluster eggs.ClusterID) error {
-	st, err := n.statusAt(seed)
+	st, err := n.statusAt(n.ctx, seed)
 	switch {
 	case err != nil:
 		return err
@@ -155,7 +162,7 @@ var errSuperseded = errors.New("keep the folder, which may have newer metadata t
 
 // supersededBy returns errSuperseded if a seed's cluster was restored from a backup of this node's, and else nil.
 func (n *Node) supersededBy(seed string) error {
-	st, err := n.statusAt(seed)
+	st, err := n.statusAt(n.ctx, seed)
 	if err != nil || !slices.Contains(st.Lineage.GetAncestors(), uint64(n.identity.cluster())) {
 		return nil
 	}

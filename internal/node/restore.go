@@ -166,7 +166,7 @@ func (n *Node) checkRestorable(gen cdc.Generation, ignore []string) error {
 		if !slices.Contains(ignore, addr) {
 			return false
 		}
-		st, _ := n.statusAt(addr)
+		st, _ := n.statusAt(n.ctx, addr)
 		return st == nil || !lineageOf(l).related(st)
 	})
 	if err := n.checkRelativesStopped(lineageOf(l), gen.Cluster, l.Addresses); err != nil {
