@@ -14,7 +14,13 @@ import (
 const keysProtocol = 4
 
 // Online is the Source of the cluster that a client is connected to.
-type Online struct{ Client *client.Client }
+type Online struct {
+	Client *client.Client
+	Clock  func() time.Time
+}
+
+// Now implements Source.
+func (o Online) Now() time.Time { return o.Clock() }
 
 // Header implements Source.
 func (o Online) Header(ctx context.Context) (Header, error) {
@@ -29,26 +35,30 @@ func (o Online) Header(ctx context.Context) (Header, error) {
 			return Header{}, err
 		}
 	}
-	h := NewHeader(facts, a.GetKeys(), time.Now())
+	h := NewHeader(facts, a.GetKeys(), o.Now())
 	h.Key = o.Client.Routes().GetKey()
 	return h, nil
 }
 
 // Write implements Source.
 func (o Online) Write(ctx context.Context, to io.Writer) error {
-	_, err := Write(ctx, o.Client, to, nil)
+	_, err := o.write(ctx, to, nil)
 	return err
 }
 
 // Write writes a backup of the cluster as it is at one moment during the call. progress, which may be nil, gets the
 // share that is done, 0 to 1. After an error the file is of no use.
 func Write(ctx context.Context, c *client.Client, to io.Writer, progress func(float64)) (Totals, error) {
-	snapshot, err := c.Snapshot(ctx)
+	return Online{c, time.Now}.write(ctx, to, progress)
+}
+
+func (o Online) write(ctx context.Context, to io.Writer, progress func(float64)) (Totals, error) {
+	snapshot, err := o.Client.Snapshot(ctx)
 	if err != nil {
 		return Totals{}, err
 	}
 	defer snapshot.Close()
-	h, err := Online{c}.Header(ctx)
+	h, err := o.Header(ctx)
 	if err != nil {
 		return Totals{}, err
 	}

@@ -35,6 +35,9 @@ type Schedule struct {
 
 // Source is a running cluster. Online is the real one.
 type Source interface {
+	// Now returns the time by which backups are dated. It should ignore a wall clock that jumps ahead for a moment: a
+	// backup from the future looks like the newest one, and is not pruned.
+	Now() time.Time
 	// Header returns the header that a backup would have now.
 	Header(ctx context.Context) (Header, error)
 	// Write writes a backup.
@@ -60,7 +63,7 @@ type Scheduler struct {
 func NewScheduler(
 	s Schedule, source Source, cluster eggs.ClusterID, node eggs.NodeID, event func(level, text string),
 ) *Scheduler {
-	return &Scheduler{schedule: s, source: source, cluster: cluster, node: node, event: event, started: time.Now()}
+	return &Scheduler{schedule: s, source: source, cluster: cluster, node: node, event: event, started: source.Now()}
 }
 
 // Run makes backups until ctx ends.
@@ -104,7 +107,7 @@ func (s *Scheduler) Status() *wire.BackupStatus {
 			due = next
 		}
 	}
-	st.Overdue = time.Since(due) > max(s.schedule.Interval/2, minGrace)
+	st.Overdue = s.source.Now().Sub(due) > max(s.schedule.Interval/2, minGrace)
 	if s.err != nil {
 		st.Error = s.err.Error()
 	}
@@ -120,7 +123,7 @@ func (s *Scheduler) round(ctx context.Context) error {
 	if len(files) > 0 && !s.due(ctx, files[len(files)-1].Header) {
 		return s.prune(files)
 	}
-	name := s.prefix() + time.Now().UTC().Format("20060102T150405Z") + ".backup"
+	name := s.prefix() + s.source.Now().UTC().Format("20060102T150405Z") + ".backup"
 	temp := "." + s.prefix() + s.node.String() + ".tmp"
 	err = WriteFile(filepath.Join(s.schedule.Dir, name), filepath.Join(s.schedule.Dir, temp),
 		func(to io.Writer) error { return s.source.Write(ctx, to) })
@@ -135,7 +138,7 @@ func (s *Scheduler) round(ctx context.Context) error {
 
 // due reports whether the newest backup is too old, or would bring back a key that was revoked or replaced since.
 func (s *Scheduler) due(ctx context.Context, newest Header) bool {
-	if time.Since(newest.Taken) >= s.schedule.Interval {
+	if s.source.Now().Sub(newest.Taken) >= s.schedule.Interval {
 		return true
 	}
 	now, err := s.source.Header(ctx)
@@ -157,7 +160,7 @@ func (s *Scheduler) list() ([]File, error) {
 	}
 	files = slices.DeleteFunc(files, func(f File) bool {
 		_, err := time.Parse("20060102T150405Z.backup", filepath.Base(f.Path)[len(s.prefix()):])
-		return err != nil || f.Cluster != s.cluster.String() || time.Until(f.Taken) > maxSkew
+		return err != nil || f.Cluster != s.cluster.String() || f.Taken.Sub(s.source.Now()) > maxSkew
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,7 +20,8 @@ import (
 
 // emptyCluster is a backup.Source without records.
 type emptyCluster struct {
-	id eggs.ClusterID
+	id   eggs.ClusterID
+	held time.Duration // how far the wall clock is ahead of Now
 
 	mu   sync.Mutex
 	keys []*wire.KeyFact
@@ -34,10 +35,12 @@ func (c *emptyCluster) change(f func()) {
 	f()
 }
 
+func (c *emptyCluster) Now() time.Time { return time.Now().Add(-c.held) }
+
 func (c *emptyCluster) Header(context.Context) (backup.Header, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return backup.NewHeader(&wire.Facts{Cluster: uint64(c.id)}, c.keys, time.Now()), c.err
+	return backup.NewHeader(&wire.Facts{Cluster: uint64(c.id)}, c.keys, c.Now()), c.err
 }
 
 func (c *emptyCluster) Write(ctx context.Context, to io.Writer) error {
@@ -131,6 +134,20 @@ func TestScheduleFollowsRevocations(t *testing.T) {
 			time.Sleep(10 * time.Second)
 		}
 		wantAges(t, dir, 95, 35, 5)
+	})
+}
+
+// TestScheduleIgnoresWallClock: a wall clock that jumped ahead left a backup from the future, which was never pruned.
+func TestScheduleIgnoresWallClock(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		dir, c := t.TempDir(), &emptyCluster{id: 1, held: 24 * time.Hour}
+		want := "eggs-auto-0000000000000001-" + c.Now().UTC().Format("20060102T150405Z") + ".backup"
+		s, stop := schedule(t, dir, c, 1)
+		defer stop()
+		time.Sleep(55 * time.Second)
+		if files, _ := os.ReadDir(dir); len(files) != 1 || files[0].Name() != want || s.Status().Overdue {
+			t.Errorf("backups %v, want %s; status %v", files, want, s.Status())
+		}
 	})
 }
 

@@ -66,7 +66,8 @@ func (id *identity) addBackupSettings(m map[string]string) {
 // openBackups makes the scheduler of automatic backups, if the node has a folder for them.
 func (n *Node) openBackups() error {
 	if s := n.identity.Backup; s != nil {
-		n.backups = backup.NewScheduler(*s, backup.Online{Client: n.client}, n.identity.cluster(), n.id, n.events.add)
+		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock().Std() }}
+		n.backups = backup.NewScheduler(*s, source, n.identity.cluster(), n.id, n.events.add)
 	}
 	return nil
 }
