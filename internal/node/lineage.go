@@ -141,6 +141,29 @@ func (n *Node) checkRelativesStopped(l *lineage, own eggs.ClusterID, addrs []str
 	return eggs.E("", eggs.InUse, "the cluster of the backup still runs: "+strings.Join(found, "; "))
 }
 
+// checkNoneStalled fails with Kind InUse if a process at one of the addresses accepts connections and does not answer.
+// That may be a node of the old cluster, which would resume beside the restored one. Adoption of disks does not check
+// this: by then it may be a node of the restored cluster that is starting.
+func (n *Node) checkNoneStalled(addrs []string) error {
+	stalled := make([]string, len(addrs))
+	var asking sync.WaitGroup
+	for i, addr := range addrs {
+		asking.Go(func() {
+			if _, is := n.nodeAt(addr); is {
+				stalled[i] = addr
+			}
+		})
+	}
+	asking.Wait()
+	stalled = slices.DeleteFunc(stalled, func(s string) bool { return s == "" })
+	if len(stalled) == 0 || n.ctx.Err() != nil {
+		return n.ctx.Err()
+	}
+	return eggs.E("", eggs.InUse, "a process accepts connections but does not answer at "+strings.Join(stalled, ", ")+
+		": it may be a stalled node of the backup's cluster. Nothing was changed. Stop it first, or, if it is "+
+		"unrelated, give --restore-ignore ADDRESS (restore.md in the runbook)")
+}
+
 // learnLineage takes the lineage from the seed that has named the cluster. A joining node needs it before it opens
 // its disks.
 func (n *Node) learnLineage(seed string, cluster eggs.ClusterID) error {

@@ -173,7 +173,7 @@ func (n *Node) checkRestorable(gen cdc.Generation, ignore []string) error {
 		return fmt.Errorf("%w. Nothing was changed. To replace a lost node, start it with --join; to test the backup, "+
 			"use 'eggs restore --drill'; else stop all nodes first (restore.md in the runbook)", err)
 	}
-	return nil
+	return n.checkNoneStalled(l.Addresses)
 }
 
 // restoredIdentity makes the identity of the new cluster's first node, and a key if there is none.

@@ -61,6 +61,32 @@ func TestRestoreAsksOldNodes(t *testing.T) {
 	}
 }
 
+// TestRestoreBesideStalledNode: the kernel accepts connections for a stopped process, which may resume at any time.
+func TestRestoreBesideStalledNode(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		n, old := restoredBeside(t, 1)
+		addr := old.Nodes[0].Addr
+		check := func(ignore ...string) error {
+			return n.checkRestorable(cdc.Generation{Cluster: 2, Lineage: n.identity.Lineage.message()}, ignore)
+		}
+		old.Nodes[0].Stop()
+		if err := check(); err != nil {
+			t.Errorf("after the node has ended: %v", err)
+		}
+		stalled, err := n.cfg.Network.Listen(addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stalled.Close()
+		if err := check(); !errors.Is(err, eggs.InUse) || !strings.Contains(err.Error(), addr) {
+			t.Errorf("beside a stalled process: %v", err)
+		}
+		if err := check(addr); err != nil {
+			t.Errorf("with --restore-ignore: %v", err)
+		}
+	})
+}
+
 // TestRelated: restoring the same backup on each machine would make several clusters that compete for the disks.
 func TestRelated(t *testing.T) {
 	l := lineageOf(&wire.Lineage{Ancestors: []uint64{1, 2}})
