@@ -343,7 +343,8 @@ func (e *diagnosis) leavingNodes() {
 // commands.
 var derivedProblems = regexp.MustCompile(`^node \S+ \(\S*\) is down since|^\d+ groups .*(no majority|fewer replicas)|` +
 	`^node \S+ (is lost|can't drain)|^disk .* of node \S+ (does not serve|was retired)|` +
-	`^node \S+ is not ready: group \S+ (has this node as a voter, but|is not open yet)`)
+	`^node \S+ is not ready: group \S+ (has this node as a voter, but|is not open yet)|` +
+	`^the shards that node \S+ leads have \w+ files`)
 
 // nodeProblems adds what only a node itself can tell, such as that it is not ready.
 func (e *diagnosis) nodeProblems() {

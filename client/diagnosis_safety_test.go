@@ -19,6 +19,10 @@ func TestFileSafety(t *testing.T) {
 		says   string
 	}{
 		{"all is well", func(scene, *wire.Safety) {}, Healthy, ""},
+		{"a node's sentence for older clients", func(s scene, _ *wire.Safety) {
+			s.Nodes[0].Problems = []*wire.Problem{{What: "the shards that node a leads have lost files: 2"}}
+		}, Healthy, ""},
+		{"lost, perhaps in snapshots only", func(_ scene, x *wire.Safety) { x.Lost = two }, Unavailable, "'eggs fsck'"},
 		{"lost", func(_ scene, x *wire.Safety) { x.Lost = two }, Unavailable, "2 files (2.0 KiB) lost"},
 		{"unavailable", func(_ scene, x *wire.Safety) { x.Unavailable = two }, Unavailable, "unavailable"},
 		{"degraded", func(_ scene, x *wire.Safety) { x.Degraded = two }, Degraded, "2 files (2.0 KiB) degraded"},
@@ -43,7 +47,7 @@ func TestFileSafety(t *testing.T) {
 		s.run()
 		said := strings.Join(s.Notes, "\n")
 		for _, p := range s.Problems {
-			said += p.What
+			said += p.What + p.Doing
 		}
 		if s.Health != c.health || !strings.Contains(said, c.says) || c.says == "" && said != "" {
 			t.Errorf("%s: %s, %q; want %s, %q", c.name, s.Health, said, c.health, c.says)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/safety"
@@ -68,4 +69,20 @@ func (n *Node) fileSafety() *wire.Safety {
 	s := n.safety.Report()
 	s.Reported = max(s.Reported, pending)
 	return s
+}
+
+// safetyProblems reports the damaged files of the shards that a node leads. It is for clients older than protocol 7,
+// which ignore NodeStatus.Safety and would call the cluster healthy. Newer ones drop these sentences.
+func safetyProblems(me string, s *wire.Safety) (all []*wire.Problem) {
+	for _, c := range safety.Shown {
+		files := safety.Tally(s, c.Bit).GetFiles()
+		if files > 0 && c.Bit&(safety.Lost|safety.Unavailable|safety.Degraded) != 0 {
+			all = append(all, &wire.Problem{
+				What:        fmt.Sprintf("the shards that node %s leads have %s files: %d", me, c.Name, files),
+				Doing:       "a newer 'eggs status' and the status page show the totals and what to do",
+				Unavailable: !c.Bit.Readable(),
+			})
+		}
+	}
+	return all
 }
