@@ -23,7 +23,7 @@ func (e *diagnosis) fileSafety() {
 	e.Safety = s
 	const list = "'eggs explain -r /' lists those that are not deleted"
 	e.files(s.Lost, true, "if a disk that had their blocks still exists, serve it again; otherwise replace or delete "+
-		"them, and their snapshots; "+list+", and 'eggs fsck' also the deleted ones", "lost: too few blocks are left")
+		"them, and their snapshots; "+list+", and 'eggs fsck' lists all", "lost: too few blocks are left")
 	e.files(s.Unavailable, true, "bring back the nodes and disks that are missing; "+list,
 		"unavailable: too few blocks are reachable")
 	e.files(s.Degraded, false, "they can be read; the nodes rebuild damaged blocks and those of retired disks",
