@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
 )
 
 // change is what was done to a changeable file since its last version. draft.io guards it.
@@ -108,7 +109,7 @@ func (f *fileSystem) beginShared(h *handle, at dentry, version *client.Attr, pid
 	}
 	d.changeable.Store(true)
 	if h.publishes {
-		d.opener, d.thread, d.forksAtOpen = processOf(pid), pid, f.forks.count()
+		d.opener, d.thread, d.forksAtOpen = procfs.ProcessOf(pid), pid, f.forks.Count()
 		d.writers = []uint32{d.opener}
 	}
 	a := *version

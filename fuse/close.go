@@ -4,6 +4,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"eggsfs/internal/procfs"
 )
 
 // Bounds of the wait for processes that are just starting a program.
@@ -53,7 +55,7 @@ func (d *draft) flush(h *handle, pid uint32) error {
 		}
 		c := d.inspect(pid, h)
 		waited := time.Since(start)
-		starting := (c.held == uncertain || c.held == unknown && !inExec(pid)) && waited < startTime
+		starting := (c.held == uncertain || c.held == unknown && !procfs.InExec(pid)) && waited < startTime
 		appending := d.changeable.Load() && d.piece.awaited(h) && waited < 2*pieceTime
 		if !starting && !appending {
 			return d.closed(h, pid, c)

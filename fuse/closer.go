@@ -1,10 +1,14 @@
 package fuse
 
-import "slices"
+import (
+	"slices"
+
+	"eggsfs/internal/procfs"
+)
 
 // closePatience is how long the search for a file's holders may be blocked. It delays the close that execve(2) makes of
 // a close-on-exec descriptor.
-const closePatience = 2 * blockedTick
+const closePatience = 2 * procfs.QueryTick
 
 // closer is who closes a descriptor.
 type closer uint8
@@ -40,15 +44,15 @@ func (d *draft) inspect(pid uint32, h *handle) closeInfo {
 	if c, ok := d.inspectFast(pid, h); ok {
 		return c
 	}
-	if inExec(pid) {
+	if procfs.InExec(pid) {
 		return closeInfo{held: unknown}
 	}
 	q := d.search(pid, h)
-	c, ok := queryProc(closePatience, func() closeInfo {
+	c, ok := procfs.Query(closePatience, func() closeInfo {
 		wrote := d.isWriter(pid)
 		c := closeInfo{held: q.run()}
 		switch {
-		case wrote && crashes(pid):
+		case wrote && procfs.Crashing(pid):
 			// This may be a process that had called close(2) before it was killed. When a group of processes is killed,
 			// the last close may be such a one's, of a file that is half written.
 			c.by = byCrashed
@@ -67,13 +71,13 @@ func (d *draft) inspect(pid uint32, h *handle) closeInfo {
 // written. While that process runs its program, a look at it does not wait, and it is not ending. An empty file may be
 // meant for a child to fill, unless no process was born since it was opened. ok is false when inspect has to find out.
 func (d *draft) inspectFast(pid uint32, h *handle) (c closeInfo, ok bool) {
-	if pid == 0 || d.fs.blind || d.waitsForMappings() || d.state == torn || !sameProcess(d.opener, pid) ||
-		d.body.size == 0 && (d.forksAtOpen == 0 || d.fs.forks.count() != d.forksAtOpen) ||
+	if pid == 0 || d.fs.blind || d.waitsForMappings() || d.state == torn || !procfs.SameProcess(d.opener, pid) ||
+		d.body.size == 0 && (d.forksAtOpen == 0 || d.fs.forks.Count() != d.forksAtOpen) ||
 		d.hasOtherWriter(pid) {
 		return closeInfo{}, false
 	}
-	access, ok := closingProcs.accessOf(pid, d.search(pid, h).file)
-	if access != noAccess {
+	access, ok := procfs.CachedAccessOf(pid, d.search(pid, h).file)
+	if access != procfs.NoAccess {
 		return closeInfo{byWriter, itself}, ok
 	}
 	return closeInfo{byWriter, nobody}, ok
@@ -81,10 +85,10 @@ func (d *draft) inspectFast(pid uint32, h *handle) (c closeInfo, ok bool) {
 
 // isWriter reports whether a process opened the draft or wrote to it.
 func (d *draft) isWriter(pid uint32) bool {
-	return slices.ContainsFunc(d.writersNow(), func(p uint32) bool { return sameProcess(p, pid) })
+	return slices.ContainsFunc(d.writersNow(), func(p uint32) bool { return procfs.SameProcess(p, pid) })
 }
 
 // hasOtherWriter reports whether another process than pid wrote.
 func (d *draft) hasOtherWriter(pid uint32) bool {
-	return slices.ContainsFunc(d.writersNow(), func(p uint32) bool { return !sameProcess(p, pid) })
+	return slices.ContainsFunc(d.writersNow(), func(p uint32) bool { return !procfs.SameProcess(p, pid) })
 }

@@ -69,7 +69,7 @@
 // fill: it is held by a child that keeps the descriptor when it executes a program.
 //
 // Reading /proc/PID/maps, stat or fd of another process can wait for that process, which may be waiting for the mount.
-// A request does so only through queryProc, which abandons a blocked read.
+// A request does so only through procfs.Query, which abandons a blocked read.
 //
 // Where nothing can be known, every close publishes: when the process is in another pid namespace, or may not be looked
 // at. The close that execve(2) makes of a close-on-exec descriptor publishes nothing, since nobody can look at the

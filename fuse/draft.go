@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
 )
 
 // dentry is a name in a directory.
@@ -26,7 +27,7 @@ type draft struct {
 	fs             *fileSystem
 	node           eggs.InodeID // under which the kernel knows it: the id that its first writer got
 	opener         uint32       // the process that opened it first; 0: of another pid namespace
-	forksAtOpen    uint64       // forkCounter.count when it was opened
+	forksAtOpen    uint64       // ForkCounter.Count when it was opened
 	nodeIsFinished bool         // the node is that of a finished file with content
 	changeable     atomic.Bool  // so are the files of its directory; to set it takes io
 
@@ -84,7 +85,7 @@ type draft struct {
 
 // shownTo reports whether a process reads what is being written, and not the finished file.
 func (d *draft) shownTo(pid uint32) bool {
-	return pid != 0 && related(pid, d.writersNow())
+	return pid != 0 && procfs.Related(pid, d.writersNow())
 }
 
 // isNew reports whether the draft will be the first file of its name. drafts.mu is held.
@@ -125,9 +126,9 @@ func (f *fileSystem) newDraft(ctx context.Context, at dentry, o client.CreateOpt
 	if err != nil {
 		return nil, err
 	}
-	now, opener := eggs.TimeOf(time.Now()), processOf(of.pid)
+	now, opener := eggs.TimeOf(time.Now()), procfs.ProcessOf(of.pid)
 	d := &draft{
-		fs: f, node: w.ID(), opener: opener, forksAtOpen: f.forks.count(),
+		fs: f, node: w.ID(), opener: opener, forksAtOpen: f.forks.Count(),
 		at: at, replaces: of.replaces, pending: of.pending, replaced: of.replaced, handles: 1,
 		writers: []uint32{opener}, writer: w, thread: of.pid, writerFor: at, exclusive: o.Exclusive,
 		change: change{appended: true},
@@ -229,7 +230,7 @@ func (d *draft) addWriter(thread uint32) {
 		return
 	}
 	d.thread = thread
-	pid, ds := processOf(thread), d.fs.drafts
+	pid, ds := procfs.ProcessOf(thread), d.fs.drafts
 	ds.mu.RLock()
 	known := slices.Contains(d.writers, pid)
 	ds.mu.RUnlock()
@@ -239,7 +240,7 @@ func (d *draft) addWriter(thread uint32) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if len(d.writers) >= maxWriters {
-		d.writers = slices.DeleteFunc(d.writers, func(p uint32) bool { return p != d.opener && ended(p) })
+		d.writers = slices.DeleteFunc(d.writers, func(p uint32) bool { return p != d.opener && procfs.Gone(p) })
 	}
 	if len(d.writers) >= maxWriters {
 		d.writers = slices.Delete(d.writers, 1, 2)
@@ -255,7 +256,7 @@ func (d *draft) write(by origin, p []byte, off int64, appends bool) error {
 		return err
 	}
 	misplaced := d.changeable.Load() && appends && off != d.body.size
-	if misplaced && overridesAppend(by.pid) {
+	if misplaced && procfs.OverridesAppend(by.pid) {
 		appends, misplaced = false, false
 	}
 	d.piece.noteWrite(by.h, off, int64(len(p)), appends)

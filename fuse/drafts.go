@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
 )
 
 // drafts finds the drafts of a mount.
@@ -175,7 +176,7 @@ func (ds *drafts) visible(at dentry, pid uint32) (d *draft, over bool) {
 	}
 	ds.mu.RUnlock()
 	for _, c := range slices.Backward(list) {
-		if !c.over || c.d.changeable.Load() || pid != 0 && related(pid, c.writers) {
+		if !c.over || c.d.changeable.Load() || pid != 0 && procfs.Related(pid, c.writers) {
 			return c.d, c.over
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/filecache"
+	"eggsfs/internal/procfs"
 )
 
 // fileSystem answers the kernel.
@@ -21,7 +22,7 @@ type fileSystem struct {
 	log    *slog.Logger
 	root   eggs.InodeID
 	limits limits
-	forks  *forkCounter
+	forks  *procfs.ForkCounter
 
 	server       *gofuse.Server // nil until the mount answers
 	major, minor uint32         // the device of the mount
@@ -57,7 +58,7 @@ func newFileSystem(c Config) *fileSystem {
 		limits: limits{
 			fileMemory: c.FileMemory, totalMemory: c.TotalMemory, spillDir: c.SpillDir, spillMax: c.SpillMax,
 		},
-		forks: openForkCounter(),
+		forks: procfs.OpenForkCounter(),
 		ctx:   ctx, cancel: cancel,
 		drafts: newDrafts(), openFiles: newOpenFiles(),
 		outcome: outcome{unsaved: map[*draft]bool{}, losses: map[*draft]error{}},

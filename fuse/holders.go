@@ -1,6 +1,10 @@
 package fuse
 
-import "slices"
+import (
+	"slices"
+
+	"eggsfs/internal/procfs"
+)
 
 // holderSearch looks for processes that have a draft open still. It may outlive the close that began it (inspect), so
 // it has copies of what may change.
@@ -8,13 +12,13 @@ type holderSearch struct {
 	d      *draft
 	opener uint32
 	pid    uint32 // the process that closes
-	file   openFile
+	file   procfs.File
 	mapped bool // a mapping may hold the file
 	empty  bool // nobody has written yet
 }
 
 func (d *draft) search(pid uint32, h *handle) holderSearch {
-	file := openFile{d.fs.major, d.fs.minor, uint64(h.node), h.mayWrite()}
+	file := procfs.File{Major: d.fs.major, Minor: d.fs.minor, Ino: uint64(h.node), Writes: h.mayWrite()}
 	return holderSearch{d, d.opener, pid, file, d.waitsForMappings(), d.body.size == 0}
 }
 
@@ -27,13 +31,13 @@ func (q holderSearch) run() holder {
 	if q.pid == 0 || q.d.fs.blind { // 0: the process is of another pid namespace
 		return nobody
 	}
-	access, err := accessOf(q.pid, q.file)
+	access, err := procfs.AccessOf(q.pid, q.file)
 	switch {
 	case err != nil:
 		return nobody
-	case access != noAccess:
+	case access != procfs.NoAccess:
 		return itself
-	case q.mapped && hasMapped(q.pid, q.file):
+	case q.mapped && procfs.HasMapped(q.pid, q.file):
 		return another
 	}
 	return q.amongWriters()
@@ -43,19 +47,21 @@ func (q holderSearch) run() holder {
 func (q holderSearch) amongWriters() holder {
 	writers := q.d.writersNow()
 	list := writers
-	if !sameProcess(q.opener, q.pid) {
-		list = append(slices.Clone(writers), ancestors(q.pid, q.opener)...)
+	if !procfs.SameProcess(q.opener, q.pid) {
+		list = append(slices.Clone(writers), procfs.Ancestors(q.pid, q.opener)...)
 	}
 	for _, p := range list {
-		if sameProcess(p, q.pid) {
+		if procfs.SameProcess(p, q.pid) {
 			continue
 		}
-		if access, err := accessOf(p, q.file); err == nil && access != noAccess || q.mapped && hasMapped(p, q.file) {
+		access, err := procfs.AccessOf(p, q.file)
+		if err == nil && access != procfs.NoAccess || q.mapped && procfs.HasMapped(p, q.file) {
 			return another
 		}
 	}
 	// A writer that is being killed has no descriptors any more. Its FLUSH is on the way, and decides.
-	if slices.ContainsFunc(writers, func(p uint32) bool { return !sameProcess(p, q.pid) && beingKilled(p) }) {
+	killed := func(p uint32) bool { return !procfs.SameProcess(p, q.pid) && procfs.BeingKilled(p) }
+	if slices.ContainsFunc(writers, killed) {
 		return another
 	}
 	if !q.empty {
@@ -72,15 +78,15 @@ func (q holderSearch) amongChildren() holder {
 	list := slices.Clone(q.d.holders)
 	ds.mu.RUnlock()
 	found := nobody
-	for _, p := range append(list, descendants(q.pid)...) {
-		if sameProcess(p, q.pid) {
+	for _, p := range append(list, procfs.Descendants(q.pid)...) {
+		if procfs.SameProcess(p, q.pid) {
 			continue
 		}
-		if inExec(p) { // nobody can look at its descriptors before it runs the program
+		if procfs.InExec(p) { // nobody can look at its descriptors before it runs the program
 			found = uncertain
 			continue
 		}
-		if access, err := accessOf(p, q.file); err == nil && access == acrossExec {
+		if access, err := procfs.AccessOf(p, q.file); err == nil && access == procfs.AcrossExec {
 			q.d.addHolder(p)
 			return another
 		}

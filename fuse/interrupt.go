@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"eggsfs/internal/procfs"
 )
 
 // interruptibles are the requests in progress that may be given up. A process that was killed waits in the kernel for
@@ -53,7 +55,7 @@ func (f *fileSystem) cancelDying() {
 			return
 		case now := <-tick.C:
 			for _, w := range f.signalled(now) {
-				if dying(w.pid) || opens(w.pid) && askedToEnd(w.pid) {
+				if procfs.Dying(w.pid) || procfs.InOpen(w.pid) && procfs.TerminationPending(w.pid) {
 					w.cancel()
 				}
 			}

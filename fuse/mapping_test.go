@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
 )
 
 // mapPrelude gives a Python program mmap(2) without the duplicate descriptor that its own module keeps, and pause.
@@ -93,7 +94,7 @@ mmap(g, 4, at)`)
 	g.io.Lock()
 	defer g.io.Unlock()
 	p.resume()
-	r.eventually("mmap(2) waits", func() bool { return callOf(uint32(p.cmd.Process.Pid)) == unix.SYS_MMAP })
+	r.eventually("mmap(2) waits", func() bool { return procfs.SyscallOf(uint32(p.cmd.Process.Pid)) == unix.SYS_MMAP })
 	done := make(chan error, 1)
 	go func() { done <- os.Truncate(r.path("f"), 2) }()
 	r.eventually("truncate(2) returns", func() bool { return len(done) > 0 })

@@ -64,7 +64,7 @@ func Mount(c Config) (*Mounted, error) {
 	if err != nil {
 		f.closeCopies()
 		f.cancel()
-		f.forks.close()
+		f.forks.Close()
 		return nil, &eggs.Error{Op: "fuse.Mount", Name: path, Kind: eggs.IO, Err: err}
 	}
 	f.server = server
@@ -83,7 +83,7 @@ func Mount(c Config) (*Mounted, error) {
 	go f.follow()
 	go func() {
 		server.Serve()
-		f.forks.close()
+		f.forks.Close()
 		close(m.served)
 	}()
 	if err := cmp.Or(server.WaitMount(), readAheadErr); err != nil {

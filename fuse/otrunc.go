@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
 )
 
 // reopenTimeout is how long a draft waits for the OPEN that follows the ESTALE by which it was made. The kernel sends
@@ -205,9 +206,9 @@ func (f *fileSystem) reopen(
 		d = ds.byNode[node]
 	}
 	if d == nil {
-		opener := processOf(in.Pid)
+		opener := procfs.ProcessOf(in.Pid)
 		d = &draft{
-			fs: f, node: node, opener: opener, thread: in.Pid, forksAtOpen: f.forks.count(),
+			fs: f, node: node, opener: opener, thread: in.Pid, forksAtOpen: f.forks.Count(),
 			at: at, state: clean, linked: named, replaces: true, id: a.ID, writers: []uint32{opener},
 		}
 		d.body.lim = &f.limits

@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
 	"eggsfs/internal/testing/fstest"
 )
 
@@ -149,7 +150,7 @@ except KeyboardInterrupt: print('ended')`)
 	r.ok(c.Start())
 	_, err = io.ReadFull(out, make([]byte, 3))
 	r.ok(err)
-	r.eventually("it waits in open(2)", func() bool { return opens(uint32(c.Process.Pid)) })
+	r.eventually("it waits in open(2)", func() bool { return procfs.InOpen(uint32(c.Process.Pid)) })
 	r.ok(c.Process.Signal(os.Interrupt))
 	if got, err := io.ReadAll(out); err != nil || string(got) != "ended\n" {
 		t.Fatalf("%q, %v", got, err)

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
 )
 
 // catchUp has a node show the newest version of its file. The kernel's pages go before it is told the new size: it
@@ -78,9 +79,9 @@ const mapsPatience = 500 * time.Millisecond
 // mappedBy reports whether one of the processes has the file mapped for writing, or cannot be examined now. io must not
 // be held: such a process may be waiting for it.
 func (d *draft) mappedBy(pids []uint32) bool {
-	file := openFile{d.fs.major, d.fs.minor, uint64(d.node), true}
-	mapped, ok := queryProc(mapsPatience, func() bool {
-		return slices.ContainsFunc(pids, func(pid uint32) bool { return hasMapped(pid, file) })
+	file := procfs.File{Major: d.fs.major, Minor: d.fs.minor, Ino: uint64(d.node), Writes: true}
+	mapped, ok := procfs.Query(mapsPatience, func() bool {
+		return slices.ContainsFunc(pids, func(pid uint32) bool { return procfs.HasMapped(pid, file) })
 	})
 	return mapped || !ok
 }
@@ -109,14 +110,14 @@ func (h *handle) mayMap() bool { return h.flags&unix.O_ACCMODE == unix.O_RDWR }
 
 // addMapper remembers a process that has opened the file so that it can map it for writing.
 func (d *draft) addMapper(thread uint32) {
-	pid := processOf(thread)
+	pid := procfs.ProcessOf(thread)
 	d.io.Lock()
 	defer d.io.Unlock()
 	if slices.Contains(d.mappers, pid) {
 		return
 	}
 	if len(d.mappers) == maxWriters {
-		d.mappers = slices.DeleteFunc(d.mappers, ended)
+		d.mappers = slices.DeleteFunc(d.mappers, procfs.Gone)
 	}
 	if len(d.mappers) < maxWriters {
 		d.mappers = append(d.mappers, pid)

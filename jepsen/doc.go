@@ -20,7 +20,7 @@
 // These faults of EggsFS, among others, were found by the harness. Each has a test that fails without its fix:
 //
 //	a read returned an empty file without an error while nodes were starting    fuse       TestHangUpIsNoEnd
-//	a file was visible while its program still wrote it, after a signal         fuse       TestHoldsUnderSignals
+//	a file was visible while its program still wrote it, after a signal         procfs     TestHoldsUnderSignals
 //	a read failed with EIO while the nodes restarted in turn                    client     TestRestartInTurn
 //	nobody could read a group for 20 s after a one-way partition                raftgroup  TestDeposedLeaderOfReaders
 //	groups had no leader for 3 s when two of five nodes died at once            raftgroup  TestSuccessionOfTwo

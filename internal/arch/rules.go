@@ -101,10 +101,11 @@ var Rules = []Rule{
 	},
 	{".", []string{"eggs", "client"}, "what programs import: the client by names of io/fs"},
 	{"internal/filecache", []string{"eggs"}, "copies by a key; it knows no kernel and no network"},
+	{"internal/procfs", nil, "reads /proc; it knows neither FUSE nor the cluster"},
 	{"internal/mountctl", nil, "what the command line asks a mount; standard library and x/sys"},
 	{
 		"fuse",
-		[]string{"eggs", "client", "internal/filecache", "internal/mountctl", "internal/metrics"},
+		[]string{"eggs", "client", "internal/filecache", "internal/mountctl", "internal/metrics", "internal/procfs"},
 		"uses client, and never wire",
 	},
 	{"internal/node", []string{"*"}, "the only package that knows all others"},

@@ -1,4 +1,4 @@
-package fuse
+package procfs
 
 import (
 	"bytes"
@@ -31,37 +31,37 @@ func children(pid uint32, to []uint32) []uint32 {
 	return to
 }
 
-// descendants lists the processes below pid, at most maxFamily.
-func descendants(pid uint32) []uint32 {
+// Descendants lists the descendants of pid, breadth first. It stops searching once it has found maxDescendants.
+func Descendants(pid uint32) []uint32 {
 	list := children(pid, nil)
-	for i := 0; i < len(list) && len(list) < maxFamily; i++ {
+	for i := 0; i < len(list) && len(list) < maxDescendants; i++ {
 		list = children(list[i], list)
 	}
 	return list
 }
 
-// ancestors lists the processes above pid, the nearest first, as far as last, which may be 0.
-func ancestors(pid, last uint32) []uint32 {
+// Ancestors lists the ancestors of pid, nearest first, up to and including last. If last is 0, it lists all of them.
+func Ancestors(pid, last uint32) []uint32 {
 	var list []uint32
 	for range maxAncestors {
 		if pid = statusID(pid, "PPid"); pid == 0 {
 			break
 		}
 		list = append(list, pid)
-		if last != 0 && sameProcess(last, pid) {
+		if last != 0 && SameProcess(last, pid) {
 			break
 		}
 	}
 	return list
 }
 
-// lastProcess has the process that a thread was found in, by the thread's id. It is a guess, which costs less to check
-// than /proc costs to read.
+// lastProcess caches the process of a thread, indexed by thread id. An entry is only a hint, but verifying it costs
+// less than reading /proc.
 var lastProcess [256]atomic.Uint32
 
-// processOf returns the process of a thread that waits for an answer. What is remembered of a thread has to be that: a
-// thread may be gone when its process closes its files, and /proc knows only those that are there.
-func processOf(thread uint32) uint32 {
+// ProcessOf returns the process of a thread that is waiting for a reply. Callers should store the process rather than
+// the thread, which may have exited and left /proc by the time the process closes its files.
+func ProcessOf(thread uint32) uint32 {
 	if thread == 0 || hasThread(thread, thread) {
 		return thread
 	}
@@ -93,11 +93,11 @@ func statusID(pid uint32, field string) uint32 {
 	return uint32(id)
 }
 
-// hasThread reports whether a thread is known to be of a process. Signal 0 is not sent.
+// hasThread reports whether a thread is known to belong to a process. Signal 0 is not delivered.
 func hasThread(pid, thread uint32) bool { return unix.Tgkill(int(pid), int(thread), 0) == nil }
 
-// sameProcess reports whether two threads are of one process.
-func sameProcess(a, b uint32) bool {
+// SameProcess reports whether two threads belong to the same process.
+func SameProcess(a, b uint32) bool {
 	if a == b || hasThread(a, b) {
 		return true
 	}
@@ -108,11 +108,11 @@ func sameProcess(a, b uint32) bool {
 	return unix.Stat(procPath(a, "/task/"+strconv.FormatUint(uint64(b), 10)), &st) == nil
 }
 
-// related reports whether pid is one of the processes, or a descendant of one.
-func related(pid uint32, processes []uint32) bool {
+// Related reports whether pid is one of the processes or a descendant of one.
+func Related(pid uint32, processes []uint32) bool {
 	for range maxAncestors {
 		for _, p := range processes {
-			if sameProcess(p, pid) {
+			if SameProcess(p, pid) {
 				return true
 			}
 		}

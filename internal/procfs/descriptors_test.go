@@ -1,4 +1,4 @@
-package fuse
+package procfs
 
 import (
 	"os"
@@ -11,9 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel cuts a listing of descriptors short when a signal comes, and Go's runtime sends its threads signals all
-// the time. Descriptors that were cut off once counted as closed, and a file was published while its program still
-// wrote it.
+// A signal makes the kernel return a short listing of descriptors, and the Go runtime signals its threads all the time.
+// The missing descriptors used to count as closed, so a file was published while it was still being written.
 func TestHoldsUnderSignals(t *testing.T) {
 	open := func(name string) *os.File {
 		t.Helper()
@@ -24,11 +23,11 @@ func TestHoldsUnderSignals(t *testing.T) {
 		t.Cleanup(func() { f.Close() })
 		return f
 	}
-	for range 40 { // that come first
+	for range 40 { // descriptors that are listed first
 		open("other")
 	}
 	file := open("file")
-	if _, err := unix.FcntlInt(file.Fd(), unix.F_SETFD, 0); err != nil { // as a program's that outlives exec
+	if _, err := unix.FcntlInt(file.Fd(), unix.F_SETFD, 0); err != nil { // clear close-on-exec
 		t.Fatal(err)
 	}
 	var st unix.Statx_t
@@ -36,7 +35,7 @@ func TestHoldsUnderSignals(t *testing.T) {
 		t.Fatal(err)
 	}
 	self := uint32(os.Getpid())
-	want := openFile{st.Dev_major, st.Dev_minor, st.Ino, true}
+	want := File{st.Dev_major, st.Dev_minor, st.Ino, true}
 
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -55,13 +54,13 @@ func TestHoldsUnderSignals(t *testing.T) {
 	defer wg.Wait()
 	defer close(done)
 	for i := range 500 {
-		if got, err := accessOf(self, want); err != nil || got != acrossExec {
-			t.Fatalf("look %d: a file that is open is held %d, %v", i, got, err)
+		if got, err := AccessOf(self, want); err != nil || got != AcrossExec {
+			t.Fatalf("attempt %d: access to an open file is %d, %v", i, got, err)
 		}
 	}
 }
 
-// What procCache keeps open shows what a process has open now, and no process after its end.
+// The cached files show what a process has open now, and are evicted when it exits.
 func TestProcCache(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	var st unix.Statx_t
@@ -71,22 +70,22 @@ func TestProcCache(t *testing.T) {
 	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO, &st); err != nil {
 		t.Fatal(err)
 	}
-	file := openFile{st.Dev_major, st.Dev_minor, st.Ino, true}
+	file := File{st.Dev_major, st.Dev_minor, st.Ino, true}
 	var c procCache
-	look := func(when string, pid int, want access, wantOK bool) {
+	check := func(when string, pid int, want Access, wantOK bool) {
 		t.Helper()
 		if got, ok := c.accessOf(uint32(pid), file); got != want || ok != wantOK {
-			t.Errorf("%s: the file is held %d, %v; want %d, %v", when, got, ok, want, wantOK)
+			t.Errorf("%s: access is %d, %v; want %d, %v", when, got, ok, want, wantOK)
 		}
 	}
 	self := os.Getpid()
 	for range 3 {
-		look("before it is opened", self, noAccess, true)
+		check("before it is opened", self, NoAccess, true)
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		look("while it is open", self, untilExec, true)
+		check("while it is open", self, UntilExec, true)
 		f.Close()
 	}
 	out, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -101,21 +100,21 @@ func TestProcCache(t *testing.T) {
 		if err := sleep.Start(); err != nil {
 			t.Fatal(err)
 		}
-		for inExec(uint32(sleep.Process.Pid)) {
+		for InExec(uint32(sleep.Process.Pid)) {
 			runtime.Gosched()
 		}
-		look("as a child's output", sleep.Process.Pid, acrossExec, true)
+		check("as a child's output", sleep.Process.Pid, AcrossExec, true)
 		children = append(children, sleep)
 	}
 	if len(c.list) != maxProcs {
-		t.Errorf("%d processes are remembered, the limit is %d", len(c.list), maxProcs)
+		t.Errorf("%d processes are cached, the limit is %d", len(c.list), maxProcs)
 	}
 	for _, sleep := range children {
 		_ = sleep.Process.Kill()
 		_ = sleep.Wait()
-		look("after the child's end", sleep.Process.Pid, noAccess, false)
+		check("after the child exits", sleep.Process.Pid, NoAccess, false)
 	}
 	if len(c.list) != 0 {
-		t.Errorf("%d processes are remembered after their end", len(c.list))
+		t.Errorf("%d processes are cached after they exited", len(c.list))
 	}
 }
