@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
 )
 
 // change is what was done to a changeable file since its last version. draft.io guards it.
@@ -25,14 +26,13 @@ func (d *draft) beginVersion(e event) error {
 	if err := d.checkIdentityFits(); err != nil {
 		return err
 	}
-	d.change = change{from: d.body.size, appended: true, attr: d.snapshot()}
+	d.change = change{from: d.body.Size(), appended: true, attr: d.snapshot()}
 	d.activity = logActivity{}
 	if e == onTruncate { // nothing of the last version is part of the next one
-		d.body.drop()
-		d.body = content{lim: d.body.lim}
+		d.body.Reset()
 		return nil
 	}
-	return d.body.load()
+	return d.body.Load()
 }
 
 // openChangeable opens a file of a directory whose files may change. All its handles on this mount share one draft,
@@ -121,8 +121,8 @@ func (f *fileSystem) beginShared(h *handle, at dentry, version *client.Attr, pid
 		other.handles++
 		return other
 	}
-	d.body.lim = &f.limits
-	d.body.setBase(f.openReader(d.id), a.Size)
+	d.body = spool.New(&f.limits)
+	d.body.SetBase(f.openReader(d.id), a.Size)
 	_, mixed := f.stalePages.LoadAndDelete(h.node)
 	d.stalePages.Store(mixed || !f.versions.havePages(h.node, d.id))
 	ds.byNode[h.node] = d
@@ -147,24 +147,24 @@ func (f *fileSystem) joinShared(node eggs.InodeID) *draft {
 func (d *draft) mayOpen(ctx context.Context, h *handle, truncates bool) error {
 	d.io.Lock()
 	defer d.io.Unlock()
-	if !h.mayWrite() || truncates || d.state.unpublished() || d.body.size == 0 {
+	if !h.mayWrite() || truncates || d.state.unpublished() || d.body.Size() == 0 {
 		return nil
 	}
 	if may, err := d.fs.mayChangeNow(ctx, d.info().at.dir); !may {
 		return cmp.Or[error](err, eggs.E("fuse.open", eggs.ReadOnly, "the file is finished"))
 	}
-	if d.body.size <= d.fs.config.ChangeMax {
+	if d.body.Size() <= d.fs.config.ChangeMax {
 		return nil
 	}
 	d.fs.log.Warn("a file is too large to be changed: eggsfuse --change-max", "name", d.info().at.name,
-		"size", d.body.size, "max", d.fs.config.ChangeMax)
+		"size", d.body.Size(), "max", d.fs.config.ChangeMax)
 	return eggs.E("fuse.open", eggs.TooLarge, "it is too large to be changed")
 }
 
 // empty truncates a file to nothing. One that is empty gets another time only.
 func (d *draft) empty(by origin) error {
 	d.io.Lock()
-	nothing := d.body.size == 0 && !d.state.unpublished()
+	nothing := d.body.Size() == 0 && !d.state.unpublished()
 	d.io.Unlock()
 	if !nothing {
 		return d.truncate(by, 0)

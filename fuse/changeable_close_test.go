@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/spool"
 	"eggsfs/internal/testing/fstest"
 )
 
@@ -150,10 +151,10 @@ func TestRenameInDoubt(t *testing.T) {
 
 // TestLostChangeStaysLost: a writer whose change is lost can't go on in the old version, whoever closes the file.
 func TestLostChangeStaysLost(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+	r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 	r.ok(r.succeed("f", "old"))
 	f := r.open("f", os.O_WRONLY|os.O_TRUNC)
-	r.write(f, string(make([]byte, 2*smallMemory)))
+	r.write(f, string(make([]byte, 2*spool.MinMemory)))
 	r.before("Close", func() error { return eggs.NoSpace })
 	r.errno("fsync", f.Sync(), syscall.ENOSPC)
 	r.sh(`true`) // a child closes the descriptor

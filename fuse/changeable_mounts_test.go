@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/spool"
 	"eggsfs/internal/testing/fstest"
 )
 
@@ -75,9 +76,9 @@ const toAppend = os.O_CREATE | os.O_WRONLY | os.O_APPEND
 // them, and also when the other mount comes at the last moment. A log that became a stream took the other one's place,
 // and one that left the memory by the merge ended the mount.
 func TestAppendOutrun(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
-	for _, old := range []int{0, 10, smallMemory - 15, 2 * smallMemory} {
-		for _, size := range []int{10, 2 * smallMemory} {
+	r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
+	for _, old := range []int{0, 10, spool.MinMemory - 15, 2 * spool.MinMemory} {
+		for _, size := range []int{10, 2 * spool.MinMemory} {
 			for _, late := range []bool{false, true} {
 				base, theirs, mine := strings.Repeat("o", old), "0123456789", strings.Repeat("m", size)
 				if old > 0 {
@@ -243,10 +244,10 @@ func TestMadeAtOnce(t *testing.T) {
 
 // TestStreamKept: what was streamed does not come back after the mount has copied it, and the program has cut it off.
 func TestStreamKept(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+	r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 	r.ok(r.succeed("f", "old"))
 	f := r.open("f", os.O_RDWR|os.O_TRUNC)
-	r.write(f, strings.Repeat("s", 2*smallMemory))
+	r.write(f, strings.Repeat("s", 2*spool.MinMemory))
 	_, err := f.WriteAt([]byte("x"), 0)
 	r.ok(errors.Join(err, r.succeed("f", "more")))
 	r.m.fs.drafts.changeable()[0].keepBase(t.Context())

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/spool"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/seed"
 )
@@ -30,7 +31,7 @@ type randomFolder struct {
 
 // step does one thing, and says what came of it.
 func (f *randomFolder) step() string {
-	const most = 3 * smallMemory // bytes: content lies in memory, in a stream, and in an overlay
+	const most = 3 * spool.MinMemory // bytes: content lies in memory, in a stream, and in an overlay
 	r := f.rand
 	slot, name, to := r.IntN(len(f.fds)), randomNames[r.IntN(4)], randomNames[r.IntN(4)]
 	fd, path := f.fds[slot], filepath.Join(f.dir, name)
@@ -102,7 +103,7 @@ func (f *randomFolder) finish(dir string) (s string) {
 // TestRandomFiles does the same to several names and descriptors on a local disk, and on two mounts in turns. It finds
 // files that are mixed up, or get a second inode.
 func TestRandomFiles(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.FileMemory, c.Logger = smallMemory, nil })
+	r := newChangeable(t, func(c *Config) { c.FileMemory, c.Logger = spool.MinMemory, nil })
 	local := t.TempDir()
 	for seed := range seed.Runs(t, *randomRuns) {
 		name := fmt.Sprint(seed)

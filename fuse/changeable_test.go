@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/spool"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -236,11 +237,11 @@ func TestFailedChange(t *testing.T) {
 
 // TestFailedStream: a change that is lost as a whole leaves the old version, also to who has kept the file open.
 func TestFailedStream(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+	r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 	r.sh(`echo old > f`)
 	reader := r.open("f", os.O_RDONLY)
 	r.mem.SetHook(fail("Close", "f", eggs.NoSpace))
-	r.errno("overwrite", os.WriteFile(r.path("f"), make([]byte, 2*smallMemory), 0o644), syscall.ENOSPC)
+	r.errno("overwrite", os.WriteFile(r.path("f"), make([]byte, 2*spool.MinMemory), 0o644), syscall.ENOSPC)
 	r.mem.SetHook(nil)
 	r.eventually("the change is given up", func() bool {
 		got, _ := os.ReadFile(r.path("f"))
@@ -402,7 +403,7 @@ func helpFill(args []string) error {
 func TestRandomChanges(t *testing.T) {
 	for seed := range seed.Runs(t, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+			r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 			c := &changer{testMount: r, rand: rand.New(rand.NewPCG(seed, 0))}
 			var open []*os.File
 			defer func() {

@@ -83,7 +83,7 @@ func (d *draft) closed(h *handle, pid uint32, c closeInfo) error {
 	if c.held != nobody {
 		switch {
 		case c.by != byWriter || d.unclosed < 2:
-		case c.held == itself && d.body.size == 0: // a shell has truncated it, and closes a duplicate
+		case c.held == itself && d.body.Size() == 0: // a shell has truncated it, and closes a duplicate
 		case d.changeable.Load() && d.on(onLastClose): // the others may have it open for days
 			return d.publish()
 		case c.held != itself:
@@ -170,5 +170,5 @@ func (d *draft) endIfUnused() {
 		d.writer.Abort()
 		d.writer = nil
 	}
-	d.body.drop()
+	d.body.Release()
 }

@@ -72,7 +72,7 @@ func (d *draft) inspect(pid uint32, h *handle) closeInfo {
 // meant for a child to fill, unless no process was born since it was opened. ok is false when inspect has to find out.
 func (d *draft) inspectFast(pid uint32, h *handle) (c closeInfo, ok bool) {
 	if pid == 0 || d.fs.blind || d.waitsForMappings() || d.state == torn || !procfs.SameProcess(d.opener, pid) ||
-		d.body.size == 0 && (d.forksAtOpen == 0 || d.fs.forks.Count() != d.forksAtOpen) ||
+		d.body.Size() == 0 && (d.forksAtOpen == 0 || d.fs.forks.Count() != d.forksAtOpen) ||
 		d.hasOtherWriter(pid) {
 		return closeInfo{}, false
 	}

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/spool"
 )
 
 // Config says what to mount where. Zero values mean the defaults.
@@ -74,8 +75,8 @@ const (
 
 	// maxWrite is the largest read or write the kernel sends: its own bound.
 	maxWrite = mib
-	// smallMemory is what each draft keeps when TotalMemory is used up: most files of a source tree fit.
-	smallMemory = 64 << 10
+	// maxSize is the size of the largest file: the kernel's own limit.
+	maxSize = 1<<63 - 1
 	// defaultReadAhead keeps several of the largest reads in flight.
 	defaultReadAhead = 4 * mib
 )
@@ -147,7 +148,7 @@ func (c *Config) validate() error {
 		return bad("a time-out is negative")
 	case c.MaxBackground < 1 || c.MaxBackground > 65535:
 		return bad("MaxBackground is not within 1 to 65535")
-	case c.FileMemory < smallMemory || c.FileMemory > 64*mib:
+	case c.FileMemory < spool.MinMemory || c.FileMemory > 64*mib:
 		return bad("FileMemory is not within 64 KiB to 64 MiB")
 	case c.TotalMemory < c.FileMemory:
 		return bad("TotalMemory is less than FileMemory")

@@ -15,17 +15,8 @@
 // finished file that is opened for writing may be truncated to nothing before it is written. That begins a draft, too.
 // A write before that is EROFS, and so is opening the file to append to it.
 //
-// The content of a draft (content.go) is in one of three places:
-//
-//	memory    everything, while it is small (Config.FileMemory; Config.TotalMemory for all
-//	          files together). Any pattern of writes costs nothing.
-//	stream    everything went to a client.Writer, which cannot take it back. Programs that
-//	          only append end here.
-//	overlay   what was sent or published is the base. What was written since lies in an
-//	          unlinked local file, by blocks of 4 KiB. Programs that seek back into a large
-//	          file, cut it, or leave large holes end here.
-//
-// Publishing memory or a stream costs nothing extra. Publishing an overlay sends the file anew, its holes as zeros.
+// The content of a draft is a spool.File: in memory while it is small (Config.FileMemory, Config.TotalMemory), then
+// streamed to the cluster, or kept in a local overlay if it is not written sequentially.
 //
 // # The publishing rule
 //

@@ -11,7 +11,7 @@ type doubt struct {
 // doubted notes that nobody knows whether the writer's file was published. io is held.
 func (d *draft) doubted() {
 	if d.writer != nil {
-		d.doubts = append(d.doubts, doubt{d.writer.ID(), d.body.size})
+		d.doubts = append(d.doubts, doubt{d.writer.ID(), d.body.Size()})
 	}
 }
 

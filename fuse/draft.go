@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
 )
 
 // dentry is a name in a directory.
@@ -47,7 +48,7 @@ type draft struct {
 	holders  []uint32     // processes that were found to hold it open
 
 	io          sync.RWMutex
-	body        content
+	body        spool.File
 	change      change            // of a write-once file only attr is used
 	activity    logActivity       // of a changeable file
 	next        client.Succession // of a changeable file: what its next version follows
@@ -140,7 +141,7 @@ func (f *fileSystem) newDraft(ctx context.Context, at dentry, o client.CreateOpt
 	if of.pending {
 		d.handles = 0
 	}
-	d.body.lim = &f.limits
+	d.body = spool.New(&f.limits)
 	f.drafts.add(d)
 	return d, nil
 }
@@ -159,8 +160,8 @@ func (d *draft) contentChanged() {
 	d.synced = false
 	now := eggs.TimeOf(time.Now())
 	d.meta.Lock()
-	d.attr.Size, d.attr.Mtime, d.attr.Ctime = d.body.size, now, now
-	d.attr.Holes = d.body.holes()
+	d.attr.Size, d.attr.Mtime, d.attr.Ctime = d.body.Size(), now, now
+	d.attr.Holes = d.body.Holes()
 	d.meta.Unlock()
 }
 
@@ -255,18 +256,18 @@ func (d *draft) write(by origin, p []byte, off int64, appends bool) error {
 	if err := d.beginChange(by, onWrite); err != nil {
 		return err
 	}
-	misplaced := d.changeable.Load() && appends && off != d.body.size
+	misplaced := d.changeable.Load() && appends && off != d.body.Size()
 	if misplaced && procfs.OverridesAppend(by.pid) {
 		appends, misplaced = false, false
 	}
 	d.piece.noteWrite(by.h, off, int64(len(p)), appends)
 	if misplaced { // another mount has changed the size
-		off = d.body.size
+		off = d.body.Size()
 		d.stalePages.Store(true)
 	}
 	d.change.appended = d.change.appended && appends
 	d.activity.noteWrite(int64(len(p)), appends)
-	if err := d.body.write(p, off, d.currentWriter); err != nil {
+	if err := d.body.Write(p, off, d.currentWriter); err != nil {
 		return d.failWrite(err)
 	}
 	d.contentChanged()
@@ -294,15 +295,14 @@ func (d *draft) truncate(by origin, size int64) error {
 		return err
 	}
 	if was == finished { // nothing of the finished file is part of its next version
-		d.body.drop()
-		d.body = content{lim: d.body.lim}
+		d.body.Reset()
 	}
 	d.change.appended = false
 	if size == 0 {
 		d.activity = logActivity{}
 	}
-	d.mayBeMapped = d.mayBeMapped || size > d.body.size
-	if err := d.body.truncate(size); err != nil {
+	d.mayBeMapped = d.mayBeMapped || size > d.body.Size()
+	if err := d.body.Truncate(size); err != nil {
 		return d.failWrite(err)
 	}
 	d.contentChanged()
@@ -321,7 +321,7 @@ func (d *draft) read(p []byte, off int64, mayMap bool) (int, error) {
 	if d.ended {
 		return 0, nil
 	}
-	return d.body.read(p, off)
+	return d.body.Read(p, off)
 }
 
 // setAttr changes attributes of the draft, and of what was published of it, for a thread.

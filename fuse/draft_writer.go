@@ -10,7 +10,7 @@ import (
 // currentWriter returns the writer. It makes one when the last was published, or was made for another directory and has
 // no bytes yet. io is held.
 func (d *draft) currentWriter() (client.Writer, error) {
-	if d.writer != nil && d.writerFor.dir == d.info().at.dir && !d.body.ahead.stale {
+	if d.writer != nil && d.writerFor.dir == d.info().at.dir && !d.body.WriterStale() {
 		return d.writer, nil
 	}
 	old := d.writer
@@ -31,7 +31,8 @@ func (d *draft) newWriter() (client.Writer, error) {
 		Exclusive: d.isExclusive() && !d.changeable.Load(),
 	})
 	if err == nil {
-		d.writer, d.writerFor, d.body.ahead.stale = w, s.at, false
+		d.writer, d.writerFor = w, s.at
+		d.body.SetWriterStale(false)
 	}
 	return w, err
 }
@@ -47,9 +48,7 @@ func (d *draft) dropWriter() {
 // retire gives up a writer that the draft outlives. One that is the base of an overlay ends with that. io is held.
 func (d *draft) retire(w client.Writer) {
 	d.pin(w)
-	if o := d.body.over; o != nil && o.base == w {
-		o.retired = w
-	} else {
+	if !d.body.AdoptWriter(w) {
 		w.Abort()
 	}
 }
@@ -82,8 +81,8 @@ func (d *draft) unreserve() {
 	if d.writer != nil {
 		d.writer.Unreserve()
 	}
-	if o := d.body.over; o != nil && o.retired != nil {
-		o.retired.Unreserve()
+	if w := d.body.AdoptedWriter(); w != nil {
+		w.Unreserve()
 	}
 }
 

@@ -93,7 +93,7 @@ func (f *fileSystem) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
 		d.release(h)
 	}
 	if h.reader != nil {
-		h.reader.close()
+		h.reader.Close()
 	}
 	if h.inode != nil {
 		f.locks.released(h)
@@ -130,7 +130,7 @@ func (d *draft) makeDurable() error {
 	switch {
 	case !d.state.unpublished():
 		return d.fs.sync()
-	case d.changeable.Load() && (d.body.sent == nil || d.body.size <= d.fs.config.ChangeMax):
+	case d.changeable.Load() && (!d.body.Streaming() || d.body.Size() <= d.fs.config.ChangeMax):
 		return d.publish()
 	}
 	return d.fsync()
@@ -166,7 +166,7 @@ func (d *draft) allocate(h *handle, in *gofuse.FallocateIn) error {
 	}
 	end := int64(in.Offset + in.Length)
 	d.io.Lock()
-	size := d.body.size
+	size := d.body.Size()
 	d.io.Unlock()
 	if in.Mode&unix.FALLOC_FL_KEEP_SIZE == 0 && end > size {
 		return d.truncate(by, end)
@@ -181,7 +181,7 @@ func (d *draft) zero(by origin, off, n int64) error {
 		return err
 	}
 	d.change.appended, d.activity.inPlace = false, true
-	if err := d.body.zero(off, n); err != nil {
+	if err := d.body.Zero(off, n); err != nil {
 		return d.failWrite(err)
 	}
 	d.contentChanged()

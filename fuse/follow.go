@@ -60,7 +60,7 @@ func (d *draft) publishLog() {
 	defer d.settlePages()
 	d.io.Lock()
 	defer d.io.Unlock()
-	isLog := d.activity.isLog() && d.activity.recent <= logPart && d.body.size <= d.fs.config.ChangeMax
+	isLog := d.activity.isLog() && d.activity.recent <= logPart && d.body.Size() <= d.fs.config.ChangeMax
 	d.activity.recent = 0
 	if !isLog || !d.state.unpublished() || !d.info().linked || d.err != nil || d.piece.awaited(nil) ||
 		time.Since(d.published) < logShare*d.took {
@@ -75,40 +75,18 @@ func (d *draft) publishLog() {
 func (d *draft) keepBase(ctx context.Context) {
 	d.io.Lock()
 	defer d.io.Unlock()
-	s, o := d.info(), d.body.over
-	if s.id == 0 || o == nil || o.base == nil {
+	s := d.info()
+	if s.id == 0 || !d.body.HasBase() {
 		return
 	}
-	if !s.unpublished && (!s.linked && s.orphan != movedAway || d.body.size > d.fs.config.ChangeMax) {
+	if !s.unpublished && (!s.linked && s.orphan != movedAway || d.body.Size() > d.fs.config.ChangeMax) {
 		return
 	}
 	if a, err := d.fs.lookupVersion(ctx, s.at, d.first); err != nil || a != nil && a.ID == s.id {
 		return
 	}
 	d.dropWriter() // it may be the base
-	if err := o.keepBase(); err != nil {
+	if err := d.body.DetachBase(); err != nil {
 		d.fs.log.Warn("a version that is in use may be lost", "name", s.at.name, "err", err)
 	}
-}
-
-// keepBase copies all of the base that is still needed to the local file.
-func (o *overlay) keepBase() error {
-	if o.base == nil {
-		return nil
-	}
-	buf := make([]byte, min(o.baseLen, mib))
-	for off := o.gapEnd(0, o.baseLen); off < o.baseLen; off = o.gapEnd(off, o.baseLen) {
-		p := buf[:min(o.baseLen-off, int64(len(buf)))]
-		if err := o.read(p, off); err != nil {
-			return err
-		}
-		if !allZeros(p) {
-			if err := o.write(p, off); err != nil {
-				return err
-			}
-		}
-		off += int64(len(p))
-	}
-	o.closeBase()
-	return nil
 }

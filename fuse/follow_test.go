@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/spool"
 )
 
 // publishLogs runs one round of follow for the logs of the first mount, long after the last one.
@@ -35,9 +36,9 @@ func TestLogAfterBurst(t *testing.T) {
 // TestTruncatedLog: a log is published after O_TRUNC or truncate(2), from its first new line on. It replaces the old
 // content, and survives a failed publish also after it has left the memory.
 func TestTruncatedLog(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.FileMemory = smallMemory })
+	r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 	r.ok(r.succeed("log", "earlier run\n"))
-	f, line := r.open("log", toAppend|os.O_TRUNC), strings.Repeat("l", 2*smallMemory+1)
+	f, line := r.open("log", toAppend|os.O_TRUNC), strings.Repeat("l", 2*spool.MinMemory+1)
 	r.publishLogs()
 	r.reads("log", "earlier run\n")
 

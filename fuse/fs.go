@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/filecache"
 	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
 )
 
 // fileSystem answers the kernel.
@@ -21,7 +22,7 @@ type fileSystem struct {
 	config Config
 	log    *slog.Logger
 	root   eggs.InodeID
-	limits limits
+	limits spool.Limits
 	forks  *procfs.ForkCounter
 
 	server       *gofuse.Server // nil until the mount answers
@@ -55,8 +56,8 @@ func newFileSystem(c Config) *fileSystem {
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),
 		client:        c.Client, config: c, log: c.Logger, root: c.Root,
-		limits: limits{
-			fileMemory: c.FileMemory, totalMemory: c.TotalMemory, spillDir: c.SpillDir, spillMax: c.SpillMax,
+		limits: spool.Limits{
+			FileMemory: c.FileMemory, TotalMemory: c.TotalMemory, SpillDir: c.SpillDir, SpillMax: c.SpillMax,
 		},
 		forks: procfs.OpenForkCounter(),
 		ctx:   ctx, cancel: cancel,

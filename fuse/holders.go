@@ -19,7 +19,7 @@ type holderSearch struct {
 
 func (d *draft) search(pid uint32, h *handle) holderSearch {
 	file := procfs.File{Major: d.fs.major, Minor: d.fs.minor, Ino: uint64(h.node), Writes: h.mayWrite()}
-	return holderSearch{d, d.opener, pid, file, d.waitsForMappings(), d.body.size == 0}
+	return holderSearch{d, d.opener, pid, file, d.waitsForMappings(), d.body.Size() == 0}
 }
 
 // waitsForMappings reports whether a mapping may delay the publish. That of a changeable file does not: each close

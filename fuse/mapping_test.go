@@ -158,7 +158,7 @@ func (c allHoles) Stat(ctx context.Context, id eggs.InodeID) (client.Attr, error
 // still in the kernel. cp and tar copied zeros.
 func TestMappedHoleIsData(t *testing.T) {
 	r := newChangeable(t, func(c *Config) { c.Client = allHoles{c.Client} })
-	r.ok(r.succeed("f", string(make([]byte, 2*block))))
+	r.ok(r.succeed("f", string(make([]byte, 8<<10))))
 	fd := int(r.open("f", os.O_RDONLY).Fd())
 	_, err := unix.Seek(fd, 0, unix.SEEK_DATA)
 	r.errno("SEEK_DATA in a hole", err, unix.ENXIO)

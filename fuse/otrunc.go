@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
 )
 
 // reopenTimeout is how long a draft waits for the OPEN that follows the ESTALE by which it was made. The kernel sends
@@ -211,10 +212,10 @@ func (f *fileSystem) reopen(
 			fs: f, node: node, opener: opener, thread: in.Pid, forksAtOpen: f.forks.Count(),
 			at: at, state: clean, linked: named, replaces: true, id: a.ID, writers: []uint32{opener},
 		}
-		d.body.lim = &f.limits
+		d.body = spool.New(&f.limits)
 		if a.Size > 0 {
 			d.state, d.nodeIsFinished = finished, true
-			d.body.setBase(&lazyReader{ctx: f.ctx, client: f.client, id: a.ID}, a.Size)
+			d.body.SetBase(&lazyReader{ctx: f.ctx, client: f.client, id: a.ID}, a.Size)
 		}
 		d.adoptAttr(a)
 		ds.byNode[node] = d

@@ -1,10 +1,9 @@
 package fuse
 
 import (
-	"io"
-
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/spool"
 )
 
 // maxOutrun is how often a publish begins anew because another mount was faster. Each round is a request or two.
@@ -17,9 +16,9 @@ func (d *draft) sendNext() (client.Writer, error) {
 		d.mergeReplacedAttr()
 		return d.send()
 	}
-	if (d.change.appended || d.activity.isLog()) && d.body.sent != nil && d.body.size <= d.fs.config.ChangeMax {
+	if (d.change.appended || d.activity.isLog()) && d.body.Streaming() && d.body.Size() <= d.fs.config.ChangeMax {
 		// A stream is gone when its close is refused. So a log is sent once more, from there.
-		if err := d.body.toOverlay(); err != nil {
+		if err := d.body.ToOverlay(); err != nil {
 			return nil, err
 		}
 	}
@@ -29,7 +28,7 @@ func (d *draft) sendNext() (client.Writer, error) {
 		}
 		w, err := d.send()
 		k := eggs.KindOf(err)
-		if k != eggs.Conflict && k != eggs.Exist || d.body.sent != nil || d.isExclusive() || try == maxOutrun {
+		if k != eggs.Conflict && k != eggs.Exist || d.body.Streaming() || d.isExclusive() || try == maxOutrun {
 			return w, err
 		}
 		d.dropWriter()
@@ -59,7 +58,7 @@ func (d *draft) findNewest() (named bool, err error) {
 		return true, nil
 	case newest == nil || newest.ID.Kind() != eggs.KindFile:
 		d.next = client.Succession{
-			First: d.node, New: newest == nil && d.change.appended && !d.change.displaces && d.body.sent == nil,
+			First: d.node, New: newest == nil && d.change.appended && !d.change.displaces && !d.body.Streaming(),
 		}
 		return true, nil
 	case d.id == 0 && d.change.attr.ID == 0: // two mounts have made it at once
@@ -74,7 +73,7 @@ func (d *draft) findNewest() (named bool, err error) {
 	d.mergeAttr(newest)
 	d.setFirst(nodeOf(newest))
 	d.next = client.Succession{First: d.first, Follows: d.id}
-	if d.body.sent == nil { // otherwise it can't be sent twice
+	if !d.body.Streaming() { // otherwise it can't be sent twice
 		d.next.Replaces = newest.ID
 	}
 	return true, nil
@@ -99,41 +98,22 @@ func (d *draft) newest() (*client.Attr, error) {
 
 // appendTo puts what was appended behind another version. io is held.
 func (d *draft) appendTo(version *client.Attr) error {
-	next := content{lim: d.body.lim}
-	next.setBase(d.fs.openReader(version.ID), version.Size)
-	err := next.load()
+	next := spool.New(&d.fs.limits)
+	next.SetBase(d.fs.openReader(version.ID), version.Size)
+	err := next.Load()
 	if err == nil {
-		err = next.appendFrom(&d.body, d.change.from)
+		err = next.AppendFrom(&d.body, d.change.from)
 	}
 	if err != nil {
-		next.drop()
+		next.Release()
 		return err
 	}
 	d.stalePages.Store(true)
-	d.body.drop()
+	d.body.Release()
 	d.body, d.change.from = next, version.Size
 	d.dropWriter() // it may have bytes of the old content
 	d.setVersion(version.ID)
 	d.contentChanged()
-	return nil
-}
-
-// appendFrom appends what another content has from an offset on.
-func (c *content) appendFrom(from *content, off int64) error {
-	buf := make([]byte, min(mib, from.size-off))
-	for off < from.size {
-		n, err := from.read(buf, off)
-		if err != nil {
-			return err
-		}
-		if n == 0 {
-			return io.ErrUnexpectedEOF
-		}
-		if err := c.write(buf[:n], c.size, nil); err != nil {
-			return err
-		}
-		off += int64(n)
-	}
 	return nil
 }
 

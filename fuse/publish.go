@@ -41,10 +41,10 @@ func (d *draft) publish() error {
 	if err := d.mergeLateAttr(); err != nil {
 		d.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}
-	d.body.published(&lazyReader{ctx: d.fs.ctx, client: d.fs.client, id: w.ID()})
+	d.body.Rebase(&lazyReader{ctx: d.fs.ctx, client: d.fs.client, id: w.ID()})
 	d.published, d.took = time.Now(), time.Since(start)
 	d.fs.log.Debug("published", "inode", w.ID(), "name", at.name,
-		"size", d.body.size, "took", d.took)
+		"size", d.body.Size(), "took", d.took)
 	return d.tellOverwritten()
 }
 
@@ -54,17 +54,17 @@ func (d *draft) publish() error {
 func (d *draft) send() (client.Writer, error) {
 	old := d.writer
 	moved := old != nil && d.writerFor.dir != d.info().at.dir
-	if moved && d.body.sent != nil {
-		if err := d.body.toOverlay(); err != nil {
+	if moved && d.body.Streaming() {
+		if err := d.body.ToOverlay(); err != nil {
 			return nil, err
 		}
 	}
-	if old != nil && d.body.fragmented() {
-		if err := d.body.toOverlay(); err != nil {
+	if old != nil && d.body.Fragmented() {
+		if err := d.body.ToOverlay(); err != nil {
 			return nil, err
 		}
 	}
-	fresh := old == nil || moved || d.body.ahead.stale || d.body.over != nil && old.Size() > 0
+	fresh := old == nil || moved || d.body.WriterStale() || d.body.HasOverlay() && old.Size() > 0
 	defer func() {
 		if old != nil && old != d.writer {
 			d.retire(old)
@@ -81,7 +81,7 @@ func (d *draft) send() (client.Writer, error) {
 			return d.writer, nil
 		}
 		lost := eggs.KindOf(err) == eggs.Expired || eggs.KindOf(err) == eggs.BadSession
-		if try > 0 || !lost || d.body.sent != nil {
+		if try > 0 || !lost || d.body.Streaming() {
 			return nil, err
 		}
 		if d.writer != old {
@@ -93,7 +93,7 @@ func (d *draft) send() (client.Writer, error) {
 }
 
 func (d *draft) closeWriter() error {
-	if err := d.body.send(d.writer); err != nil {
+	if err := d.body.Send(d.writer); err != nil {
 		return err
 	}
 	d.describe()
@@ -125,7 +125,7 @@ func (d *draft) describe() {
 // notPublished ends a publish that failed, which close(2) reports. The changes of a changeable file stay, and the next
 // close or fsync(2) tries again; another file is given up. io is held.
 func (d *draft) notPublished(err error) error {
-	if !d.changeable.Load() || d.body.sent != nil {
+	if !d.changeable.Load() || d.body.Streaming() {
 		d.giveUp(err)
 		return err
 	}

@@ -117,7 +117,8 @@ func (o original) Size() int64 {
 	return r.Size()
 }
 
-func (l *lazyReader) close() {
+// Close releases the file. It never fails.
+func (l *lazyReader) Close() error {
 	if l.copy != nil {
 		l.copy.Close()
 	}
@@ -127,4 +128,5 @@ func (l *lazyReader) close() {
 		l.r.Close()
 		l.r = nil
 	}
+	return nil
 }

@@ -127,9 +127,8 @@ func (d *draft) addMapper(thread uint32) {
 // adopt makes a published version the content. io is held.
 func (d *draft) adopt(version *client.Attr) {
 	d.stalePages.Store(true)
-	d.body.drop()
-	d.body = content{lim: d.body.lim}
-	d.body.setBase(d.fs.openReader(version.ID), version.Size)
+	d.body.Reset()
+	d.body.SetBase(d.fs.openReader(version.ID), version.Size)
 	d.setVersion(version.ID)
 	a := *version
 	d.adoptAttr(&a)

@@ -109,7 +109,7 @@ func (d *draft) save(wasOpen bool) {
 		} else if !d.state.unpublished() {
 			d.fs.log.Info("published an open file", "path", d.fs.describe(d.info().at))
 		}
-	case s.unpublished && !s.pending && s.linked && d.body.size == 0:
+	case s.unpublished && !s.pending && s.linked && d.body.Size() == 0:
 		d.fs.log.Info("discarded an empty open file", "path", d.fs.describe(s.at))
 	}
 	d.unreserve() // Abort would release the name in the background, which the process does not outlive

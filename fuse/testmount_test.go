@@ -149,8 +149,8 @@ func (r *testMount) mount(mem client.API, change ...func(*Config)) (*Mounted, st
 			r.Error(err)
 		}
 		// RELEASE is asynchronous.
-		r.eventually("all memory is released", func() bool { return m.fs.limits.memory.Load() == 0 })
-		if s := m.fs.limits.spill.Load(); s != 0 {
+		r.eventually("all memory is released", func() bool { return m.fs.limits.MemoryUsed() == 0 })
+		if s := m.fs.limits.SpillUsed(); s != 0 {
 			r.Errorf("%d bytes of local files were not given back", s)
 		}
 	})

@@ -102,10 +102,14 @@ var Rules = []Rule{
 	{".", []string{"eggs", "client"}, "what programs import: the client by names of io/fs"},
 	{"internal/filecache", []string{"eggs"}, "copies by a key; it knows no kernel and no network"},
 	{"internal/procfs", nil, "reads /proc; it knows neither FUSE nor the cluster"},
+	{"internal/spool", []string{"eggs", "client"}, "the bytes of an open file; it knows neither FUSE nor names"},
 	{"internal/mountctl", nil, "what the command line asks a mount; standard library and x/sys"},
 	{
 		"fuse",
-		[]string{"eggs", "client", "internal/filecache", "internal/mountctl", "internal/metrics", "internal/procfs"},
+		[]string{
+			"eggs", "client", "internal/filecache", "internal/mountctl", "internal/metrics", "internal/procfs",
+			"internal/spool",
+		},
 		"uses client, and never wire",
 	},
 	{"internal/node", []string{"*"}, "the only package that knows all others"},

@@ -1,4 +1,4 @@
-package fuse
+package spool
 
 import (
 	"errors"
@@ -13,21 +13,21 @@ import (
 	"eggsfs/eggs"
 )
 
-// block is the unit, in bytes, of what an overlay covers: a page, since mapped files are written by pages.
-const block = 4096
+// blockSize is the granularity of an overlay in bytes. It is one page, because mapped files are written back in pages.
+const blockSize = 4096
 
-// overlay is changes over a base. A block whose bit is set lies in file, at its own offset. Another block lies in base
-// up to baseLen, unless it was punched, and is zeros beyond. The local file is unlinked as soon as it is made, so a
-// crash leaves nothing behind.
+// overlay holds changes on top of a base. A block whose bit is set is in the spill file, at its own offset. Any other
+// block is read from base, or is zeros if it was punched or lies beyond baseLen. The spill file is unlinked on
+// creation, so a crash leaves nothing behind.
 type overlay struct {
-	lim     *limits
+	lim     *Limits
 	base    io.ReaderAt // may be nil
 	baseLen int64
-	retired client.Writer // the base, if it is a writer that nobody else needs
-	file    *os.File      // made by the first change
+	adopted client.Writer // the base, if it is a writer that the overlay owns
+	file    *os.File      // the spill file, created by the first change
 	bits    []uint64
-	used    int64       // bytes of set bits
-	punched blockRanges // of the base
+	used    int64       // bytes in the blocks whose bit is set
+	punched blockRanges // holes punched into the base
 }
 
 func (o *overlay) has(b int64) bool {
@@ -40,22 +40,22 @@ func (o *overlay) set(b int64) {
 	}
 	if !o.has(b) {
 		o.bits[b>>6] |= 1 << (b & 63)
-		o.used += block
-		o.lim.spill.Add(block)
+		o.used += blockSize
+		o.lim.spill.Add(blockSize)
 	}
 }
 
 // unset clears the bits of the blocks [from, to).
 func (o *overlay) unset(from, to int64) {
-	for b := o.nextLocal(from, to); b < to; b = o.nextLocal(b+1, to) {
+	for b := o.nextSpilled(from, to); b < to; b = o.nextSpilled(b+1, to) {
 		o.bits[b>>6] &^= 1 << (b & 63)
-		o.used -= block
-		o.lim.spill.Add(-block)
+		o.used -= blockSize
+		o.lim.spill.Add(-blockSize)
 	}
 }
 
-// nextLocal returns the first block of [from, to) that lies in the local file, or to.
-func (o *overlay) nextLocal(from, to int64) int64 {
+// nextSpilled returns the first block of [from, to) that is in the spill file, or to.
+func (o *overlay) nextSpilled(from, to int64) int64 {
 	for b := from; b < to && b>>6 < int64(len(o.bits)); b = (b | 63) + 1 {
 		if rest := o.bits[b>>6] >> (b & 63); rest != 0 {
 			return min(b+int64(bits.TrailingZeros64(rest)), to)
@@ -65,16 +65,16 @@ func (o *overlay) nextLocal(from, to int64) int64 {
 }
 
 // blocksIn returns how many blocks size bytes occupy.
-func blocksIn(size int64) int64 { return size/block + min(size%block, 1) }
+func blocksIn(size int64) int64 { return size/blockSize + min(size%blockSize, 1) }
 
 func (o *overlay) closeBase() {
-	if l, ok := o.base.(*lazyReader); ok {
-		l.close()
+	if c, ok := o.base.(io.Closer); ok {
+		c.Close()
 	}
-	if o.retired != nil {
-		o.retired.Abort()
+	if o.adopted != nil {
+		o.adopted.Abort()
 	}
-	o.base, o.baseLen, o.retired, o.punched = nil, 0, nil, nil
+	o.base, o.baseLen, o.adopted, o.punched = nil, 0, nil, nil
 }
 
 func (o *overlay) close() {
@@ -95,20 +95,20 @@ func spillError(err error) error {
 	return &eggs.Error{Op: "fuse.spill", Kind: k, Err: err}
 }
 
-// open makes the local file and checks that n more bytes are allowed.
+// open checks that n more bytes are within the limit, and creates the spill file if necessary.
 func (o *overlay) open(n int64) error {
-	if o.lim.spill.Load()+n > o.lim.spillMax {
+	if o.lim.spill.Load()+n > o.lim.SpillMax {
 		return eggs.E("fuse.spill", eggs.NoSpace, "too many bytes in local files of the mount: eggsfuse --spill-max")
 	}
 	if o.file != nil {
 		return nil
 	}
-	fd, err := unix.Open(o.lim.spillDir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600)
+	fd, err := unix.Open(o.lim.SpillDir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600)
 	if err == nil {
 		o.file = os.NewFile(uintptr(fd), "spill")
 		return nil
 	}
-	f, err := os.CreateTemp(o.lim.spillDir, ".eggsfuse-")
+	f, err := os.CreateTemp(o.lim.SpillDir, ".eggsfuse-")
 	if err != nil {
 		return spillError(err)
 	}
@@ -120,17 +120,17 @@ func (o *overlay) open(n int64) error {
 	return nil
 }
 
-// copyUp copies a block of the base to the local file, because a part of it will change.
+// copyUp copies a block of the base to the spill file before a partial write.
 func (o *overlay) copyUp(b int64) error {
 	if o.has(b) {
 		return nil
 	}
-	if n := min(o.baseLen-b*block, block); o.base != nil && n > 0 && !o.punched.has(b) {
-		var p [block]byte
-		if err := readFull(o.base, p[:n], b*block); err != nil {
+	if n := min(o.baseLen-b*blockSize, blockSize); o.base != nil && n > 0 && !o.punched.has(b) {
+		var p [blockSize]byte
+		if err := readFull(o.base, p[:n], b*blockSize); err != nil {
 			return err
 		}
-		if _, err := o.file.WriteAt(p[:n], b*block); err != nil {
+		if _, err := o.file.WriteAt(p[:n], b*blockSize); err != nil {
 			return spillError(err)
 		}
 	}
@@ -138,18 +138,18 @@ func (o *overlay) copyUp(b int64) error {
 	return nil
 }
 
-// prepare makes the local file ready for a change of [off, to). It copies up the blocks at the edges.
+// prepare readies the spill file for a write to [off, to) by copying up the partial blocks at its edges.
 func (o *overlay) prepare(off, to int64) error {
 	if err := o.open(to - off); err != nil {
 		return err
 	}
-	if off%block != 0 {
-		if err := o.copyUp(off / block); err != nil {
+	if off%blockSize != 0 {
+		if err := o.copyUp(off / blockSize); err != nil {
 			return err
 		}
 	}
-	if to%block != 0 {
-		if err := o.copyUp(to / block); err != nil {
+	if to%blockSize != 0 {
+		if err := o.copyUp(to / blockSize); err != nil {
 			return err
 		}
 	}
@@ -164,22 +164,22 @@ func (o *overlay) write(p []byte, off int64) error {
 	if _, err := o.file.WriteAt(p, off); err != nil {
 		return spillError(err)
 	}
-	for b := off / block; b*block < to; b++ {
+	for b := off / blockSize; b*blockSize < to; b++ {
 		o.set(b)
 	}
 	return nil
 }
 
-const punch = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
+const punchHole = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
 
-// zero makes a range zeros. Only the partial blocks at its edges take space in the local file.
+// zero fills a range with zeros. Only the partial blocks at its edges use space in the spill file.
 func (o *overlay) zero(off, n int64) error {
 	end := off + n
-	from, to := blocksIn(off), end/block
+	from, to := blocksIn(off), end/blockSize
 	if from >= to {
 		return o.write(zeros[:n], off)
 	}
-	for _, edge := range [][2]int64{{off, from * block}, {to * block, end}} {
+	for _, edge := range [][2]int64{{off, from * blockSize}, {to * blockSize, end}} {
 		if edge[0] == edge[1] {
 			continue
 		}
@@ -190,18 +190,18 @@ func (o *overlay) zero(off, n int64) error {
 	if err := o.discard(from, to); err != nil {
 		return err
 	}
-	if from*block < o.baseLen {
+	if from*blockSize < o.baseLen {
 		o.punched = o.punched.with(blockRange{from, to})
 	}
 	return nil
 }
 
-// discard removes the blocks [from, to) from the local file. They must read as zeros there, since copyUp does not
+// discard removes the blocks [from, to) from the spill file. They must read as zeros there, because copyUp does not
 // clear them.
 func (o *overlay) discard(from, to int64) error {
-	if o.file != nil && unix.Fallocate(int(o.file.Fd()), punch, from*block, (to-from)*block) != nil {
-		for b := o.nextLocal(from, to); b < to; b = o.nextLocal(b+1, to) { // the local file system has no holes
-			if _, err := o.file.WriteAt(zeros[:block], b*block); err != nil {
+	if o.file != nil && unix.Fallocate(int(o.file.Fd()), punchHole, from*blockSize, (to-from)*blockSize) != nil {
+		for b := o.nextSpilled(from, to); b < to; b = o.nextSpilled(b+1, to) { // hole punching is unsupported
+			if _, err := o.file.WriteAt(zeros[:blockSize], b*blockSize); err != nil {
 				return spillError(err)
 			}
 		}
@@ -226,14 +226,14 @@ func (o *overlay) truncate(size int64) error {
 	return nil
 }
 
-// read fills p. What lies beyond the local file and the base is zeros.
+// read fills p. Bytes beyond both the spill file and the base are zeros.
 func (o *overlay) read(p []byte, off int64) error {
 	for len(p) > 0 {
-		b := off / block
+		b := off / blockSize
 		source := o.sourceOf(b)
-		to := (b + 1) * block
-		for to-off < int64(len(p)) && o.sourceOf(to/block) == source {
-			to += block
+		to := (b + 1) * blockSize
+		for to-off < int64(len(p)) && o.sourceOf(to/blockSize) == source {
+			to += blockSize
 		}
 		part := p[:min(int64(len(p)), to-off)]
 		if err := o.readPart(part, off, source); err != nil {
@@ -249,14 +249,14 @@ type blockSource uint8
 
 const (
 	inBase blockSource = iota
-	inLocalFile
+	inSpillFile
 	inHole
 )
 
 func (o *overlay) sourceOf(b int64) blockSource {
 	switch {
 	case o.has(b):
-		return inLocalFile
+		return inSpillFile
 	case o.base == nil || o.punched.has(b):
 		return inHole
 	}
@@ -264,7 +264,7 @@ func (o *overlay) sourceOf(b int64) blockSource {
 }
 
 func (o *overlay) readPart(p []byte, off int64, source blockSource) error {
-	if source == inLocalFile {
+	if source == inSpillFile {
 		n, err := o.file.ReadAt(p, off)
 		if err != nil && err != io.EOF {
 			return spillError(err)

@@ -1,4 +1,4 @@
-package fuse
+package spool
 
 import (
 	"bytes"
@@ -12,20 +12,19 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
-func testLimits(t *testing.T, file int64) *limits {
-	return &limits{fileMemory: file, totalMemory: 1 << 30, spillDir: t.TempDir(), spillMax: 1 << 30}
+func testLimits(t *testing.T, file int64) *Limits {
+	return &Limits{FileMemory: file, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30}
 }
 
-// Whatever a program does to a file under construction, it must read back, and be published, as an array of bytes
-// would. This test compares the three places of content with an array. The memory is so small that the content takes
-// every way from one place to another.
-func TestContentIsAnArray(t *testing.T) {
+// After any sequence of operations, a file must read back and be published like a byte slice. The memory limit is small
+// enough to cause every transition between memory, stream and overlay.
+func TestFileMatchesModel(t *testing.T) {
 	m := fstest.NewMemory()
 	for seed := range seed.Runs(t, 24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			lim := testLimits(t, 16<<10)
-			c := &content{lim: lim}
+			c := &File{lim: lim}
 			var model []byte
 			open := func() (client.Writer, error) {
 				return m.Create(t.Context(), eggs.Root, fmt.Sprint("f", seed), client.CreateOptions{})
@@ -36,14 +35,14 @@ func TestContentIsAnArray(t *testing.T) {
 					t.Fatalf("step %d: size %d, want %d", step, c.size, len(model))
 				}
 				got := make([]byte, len(model)+10)
-				if n, err := c.read(got, 0); err != nil || n != len(model) || !bytes.Equal(got[:n], model) {
-					t.Fatalf("step %d: reads other bytes, n %d of %d, %v", step, n, len(model), err)
+				if n, err := c.Read(got, 0); err != nil || n != len(model) || !bytes.Equal(got[:n], model) {
+					t.Fatalf("step %d: read wrong bytes, n %d of %d, %v", step, n, len(model), err)
 				}
 				if step%40 == 39 {
 					check(t, m, c, model, open)
 				}
 			}
-			c.drop()
+			c.Release()
 			if lim.memory.Load() != 0 || lim.spill.Load() != 0 {
 				t.Fatalf("%d bytes of memory and %d of disk leak", lim.memory.Load(), lim.spill.Load())
 			}
@@ -52,12 +51,12 @@ func TestContentIsAnArray(t *testing.T) {
 }
 
 func drive(
-	t *testing.T, r *rand.Rand, c *content, model *[]byte, open func() (client.Writer, error),
+	t *testing.T, r *rand.Rand, c *File, model *[]byte, open func() (client.Writer, error),
 ) {
 	size := len(*model)
 	put := func(off, n int) {
 		p := fstest.Pattern(n, byte(r.Uint32()))
-		if err := c.write(p, int64(off), open); err != nil {
+		if err := c.Write(p, int64(off), open); err != nil {
 			t.Fatal(err)
 		}
 		if off+n > len(*model) {
@@ -73,13 +72,13 @@ func drive(
 	case k < 15:
 		put(size+r.IntN(20000), 1+r.IntN(100))
 	case k < 16:
-		put(size+fillMax+r.IntN(4000), 1+r.IntN(100))
+		put(size+maxGap+r.IntN(4000), 1+r.IntN(100))
 	case k < 18:
 		n := r.IntN(size + 5000)
 		if r.IntN(8) == 0 {
 			n = 0
 		}
-		if err := c.truncate(int64(n)); err != nil {
+		if err := c.Truncate(int64(n)); err != nil {
 			t.Fatal(err)
 		}
 		if n <= size {
@@ -89,7 +88,7 @@ func drive(
 		}
 	case size > 0:
 		off, n := r.IntN(size), 1+r.IntN(9000)
-		if err := c.zero(int64(off), int64(n)); err != nil {
+		if err := c.Zero(int64(off), int64(n)); err != nil {
 			t.Fatal(err)
 		}
 		clear((*model)[off:min(off+n, size)])
@@ -98,16 +97,16 @@ func drive(
 
 // check publishes, compares, and leaves the published bytes as the base.
 func check(
-	t *testing.T, m *fstest.Memory, c *content, model []byte, open func() (client.Writer, error),
+	t *testing.T, m *fstest.Memory, c *File, model []byte, open func() (client.Writer, error),
 ) {
-	w := c.sent
+	w := c.stream
 	if w == nil {
 		var err error
 		if w, err = open(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := c.send(w); err != nil {
+	if err := c.Send(w); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.Close(t.Context()); err != nil {
@@ -124,34 +123,34 @@ func check(
 		}
 	}
 	if !bytes.Equal(got, model) {
-		t.Fatalf("published %d other bytes, want %d", len(got), len(model))
+		t.Fatalf("published %d wrong bytes, want %d", len(got), len(model))
 	}
-	c.published(f)
+	c.Rebase(f)
 }
 
-// A file may not fill the mount's disk or keep a close busy for hours.
-func TestContentLimits(t *testing.T) {
+// A file must not fill the mount's disk or keep a close busy for hours.
+func TestLimits(t *testing.T) {
 	lim := testLimits(t, 64<<10)
-	lim.spillMax = 1 << 20
-	c := &content{lim: lim}
-	defer c.drop()
-	if err := c.write([]byte("x"), maxHole+1, nil); eggs.KindOf(err) != eggs.TooLarge {
+	lim.SpillMax = 1 << 20
+	c := &File{lim: lim}
+	defer c.Release()
+	if err := c.Write([]byte("x"), maxHole+1, nil); eggs.KindOf(err) != eggs.TooLarge {
 		t.Fatal(err)
 	}
-	if err := c.truncate(maxHole + 1); eggs.KindOf(err) != eggs.TooLarge {
+	if err := c.Truncate(maxHole + 1); eggs.KindOf(err) != eggs.TooLarge {
 		t.Fatal(err)
 	}
-	if err := c.truncate(11 << 20); err != nil {
+	if err := c.Truncate(11 << 20); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.write([]byte("x"), 10<<20, nil); err != nil {
+	if err := c.Write([]byte("x"), 10<<20, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.write(make([]byte, 1<<20), 0, nil); eggs.KindOf(err) != eggs.NoSpace {
+	if err := c.Write(make([]byte, 1<<20), 0, nil); eggs.KindOf(err) != eggs.NoSpace {
 		t.Fatal(err)
 	}
 	if got := make([]byte, 1); true {
-		if n, err := c.read(got, 10<<20); n != 1 || err != nil || got[0] != 'x' {
+		if n, err := c.Read(got, 10<<20); n != 1 || err != nil || got[0] != 'x' {
 			t.Fatal(n, err, got)
 		}
 	}

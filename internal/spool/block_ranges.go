@@ -1,4 +1,4 @@
-package fuse
+package spool
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 // blockRange is the blocks [from, to) of a file.
 type blockRange struct{ from, to int64 }
 
-// blockRanges is a set of blocks, as sorted ranges that do not touch.
+// blockRanges is a set of blocks, stored as sorted, non-adjacent ranges.
 type blockRanges []blockRange
 
 // with adds a range. It may modify r.

@@ -1,4 +1,4 @@
-package fuse
+package spool
 
 import (
 	"bytes"
@@ -19,35 +19,35 @@ func (ones) ReadAt(p []byte, _ int64) (int, error) {
 func TestPunchTakesNoSpace(t *testing.T) {
 	const size = 70 << 30
 	lim := testLimits(t, 16<<10)
-	c := &content{lim: lim}
-	defer c.drop()
-	c.setBase(ones{}, size)
+	c := &File{lim: lim}
+	defer c.Release()
+	c.SetBase(ones{}, size)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	must(c.write(bytes.Repeat([]byte{2}, mib), 8*mib, nil))
-	must(c.zero(40<<30, size-40<<30-10))
-	must(c.zero(10, 40<<30-10))
-	if got := lim.spill.Load(); got != 2*block {
+	must(c.Write(bytes.Repeat([]byte{2}, mib), 8*mib, nil))
+	must(c.Zero(40<<30, size-40<<30-10))
+	must(c.Zero(10, 40<<30-10))
+	if got := lim.spill.Load(); got != 2*blockSize {
 		t.Errorf("%d bytes in local files, want the two blocks at the edges", got)
 	}
-	must(c.write([]byte{3}, 8*mib+1, nil))
+	must(c.Write([]byte{3}, 8*mib+1, nil))
 	for off, want := range map[int64][]byte{9: {1, 0, 0}, 8 * mib: {0, 3, 0}, 40<<30 - 1: {0, 0}, size - 11: {0, 1}} {
 		got := make([]byte, len(want))
-		if _, err := c.read(got, off); err != nil || !bytes.Equal(got, want) {
+		if _, err := c.Read(got, off); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("at %d: %v, %v; want %v", off, got, err, want)
 		}
 	}
 	w := &runLog{}
-	must(c.send(w))
-	if want := []int64{mib, -7 * mib, mib, 9*mib + block - size, block}; !slices.Equal(w.all, want) {
+	must(c.Send(w))
+	if want := []int64{mib, -7 * mib, mib, 9*mib + blockSize - size, blockSize}; !slices.Equal(w.all, want) {
 		t.Errorf("sent runs %v, want %v", w.all, want)
 	}
-	must(c.truncate(block))
-	if got := lim.spill.Load(); got != block {
+	must(c.Truncate(blockSize))
+	if got := lim.spill.Load(); got != blockSize {
 		t.Errorf("%d bytes in local files after truncation to one block", got)
 	}
 }

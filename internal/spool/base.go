@@ -1,0 +1,69 @@
+package spool
+
+import (
+	"io"
+
+	"eggsfs/client"
+)
+
+// SetBase makes an empty file an overlay on size bytes of base. If base is an io.Closer, it is closed on release.
+func (f *File) SetBase(base io.ReaderAt, size int64) {
+	f.size, f.end = size, size
+	f.over = &overlay{lim: f.lim, base: base, baseLen: size}
+}
+
+// Rebase makes base, the published copy of the file, the base for further changes. A file in memory stays there and
+// ignores base.
+func (f *File) Rebase(base io.ReaderAt) {
+	if f.over == nil && f.stream == nil {
+		return
+	}
+	size := f.size
+	f.Release()
+	f.size, f.end = size, size
+	f.over = &overlay{lim: f.lim, base: base, baseLen: size}
+}
+
+// HasBase reports whether the file is an overlay on a base.
+func (f *File) HasBase() bool { return f.over != nil && f.over.base != nil }
+
+// AdoptWriter takes ownership of w if it is the base, and reports whether it did. The writer is aborted when the base
+// is released.
+func (f *File) AdoptWriter(w client.Writer) bool {
+	if f.over == nil || f.over.base != w {
+		return false
+	}
+	f.over.adopted = w
+	return true
+}
+
+// AdoptedWriter returns the writer that AdoptWriter took, or nil.
+func (f *File) AdoptedWriter() client.Writer {
+	if f.over == nil {
+		return nil
+	}
+	return f.over.adopted
+}
+
+// DetachBase copies what is still needed of the base to the spill file, and releases the base.
+func (f *File) DetachBase() error {
+	o := f.over
+	if !f.HasBase() {
+		return nil
+	}
+	buf := make([]byte, min(o.baseLen, mib))
+	for off := o.gapEnd(0, o.baseLen); off < o.baseLen; off = o.gapEnd(off, o.baseLen) {
+		p := buf[:min(o.baseLen-off, int64(len(buf)))]
+		if err := o.read(p, off); err != nil {
+			return err
+		}
+		if !allZeros(p) {
+			if err := o.write(p, off); err != nil {
+				return err
+			}
+		}
+		off += int64(len(p))
+	}
+	o.closeBase()
+	return nil
+}

@@ -1,0 +1,18 @@
+// Package spool holds the bytes of a file while a program writes it. The cluster accepts a file only as a sequential
+// stream; a File accepts writes at any offset, truncation and hole punching, and produces that stream.
+//
+// A File is in one of three states:
+//
+//	memory    All bytes are in a buffer, within Limits. Any write pattern is cheap.
+//	stream    All bytes have gone to a client.Writer and cannot be changed there. Large files
+//	          that are written sequentially end up here.
+//	overlay   What was streamed or published is the base. Later writes go to an unlinked local
+//	          spill file, in blocks of 4 KiB. Large files end up here after a backward seek, a
+//	          truncation or a large gap.
+//
+// Sending a file from memory or as a stream transfers each byte once. Sending an overlay transfers the whole file
+// again, except for its holes.
+//
+// The package knows nothing of FUSE, names or attributes. The caller creates and closes the writers, decides when a
+// file is published, and serializes the calls on a File.
+package spool

@@ -1,0 +1,341 @@
+package spool
+
+import (
+	"errors"
+	"io"
+	"sync/atomic"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+const (
+	mib = 1 << 20
+
+	// MinMemory is how many bytes each file may keep in memory once Limits.TotalMemory is exceeded. Most files of a
+	// source tree fit.
+	MinMemory = 64 << 10
+	// maxGap is the largest gap within a file, in bytes, that a sequential writer may skip and still be streamed.
+	maxGap = mib
+	// maxHole is how many bytes one write or truncate may leave unwritten. A hole uses no space, but it costs one
+	// request per 128 MiB, so closing a file with a hole of 1 TiB takes minutes.
+	maxHole = 1 << 40
+)
+
+// Limits bounds and tracks the memory and disk space that the files of one mount share.
+type Limits struct {
+	FileMemory  int64  // bytes that one file may keep in memory
+	TotalMemory int64  // bytes that all files together may keep in memory
+	SpillDir    string // directory for spill files
+	SpillMax    int64  // bytes in all spill files together
+
+	memory atomic.Int64 // bytes in use
+	spill  atomic.Int64 // bytes in use
+}
+
+// MemoryUsed returns the bytes that all files hold in memory.
+func (l *Limits) MemoryUsed() int64 { return l.memory.Load() }
+
+// SpillUsed returns the bytes that all files hold in spill files.
+func (l *Limits) SpillUsed() int64 { return l.spill.Load() }
+
+// File holds the bytes of an open file. It is not safe for concurrent use.
+type File struct {
+	lim *Limits
+	// size is the file's length. The bytes from end to size are zeros that have not been written yet. Without an
+	// overlay, the bytes below end are in stream if that is set, and in buf otherwise.
+	size        int64
+	end         int64
+	buf         []byte
+	stream      client.Writer
+	over        *overlay
+	overwritten bool // a write went below end
+	checkpoints int  // each one ends a span
+
+	// checkpoint is the prefix of buf that Checkpoint has sent to a writer.
+	checkpoint struct {
+		to    client.Writer
+		bytes int64
+		stale bool // see WriterStale
+	}
+}
+
+// New returns an empty file.
+func New(lim *Limits) File { return File{lim: lim} }
+
+// Size returns the file's length in bytes.
+func (f *File) Size() int64 { return f.size }
+
+// Streaming reports whether the bytes are in a client.Writer only, so that they are lost if that writer fails.
+func (f *File) Streaming() bool { return f.stream != nil }
+
+// HasOverlay reports whether the file is an overlay.
+func (f *File) HasOverlay() bool { return f.over != nil }
+
+// Reset releases the file's resources and makes it empty.
+func (f *File) Reset() {
+	f.Release()
+	*f = New(f.lim)
+}
+
+// memoryLimit returns how many bytes the file may keep in memory now.
+func (f *File) memoryLimit() int64 {
+	if f.lim.memory.Load() > f.lim.TotalMemory {
+		return MinMemory
+	}
+	return f.lim.FileMemory
+}
+
+// resize changes the buffer's length, and accounts for its capacity.
+func (f *File) resize(n int) {
+	if n <= cap(f.buf) {
+		old := len(f.buf)
+		f.buf = f.buf[:n]
+		if n > old {
+			clear(f.buf[old:])
+		}
+		return
+	}
+	capacity := n
+	if len(f.buf) > 0 {
+		capacity = max(n, min(2*cap(f.buf), int(f.lim.FileMemory)))
+	}
+	f.lim.memory.Add(int64(capacity - cap(f.buf)))
+	grown := make([]byte, n, capacity)
+	copy(grown, f.buf)
+	f.buf = grown
+}
+
+// Release frees the buffer, the spill file and the base. Size is unaffected.
+func (f *File) Release() {
+	f.lim.memory.Add(-int64(cap(f.buf)))
+	f.buf = nil
+	if f.over != nil {
+		f.over.close()
+		f.over = nil
+	}
+	f.stream = nil
+}
+
+// Write writes p at off. It calls writer when it starts streaming. If writer is nil, it uses an overlay instead.
+func (f *File) Write(p []byte, off int64, writer func() (client.Writer, error)) error {
+	to := off + int64(len(p))
+	if off < 0 || to < off || off-f.size > maxHole {
+		return eggs.E("fuse.write", eggs.TooLarge, "the hole is too large")
+	}
+	if len(p) == 0 {
+		return nil
+	}
+	if off < f.end {
+		f.overwritten = true
+	}
+	switch {
+	case f.over != nil:
+	case f.stream != nil:
+		if off >= f.end && f.appends(off) {
+			return f.append(p, off)
+		}
+	case to <= max(f.memoryLimit(), int64(len(f.buf))):
+		if to > int64(len(f.buf)) {
+			f.resize(int(to))
+		}
+		f.invalidate(off)
+		copy(f.buf[off:], p)
+		f.end = max(f.end, to)
+		f.size = max(f.size, to)
+		return nil
+	case writer != nil && !f.overwritten && off >= f.end && f.appends(off):
+		w, err := writer()
+		if err != nil {
+			return err
+		}
+		if err := writeAll(w, f.buf[f.sentTo(w):]); err != nil {
+			return err
+		}
+		f.lim.memory.Add(-int64(cap(f.buf)))
+		f.buf, f.stream = nil, w
+		return f.append(p, off)
+	}
+	if err := f.ToOverlay(); err != nil {
+		return err
+	}
+	if err := f.over.write(p, off); err != nil {
+		return err
+	}
+	f.size = max(f.size, to)
+	return nil
+}
+
+// append streams p, after zeros up to off.
+func (f *File) append(p []byte, off int64) error {
+	if err := f.padTo(off); err != nil {
+		return err
+	}
+	if err := writeAll(f.stream, p); err != nil {
+		return err
+	}
+	f.end += int64(len(p))
+	f.size = max(f.size, f.end)
+	return nil
+}
+
+// padTo streams zeros up to off.
+func (f *File) padTo(off int64) error {
+	if off <= f.end {
+		return nil
+	}
+	if err := writeZeros(f.stream, off-f.end); err != nil {
+		return err
+	}
+	f.end = off
+	return nil
+}
+
+func writeAll(w client.Writer, p []byte) error {
+	if len(p) == 0 {
+		return nil
+	}
+	n, err := w.Write(p)
+	if err == nil && n < len(p) {
+		err = &eggs.Error{Op: "fuse.write", Inode: w.ID(), Kind: eggs.IO, Err: io.ErrShortWrite}
+	}
+	return err
+}
+
+// ToOverlay converts the file to an overlay. A stream becomes the base, so its bytes can be sent to another writer.
+func (f *File) ToOverlay() error {
+	if f.over != nil {
+		return nil
+	}
+	o := &overlay{lim: f.lim}
+	if f.stream != nil {
+		o.base, o.baseLen = f.stream, f.end
+	} else if len(f.buf) > 0 {
+		if err := o.write(f.buf[:f.end], 0); err != nil {
+			o.close()
+			return err
+		}
+	}
+	f.lim.memory.Add(-int64(cap(f.buf)))
+	f.buf, f.stream, f.over = nil, nil, o
+	return nil
+}
+
+// Truncate shortens the file or extends it with zeros.
+func (f *File) Truncate(size int64) error {
+	if size-f.size > maxHole {
+		return eggs.E("fuse.truncate", eggs.TooLarge, "the hole is too large")
+	}
+	if size == 0 && f.over != nil && f.over.base == nil {
+		f.over.close()
+		f.over, f.end = nil, 0
+		f.invalidate(0)
+	}
+	switch {
+	case f.over != nil:
+		if err := f.over.truncate(size); err != nil {
+			return err
+		}
+	case size >= f.end:
+	case f.stream != nil:
+		if err := f.ToOverlay(); err != nil {
+			return err
+		}
+		if err := f.over.truncate(size); err != nil {
+			return err
+		}
+	default:
+		f.invalidate(size)
+		f.resize(int(size))
+		f.end = size
+	}
+	f.size = size
+	return nil
+}
+
+// Zero fills n bytes at off with zeros. It does not extend the file.
+func (f *File) Zero(off, n int64) error {
+	n = min(n, f.size-off)
+	if off < 0 || n <= 0 || f.over == nil && off >= f.end {
+		return nil
+	}
+	if f.over == nil && f.stream == nil {
+		f.invalidate(off)
+		clear(f.buf[off:min(off+n, f.end)])
+		return nil
+	}
+	if err := f.ToOverlay(); err != nil {
+		return err
+	}
+	return f.over.zero(off, n)
+}
+
+// Load reads the base into memory, where changes are cheapest, if it is small and unmodified.
+func (f *File) Load() error {
+	if f.over == nil || f.over.file != nil || f.over.baseLen != f.size || f.size > f.memoryLimit() {
+		return nil
+	}
+	whole := File{lim: f.lim, size: f.size, end: f.size}
+	whole.resize(int(f.size))
+	if err := f.over.read(whole.buf, 0); err != nil {
+		whole.Release()
+		return err
+	}
+	f.Release()
+	*f = whole
+	return nil
+}
+
+// Read reads into p from off and returns the number of bytes read. A short read at the end of the file is not an error.
+func (f *File) Read(p []byte, off int64) (int, error) {
+	if off >= f.size {
+		return 0, nil
+	}
+	p = p[:min(int64(len(p)), f.size-off)]
+	if f.over != nil {
+		return len(p), f.over.read(p, off)
+	}
+	have := p[:max(0, min(int64(len(p)), f.end-off))]
+	clear(p[len(have):])
+	if f.stream != nil {
+		return len(p), readFull(f.stream, have, off)
+	}
+	if len(have) > 0 {
+		copy(have, f.buf[off:])
+	}
+	return len(p), nil
+}
+
+// readFull reads exactly len(p) bytes. A short read is an I/O error, not the end of the file.
+func readFull(r io.ReaderAt, p []byte, off int64) error {
+	if len(p) == 0 {
+		return nil
+	}
+	n, err := r.ReadAt(p, off)
+	if n == len(p) {
+		return nil
+	}
+	if err == nil || errors.Is(err, io.EOF) {
+		return &eggs.Error{Op: "fuse.read", Kind: eggs.IO, Err: io.ErrUnexpectedEOF}
+	}
+	return err
+}
+
+// AppendFrom appends the bytes of another file, starting at its offset off.
+func (f *File) AppendFrom(from *File, off int64) error {
+	buf := make([]byte, min(mib, from.size-off))
+	for off < from.size {
+		n, err := from.Read(buf, off)
+		if err != nil {
+			return err
+		}
+		if n == 0 {
+			return io.ErrUnexpectedEOF
+		}
+		if err := f.Write(buf[:n], f.size, nil); err != nil {
+			return err
+		}
+		off += int64(n)
+	}
+	return nil
+}

@@ -1,0 +1,74 @@
+package spool
+
+import "eggsfs/client"
+
+// maxCheckpoints limits the spans that checkpoints may split a file into. Each span costs readers a request, so a file
+// with more is sent again as a whole.
+const maxCheckpoints = 64
+
+// Send writes to w all bytes that it has not received yet.
+func (f *File) Send(w client.Writer) error {
+	if f.over != nil {
+		return f.over.send(w, f.size)
+	}
+	if f.stream == nil {
+		if err := writeAll(w, f.buf[f.sentTo(w):f.end]); err != nil {
+			return err
+		}
+		if f.end == f.size {
+			return nil
+		}
+		tail := File{lim: f.lim, stream: w, end: f.end}
+		return tail.padTo(f.size)
+	}
+	return f.padTo(f.size)
+}
+
+// sentTo returns how many bytes of the buffer w has already received.
+func (f *File) sentTo(w client.Writer) int64 {
+	if f.checkpoint.to == w && !f.checkpoint.stale {
+		return f.checkpoint.bytes
+	}
+	return 0
+}
+
+// invalidate records a change of the buffer at off. A writer that has received that byte becomes stale.
+func (f *File) invalidate(off int64) {
+	if off < f.checkpoint.bytes {
+		f.checkpoint.stale = true
+	}
+}
+
+// Checkpoint is Send for a writer that stays open, as in fsync(2). A file that is entirely in memory stays there. Any
+// other continues as a stream to w.
+func (f *File) Checkpoint(w client.Writer) error {
+	if f.over == nil && f.stream == nil && f.end == f.size {
+		if err := writeAll(w, f.buf[f.sentTo(w):f.end]); err != nil {
+			return err
+		}
+		f.checkpoints++
+		f.checkpoint.to, f.checkpoint.bytes, f.checkpoint.stale = w, f.end, f.checkpoints%maxCheckpoints == 0
+		return nil
+	}
+	if err := f.Send(w); err != nil {
+		return err
+	}
+	size, checkpoints := f.size, f.checkpoints+1
+	if f.stream == nil {
+		f.Release()
+	}
+	f.size, f.end, f.stream, f.checkpoints = size, size, w, checkpoints
+	return nil
+}
+
+// Fragmented reports whether checkpoints have split a stream into too many small spans.
+func (f *File) Fragmented() bool {
+	return f.stream != nil && f.checkpoints > maxCheckpoints && f.size/int64(f.checkpoints) < mib
+}
+
+// WriterStale reports whether the writer of the last checkpoint must be replaced, most often because bytes that it
+// received have changed since.
+func (f *File) WriterStale() bool { return f.checkpoint.stale }
+
+// SetWriterStale overrides WriterStale, for a caller that replaces the writer or returns to an earlier one.
+func (f *File) SetWriterStale(stale bool) { f.checkpoint.stale = stale }
