@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/health"
 	"eggsfs/wire"
 )
 
@@ -19,9 +20,9 @@ const (
 
 // The words of ClusterStatus.Health.
 const (
-	Healthy     = "healthy"
-	Degraded    = "degraded"
-	Unavailable = "unavailable"
+	Healthy     = health.Healthy
+	Degraded    = health.Degraded
+	Unavailable = health.Unavailable
 )
 
 // ClusterStatus is every node's word, put together.
@@ -61,24 +62,34 @@ func (c *Client) NodeStatus(ctx context.Context, node eggs.NodeID) (*wire.NodeSt
 // A leadership may move from a node that has not answered yet to one that has, and no node leads for a moment when a
 // leader has died. So nodes are asked again before a group counts as one without a leader.
 func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
-	e, err := c.askAll(ctx)
-	if err == nil && e.leaderless() > 0 {
+	in, err := c.askAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := health.Diagnose(*in)
+	if r.Leaderless() > 0 {
 		select {
 		case <-time.After(electionTime):
 		case <-ctx.Done():
 			return nil, timeoutError(ctx, false, nil)
 		}
-		e, err = c.askAll(ctx)
+		if in, err = c.askAll(ctx); err != nil {
+			return nil, err
+		}
+		r = health.Diagnose(*in)
 	}
-	if err != nil {
-		return nil, err
+	if r.Routes.Leaders[eggs.Root.Shard()] != 0 {
+		in.RootSpans = c.rootSpan(ctx)
+		r = health.Diagnose(*in)
 	}
-	if e.Routes.Leaders[eggs.Root.Shard()] != 0 {
-		e.rootSpans = c.rootSpan(ctx)
-		e.run()
-	}
-	return e.ClusterStatus, nil
+	return &ClusterStatus{
+		Cluster: c.cluster(), Nodes: in.Nodes, Routes: r.Routes, Silent: in.Silent, Problems: r.Problems,
+		Health: r.State, Safety: r.Safety, Notes: r.Notes, stuck: r.NoMajority,
+	}, nil
 }
+
+// PlainCause removes the function names from an error text.
+func PlainCause(text string) string { return health.PlainCause(text) }
 
 // rootSpan is the span policy that the root sets itself. It is nil when there is none, or when the root does not answer
 // soon.
@@ -92,8 +103,8 @@ func (c *Client) rootSpan(ctx context.Context) eggs.SpanPolicy {
 	return a.Policies.Over(eggs.Policies{}).Span
 }
 
-// askAll asks all nodes, and finds the problems in what they say.
-func (c *Client) askAll(ctx context.Context) (*diagnosis, error) {
+// askAll collects the status reports of all nodes.
+func (c *Client) askAll(ctx context.Context) (*health.Input, error) {
 	r := c.Routes()
 	for end := time.Now().Add(statusTimeout); len(r.Nodes) == 0; r = c.Routes() { // a node that has started just now
 		select {
@@ -104,8 +115,7 @@ func (c *Client) askAll(ctx context.Context) (*diagnosis, error) {
 			return nil, timeoutError(ctx, false, nil)
 		}
 	}
-	s := &ClusterStatus{Cluster: c.cluster(), Routes: r}
-	e := &diagnosis{ClusterStatus: s, callErrors: make(map[uint64]error)}
+	s := &health.Input{Map: r, Errors: make(map[uint64]error)}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, n := range r.Nodes {
@@ -115,7 +125,7 @@ func (c *Client) askAll(ctx context.Context) (*diagnosis, error) {
 			defer mu.Unlock()
 			if err != nil {
 				s.Silent = append(s.Silent, eggs.NodeID(n.Id))
-				e.callErrors[n.Id] = err
+				s.Errors[n.Id] = err
 				return
 			}
 			s.Nodes = append(s.Nodes, st)
@@ -127,6 +137,5 @@ func (c *Client) askAll(ctx context.Context) (*diagnosis, error) {
 	}
 	sort.Slice(s.Nodes, func(i, j int) bool { return s.Nodes[i].Id < s.Nodes[j].Id })
 	sort.Slice(s.Silent, func(i, j int) bool { return s.Silent[i] < s.Silent[j] })
-	e.run()
-	return e, nil
+	return s, nil
 }

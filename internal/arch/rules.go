@@ -63,9 +63,13 @@ var Rules = []Rule{
 	},
 	{
 		"client",
-		[]string{"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety"},
+		[]string{
+			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
+			"internal/health",
+		},
 		"knows no code of the servers",
 	},
+	{"internal/health", []string{"eggs", "wire", "internal/safety"}, "a pure function; it sends no requests"},
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},
 	{"internal/lease", []string{"eggs", "wire"}, "promises only; it knows no network and no state"},
 	{"internal/backoff", nil, "pauses only; it does not know for what"},

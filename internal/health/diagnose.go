@@ -1,4 +1,4 @@
-package client
+package health
 
 import (
 	"errors"
@@ -13,34 +13,64 @@ import (
 	"eggsfs/wire"
 )
 
-// diagnosis finds the problems of a cluster in what its nodes say.
-type diagnosis struct {
-	*ClusterStatus
-	callErrors map[uint64]error // why a node did not answer
-	rootSpans  eggs.SpanPolicy  // of the root; nil: the default for the cluster's disks
+// The values of Result.State.
+const (
+	Healthy     = "healthy"
+	Degraded    = "degraded"
+	Unavailable = "unavailable"
+)
 
-	diskShortage string // why too few disks have room for files, in words; "" when there are enough
-
-	facts   *wire.Facts // the newest that a node has
-	answers map[uint64]*wire.NodeStatus
-	servers map[uint64]uint64             // by disk: the node that serves it
-	gossip  map[uint64]*wire.MemberStatus // silent nodes, as the others see them
-	lacking map[uint32][]uint64           // by group: the voters that answer and have no replica
+// Input is what a caller has collected from the nodes.
+type Input struct {
+	Map       *wire.Routes       // the caller's cluster map
+	Nodes     []*wire.NodeStatus // of the nodes that responded
+	Silent    []eggs.NodeID      // the nodes that did not respond
+	Errors    map[uint64]error   // by silent node: the error of the request
+	RootSpans eggs.SpanPolicy    // the root's span policy; nil: the default for the cluster's disks
 }
 
-// run fills in Problems, Health and the actual leaders. It is the only place that decides what is a problem. Each
-// problem is reported once, by its cause, with what to do about it.
+// Result is the diagnosis of a cluster.
+type Result struct {
+	State      string          // Healthy, Degraded or Unavailable
+	Problems   []*wire.Problem // those that make data unavailable come first
+	Routes     *wire.Routes    // Input.Map with the leaders that the nodes report
+	Safety     *wire.Safety    // counts of unsafe files; nil below protocol 7
+	Notes      []string        // failures that the cluster is too small to survive; they don't affect State
+	NoMajority int             // number of groups without a majority of their replicas
+}
+
+// Diagnose finds the problems of a cluster. It does not modify in.
+func Diagnose(in Input) Result {
+	e := &diagnosis{Input: in}
+	e.run()
+	return e.Result
+}
+
+// diagnosis is the state of one call of Diagnose.
+type diagnosis struct {
+	Input
+	Result
+
+	diskShortage string // why too few disks have free space; "" when there are enough
+
+	facts   *wire.Facts                   // the newest version that any node has
+	reports map[uint64]*wire.NodeStatus   // by node
+	servers map[uint64]uint64             // by disk: the node that serves it
+	gossip  map[uint64]*wire.MemberStatus // silent nodes, as the others see them
+	lacking map[uint32][]uint64           // by group: the voters that respond but have no replica
+}
+
+// run fills in the Result.
 func (e *diagnosis) run() {
 	e.index()
-	e.Routes = e.actualRoutes()
-	e.Problems = nil
-	needed := e.stuckGroups()
+	e.Routes = e.currentLeaders()
+	needed := e.groupsWithoutMajority()
 	e.missingReplicas()
-	e.silentNodes(needed)
+	e.unreachableNodes(needed)
 	e.blockedUDP()
 	e.leavingNodes()
 	e.missingDisks()
-	if len(needed) == 0 { // else nothing can be written for another reason
+	if len(needed) == 0 { // otherwise writes fail for another reason
 		e.diskSpace()
 		e.narrowSpans()
 	}
@@ -55,20 +85,20 @@ func (e *diagnosis) run() {
 		}
 		return 1
 	})
-	e.Health = Healthy
+	e.State = Healthy
 	for _, p := range e.Problems {
 		if p.Unavailable {
-			e.Health = Unavailable
+			e.State = Unavailable
 			return
 		}
-		e.Health = Degraded
+		e.State = Degraded
 	}
 }
 
-// index sorts what the nodes said, for the other methods.
+// index builds the look-up tables from the nodes' reports.
 func (e *diagnosis) index() {
 	e.facts = &wire.Facts{}
-	e.answers = make(map[uint64]*wire.NodeStatus, len(e.Nodes))
+	e.reports = make(map[uint64]*wire.NodeStatus, len(e.Nodes))
 	e.gossip = make(map[uint64]*wire.MemberStatus)
 	e.servers = make(map[uint64]uint64)
 	for _, n := range e.Nodes {
@@ -77,23 +107,23 @@ func (e *diagnosis) index() {
 				e.servers[d.Id] = n.Id
 			}
 		}
-		e.answers[n.Id] = n
+		e.reports[n.Id] = n
 		if n.Facts.GetVersion() > e.facts.Version {
 			e.facts = n.Facts
 		}
 	}
 	for _, n := range e.Nodes {
 		for _, m := range n.Members {
-			if was := e.gossip[m.Id]; e.answers[m.Id] == nil && (was == nil || was.State == "alive") {
-				e.gossip[m.Id] = m // it counts as alive if no node thinks otherwise
+			if was := e.gossip[m.Id]; e.reports[m.Id] == nil && (was == nil || was.State == "alive") {
+				e.gossip[m.Id] = m // it counts as alive unless a node reports otherwise
 			}
 		}
 	}
 	e.lacking = e.votersWithoutReplica()
 }
 
-// replicas says who votes in which group. It goes by the facts, or by the replicas themselves where a node that has
-// just started has no facts.
+// replicas returns the voters of each group. It uses the facts, or the replicas' own configuration if the nodes have
+// just started and have no facts yet.
 func (e *diagnosis) replicas() []*wire.PutReplicas {
 	if len(e.facts.Groups) > 0 {
 		return e.facts.Groups
@@ -111,24 +141,24 @@ func (e *diagnosis) replicas() []*wire.PutReplicas {
 	return all
 }
 
-// up reports whether a node takes part: it answers, or the nodes that do answer hear it. One whose machine refuses
-// connections is down, though the others may not have noticed yet.
+// up reports whether a node responds, or is alive according to the nodes that do. A node that refuses connections is
+// down even if the others have not noticed yet.
 func (e *diagnosis) up(node uint64) bool {
-	return e.answers[node] != nil || e.gossip[node].GetState() == "alive" &&
-		!errors.Is(e.callErrors[node], syscall.ECONNREFUSED)
+	return e.reports[node] != nil || e.gossip[node].GetState() == "alive" &&
+		!errors.Is(e.Errors[node], syscall.ECONNREFUSED)
 }
 
-func (e *diagnosis) problem(unavailable bool, doing, what string, a ...any) {
+func (e *diagnosis) problem(unavailable bool, action, what string, a ...any) {
 	e.Problems = append(e.Problems, &wire.Problem{
-		What: fmt.Sprintf(what, a...), Doing: doing, Unavailable: unavailable,
+		What: fmt.Sprintf(what, a...), Doing: action, Unavailable: unavailable,
 	})
 }
 
-// actualRoutes returns the routes with the leaders that there are. A node that is down leads nothing.
-func (e *diagnosis) actualRoutes() *wire.Routes {
+// currentLeaders returns the cluster map with the leaders that the nodes report. A node that is down leads no group.
+func (e *diagnosis) currentLeaders() *wire.Routes {
 	r := &wire.Routes{
-		Version: e.Routes.GetVersion(), Cluster: e.Routes.GetCluster(), Nodes: e.Routes.GetNodes(),
-		Disks: e.Routes.GetDisks(), Terms: e.Routes.GetTerms(), Leaders: make([]uint64, eggs.Groups),
+		Version: e.Map.GetVersion(), Cluster: e.Map.GetCluster(), Nodes: e.Map.GetNodes(),
+		Disks: e.Map.GetDisks(), Terms: e.Map.GetTerms(), Leaders: make([]uint64, eggs.Groups),
 	}
 	terms := make([]uint64, eggs.Groups)
 	for _, n := range e.Nodes {
@@ -140,8 +170,8 @@ func (e *diagnosis) actualRoutes() *wire.Routes {
 			if int(g.Group) >= eggs.Groups || leader == 0 || g.Term < terms[g.Group] {
 				continue
 			}
-			// A node that answers knows best whether it leads.
-			if leader == n.Id || e.answers[leader] == nil && e.up(leader) {
+			// A node that responds is the authority on whether it is the leader.
+			if leader == n.Id || e.reports[leader] == nil && e.up(leader) {
 				r.Leaders[g.Group], terms[g.Group] = leader, g.Term
 			}
 		}
@@ -149,10 +179,10 @@ func (e *diagnosis) actualRoutes() *wire.Routes {
 	return r
 }
 
-// leaderless counts the groups that no node leads.
-func (s *ClusterStatus) leaderless() int {
+// Leaderless returns the number of groups without a leader.
+func (r *Result) Leaderless() int {
 	n := eggs.Groups
-	for _, l := range s.Routes.GetLeaders() {
+	for _, l := range r.Routes.GetLeaders() {
 		if l != 0 {
 			n--
 		}
@@ -160,11 +190,10 @@ func (s *ClusterStatus) leaderless() int {
 	return n
 }
 
-// stuckGroups reports groups that can't work, and returns the nodes that they need.
-func (e *diagnosis) stuckGroups() (needed map[uint64]bool) {
+// groupsWithoutMajority reports groups without a majority or a leader, and returns the nodes that must be started.
+func (e *diagnosis) groupsWithoutMajority() (needed map[uint64]bool) {
 	needed = make(map[uint64]bool)
-	e.stuck = 0
-	lost := 0 // groups that no start of a node helps; missingReplicas reports them
+	lost := 0 // groups that starting nodes cannot recover; missingReplicas reports them
 	for _, g := range e.replicas() {
 		up := 0
 		for _, v := range g.Voters {
@@ -175,8 +204,8 @@ func (e *diagnosis) stuckGroups() (needed map[uint64]bool) {
 		if up > len(g.Voters)/2 || len(g.Voters) == 0 {
 			continue
 		}
-		e.stuck++
-		e.Routes.Leaders[g.Group%eggs.Groups] = 0 // it may not know yet that it leads no more
+		e.NoMajority++
+		e.Routes.Leaders[g.Group%eggs.Groups] = 0 // the leader may not have stepped down yet
 		if e.lostMajority(g) {
 			lost++
 			continue
@@ -187,23 +216,23 @@ func (e *diagnosis) stuckGroups() (needed map[uint64]bool) {
 			}
 		}
 	}
-	if e.stuck > lost {
+	if e.NoMajority > lost {
 		e.problem(true, "they serve again when enough of their nodes do: start "+e.nodeNames(needed)+
 			"; what no majority has can't be replaced, so declare none of them lost",
 			"%d of %d groups have no majority of their replicas up, and can't be read or written",
-			e.stuck-lost, eggs.Groups)
-	} else if n := e.leaderless() - lost; n > 0 {
+			e.NoMajority-lost, eggs.Groups)
+	} else if n := e.Leaderless() - lost; n > 0 {
 		e.problem(true, "their replicas elect one within seconds", "%d of %d groups have no leader", n, eggs.Groups)
 	}
 	return needed
 }
 
-// nodeNames lists nodes in words.
+// nodeNames formats a set of nodes.
 func (e *diagnosis) nodeNames(ids map[uint64]bool) string {
 	var all []string
 	for id := range ids {
 		name := "node " + shortID(id)
-		if at := e.address(id); at != "" { // one that has just started may not know it yet
+		if at := e.address(id); at != "" { // a node that has just started may not know the address yet
 			name += " at " + at
 		}
 		all = append(all, name)
@@ -223,15 +252,15 @@ func (e *diagnosis) node(id uint64) *wire.NodeFact {
 	return nil
 }
 
-// silentNodes reports members that do not answer, with everything that follows from it.
-func (e *diagnosis) silentNodes(needed map[uint64]bool) {
+// unreachableNodes reports members that do not respond, and the consequences.
+func (e *diagnosis) unreachableNodes(needed map[uint64]bool) {
 	for _, id := range e.Silent {
 		f := e.node(uint64(id))
 		if f.GetRemoved() || f.GetLost() {
 			continue
 		}
 		what := fmt.Sprintf("node %s at %s does not answer", shortID(uint64(id)), e.address(uint64(id)))
-		if why := causeOf(e.callErrors[uint64(id)]); why != "" {
+		if why := causeOf(e.Errors[uint64(id)]); why != "" {
 			what += ": " + why
 		}
 		m := e.gossip[uint64(id)]
@@ -247,7 +276,7 @@ func (e *diagnosis) silentNodes(needed map[uint64]bool) {
 }
 
 func (e *diagnosis) address(id uint64) string {
-	for _, n := range e.Routes.GetNodes() {
+	for _, n := range e.Map.GetNodes() {
 		if n.Id == id {
 			return n.Address
 		}
@@ -255,13 +284,13 @@ func (e *diagnosis) address(id uint64) string {
 	return e.node(id).GetAddress()
 }
 
-// remedy says what to do about a node that is down, and what happens meanwhile.
+// remedy returns the recommended action for a node that is down.
 func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 	if needed[id] {
 		return "start it: groups wait for it"
 	}
 	at := e.address(id)
-	for _, n := range e.Nodes { // of two nodes with the same address, the one that answers is the newer one
+	for _, n := range e.Nodes { // of two nodes with the same address, the one that responds is the newer one
 		if n.Address == at {
 			return fmt.Sprintf("node %s answers at its address now: if its data is gone, 'eggs node remove --lost %s'",
 				shortID(n.Id), shortID(id))
@@ -279,7 +308,7 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 	}
 	if disks > 0 {
 		text += fmt.Sprintf(", and what is on its %s is rebuilt when it is read%s", count(disks, "disk"),
-			e.retires(silent))
+			e.retirementNote(silent))
 	}
 	return text
 }
@@ -291,12 +320,12 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// retires says when disks are retired that nobody has served since then. It is "" when they are not, or when nobody
-// knows yet. The coordinator keeps them as long as the others are too few for a span.
-func (e *diagnosis) retires(since int64) string {
+// retirementNote says when disks that have been offline since the given time will be retired. It returns "" if they
+// will not be, or if that is unknown. The coordinator keeps them while the remaining disks are too few for a span.
+func (e *diagnosis) retirementNote(since int64) string {
 	after := time.Duration(e.facts.RetireAfterNs)
 	switch {
-	case since == 0 || after < 0 || !e.enoughWithout():
+	case since == 0 || after < 0 || !e.enoughWritableDisks():
 		return ""
 	case after == 0:
 		after = time.Hour
@@ -304,14 +333,14 @@ func (e *diagnosis) retires(since int64) string {
 	return ", and retired for ever after " + eggs.Time(since).Std().Add(after).Local().Format(time.DateTime)
 }
 
-// leavingNodes reports nodes whose replicas have nowhere to go, or are on their way.
+// leavingNodes reports lost and draining nodes whose replicas are being moved, or cannot be moved.
 func (e *diagnosis) leavingNodes() {
-	const meta = 1 // role
-	fit, voters := 0, 0
+	const roleMeta = 1
+	eligible, voters := 0, 0
 	held := make(map[uint64]int)
 	for _, n := range e.facts.Nodes {
-		if n.Roles&meta != 0 && !n.Draining && !n.Lost && !n.Removed {
-			fit++
+		if n.Roles&roleMeta != 0 && !n.Draining && !n.Lost && !n.Removed {
+			eligible++
 		}
 	}
 	for _, g := range e.facts.Groups {
@@ -324,34 +353,35 @@ func (e *diagnosis) leavingNodes() {
 		left := held[n.Id]
 		switch {
 		case n.Removed || left == 0:
-		case n.Lost && fit < voters:
+		case n.Lost && eligible < voters:
 			e.problem(false, "join another node", "node %s is lost, and its %s can't be replaced: a group has %d "+
-				"voters, and only %d other nodes hold replicas", shortID(n.Id), count(left, "replica"), voters, fit)
+				"voters, and only %d other nodes hold replicas", shortID(n.Id), count(left, "replica"),
+				voters, eligible)
 		case n.Lost:
 			e.problem(false, "other nodes take them over, a few groups at a time",
 				"node %s is lost: %d of its replicas are not replaced yet", shortID(n.Id), left)
-		case n.Draining && fit < voters:
+		case n.Draining && eligible < voters:
 			e.problem(false,
 				"join another node, or take the drain back with 'eggs node drain --undo "+shortID(n.Id)+"'",
 				"node %s can't drain: a group has %d voters, and only %d other nodes hold replicas",
-				shortID(n.Id), voters, fit)
+				shortID(n.Id), voters, eligible)
 		}
 	}
 }
 
-// derivedProblems are the sentences of nodes that this package finds itself. Nodes say them for /api/node and for older
-// commands.
+// derivedProblems matches the problems reported by nodes that this package also derives. Nodes report them for
+// /api/node and for older clients.
 var derivedProblems = regexp.MustCompile(`^node \S+ \(\S*\) is down since|^\d+ groups .*(no majority|fewer replicas)|` +
 	`^node \S+ (is lost|can't drain)|^disk .* of node \S+ (does not serve|was retired)|` +
 	`^node \S+ is not ready: group \S+ (has this node as a voter, but|is not open yet)|` +
 	`^the shards that node \S+ leads have \w+ files`)
 
-// nodeProblems adds what only a node itself can tell, such as that it is not ready.
+// nodeProblems adds the problems that only a node itself can detect, such as not being ready.
 func (e *diagnosis) nodeProblems() {
 	seen := make(map[string]bool)
 	for _, n := range e.Nodes {
 		for _, p := range n.Problems {
-			if waits := e.leaderless() > 0 && strings.Contains(p.What, "is not ready"); waits {
+			if waits := e.Leaderless() > 0 && strings.Contains(p.What, "is not ready"); waits {
 				continue // it waits for groups without a leader, which are reported
 			}
 			if !seen[p.What] && !derivedProblems.MatchString(p.What) {
@@ -362,7 +392,7 @@ func (e *diagnosis) nodeProblems() {
 	}
 }
 
-// causeOf says in a few words why a node does not answer.
+// causeOf returns a short reason for a node's failure to respond.
 func causeOf(err error) string {
 	var errno syscall.Errno
 	switch {
@@ -383,10 +413,10 @@ func causeOf(err error) string {
 	return err.Error()
 }
 
-// operation is the beginning of an error that names a function, which says nothing to an operator.
+// operation matches a function name at the start of an error text, which is of no use to an operator.
 var operation = regexp.MustCompile(`^[a-z]+\.[A-Z]\w*( |$)`)
 
-// PlainCause leaves the functions out of an error's text.
+// PlainCause removes the function names from an error text.
 func PlainCause(text string) string {
 	parts := strings.Split(text, ": ")
 	kept := slices.DeleteFunc(slices.Clone(parts), operation.MatchString)

@@ -1,4 +1,4 @@
-package client
+package health
 
 import (
 	"strings"
@@ -49,8 +49,8 @@ func TestFileSafety(t *testing.T) {
 		for _, p := range s.Problems {
 			said += p.What + p.Doing
 		}
-		if s.Health != c.health || !strings.Contains(said, c.says) || c.says == "" && said != "" {
-			t.Errorf("%s: %s, %q; want %s, %q", c.name, s.Health, said, c.health, c.says)
+		if s.State != c.health || !strings.Contains(said, c.says) || c.says == "" && said != "" {
+			t.Errorf("%s: %s, %q; want %s, %q", c.name, s.State, said, c.health, c.says)
 		}
 	}
 }

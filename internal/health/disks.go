@@ -1,4 +1,4 @@
-package client
+package health
 
 import (
 	"fmt"
@@ -10,12 +10,12 @@ import (
 	"eggsfs/wire"
 )
 
-// server returns the node that serves a disk, 0 when none does that answers.
+// server returns the responding node that serves a disk, or 0.
 func (e *diagnosis) server(disk uint64) uint64 { return e.servers[disk] }
 
 func shortDisk(id uint64) string { return eggs.DiskID(id).String()[:8] }
 
-// disk names a disk as well as it is known.
+// disk formats a disk by its path and id, as far as they are known.
 func disk(d *wire.DiskStatus) string {
 	switch {
 	case d.Id == 0:
@@ -26,15 +26,15 @@ func disk(d *wire.DiskStatus) string {
 	return fmt.Sprintf("%s (%s)", d.Path, shortDisk(d.Id))
 }
 
-// missingDisks reports disks that a node should serve and does not, though it answers. The disks of a node that is down
-// are part of the problem about the node.
+// missingDisks reports disks that a responding node should serve but does not. The disks of a node that is down are
+// reported with the node.
 func (e *diagnosis) missingDisks() {
 	const replace = "replace the disk or start the node without it only when status lists no blocks on it any more"
 	facts := make(map[uint64]*wire.DiskFact, len(e.facts.Disks))
 	for _, f := range e.facts.Disks {
 		facts[f.Id] = f
 	}
-	reported, nameless := map[uint64]bool{}, map[uint64]int{}
+	reported, unidentified := map[uint64]bool{}, map[uint64]int{}
 	for _, n := range e.Nodes {
 		for _, d := range n.Disks {
 			f := facts[d.Id]
@@ -44,7 +44,7 @@ func (e *diagnosis) missingDisks() {
 					e.problem(false, "it may hold the only copy of blocks that are not rebuilt yet: "+replace,
 						"disk %s of node %s was retired (%s) and takes no new blocks", disk(d), shortID(n.Id), f.Why)
 				}
-			case strings.Contains(d.Error, "--disk"): // the disk may be whole: the node was started without it
+			case strings.Contains(d.Error, "--disk"): // the disk may be intact: the node was started without it
 				reported[d.Id] = true
 				e.missing(f, disk(d), n.Id, PlainCause(d.Error))
 			case d.Id == 0 && strings.Contains(d.Error, "is a copy of"): // the original is served
@@ -52,9 +52,9 @@ func (e *diagnosis) missingDisks() {
 					"original", "disk %s of node %s does not serve: %s", disk(d), shortID(n.Id), PlainCause(d.Error))
 			case d.Error != "":
 				if reported[d.Id] = true; d.Id == 0 {
-					nameless[n.Id]++ // it is one of this node's disks that no node serves
+					unidentified[n.Id]++ // it is one of this node's disks that no node serves
 				}
-				e.problem(false, "what was on it is rebuilt when it is read"+e.retires(f.GetSilentSince())+
+				e.problem(false, "what was on it is rebuilt when it is read"+e.retirementNote(f.GetSilentSince())+
 					"; mend the disk, or retire it ('eggs disk retire --lost' first says what that costs); keep its "+
 					"content until its blocks are rebuilt",
 					"disk %s of node %s does not serve: %s", disk(d), shortID(n.Id), PlainCause(d.Error))
@@ -62,25 +62,25 @@ func (e *diagnosis) missingDisks() {
 		}
 	}
 	for _, f := range e.facts.Disks {
-		if f.Retired || reported[f.Id] || e.answers[f.Node] == nil || e.server(f.Id) != 0 {
+		if f.Retired || reported[f.Id] || e.reports[f.Node] == nil || e.server(f.Id) != 0 {
 			continue
 		}
-		if nameless[f.Node] > 0 {
-			nameless[f.Node]--
+		if unidentified[f.Node] > 0 {
+			unidentified[f.Node]--
 			continue
 		}
 		e.missing(f, shortDisk(f.Id), f.Node, "no node serves it")
 	}
 }
 
-// missing reports a disk that is not served, and may be whole.
+// missing reports a disk that is not served but may be intact.
 func (e *diagnosis) missing(f *wire.DiskFact, disk string, node uint64, why string) {
 	e.problem(false, "restart the node with --disk for each of its disks, or name this one where it is now: what is "+
-		"on it is rebuilt when it is read"+e.retires(f.GetSilentSince()), "disk %s of node %s is missing: %s", disk,
+		"on it is rebuilt when it is read"+e.retirementNote(f.GetSilentSince()), "disk %s of node %s is missing: %s", disk,
 		shortID(node), why)
 }
 
-// shortage counts the disks that a span can't use, by the reason.
+// shortage counts the disks that a span cannot use, by reason.
 type shortage struct{ down, missing, closed, full int }
 
 func (s shortage) String() string {
@@ -118,7 +118,7 @@ func (s shortage) remedy() string {
 	return strings.Join(append(all, "add disks"), ", or ")
 }
 
-// narrowSpans reports spans that were written while too few disks had room, and that are not widened yet.
+// narrowSpans reports spans that were written while too few disks had free space and have not been widened yet.
 func (e *diagnosis) narrowSpans() {
 	spans := uint64(0)
 	for _, n := range e.Nodes {
@@ -127,16 +127,16 @@ func (e *diagnosis) narrowSpans() {
 	if spans == 0 {
 		return
 	}
-	doing := "the nodes write them anew in full width"
+	action := "the nodes write them anew in full width"
 	if e.diskShortage != "" {
-		doing += " when enough disks have room"
+		action += " when enough disks have room"
 	}
-	e.problem(false, doing, "%d spans of files have fewer blocks than their policy asks for", spans)
+	e.problem(false, action, "%d spans of files have fewer blocks than their policy asks for", spans)
 }
 
-// diskSpace reports when fewer disks have room than the spans of files need.
+// diskSpace reports when fewer disks have free space than the span policy needs.
 func (e *diagnosis) diskSpace() {
-	span := e.spans()
+	span := e.spanPolicy()
 	for i := len(span) - 1; i >= 0; i-- {
 		k := span[i]
 		have, short := e.disksFor(k)
@@ -145,10 +145,10 @@ func (e *diagnosis) diskSpace() {
 			continue
 		}
 		e.diskShortage = fmt.Sprintf("%s needs %d disks with room, and there are %d%s", k.Parity, need, have, short)
-		less, ok := k.Parity.Fit(have)
+		narrower, ok := k.Parity.Fit(have)
 		if ok {
 			e.problem(false, short.remedy(),
-				"files are written as %s for now: %s", less, e.diskShortage)
+				"files are written as %s for now: %s", narrower, e.diskShortage)
 			return
 		}
 		over := "files"
@@ -160,35 +160,34 @@ func (e *diagnosis) diskSpace() {
 	}
 }
 
-// spans is how files are written: as the root's policy says, or else by default for the disks that belong to the
-// cluster, whether they are served or not.
-func (e *diagnosis) spans() eggs.SpanPolicy {
+// spanPolicy returns the root's span policy, or else the default for all member disks, served or not.
+func (e *diagnosis) spanPolicy() eggs.SpanPolicy {
 	disks := e.facts.MemberDisks()
 	switch {
 	case len(disks) == 0:
 		return nil
-	case len(e.rootSpans) > 0:
-		return e.rootSpans
+	case len(e.RootSpans) > 0:
+		return e.RootSpans
 	}
 	return eggs.DefaultSpans(disks)
 }
 
-// enoughWithout reports whether the disks that are served and open for writing are enough for the widest spans.
-func (e *diagnosis) enoughWithout() bool {
+// enoughWritableDisks reports whether enough disks are served and writable for the widest spans.
+func (e *diagnosis) enoughWritableDisks() bool {
 	open, need := 0, 0
 	for _, f := range e.facts.Disks {
 		if !f.Retired && !f.Draining && !f.NoWrite && e.server(f.Id) != 0 {
 			open++
 		}
 	}
-	for _, k := range e.spans() {
+	for _, k := range e.spanPolicy() {
 		need = max(need, k.Parity.Blocks())
 	}
 	return open >= need
 }
 
-// disksFor counts the disks that can take a block of the largest spans of a class, and why others can't.
-func (e *diagnosis) disksFor(k eggs.SpanClass) (have int, not shortage) {
+// disksFor counts the disks that can store a block of the largest spans of a class, and those that cannot.
+func (e *diagnosis) disksFor(k eggs.SpanClass) (have int, unusable shortage) {
 	block := uint64(k.MaxSize) / uint64(max(k.Parity.D, 1))
 	statuses := map[uint64]*wire.DiskStatus{}
 	for _, n := range e.Nodes {
@@ -203,18 +202,18 @@ func (e *diagnosis) disksFor(k eggs.SpanClass) (have int, not shortage) {
 		switch {
 		case f.Retired || n.GetLost() || n.GetRemoved() || k.Class != eggs.ClassAny && uint8(f.Class) != k.Class:
 		case d == nil && !e.up(f.Node):
-			not.down++
-		case d == nil && e.answers[f.Node] == nil:
-			have++ // others hear its node
+			unusable.down++
+		case d == nil && e.reports[f.Node] == nil:
+			have++ // other nodes can reach its node
 		case d == nil:
-			not.missing++
+			unusable.missing++
 		case f.NoWrite || f.Draining || n.GetDraining():
-			not.closed++
+			unusable.closed++
 		case !d.Writable || d.Free < block:
-			not.full++
+			unusable.full++
 		default:
 			have++
 		}
 	}
-	return have, not
+	return have, unusable
 }

@@ -1,4 +1,4 @@
-package client
+package health
 
 import (
 	"fmt"
@@ -12,7 +12,7 @@ import (
 
 // fileSafety sums the nodes' counts of unsafe files, and reports them.
 func (e *diagnosis) fileSafety() {
-	e.Safety, e.Notes = nil, e.layoutNotes()
+	e.Notes = e.layoutNotes()
 	if e.facts.Protocol < safety.Version {
 		return
 	}
@@ -39,7 +39,7 @@ func (e *diagnosis) fileSafety() {
 		e.problem(false, "the nodes verify them, and repair those that are", "%s reported as damaged",
 			count(int(s.Reported), "block"))
 	}
-	// A shard without a leader, or with one that does not answer, is reported as such.
+	// A shard without a leader, or with one that does not respond, is already reported.
 	if uncounted := eggs.Shards - int(s.Shards); s.Incomplete > 0 || uncounted > 0 && len(e.Problems) == 0 {
 		e.problem(false, "the nodes are counting; until then the numbers may be too low",
 			"the files of %s are not counted yet", count(int(s.Incomplete)+max(uncounted, 0), "shard"))
@@ -47,13 +47,14 @@ func (e *diagnosis) fileSafety() {
 }
 
 // files reports a class of files, if it has any.
-func (e *diagnosis) files(t *wire.Tally, unavailable bool, doing, state string) {
+func (e *diagnosis) files(t *wire.Tally, unavailable bool, action, state string) {
 	if t.GetFiles() > 0 {
-		e.problem(unavailable, doing, "%s (%s) %s", count(int(t.Files), "file"), humanize.IBytes(t.Bytes), state)
+		e.problem(unavailable, action, "%s (%s) %s", count(int(t.Files), "file"), humanize.IBytes(t.Bytes), state)
 	}
 }
 
-// layoutNotes says what the cluster can't survive by its size. That is no problem: nothing is missing.
+// layoutNotes lists the failures that the cluster is too small to survive. They are not problems, since nothing is
+// missing.
 func (e *diagnosis) layoutNotes() (notes []string) {
 	voters := safety.SurvivingDomains
 	for _, g := range e.facts.Groups {

@@ -1,4 +1,4 @@
-package client
+package health
 
 import (
 	"fmt"
@@ -20,9 +20,9 @@ type scene struct {
 }
 
 func sceneOf(nodes int) scene {
-	s := scene{&diagnosis{ClusterStatus: &ClusterStatus{}, callErrors: map[uint64]error{}}, &wire.Facts{Version: 9, Replicas: 3}}
+	s := scene{&diagnosis{Input: Input{Errors: map[uint64]error{}}}, &wire.Facts{Version: 9, Replicas: 3}}
 	routes := &wire.Routes{Leaders: make([]uint64, eggs.Groups)}
-	s.Routes = routes
+	s.Map = routes
 	for g := range uint32(eggs.Groups) {
 		s.facts.Groups = append(s.facts.Groups, &wire.PutReplicas{Group: g, Voters: []uint64{id(1), id(2), id(3)}})
 		routes.Leaders[g] = id(1 + int(g)%3)
@@ -60,7 +60,7 @@ func (s scene) kill(nodes ...int) {
 	s.Nodes = slices.DeleteFunc(s.Nodes, func(n *wire.NodeStatus) bool { return gone(n.Id) })
 	for _, n := range nodes {
 		s.Silent = append(s.Silent, eggs.NodeID(id(n)))
-		s.callErrors[id(n)] = &eggs.Error{Op: "client.NodeStatus", Kind: eggs.Unavailable, Err: &net.OpError{
+		s.Errors[id(n)] = &eggs.Error{Op: "client.NodeStatus", Kind: eggs.Unavailable, Err: &net.OpError{
 			Op: "dial", Err: syscall.ECONNREFUSED,
 		}}
 		for _, st := range s.Nodes {
@@ -128,7 +128,7 @@ func TestDiagnosis(t *testing.T) {
 			for _, g := range s.Nodes[0].Groups {
 				g.State, g.Leader, g.Voters = "candidate", 0, []uint64{id(1), id(2), id(3)}
 			}
-			s.Routes.Nodes, s.Silent = s.Routes.Nodes[:1], nil
+			s.Map.Nodes, s.Silent = s.Map.Nodes[:1], nil
 		}, Unavailable, []string{"257 of 257 groups have no majority → start node 00000002, node 00000003;"}},
 		{"a voter has no replica", 3, func(s scene) { s.dropReplicas(3, 0, 4) }, Degraded, []string{
 			"2 groups have a voter without a replica: node 00000003 lacks 0, 4 → the coordinator removes these voters",
@@ -162,7 +162,7 @@ func TestDiagnosis(t *testing.T) {
 		}, Unavailable, []string{"1 of 257 groups have no leader"}},
 		{"this client can't reach a node, and the others can", 3, func(s scene) {
 			s.kill(3)
-			s.callErrors[id(3)] = eggs.E("wire.Dial", eggs.Timeout, "")
+			s.Errors[id(3)] = eggs.E("wire.Dial", eggs.Timeout, "")
 			for _, n := range s.Nodes {
 				n.Members[0].State = "alive"
 			}
@@ -186,7 +186,7 @@ func TestDiagnosis(t *testing.T) {
 		}, Degraded, []string{"UDP is blocked between all 3 nodes"}},
 		{"a node has died just now", 3, func(s scene) {
 			s.kill(3)
-			s.rootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
+			s.RootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
 			s.Nodes[0].Members[0].State, s.Nodes[1].Members[0].State = "alive", "alive"
 		}, Degraded, []string{"node 00000003 at 10.0.0.3:3447 does not answer: connection refused → start it again"}},
 		{"a node was started without one of its disks", 3, func(s scene) {
@@ -239,7 +239,7 @@ func TestDiagnosis(t *testing.T) {
 		}},
 		{"the root asks for less", 3, func(s scene) {
 			s.kill(3)
-			s.rootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
+			s.RootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
 		}, Degraded, []string{"node 00000003"}},
 		{"a node is declared lost and can't be replaced", 3, func(s scene) {
 			s.kill(3)
@@ -248,11 +248,11 @@ func TestDiagnosis(t *testing.T) {
 		}, Degraded, []string{"node 00000003 is lost, and its 257 replicas can't be replaced → join another node"}},
 		{"a node can't drain", 3, func(s scene) {
 			s.facts.Nodes[0].Draining = true
-			s.rootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
+			s.RootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
 		}, Degraded, []string{"node 00000001 can't drain → --undo 00000001"}},
 		{"nodes of the last release say the same in their own words", 3, func(s scene) {
 			s.kill(3)
-			s.rootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
+			s.RootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
 			s.Nodes[0].Problems = []*wire.Problem{
 				{What: "node 00000003 (10.0.0.3:3447) is down since 12:00:00"},
 				{What: "257 groups have fewer replicas up than they should"},
@@ -275,8 +275,8 @@ func TestDiagnosis(t *testing.T) {
 				t.Fail()
 			}
 		}
-		if s.Health != row.health || len(s.Problems) != len(row.want) || t.Failed() {
-			t.Fatalf("%s: %s, want %s with %d problems%s", row.what, s.Health, row.health, len(row.want), said)
+		if s.State != row.health || len(s.Problems) != len(row.want) || t.Failed() {
+			t.Fatalf("%s: %s, want %s with %d problems%s", row.what, s.State, row.health, len(row.want), said)
 		}
 		for g, l := range s.Routes.Leaders {
 			if l != 0 && (!s.up(l) || strings.Contains(said, "257 of 257")) {
@@ -288,8 +288,8 @@ func TestDiagnosis(t *testing.T) {
 
 // says reports whether a problem has all the words, in order. The words after the arrow are of what to do.
 func says(p *wire.Problem, words string) bool {
-	what, doing, _ := strings.Cut(words, " → ")
-	for text, want := range map[string]string{p.What: what, p.Doing: doing} {
+	what, action, _ := strings.Cut(words, " → ")
+	for text, want := range map[string]string{p.What: what, p.Doing: action} {
 		for w := range strings.SplitSeq(want, " … ") {
 			_, rest, found := strings.Cut(text, w)
 			if !found {

@@ -1,4 +1,4 @@
-package client
+package health
 
 import (
 	"slices"
@@ -8,22 +8,22 @@ import (
 	"eggsfs/wire"
 )
 
-// votersWithoutReplica returns, by group, the voters that answer and have no replica.
+// votersWithoutReplica returns, by group, the voters that respond but have no replica.
 func (e *diagnosis) votersWithoutReplica() map[uint32][]uint64 {
 	lacking := map[uint32][]uint64{}
 	for _, n := range e.Nodes {
-		excused := make(map[uint32]bool, len(n.Groups))
+		exempt := make(map[uint32]bool, len(n.Groups))
 		for _, g := range n.Groups {
-			excused[g.Group] = true
+			exempt[g.Group] = true
 		}
-		// Nodes answer at different times, and a replica may move in between. So the node's own facts must agree.
+		// Nodes respond at different times, and a replica may move in between. So the node's own facts must agree.
 		for _, g := range n.Facts.GetGroups() {
 			if !slices.Contains(g.Voters, n.Id) {
-				excused[g.Group] = true
+				exempt[g.Group] = true
 			}
 		}
 		for _, g := range e.facts.Groups {
-			if !excused[g.Group] && slices.Contains(g.Voters, n.Id) {
+			if !exempt[g.Group] && slices.Contains(g.Voters, n.Id) {
 				lacking[g.Group] = append(lacking[g.Group], n.Id)
 			}
 		}

@@ -1,4 +1,4 @@
-package client
+package health
 
 import (
 	"fmt"
@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// blockedUDP reports nodes that answer each other over TCP only. One that has this trouble with several others is
-// named once.
+// blockedUDP reports nodes that reach each other over TCP only. A node that is cut off from several others is reported
+// once.
 func (e *diagnosis) blockedUDP() {
 	others := map[uint64]map[uint64]bool{}
 	add := func(a, b uint64) {
@@ -19,7 +19,7 @@ func (e *diagnosis) blockedUDP() {
 	}
 	for _, n := range e.Nodes {
 		for _, m := range n.Members {
-			if m.TcpOnly && e.answers[m.Id] != nil {
+			if m.TcpOnly && e.reports[m.Id] != nil {
 				add(n.Id, m.Id)
 				add(m.Id, n.Id)
 			}
