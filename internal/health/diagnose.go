@@ -217,8 +217,8 @@ func (e *diagnosis) groupsWithoutMajority() (needed map[uint64]bool) {
 		}
 	}
 	if e.NoMajority > lost {
-		e.problem(true, "they serve again when enough of their nodes do: start "+e.nodeNames(needed)+
-			"; what no majority has can't be replaced, so declare none of them lost",
+		e.problem(true, "they recover when enough of their nodes are up: start "+e.nodeNames(needed)+
+			"; replicas can't be replaced without a majority, so do not declare these nodes lost",
 			"%d of %d groups have no majority of their replicas up, and can't be read or written",
 			e.NoMajority-lost, eggs.Groups)
 	} else if n := e.Leaderless() - lost; n > 0 {
@@ -266,7 +266,7 @@ func (e *diagnosis) unreachableNodes(needed map[uint64]bool) {
 		m := e.gossip[uint64(id)]
 		switch {
 		case e.up(uint64(id)):
-			e.problem(false, "the other nodes hear it: look at the network between here and there", "%s", what)
+			e.problem(false, "the other nodes can reach it: check the network path to it", "%s", what)
 			continue
 		case m.GetState() != "alive" && m.GetSince() != 0:
 			what += "; it is down since " + eggs.Time(m.Since).Std().Local().Format(time.DateTime)
@@ -287,7 +287,7 @@ func (e *diagnosis) address(id uint64) string {
 // remedy returns the recommended action for a node that is down.
 func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 	if needed[id] {
-		return "start it: groups wait for it"
+		return "start it: groups need it for a majority"
 	}
 	at := e.address(id)
 	for _, n := range e.Nodes { // of two nodes with the same address, the one that responds is the newer one
@@ -296,8 +296,8 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 				shortID(n.Id), shortID(id))
 		}
 	}
-	text := "start it again, or 'eggs node remove --lost " + shortID(id) + "' if it is gone for good; the others " +
-		"lead its groups meanwhile"
+	text := "restart it, or run 'eggs node remove --lost " + shortID(id) + "' if it is permanently lost; other " +
+		"nodes lead its groups meanwhile"
 	var silent int64
 	disks := 0
 	for _, d := range e.facts.Disks {
@@ -307,7 +307,7 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 		}
 	}
 	if disks > 0 {
-		text += fmt.Sprintf(", and what is on its %s is rebuilt when it is read%s", count(disks, "disk"),
+		text += fmt.Sprintf(", and data on its %s is reconstructed on read%s", count(disks, "disk"),
 			e.retirementNote(silent))
 	}
 	return text
@@ -330,7 +330,7 @@ func (e *diagnosis) retirementNote(since int64) string {
 	case after == 0:
 		after = time.Hour
 	}
-	return ", and retired for ever after " + eggs.Time(since).Std().Add(after).Local().Format(time.DateTime)
+	return "; automatic retirement at " + eggs.Time(since).Std().Add(after).Local().Format(time.DateTime)
 }
 
 // leavingNodes reports lost and draining nodes whose replicas are being moved, or cannot be moved.
@@ -358,11 +358,11 @@ func (e *diagnosis) leavingNodes() {
 				"voters, and only %d other nodes hold replicas", shortID(n.Id), count(left, "replica"),
 				voters, eligible)
 		case n.Lost:
-			e.problem(false, "other nodes take them over, a few groups at a time",
+			e.problem(false, "other nodes replace them, a few groups at a time",
 				"node %s is lost: %d of its replicas are not replaced yet", shortID(n.Id), left)
 		case n.Draining && eligible < voters:
 			e.problem(false,
-				"join another node, or take the drain back with 'eggs node drain --undo "+shortID(n.Id)+"'",
+				"join another node, or cancel the drain with 'eggs node drain --undo "+shortID(n.Id)+"'",
 				"node %s can't drain: a group has %d voters, and only %d other nodes hold replicas",
 				shortID(n.Id), voters, eligible)
 		}
@@ -403,7 +403,7 @@ func causeOf(err error) string {
 	}
 	switch k := eggs.KindOf(err); k {
 	case eggs.Timeout, eggs.Canceled, eggs.Indeterminate:
-		return "it took too long"
+		return "timed out"
 	case eggs.WrongCluster, eggs.Permission, eggs.Version:
 		return k.String()
 	}

@@ -110,8 +110,8 @@ func TestDiagnosis(t *testing.T) {
 		{"all is well", 3, func(scene) {}, Healthy, nil},
 		{"a node is down, and its disks with it", 3, func(s scene) { s.kill(3) }, Degraded, []string{
 			"node 00000003 at 10.0.0.3:3447 does not answer: connection refused; it is down since → " +
-				"'eggs node remove --lost 00000003' if it is gone for good; … its 2 disks",
-			"written as 2+2 for now: 4+2 needs 6 disks with room, and there are 4 (2 on nodes that are down)",
+				"'eggs node remove --lost 00000003' if it is permanently lost; … its 2 disks",
+			"written as 2+2 for now: 4+2 needs 6 disks with free space, and there are 4 (2 on nodes that are down)",
 		}},
 		{"the node that lost its data came back as another", 4, func(s scene) {
 			s.kill(3)
@@ -119,8 +119,8 @@ func TestDiagnosis(t *testing.T) {
 		}, Degraded, []string{"node 00000003 → node 00000004 answers at its address now"}},
 		{"most nodes are down", 3, func(s scene) { s.kill(2, 3) }, Unavailable, []string{
 			"257 of 257 groups have no majority → start node 00000002 at 10.0.0.2:3447, node 00000003",
-			"node 00000002 → start it: groups wait for it",
-			"node 00000003 → start it: groups wait for it",
+			"node 00000002 → start it: groups need it for a majority",
+			"node 00000003 → start it: groups need it for a majority",
 		}},
 		{"the first node is back after a power cut, and has heard of nothing yet", 3, func(s scene) {
 			s.kill(2, 3)
@@ -147,7 +147,7 @@ func TestDiagnosis(t *testing.T) {
 		}, Unavailable, []string{
 			"1 of 257 groups have no majority → start node 00000003 at 10.0.0.3:3447;",
 			"1 group has a voter without a replica: node 00000002 lacks 0",
-			"node 00000003 → start it: groups wait for it",
+			"node 00000003 → start it: groups need it for a majority",
 		}},
 		{"a node answered before a replica moved to it", 3, func(s scene) {
 			s.dropReplicas(3, 0)
@@ -166,7 +166,7 @@ func TestDiagnosis(t *testing.T) {
 			for _, n := range s.Nodes {
 				n.Members[0].State = "alive"
 			}
-		}, Degraded, []string{"node 00000003 at 10.0.0.3:3447 does not answer: it took too long → the other nodes hear it"}},
+		}, Degraded, []string{"node 00000003 at 10.0.0.3:3447 does not answer: timed out → the other nodes can reach it"}},
 		{"a firewall lets no UDP through to one node", 3, func(s scene) {
 			for _, n := range s.Nodes[:2] {
 				n.Members = append(n.Members, &wire.MemberStatus{Id: id(3), State: "alive", TcpOnly: true})
@@ -188,13 +188,13 @@ func TestDiagnosis(t *testing.T) {
 			s.kill(3)
 			s.RootSpans = eggs.SpanPolicy{{MaxSize: 1 << 20, Parity: eggs.Parity{D: 2, P: 1}}}
 			s.Nodes[0].Members[0].State, s.Nodes[1].Members[0].State = "alive", "alive"
-		}, Degraded, []string{"node 00000003 at 10.0.0.3:3447 does not answer: connection refused → start it again"}},
+		}, Degraded, []string{"node 00000003 at 10.0.0.3:3447 does not answer: connection refused → restart it"}},
 		{"a node was started without one of its disks", 3, func(s scene) {
 			s.lose(2, 1)
 			s.facts.Disks[3].SilentSince = int64(time.Hour)
 		}, Degraded, []string{
 			"disk 00000015 of node 00000002 is missing → restart the node with --disk for each of its disks",
-			"written as 3+2 for now: 4+2 needs 6 disks with room, and there are 5 (1 not served)",
+			"written as 3+2 for now: 4+2 needs 6 disks with free space, and there are 5 (1 not served)",
 		}},
 		{"the node knows the disk that it was not started with", 4, func(s scene) {
 			*s.disk(2, 1) = wire.DiskStatus{
@@ -204,7 +204,7 @@ func TestDiagnosis(t *testing.T) {
 		{"a disk is missing, and there are enough others", 4, func(s scene) {
 			s.lose(2, 1)
 			s.facts.Disks[3].SilentSince = int64(time.Hour)
-		}, Degraded, []string{"disk 00000015 of node 00000002 is missing → --disk … retired for ever after 1970"}},
+		}, Degraded, []string{"disk 00000015 of node 00000002 is missing → --disk … automatic retirement at 1970"}},
 		{"a node has a copy of another node's disk", 3, func(s scene) {
 			s.Nodes[1].Disks = append(s.Nodes[1].Disks, &wire.DiskStatus{Path: "/mnt/d9", Error: "it is a copy of disk 1"})
 		}, Degraded, []string{"disk /mnt/d9 of node 00000002 does not serve: it is a copy → do not retire the original"}},
@@ -214,7 +214,7 @@ func TestDiagnosis(t *testing.T) {
 				Error: "blockd.Open: disk.Open /mnt/d0: disk.Lock: open /mnt/d0/lock: input/output error",
 			}
 		}, Degraded, []string{
-			"disk /mnt/d0 of node 00000002 does not serve: open /mnt/d0/lock: input/output error → mend the disk",
+			"disk /mnt/d0 of node 00000002 does not serve: open /mnt/d0/lock: input/output error → repair the disk",
 			"written as 3+2",
 		}},
 		{"a disk is retired, and still there", 3, func(s scene) {
@@ -227,15 +227,15 @@ func TestDiagnosis(t *testing.T) {
 			"there are 5 (1 full) → 'eggs gc --now', or add disks",
 		}},
 		{"spans wait to be widened", 3, func(s scene) { s.Nodes[0].NarrowSpans, s.Nodes[1].NarrowSpans = 7, 5 }, Degraded, []string{
-			"12 spans of files have fewer blocks than their policy asks for → in full width",
+			"12 spans of files have fewer blocks than their policy asks for → at full width",
 		}},
 		{"all disks are full", 3, func(s scene) {
 			for _, n := range s.Nodes {
 				n.Disks[0].Writable, n.Disks[1].Free = false, 0
 			}
-		}, Unavailable, []string{"files over 128 KiB can't be written: 4+2 needs 6 disks with room, and there are 0 (6 full)"}},
+		}, Unavailable, []string{"files over 128 KiB can't be written: 4+2 needs 6 disks with free space, and there are 0 (6 full)"}},
 		{"a disk drains and no other can take its blocks", 3, func(s scene) { s.facts.Disks[0].Draining = true }, Degraded, []string{
-			"there are 5 (1 draining or closed for writing) → take the drain back, or add disks",
+			"there are 5 (1 draining or closed for writing) → cancel the drain, or add disks",
 		}},
 		{"the root asks for less", 3, func(s scene) {
 			s.kill(3)
@@ -266,7 +266,7 @@ func TestDiagnosis(t *testing.T) {
 		s.run()
 		said := ""
 		for i, p := range s.Problems {
-			if len(s.facts.Disks) == 6 && strings.Contains(p.Doing, "retired for ever") {
+			if len(s.facts.Disks) == 6 && strings.Contains(p.Doing, "automatic retirement") {
 				t.Errorf("%s: the coordinator retires no disk while a span needs all", row.what)
 			}
 			said += fmt.Sprintf("\n  %s\n    → %s", p.What, p.Doing)

@@ -54,9 +54,9 @@ func (e *diagnosis) missingDisks() {
 				if reported[d.Id] = true; d.Id == 0 {
 					unidentified[n.Id]++ // it is one of this node's disks that no node serves
 				}
-				e.problem(false, "what was on it is rebuilt when it is read"+e.retirementNote(f.GetSilentSince())+
-					"; mend the disk, or retire it ('eggs disk retire --lost' first says what that costs); keep its "+
-					"content until its blocks are rebuilt",
+				e.problem(false, "its data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+
+					"; repair the disk, or retire it ('eggs disk retire --lost' first reports any data loss); "+
+					"keep its content until its blocks are rebuilt",
 					"disk %s of node %s does not serve: %s", disk(d), shortID(n.Id), PlainCause(d.Error))
 			}
 		}
@@ -75,8 +75,8 @@ func (e *diagnosis) missingDisks() {
 
 // missing reports a disk that is not served but may be intact.
 func (e *diagnosis) missing(f *wire.DiskFact, disk string, node uint64, why string) {
-	e.problem(false, "restart the node with --disk for each of its disks, or name this one where it is now: what is "+
-		"on it is rebuilt when it is read"+e.retirementNote(f.GetSilentSince()), "disk %s of node %s is missing: %s", disk,
+	e.problem(false, "restart the node with --disk for each of its disks, or name this one where it is now: its "+
+		"data is reconstructed on read"+e.retirementNote(f.GetSilentSince()), "disk %s of node %s is missing: %s", disk,
 		shortID(node), why)
 }
 
@@ -107,13 +107,13 @@ func (s shortage) String() string {
 func (s shortage) remedy() string {
 	var all []string
 	if s.down+s.missing > 0 {
-		all = append(all, "bring the missing ones back")
+		all = append(all, "restore the missing disks")
 	}
 	if s.full > 0 {
-		all = append(all, "remove something and free its room with 'eggs gc --now'")
+		all = append(all, "delete files and reclaim their space with 'eggs gc --now'")
 	}
 	if s.closed > 0 {
-		all = append(all, "take the drain back")
+		all = append(all, "cancel the drain")
 	}
 	return strings.Join(append(all, "add disks"), ", or ")
 }
@@ -127,9 +127,9 @@ func (e *diagnosis) narrowSpans() {
 	if spans == 0 {
 		return
 	}
-	action := "the nodes write them anew in full width"
+	action := "the nodes rewrite them at full width"
 	if e.diskShortage != "" {
-		action += " when enough disks have room"
+		action += " when enough disks have free space"
 	}
 	e.problem(false, action, "%d spans of files have fewer blocks than their policy asks for", spans)
 }
@@ -144,7 +144,8 @@ func (e *diagnosis) diskSpace() {
 		if have >= need {
 			continue
 		}
-		e.diskShortage = fmt.Sprintf("%s needs %d disks with room, and there are %d%s", k.Parity, need, have, short)
+		e.diskShortage = fmt.Sprintf("%s needs %d disks with free space, and there are %d%s",
+			k.Parity, need, have, short)
 		narrower, ok := k.Parity.Fit(have)
 		if ok {
 			e.problem(false, short.remedy(),

@@ -36,7 +36,7 @@ func (e *diagnosis) fileSafety() {
 			"at risk: the loss of one node would make them unreadable")
 	}
 	if s.Reported > 0 {
-		e.problem(false, "the nodes verify them, and repair those that are", "%s reported as damaged",
+		e.problem(false, "the nodes verify them, and repair the damaged ones", "%s reported as damaged",
 			count(int(s.Reported), "block"))
 	}
 	// A shard without a leader, or with one that does not respond, is already reported.

@@ -66,8 +66,8 @@ func large(now time.Time) *client.ClusterStatus {
 			st.Problems = append(st.Problems, &wire.Problem{
 				What: fmt.Sprintf("node %s at %s does not answer: connection refused; it is down since %s", short(id),
 					address, day(now.Add(-7*time.Minute).UnixNano())),
-				Doing: fmt.Sprintf("start it again, or 'eggs node remove --lost %s' if it is gone for good; the others lead "+
-					"its groups meanwhile, and what is on its 20 disks is rebuilt when it is read", short(id)),
+				Doing: fmt.Sprintf("restart it, or run 'eggs node remove --lost %s' if it is permanently lost; other nodes lead "+
+					"its groups meanwhile, and data on its 20 disks is reconstructed on read", short(id)),
 			})
 			continue
 		}
@@ -78,7 +78,7 @@ func large(now time.Time) *client.ClusterStatus {
 			if d.Error != "" {
 				st.Problems = append(st.Problems, &wire.Problem{
 					What: fmt.Sprintf("disk %s (%s) of node %s does not serve: %s", d.Path, short(d.Id), short(n.Id), d.Error),
-					Doing: "what was on it is rebuilt when it is read; mend the disk, or retire it ('eggs disk retire --lost') " +
+					Doing: "its data is reconstructed on read; repair the disk, or retire it ('eggs disk retire --lost') " +
 						"and put an empty disk in its place and restart the node, or start it without this one",
 				})
 			}

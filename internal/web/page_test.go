@@ -84,9 +84,9 @@ func TestLargePage(t *testing.T) {
 	}
 	inOrder(t, page,
 		"The cluster is degraded: node "+short(madeUpID(40))+" at 10.0.2.10:3447 does not answer: connection refused",
-		"start it again, or 'eggs node remove --lost "+short(madeUpID(40)),
+		"restart it, or run 'eggs node remove --lost "+short(madeUpID(40)),
 		"node "+short(madeUpID(41)), "disk /mnt/d09",
-		"does not serve: input/output error", "more like these", "mend the disk",
+		"does not serve: input/output error", "more like these", "repair the disk",
 		"Operations", "queries", "12 failed, the last at", "Throughput", "Latency", "Room used", "free of", "full in",
 		"node "+short(madeUpID(70))+" is draining", "its pace is not known yet",
 		"Nodes", "! down", "! down", "! 19 of 20", "88 more: 87 ready, 1 draining",
@@ -158,7 +158,7 @@ func TestNodePage(t *testing.T) {
 		"Operations", "Room", "Address 10.0.0.17:3447", "Failure domain rack 0", "Version 0.2.0", "Up 40 days",
 		"Disks", "! failed", "/mnt/d19", "Recent events", "placed 3 replicas")
 	inOrder(t, ask(s, "/node/"+eggs.NodeID(madeUpID(40)).String(), t.Context()).Body.String(),
-		"is down", "does not answer", "start it again", "Address 10.0.2.10:3447", "silent")
+		"is down", "does not answer", "restart it", "Address 10.0.2.10:3447", "silent")
 }
 
 // TestDiskPage: the same for a disk.
@@ -168,7 +168,7 @@ func TestDiskPage(t *testing.T) {
 		"Disk "+eggs.DiskID(madeUpID(1000)).String()+" is ok", "Room used", "free of", "Node "+short(madeUpID(0)),
 		"Path /mnt/d00", "Class hdd", "Blocks 400,000")
 	inOrder(t, ask(s, "/disk/"+short(madeUpID(1149)), t.Context()).Body.String(),
-		"is failed: input/output error", "does not serve", "mend the disk", "Path /mnt/d09")
+		"is failed: input/output error", "does not serve", "repair the disk", "Path /mnt/d09")
 }
 
 // TestNoSuchPage: an id that doesn't exist, or is not clear, is answered in words, and so is a cluster that isn't there.
