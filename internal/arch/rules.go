@@ -116,6 +116,7 @@ var Rules = []Rule{
 		},
 		"uses client, and never wire",
 	},
+	{"internal/authz", []string{"eggs", "wire", "internal/auth"}, "checks requests against roles; it executes none"},
 	{"internal/node", []string{"*"}, "the only package that knows all others"},
 	{"cmd/eggsnode", []string{"internal/node", "internal/display", "eggs"}, "flags, Config, Start, signal, Close"},
 	{

@@ -12,93 +12,16 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/authz"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
-
-// inspected are the messages of the methods that have rules for what is in them.
-var inspected = map[wire.Method]proto.Message{
-	wire.MethodShard: &wire.ShardRequest{}, wire.MethodShardQuery: &wire.ShardQuery{},
-	wire.MethodCdc: &wire.CdcRequest{}, wire.MethodCdcQuery: &wire.CdcQuery{},
-}
-
-// allMethods lists those that have a name.
-func allMethods() (all []wire.Method) {
-	for m := wire.Method(1); !strings.HasPrefix(m.String(), "method "); m++ {
-		all = append(all, m)
-	}
-	return all
-}
-
-// TestEverythingIsDecided: whoever adds a method, a verb, a query or an operation decides who may ask for it.
-func TestEverythingIsDecided(t *testing.T) {
-	var look func(at string, m protoreflect.MessageDescriptor, rules map[protowire.Number]*rule)
-	look = func(at string, m protoreflect.MessageDescriptor, rules map[protowire.Number]*rule) {
-		for i := range m.Fields().Len() {
-			f := m.Fields().Get(i)
-			r := rules[f.Number()]
-			if r == nil || !r.listed {
-				t.Errorf("authorize_rules.go does not say who may use %s of %s", f.Name(), at)
-			} else if r.fields != nil {
-				look(string(f.Message().Name()), f.Message(), r.fields)
-			}
-		}
-	}
-	for _, m := range allMethods() {
-		if permissions[m] == nil {
-			t.Errorf("authorize_rules.go does not say who may call %s", m)
-		} else if x := inspected[m]; x != nil {
-			look(m.String(), x.ProtoReflect().Descriptor(), permissions[m].fields)
-		}
-	}
-	look("BlockRequest", (&wire.BlockRequest{}).ProtoReflect().Descriptor(), blockRules)
-}
-
-// refusedMessages are messages of a type that a role may not send, one for each thing that it may not.
-func refusedMessages(role auth.Role, t protoreflect.MessageType, rules map[protowire.Number]*rule) map[string]protoreflect.Message {
-	all := map[string]protoreflect.Message{}
-	for i := range t.Descriptor().Fields().Len() {
-		f := t.Descriptor().Fields().Get(i)
-		r := rules[f.Number()]
-		with := func(name string, set func(m protoreflect.Message)) {
-			m := t.New()
-			set(m)
-			all[name] = m
-		}
-		switch {
-		case role > r.least && f.IsList():
-			with(r.name, func(m protoreflect.Message) { m.Mutable(f).List().AppendMutable() })
-		case role > r.least && f.Message() != nil:
-			with(r.name, func(m protoreflect.Message) { m.Mutable(f) })
-		case role > r.least:
-			with(r.name, func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfBool(true)) })
-		case r.refused != nil:
-			with("root", func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfUint64(uint64(eggs.Root))) })
-		case r.fields != nil:
-			inner := t.New().NewField(f)
-			if f.IsList() {
-				inner = inner.List().NewElement()
-			}
-			for name, x := range refusedMessages(role, inner.Message().Type(), r.fields) {
-				with(name, func(m protoreflect.Message) {
-					if f.IsList() {
-						m.Mutable(f).List().Append(protoreflect.ValueOfMessage(x))
-					} else {
-						m.Set(f, protoreflect.ValueOfMessage(x))
-					}
-				})
-			}
-		}
-	}
-	return all
-}
 
 // startNode starts a node that is a cluster by itself, and waits until it is ready.
 func startNode(t *testing.T, cfg Config) *Node {
@@ -170,6 +93,43 @@ func refusedInWords(t *testing.T, who auth.Identity, what string, err error) {
 	}
 }
 
+// deniedRequests sets each field of the empty message req in turn, including nested ones. It returns the variants that
+// check denies, by what the error names.
+func deniedRequests(t *testing.T, req proto.Message, check func([]byte) error) map[string]wire.Message {
+	const maxDepth = 4 // of a quota in a ShardRequest
+	denied := map[string]wire.Message{}
+	var walk func(m protoreflect.Message, depth int)
+	walk = func(m protoreflect.Message, depth int) {
+		for i := range m.Descriptor().Fields().Len() {
+			f := m.Descriptor().Fields().Get(i)
+			var inner protoreflect.Message
+			switch {
+			case f.Message() != nil && f.IsList():
+				inner = m.Mutable(f).List().AppendMutable().Message()
+			case f.Message() != nil && !f.IsMap():
+				inner = m.Mutable(f).Message()
+			case f.Kind() == protoreflect.BoolKind && !f.IsList():
+				m.Set(f, protoreflect.ValueOfBool(true))
+			case f.Kind() == protoreflect.Fixed64Kind && !f.IsList():
+				m.Set(f, protoreflect.ValueOfUint64(uint64(eggs.Root)))
+			}
+			body, err := proto.Marshal(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := check(body); err != nil {
+				_, what, _ := strings.Cut(err.Error(), "may not do this: ")
+				denied[what] = proto.Clone(req).(wire.Message)
+			} else if inner != nil && depth < maxDepth {
+				walk(inner, depth+1)
+			}
+			m.Clear(f)
+		}
+	}
+	walk(req.ProtoReflect(), 1)
+	return denied
+}
+
 func askForbidden(t *testing.T, n *Node, k *auth.Key) {
 	who, asked := k.Holder(), 0
 	dial := func(node eggs.NodeID) (*wire.Conn, error) {
@@ -198,12 +158,17 @@ func askForbidden(t *testing.T, n *Node, k *auth.Key) {
 		defer cancel()
 		refusedInWords(t, who, what, conn.Call(ctx, m, req, &wire.Empty{}))
 	}
-	for _, m := range allMethods() {
-		if who.Role > permissions[m].least {
+	requests := map[wire.Method]proto.Message{
+		wire.MethodShard: &wire.ShardRequest{}, wire.MethodShardQuery: &wire.ShardQuery{},
+		wire.MethodCdc: &wire.CdcRequest{}, wire.MethodCdcQuery: &wire.CdcQuery{},
+	}
+	for m := wire.Method(1); !strings.HasPrefix(m.String(), "method "); m++ {
+		check := func(body []byte) error { return authz.CheckRequest(who, m, body) }
+		if check(nil) != nil {
 			ask(m, m.String(), &wire.Empty{})
-		} else if x := inspected[m]; x != nil {
-			for name, req := range refusedMessages(who.Role, x.ProtoReflect().Type(), permissions[m].fields) {
-				ask(m, name, req.Interface().(wire.Message))
+		} else if x := requests[m]; x != nil {
+			for what, req := range deniedRequests(t, x, check) {
+				ask(m, what, req)
 			}
 		}
 	}
@@ -214,7 +179,11 @@ func askForbidden(t *testing.T, n *Node, k *auth.Key) {
 
 func askForbiddenBlocks(t *testing.T, n *Node, k *auth.Key) {
 	who := k.Holder()
-	for name, req := range refusedMessages(who.Role, (&wire.BlockRequest{}).ProtoReflect().Type(), blockRules) {
+	denied := deniedRequests(t, &wire.BlockRequest{}, func(b []byte) error { return authz.CheckBlockRequest(who, b) })
+	if len(denied) < 3 {
+		t.Errorf("only %d block requests are forbidden to %s", len(denied), who)
+	}
+	for name, req := range denied {
 		conf, err := k.ClientTLS(auth.Identity{}, wire.ALPNBlock)
 		if err != nil {
 			t.Fatal(err)
@@ -224,7 +193,7 @@ func askForbiddenBlocks(t *testing.T, n *Node, k *auth.Key) {
 			t.Fatal(err)
 		}
 		reply := &wire.BlockReply{}
-		if err = wire.WriteBlockFrame(conn, req.Interface().(wire.Message)); err == nil {
+		if err = wire.WriteBlockFrame(conn, req); err == nil {
 			err = wire.ReadBlockFrame(conn, reply)
 		}
 		if err == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"eggsfs/internal/authz"
 	"eggsfs/wire"
 )
 
@@ -19,7 +20,7 @@ func (n *Node) listClients(context.Context, *wire.ListClients) (wire.Message, er
 }
 
 func connectionOf(p wire.Peer) *wire.ClientConnection {
-	who := holder(p.Conn)
+	who := authz.PeerOf(p.Conn)
 	c := &wire.ClientConnection{
 		Address: p.Conn.RemoteAddr().String(), Software: p.Hello.Software, Process: p.Hello.Process,
 		Key: uint64(who.Key), KeyName: who.Name, Role: who.Role.String(), Since: p.Since.UnixNano(),

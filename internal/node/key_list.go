@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/authz"
 	"eggsfs/wire"
 )
 
@@ -25,8 +26,8 @@ type keyList struct {
 	mu    sync.Mutex
 	asked []*wire.KeyFact // what the coordinator answered last
 	when  time.Time
-	peers map[*blockPeer]struct{} // open connections for blocks
-	rafts map[net.Conn]struct{}   // open ones of other nodes
+	peers map[*authz.BlockConn]struct{} // open connections for blocks
+	rafts map[net.Conn]struct{}         // open ones of other nodes
 }
 
 // keyError returns why a key is refused that the list has like that, or nil.
@@ -116,20 +117,20 @@ func (l *keyList) endRefused() {
 		}
 		return err
 	}
-	l.n.rpc.End(func(conn net.Conn) error { return cmp.Or(l.n.outdated(conn), refused(holder(conn))) })
+	l.n.rpc.End(func(conn net.Conn) error { return cmp.Or(l.n.outdated(conn), refused(authz.PeerOf(conn))) })
 	l.mu.Lock()
 	for c := range l.rafts {
 		if l.n.outdated(c) != nil {
 			c.Close() // the other node dials again
 		}
 	}
-	peers := make([]*blockPeer, 0, len(l.peers))
+	peers := make([]*authz.BlockConn, 0, len(l.peers))
 	for p := range l.peers {
 		peers = append(peers, p)
 	}
 	l.mu.Unlock()
 	for _, p := range peers {
-		if refused(p.who) != nil || l.n.outdated(p.Conn) != nil {
+		if refused(p.Peer()) != nil || l.n.outdated(p.Conn) != nil {
 			p.Close()
 		}
 	}
@@ -149,13 +150,13 @@ func (l *keyList) serveRaft(conn net.Conn, peer eggs.NodeID) {
 // serveBlocks serves a connection for blocks. Those of limited keys are watched.
 func (l *keyList) serveBlocks(conn net.Conn) {
 	t, secure := conn.(*tls.Conn)
-	if !secure || holder(conn).Role == auth.Operator {
+	if !secure || authz.PeerOf(conn).Role == auth.Operator {
 		l.n.blocks.ServeConn(conn)
 		return
 	}
-	p := &blockPeer{Conn: t, who: holder(conn)}
-	if err := l.admit(p.who); err != nil {
-		p.refuse(err)
+	p := authz.NewBlockConn(t, authz.PeerOf(conn))
+	if err := l.admit(p.Peer()); err != nil {
+		p.Refuse(err)
 		p.Close()
 		return
 	}

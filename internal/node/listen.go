@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/authz"
 	"eggsfs/wire"
 )
 
@@ -61,10 +62,10 @@ func (n *Node) accept(alpn string, serve func(net.Conn)) {
 			if err != nil {
 				return
 			}
-			who := holder(conn)
+			who := authz.PeerOf(conn)
 			if _, secure := conn.(*tls.Conn); secure && who.Role != auth.Operator &&
 				(alpn == wire.ALPNRaft || alpn == wire.ALPNGossip) {
-				n.log.Warn("refused a connection", "from", conn.RemoteAddr(), "err", forbidden(who, alpn))
+				n.log.Warn("refused a connection", "from", conn.RemoteAddr(), "err", authz.Forbidden(who, alpn))
 				conn.Close()
 				continue
 			}
@@ -75,14 +76,14 @@ func (n *Node) accept(alpn string, serve func(net.Conn)) {
 
 // serve begins to answer requests.
 func (n *Node) serve() error {
-	keys := &keyList{n: n, peers: map[*blockPeer]struct{}{}, rafts: map[net.Conn]struct{}{}}
+	keys := &keyList{n: n, peers: map[*authz.BlockConn]struct{}{}, rafts: map[net.Conn]struct{}{}}
 	n.rpc = wire.NewServer(wire.ServerConfig{
-		Hello: n.hello, Logger: n.log, Guard: guardOf,
+		Hello: n.hello, Logger: n.log, Guard: authz.GuardOf,
 		Admit: func(conn net.Conn, peer *wire.Hello) error {
 			if err := n.admit(conn, peer); err != nil {
 				return err
 			}
-			return keys.admit(holder(conn))
+			return keys.admit(authz.PeerOf(conn))
 		},
 	})
 	n.handle(n.rpc)

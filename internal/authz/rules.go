@@ -1,0 +1,83 @@
+package authz
+
+import (
+	"eggsfs/eggs"
+	"eggsfs/internal/auth"
+	"eggsfs/wire"
+)
+
+// permissions assigns each RPC method, and the fields of its request, to a role. TestRulesAreComplete requires an entry
+// for every method, verb, query and operation, so whoever adds one must choose its role.
+var permissions = map[wire.Method]*rule{
+	wire.MethodShard: {minRole: auth.Reader, fields: fields(&wire.ShardRequest{}, map[auth.Role]string{
+		auth.Reader:   "shard session sequence lowest verbs holder answered",
+		auth.Operator: "fence steps", // used by the coordinator
+	}, nested{field: "verbs", fields: shardVerbs})},
+	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
+		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
+			"shard_stat files_on_disk", // the last two are for `eggs status`
+		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe",
+	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
+		auth.Reader: "dir name after limit holder",
+		auth.Client: "exclusive", // an exclusive lease makes other clients wait
+	})})},
+	wire.MethodCdc: {minRole: auth.Reader, fields: fields(&wire.CdcRequest{}, map[auth.Role]string{
+		auth.Reader: "session sequence lowest if_version holder", // present in every request
+		auth.Client: "open_session mkdir rmdir rename_file " +
+			"rename_directory resurrect_directory",
+		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key",
+	})},
+	wire.MethodCdcQuery: {minRole: auth.Reader, fields: fields(&wire.CdcQuery{}, map[auth.Role]string{
+		auth.Reader:   "get_facts get_parent cdc_stat",
+		auth.Operator: "check list_keys",
+	})},
+	wire.MethodWatchRoutes:   {minRole: auth.Reader},
+	wire.MethodNodeStatus:    {minRole: auth.Reader},
+	wire.MethodPing:          {minRole: auth.Reader},
+	wire.MethodWatchRecalls:  {minRole: auth.Reader},
+	wire.MethodKeepLeases:    {minRole: auth.Reader},
+	wire.MethodRenewKey:      {minRole: auth.Reader},
+	wire.MethodHostGroup:     {minRole: auth.Operator},
+	wire.MethodChangeMembers: {minRole: auth.Operator},
+	wire.MethodQuiet:         {minRole: auth.Operator},
+	wire.MethodHoldViews:     {minRole: auth.Operator},
+	wire.MethodSurveyGroup:   {minRole: auth.Operator},
+	wire.MethodCopyGroup:     {minRole: auth.Operator},
+	wire.MethodEraseLeaked:   {minRole: auth.Operator},
+	wire.MethodHashGroups:    {minRole: auth.Operator},
+	wire.MethodListClients:   {minRole: auth.Operator},
+	wire.MethodChangeKey:     {minRole: auth.Operator},
+	wire.MethodAddDisk:       {minRole: auth.Operator},
+}
+
+// shardVerbs are the rules for the mutations of a shard. Readers may use none, and cannot even open a session.
+var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
+	auth.Client: "open_session lease_ids construct add_inline initiate_span certify_span adopt_span " +
+		"join_file link_file order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename " +
+		"undelete",
+	auth.Operator: "remove_snapshot_edge condemn_span remove_span remove_file remove_directory swap_span widen_span " +
+		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
+		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
+		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory",
+}, nested{field: "set_policy", fields: policyRules})
+
+// policyRules reserve quotas and the root directory's policy, which applies to the whole cluster, for operators.
+var policyRules = fields(&wire.SetPolicy{}, map[auth.Role]string{
+	auth.Client: "dir policies clear",
+}, nested{field: "dir", checkValue: func(dir uint64) string {
+	if dir == uint64(eggs.Root) {
+		return "SetPolicy of the root"
+	}
+	return ""
+}}, nested{field: "policies", fields: fields(&wire.Policies{}, map[auth.Role]string{
+	auth.Client:   "snapshot span stripe inline files",
+	auth.Operator: "quota",
+})})
+
+// blockRules apply to block connections that use TLS. Blocks are also protected by the certificates that a shard issues
+// with a span.
+var blockRules = fields(&wire.BlockRequest{}, map[auth.Role]string{
+	auth.Reader:   "get",
+	auth.Client:   "put zeros",
+	auth.Operator: "erase check list",
+})
