@@ -1,8 +1,9 @@
 // Package fuse is a mount: it turns the kernel's FUSE requests into calls of package client. It knows nothing of
 // shards, spans or blocks.
 //
-// It keeps no table of inodes, since an inode's id is the kernel's node id. Two kinds of nodes are exceptions: the
-// directory that is shown at the mount point is node 1, and what is below a .snapshot directory has nodes of its own.
+// An inode's id is also the kernel's node id, so the mount keeps state only for inodes that are open or have changed.
+// There are three exceptions: the directory at the mount point is node 1, later versions of a changeable file share the
+// node of the first one, and entries below a .snapshot directory have nodes of their own.
 //
 // # Files under construction
 //

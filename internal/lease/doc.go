@@ -39,7 +39,7 @@ import "time"
 const (
 	// Trust is how long a holder trusts its leases after it sent a request that was answered. A longer time makes
 	// changes wait longer for a holder that died, and for a new leader. A shorter one makes busy clients ask more
-	// often: four to eight times a second each node, since they do so when half of it is over.
+	// often: about five times per second and node, because they renew when a quarter of it remains.
 	Trust = 250 * time.Millisecond
 
 	// Lapse is how long the leader waits for a holder. The two clocks may differ by a tenth in speed.
