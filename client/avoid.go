@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -87,10 +88,11 @@ func (b *badDisks) avoidSlowWrite(d eggs.DiskID) {
 }
 
 // nodeUp ends the avoidance of a node's disks, since the node is alive again.
-func (b *badDisks) nodeUp(m *clusterMap, node eggs.NodeID) {
+func (b *badDisks) nodeUp(m *rpc.Map, node eggs.NodeID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for id, d := range m.disks {
+	for _, d := range m.Routes.Disks {
+		id := eggs.DiskID(d.Id)
 		if eggs.NodeID(d.Node) == node {
 			delete(b.write, id)
 			b.unmarkRead(id)
@@ -122,7 +124,7 @@ func (b *badDisks) readOK(d eggs.DiskID) {
 func (c *Client) overtaken(d eggs.DiskID) {
 	b := &c.badDisks
 	lost := b.times.of(d).lost.Add(1)
-	cluster, now := c.currentMap(), time.Now()
+	cluster, now := c.rpc.Map(), time.Now()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	keep := avoidReading
@@ -134,14 +136,14 @@ func (c *Client) overtaken(d eggs.DiskID) {
 	}
 	nodes := make(map[uint64]bool)
 	for id, m := range b.read {
-		if disk := cluster.disks[id]; disk != nil && m.slow > 0 && now.Before(m.until) {
+		if disk := cluster.Disk(id); disk != nil && m.slow > 0 && now.Before(m.until) {
 			nodes[disk.Node] = true
 		}
 	}
-	if disk := cluster.disks[d]; disk != nil {
+	if disk := cluster.Disk(d); disk != nil {
 		delete(nodes, disk.Node)
 	}
-	if len(nodes) >= max(1, len(cluster.nodes)/slowOfNodes) {
+	if len(nodes) >= max(1, len(cluster.Routes.Nodes)/slowOfNodes) {
 		return
 	}
 	b.markRead(d, readMark{until: now.Add(keep), slow: keep})
@@ -192,26 +194,17 @@ func (b *badDisks) tries(d eggs.DiskID) bool {
 // avoidNode avoids all disks behind an address that does not answer. Otherwise the next choice would only find the
 // neighbours of the disk that failed.
 func (c *Client) avoidNode(addr string) {
-	cluster := c.currentMap()
+	cluster := c.rpc.Map()
 	until := time.Now().Add(avoidUnreachable)
 	c.badDisks.mu.Lock()
 	defer c.badDisks.mu.Unlock()
-	for id, d := range cluster.disks {
-		if n := cluster.nodes[eggs.NodeID(d.Node)]; n != nil && n.Address == addr {
+	for _, d := range cluster.Routes.Disks {
+		id := eggs.DiskID(d.Id)
+		if n := cluster.Node(eggs.NodeID(d.Node)); n != nil && n.Address == addr {
 			c.badDisks.markWrite(id, until)
 			c.badDisks.markRead(id, readMark{until: until})
 		}
 	}
-}
-
-// reachable reports whether a disk is served by a node that lives.
-func (m *clusterMap) reachable(d eggs.DiskID) bool {
-	disk := m.disks[d]
-	if disk == nil {
-		return false
-	}
-	n := m.nodes[eggs.NodeID(disk.Node)]
-	return n != nil && n.Alive
 }
 
 // certOf returns which disk a certificate is for.

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -147,9 +148,9 @@ func (b *behind) admit(ctx context.Context, g eggs.GroupID) (ok bool, err error)
 		select {
 		case <-landed:
 		case <-ctx.Done():
-			return false, timeoutError(ctx, false, nil)
+			return false, rpc.TimeoutError(ctx, false, nil)
 		case <-b.c.ctx.Done():
-			return false, timeoutError(b.c.ctx, false, nil)
+			return false, rpc.TimeoutError(b.c.ctx, false, nil)
 		}
 	}
 }
@@ -321,7 +322,7 @@ func (b *behind) waitUnless(ctx context.Context, list []*late, not func(*late) <
 		case <-l.done:
 		case <-not(l):
 		case <-ctx.Done():
-			return timeoutError(ctx, false, errors.New("earlier changes wait for the cluster"))
+			return rpc.TimeoutError(ctx, false, errors.New("earlier changes wait for the cluster"))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -159,7 +160,7 @@ func (b *blockConn) writeBy(d time.Duration) {
 
 // dialBlocks makes a connection to a block service.
 func (c *Client) dialBlocks(ctx context.Context, addr string, secure bool) (*blockConn, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.withSlack(dialTimeout))
+	ctx, cancel := context.WithTimeout(ctx, c.rpc.WithSlack(rpc.DialTimeout))
 	defer cancel()
 	alpn := ""
 	if secure {
@@ -169,10 +170,12 @@ func (c *Client) dialBlocks(ctx context.Context, addr string, secure bool) (*blo
 	if err != nil {
 		return nil, err
 	}
-	b := &blockConn{Conn: conn, addr: addr, secure: secure, slack: c.withSlack(0), r: bufio.NewReaderSize(conn, 16<<10)}
+	b := &blockConn{
+		Conn: conn, addr: addr, secure: secure, slack: c.rpc.WithSlack(0), r: bufio.NewReaderSize(conn, 16<<10),
+	}
 	b.wake.Conn = conn
 	if !secure {
-		b.writeBy(dialTimeout)
+		b.writeBy(rpc.DialTimeout)
 		if _, err := conn.Write([]byte(wire.PlainBlockMagic)); err != nil {
 			conn.Close()
 			return nil, err
@@ -187,15 +190,15 @@ func (c *Client) dialBlocks(ctx context.Context, addr string, secure bool) (*blo
 
 // diskAddr returns where a disk is served now.
 func (c *Client) diskAddr(d eggs.DiskID) (string, error) {
-	cluster := c.currentMap()
-	disk := cluster.disks[d]
+	cluster := c.rpc.Map()
+	disk := cluster.Disk(d)
 	if disk == nil {
 		return "", &eggs.Error{
 			Op: "client.Disk", Kind: eggs.Unavailable, Disks: []eggs.DiskID{d},
 			Err: errors.New("no such disk is known"),
 		}
 	}
-	n := cluster.nodes[eggs.NodeID(disk.Node)]
+	n := cluster.Node(eggs.NodeID(disk.Node))
 	if n == nil || n.Address == "" {
 		return "", &eggs.Error{
 			Op: "client.Disk", Kind: eggs.Unavailable, Disks: []eggs.DiskID{d},
@@ -284,7 +287,7 @@ func (c *Client) tryDisk(ctx context.Context, r diskRequest, do func(b *blockCon
 			return wrap(eggs.Other, err)
 		case ctx.Err() != nil:
 			return wrap(eggs.Canceled, ctx.Err())
-		case !b.reused || stalled(err) || !c.currentMap().reachable(d):
+		case !b.reused || stalled(err) || !c.rpc.Map().Reachable(d):
 			if !b.reused && !stalled(err) {
 				c.avoidNode(addr) // a node that has just started hangs up until its disks are open
 			}
@@ -297,4 +300,17 @@ func (c *Client) tryDisk(ctx context.Context, r diskRequest, do func(b *blockCon
 func stalled(err error) bool {
 	var n net.Error
 	return errors.As(err, &n) && n.Timeout()
+}
+
+// loopback reports whether an address is this machine's own.
+func loopback(addr string) bool {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return false
+	}
+	if host == "localhost" {
+		return true
+	}
+	ip := net.ParseIP(host)
+	return ip != nil && ip.IsLoopback()
 }

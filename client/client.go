@@ -16,6 +16,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -24,13 +25,8 @@ const DefaultTimeout = 30 * time.Second
 
 // Limits of one client.
 const (
-	dialTimeout    = 2 * time.Second        // TCP and TLS of a peer that answers take milliseconds
-	attemptTimeout = 5 * time.Second        // a leader that needs longer is asked again, exactly once
-	pingEvery      = 600 * time.Millisecond // a hung node is given up after 2.5 of these
-	tickEvery      = 5 * time.Second        // idle connections and buffers, writers to keep alive
-	buffersIdle    = 10 * time.Second       // memory of spans that nobody has used for so long is given back
-	redialAfter    = 100 * time.Millisecond // a node that refused is not dialled by every caller
-	downTime       = 100 * time.Millisecond // a node shown as down gets no longer to answer a dial
+	tickEvery   = 5 * time.Second  // idle connections and buffers, writers to keep alive
+	buffersIdle = 10 * time.Second // memory of spans that nobody has used for so long is given back
 )
 
 // Local answers requests to the node that the client runs in, without a network. What it returns must only be read.
@@ -72,37 +68,26 @@ type Options struct {
 type Client struct {
 	o       Options
 	log     *slog.Logger
-	id      uint64 // random, names this client to the groups' sessions
-	ctx     context.Context
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
+	rpc     *rpc.Client
+	ctx     context.Context // canceled by Close
 	closing sync.Once
-	spawnMu sync.RWMutex // held while wg may grow; closed is under it
-	closed  bool
 
-	clusterMap atomic.Pointer[clusterMap]
-	hints      [eggs.Groups]atomic.Pointer[hint]
-	peers      peers
-	sessions   [eggs.Groups]groupSession
-	blocks     blockConns
-	badDisks   badDisks
-	shortages  shortages
-	reports    badReports
-	policy     policyCache
-	quotas     quotaCaches
-	budget     atomic.Int64 // bytes of read-ahead that may still be held
-	files      openFiles
-	reserved   reservations
-	small      smallFiles
-	streams    atomic.Int64 // writers whose spans are large
-	count      counters
-	watcher    *watcher               // when Open made it
-	keyFile    *keyFile               // the same
-	leases     atomic.Pointer[leases] // nil: this client leases nothing
-	behind     *behind                // nil: changes are made when they return
-
-	// slack is what tests add to all time limits for a peer's answer. What ends then did not wait for them.
-	slack atomic.Int64 // ns
+	preparing [eggs.Groups]atomic.Bool // Prepare is running
+	blocks    blockConns
+	badDisks  badDisks
+	shortages shortages
+	reports   badReports
+	policy    policyCache
+	quotas    quotaCaches
+	budget    atomic.Int64 // bytes of read-ahead that may still be held
+	files     openFiles
+	reserved  reservations
+	small     smallFiles
+	streams   atomic.Int64 // writers whose spans are large
+	count     counters
+	keyFile   *rpc.KeyFile           // nil unless Open made the client
+	leases    atomic.Pointer[leases] // nil: this client leases nothing
+	behind    *behind                // nil: changes are made when they return
 }
 
 var _ Operator = (*Client)(nil)
@@ -118,27 +103,21 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	if path == "" {
 		path = FindKeyFile()
 	}
-	file, err := newKeyFile(path, cfg.Network)
+	file, err := rpc.OpenKeyFile(path, cfg.Network)
 	if err != nil {
 		return nil, &eggs.Error{Op: "client.Open", Err: err}
 	}
-	w := newWatcher(cfg.Addrs)
+	w := rpc.NewWatcher(cfg.Addrs)
 	c, err := New(Options{
-		Router: w, Key: file.key, Logger: cfg.Logger, Timeout: cfg.Timeout, BlockTLS: cfg.BlockTLS,
-		Network: cfg.Network, Dial: file.dial, Lease: cfg.Lease, WriteBehind: cfg.WriteBehind,
+		Router: w, Key: file.Key, Logger: cfg.Logger, Timeout: cfg.Timeout, BlockTLS: cfg.BlockTLS,
+		Network: cfg.Network, Dial: file.Dial, Lease: cfg.Lease, WriteBehind: cfg.WriteBehind,
 		Software: eggs.BuildVersion, process: thisProcess(cfg.MountPoint),
 	})
 	if err != nil {
 		return nil, err
 	}
-	c.watcher, c.keyFile = w, file
-	c.wg.Go(func() { w.run(c) })
-	ctx, cancel := context.WithTimeout(ctx, c.o.Timeout)
-	defer cancel()
-	if err = w.wait(ctx); err == nil {
-		err = c.checkSeeds(ctx, w)
-	}
-	if err != nil {
+	c.keyFile = file
+	if err := c.rpc.Watch(ctx, w); err != nil {
 		c.Close()
 		return nil, &eggs.Error{Op: "client.Open", Err: err}
 	}
@@ -181,7 +160,7 @@ func New(o Options) (*Client, error) {
 		o.Network = wire.Machine
 	}
 	if o.Dial == nil {
-		d, err := dialer(o.Network, o.Key, o.Self)
+		d, err := rpc.Dialer(o.Network, o.Key, o.Self)
 		if err != nil {
 			return nil, &eggs.Error{Op: "client.New", Err: err}
 		}
@@ -193,43 +172,22 @@ func New(o Options) (*Client, error) {
 	if o.Clock == nil {
 		o.Clock = bootClock()
 	}
-	c := &Client{o: o, log: o.Logger, id: o.Random()}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.peers.byID = make(map[eggs.NodeID]*peer)
+	c := &Client{o: o, log: o.Logger}
+	c.rpc = rpc.New(rpc.Config{
+		Router: o.Router, Invalidate: func() { invalidate(o.Router) }, Cluster: o.Cluster, Dial: o.Dial,
+		Timeout: o.Timeout, Random: o.Random, Logger: o.Logger, Self: o.Self, Local: o.Local,
+		Software: o.Software, Process: o.process, OnNodeChange: c.nodeChanged, NewSessionState: newIDPool,
+	})
+	c.ctx = c.rpc.Context()
 	c.budget.Store(readAheadBudget)
-	for g := range c.sessions {
-		c.sessions[g].opening = make(chan struct{}, 1)
-	}
 	if o.Lease || o.WriteBehind {
 		c.leases.Store(newLeases(c))
 		if o.WriteBehind {
 			c.behind = newBehind(c)
 		}
 	}
-	c.wg.Go(c.tick)
+	c.spawn(c.tick)
 	return c, nil
-}
-
-// dialer speaks TLS with certificates that key mints, or plain TCP without an ALPN.
-func dialer(network wire.Network, key *auth.Key, self eggs.NodeID) (
-	func(ctx context.Context, addr, alpn string) (net.Conn, error), error,
-) {
-	if key == nil {
-		return nil, eggs.E("client.New", eggs.Invalid, "neither a key nor a dialer is given")
-	}
-	if _, err := key.ClientTLS(auth.Identity{Node: self}, wire.ALPNRPC); err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context, addr, alpn string) (net.Conn, error) {
-		if alpn == "" {
-			return network.Dial(ctx, addr)
-		}
-		config, err := key.ClientTLS(auth.Identity{Node: self}, alpn) // the key may have been replaced
-		if err != nil {
-			return nil, err
-		}
-		return wire.DialTLS(ctx, network, addr, config)
-	}, nil
 }
 
 // tick does what is due from time to time: it closes idle connections, frees memory, and keeps open files alive.
@@ -238,7 +196,7 @@ func (c *Client) tick() {
 	defer t.Stop()
 	for {
 		changed := c.o.Router.Changed()
-		c.dropDeadNodes() // a request that waits for a dead node does not look at the map
+		c.rpc.Map() // closes the connections to dead nodes: a request that waits on one does not read the map
 		select {
 		case <-c.ctx.Done():
 			return
@@ -261,27 +219,24 @@ func (c *Client) Close() (err error) {
 		}
 		c.releaseAll()
 		c.reports.flush()
-		c.spawnMu.Lock()
-		c.closed = true
-		c.spawnMu.Unlock()
-		c.cancel()
-		c.peers.close()
+		c.rpc.Close()
 		c.blocks.close()
-		c.wg.Wait()
+		c.rpc.Wait()
 		c.blocks.close()
 	})
 	return err
 }
 
 // spawn runs f in the background, unless the client is closed. Close waits for it.
-func (c *Client) spawn(f func()) bool {
-	c.spawnMu.RLock()
-	defer c.spawnMu.RUnlock()
-	if c.closed {
-		return false
+func (c *Client) spawn(f func()) bool { return c.rpc.Go(f) }
+
+// nodeChanged updates the block connections when a node has gone down or come back.
+func (c *Client) nodeChanged(m *rpc.Map, n *wire.RouteNode) {
+	if n.Alive {
+		c.badDisks.nodeUp(m, eggs.NodeID(n.Id))
+	} else {
+		c.blocks.drop(n.Address)
 	}
-	c.wg.Go(f)
-	return true
 }
 
 // limit bounds a call by the client's own time-out.
@@ -328,6 +283,3 @@ func fail(op string, inode eggs.InodeID, name string, err error) error {
 	}
 	return &eggs.Error{Op: "client." + op, Inode: inode, Name: name, Err: err}
 }
-
-// withSlack returns a time limit for a peer's answer, with what tests add to it.
-func (c *Client) withSlack(d time.Duration) time.Duration { return d + time.Duration(c.slack.Load()) }

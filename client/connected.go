@@ -38,7 +38,7 @@ type ConnectedClient struct {
 func (c *Client) ConnectedClients(ctx context.Context) (
 	all []ConnectedClient, unanswered map[eggs.NodeID]error, err error,
 ) {
-	ctx, cancel := context.WithTimeout(ctx, c.withSlack(statusTimeout))
+	ctx, cancel := context.WithTimeout(ctx, c.rpc.WithSlack(statusTimeout))
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup

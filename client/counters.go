@@ -6,9 +6,9 @@ import (
 
 // counters are what Counters reads.
 type counters struct {
-	retries, replaced, rebuilt, badBlocks atomic.Uint64
-	hedged                                atomic.Uint64
-	blocksPut, bytesPut, bytesGot         atomic.Uint64
+	replaced, rebuilt, badBlocks  atomic.Uint64
+	hedged                        atomic.Uint64
+	blocksPut, bytesPut, bytesGot atomic.Uint64
 }
 
 // Counters are what a client has done since it was made, for metrics.
@@ -27,7 +27,7 @@ type Counters struct {
 func (c *Client) Counters() Counters {
 	n := &c.count
 	return Counters{
-		Retries: n.retries.Load(), Replaced: n.replaced.Load(), Rebuilt: n.rebuilt.Load(),
+		Retries: c.rpc.Retries(), Replaced: n.replaced.Load(), Rebuilt: n.rebuilt.Load(),
 		Hedged: n.hedged.Load(), BadBlocks: n.badBlocks.Load(), BlocksPut: n.blocksPut.Load(),
 		BytesPut: n.bytesPut.Load(), BytesGot: n.bytesGot.Load(),
 	}

@@ -14,26 +14,12 @@
 // No lease decides an exclusive create: the shard has committed the reservation of the name before Create returns
 // (reservations.go).
 //
-// # Routing
+// # Routing and retries
 //
-// A Router has the newest cluster map: the nodes, the leaders of groups and the disks. A mount gets its map by
-// subscription from any node that it reaches (watch.go); a node passes its own. A request goes to the leader of its
-// group. A wrong leader names the right one, which is remembered until the map changes (route.go).
-//
-// # Exactly once
-//
-// Every change goes out in a session of its group, with a sequence number and the lowest number that is still
-// unanswered (session.go, retry.go). A retry carries the same numbers, so that the group answers it with the first
-// answer. What follows from an answer:
-//
-//	an answer            done, or refused without effect
-//	Unavailable, Busy    not done: again, with growing pauses
-//	NotLeader            not done: again at the node that it names
-//	Indeterminate        unknown: the same numbers again
-//	BadSession           if it was sent once before: Indeterminate to the
-//	                     caller; otherwise a new session and a new number
-//	Locked               a result: a new number, after a pause
-//	time is over         Timeout if surely nothing happened, otherwise Indeterminate
+// A Router has the latest cluster map: the nodes, the leaders of groups and the disks. A request goes to the leader of
+// its group, and a change is applied exactly once however often it is retried. A call that runs out of time fails with
+// Kind Timeout if nothing was changed, and with Kind Indeterminate if the outcome is unknown. Package internal/rpc has
+// the protocol.
 //
 // # Writing
 //

@@ -13,17 +13,6 @@ func KeepWriters(c *Client, now time.Time) {
 	}
 }
 
-// See returns the cluster map by which requests are routed.
-func See(c *Client) any { return c.currentMap() }
-
-// Learn does what an answer does that names a leader.
-func Learn(c *Client, g eggs.GroupID, node eggs.NodeID, then any) {
-	c.learn(g, node, then.(*clusterMap))
-}
-
-// LeaderOf returns whom the next request goes to.
-func LeaderOf(c *Client, g eggs.GroupID) eggs.NodeID { return c.leader(c.currentMap(), g) }
-
 // SetPatience says how long a span waits for enough disks before it is written narrower.
 func SetPatience(c *Client, d time.Duration) { c.shortages.patience = d }
 
@@ -35,13 +24,13 @@ func Lacks(c *Client, need int) bool {
 }
 
 // SetSlack adds to all time limits for a peer's answer. A test that ends all the same did not wait for them.
-func SetSlack(c *Client, d time.Duration) { c.slack.Store(int64(d)) }
+func SetSlack(c *Client, d time.Duration) { c.rpc.SetSlack(d) }
 
 // CutLeases cuts the client off from those who recall leases.
 func (c *Client) CutLeases() { c.leases.Load().close() }
 
 // RetireSession makes new changes in a group use another session, as after many unanswered requests.
-func (c *Client) RetireSession(g eggs.GroupID) { c.sessions[g].cur.Store(nil) }
+func (c *Client) RetireSession(g eggs.GroupID) { c.rpc.RetireSession(g) }
 
 // Behind is how many changes this client has answered before they were sent, and how many of them were lost.
 func (c *Client) Behind() (answered, lost uint64) {

@@ -132,5 +132,5 @@ func (c *Client) lateAfter(s *span, q piece) time.Duration {
 	if limit == 0 {
 		limit = lateUnknown
 	}
-	return c.withSlack(limit)
+	return c.rpc.WithSlack(limit)
 }

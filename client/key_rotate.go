@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -35,7 +36,7 @@ func (c *Client) RotateKey(ctx context.Context, finish bool) (KeyRotation, error
 	if c.keyFile == nil {
 		return KeyRotation{}, fail("RotateKey", 0, "", eggs.E("", eggs.Unsupported, "it takes a key file"))
 	}
-	r := &keyRotation{c: c, file: c.keyFile.path}
+	r := &keyRotation{c: c, file: c.keyFile.Path}
 	err := r.run(ctx, finish)
 	done := KeyRotation{File: r.file, Nodes: len(r.members), Finished: finish && err == nil}
 	if r.key != nil {
@@ -200,7 +201,7 @@ func (r *keyRotation) eachMember(ctx context.Context, do func(eggs.NodeID) error
 		if err == nil {
 			continue
 		}
-		if k := eggs.KindOf(err); !retryable(k) {
+		if k := eggs.KindOf(err); !rpc.Retryable(k) {
 			kind = k
 		}
 		behind = append(behind, fmt.Sprintf("node %s at %s: %v", eggs.NodeID(n.Id), n.Address, err))
@@ -216,7 +217,7 @@ func (r *keyRotation) eachMember(ctx context.Context, do func(eggs.NodeID) error
 func retryUntil(ctx context.Context, until time.Time, do func() error) error {
 	for {
 		err := do()
-		if err == nil || !retryable(eggs.KindOf(err)) || time.Now().After(until) {
+		if err == nil || !rpc.Retryable(eggs.KindOf(err)) || time.Now().After(until) {
 			return err
 		}
 		select {

@@ -39,7 +39,7 @@ type leaseNode struct {
 // node returns the node that leads a group, and begins to take its recalls. It returns nil when there is none that
 // leases directories.
 func (l *leases) node(g eggs.GroupID) *leaseNode {
-	id := l.c.leader(l.c.currentMap(), g)
+	id := l.c.rpc.Leader(l.c.rpc.Map(), g)
 	if id == 0 {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (n *leaseNode) ready(ctx context.Context) bool {
 func (n *leaseNode) watch() {
 	defer n.cancel()
 	once := sync.OnceFunc(func() { close(n.up) })
-	conn, err := n.l.c.conn(n.ctx, n.id)
+	conn, err := n.l.c.rpc.Conn(n.ctx, n.id)
 	if err == nil && conn.Peer().GetMaxVersion() < leaseVersion {
 		err = eggs.E("client.WatchRecalls", eggs.Version, "the node leases no directories yet")
 	}
@@ -262,9 +262,9 @@ func (n *leaseNode) renewAll(done chan struct{}) {
 
 // voidOthers forgets the leases of groups that this node leads, and of which it knows none.
 func (n *leaseNode) voidOthers(stands map[uint32]bool) {
-	cluster := n.l.c.currentMap()
+	cluster := n.l.c.rpc.Map()
 	for g := range uint32(eggs.Shards) {
-		if !stands[g] && n.l.c.leader(cluster, eggs.GroupID(g)) == n.id {
+		if !stands[g] && n.l.c.rpc.Leader(cluster, eggs.GroupID(g)) == n.id {
 			n.l.cache.Void(g)
 		}
 	}

@@ -266,7 +266,7 @@ func (l *leases) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 		l.cache.Again(&q)
 		return newShardAnswer()
 	}
-	msg, err := l.c.ask(ctx, dir.Shard().Group(), wire.MethodShardQuery,
+	msg, err := l.c.rpc.Query(ctx, dir.Shard().Group(), wire.MethodShardQuery,
 		&wire.ShardQuery{Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Browse{Browse: b}}, answer, queryRefusal)
 	ans, _ := msg.(*wire.ShardAnswer)
 	got := ans.GetBrowse()

@@ -79,16 +79,16 @@ func (u *spanUpload) disksSoon(ctx context.Context) (n int) {
 	if err != nil {
 		return 2 * eggs.MaxParity // this is not known
 	}
-	cluster := u.w.c.currentMap()
+	cluster := u.w.c.rpc.Map()
 	gone := make(map[uint64]bool)
 	for _, d := range ans.GetFacts().GetDisks() {
 		gone[d.Id] = d.Retired || d.NoWrite || d.Draining || d.SilentSince != 0
-		if !gone[d.Id] && cluster.disks[eggs.DiskID(d.Id)] == nil {
+		if !gone[d.Id] && cluster.Disk(eggs.DiskID(d.Id)) == nil {
 			n++
 		}
 	}
-	for _, d := range cluster.routes.Disks {
-		if !gone[d.Id] && (!cluster.reachable(eggs.DiskID(d.Id)) || u.fits(d)) {
+	for _, d := range cluster.Routes.Disks {
+		if !gone[d.Id] && (!cluster.Reachable(eggs.DiskID(d.Id)) || u.fits(d)) {
 			n++
 		}
 	}
@@ -103,10 +103,10 @@ func (u *spanUpload) fits(d *wire.RouteDisk) bool {
 
 // usableDisks counts the disks that can take a block of the span now, without those to avoid.
 func (u *spanUpload) usableDisks(avoid []eggs.DiskID) (n int) {
-	cluster := u.w.c.currentMap()
-	for _, d := range cluster.routes.Disks {
+	cluster := u.w.c.rpc.Map()
+	for _, d := range cluster.Routes.Disks {
 		id := eggs.DiskID(d.Id)
-		if cluster.reachable(id) && u.fits(d) && !slices.Contains(avoid, id) {
+		if cluster.Reachable(id) && u.fits(d) && !slices.Contains(avoid, id) {
 			n++
 		}
 	}

@@ -200,15 +200,15 @@ func applyTags(p *eggs.Policies, w *wire.Policies, want int) (took int) {
 
 // defaults are the policies of a cluster whose root sets none.
 func (c *Client) defaults() eggs.Policies {
-	cluster := c.currentMap()
-	if n := cluster.routes.MemberDisks; n > 0 {
-		p := eggs.DefaultPolicies(int(cluster.routes.MemberDomains), int(n))
-		applyTags(&p, &wire.Policies{Span: cluster.routes.DefaultSpans}, tagSpan) // absent before protocol 7
+	cluster := c.rpc.Map()
+	if n := cluster.Routes.MemberDisks; n > 0 {
+		p := eggs.DefaultPolicies(int(cluster.Routes.MemberDomains), int(n))
+		applyTags(&p, &wire.Policies{Span: cluster.Routes.DefaultSpans}, tagSpan) // absent before protocol 7
 		return p
 	}
 	domains := make(map[string]bool) // a node of an earlier version doesn't say
 	disks := 0
-	for _, d := range cluster.routes.Disks {
+	for _, d := range cluster.Routes.Disks {
 		if d.Capacity > 0 || d.Writable {
 			disks++
 			domains[d.Domain] = true

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
@@ -27,11 +26,4 @@ func thisProcess(mountPoint string) *wire.Process {
 		p.MountPoint = []byte(cut(mountPoint))
 	}
 	return p
-}
-
-// hello returns what this client says first on a connection.
-func (c *Client) hello(cluster eggs.ClusterID) *wire.Hello {
-	h := wire.NewHello(cluster, c.o.Self, c.o.Software)
-	h.Process = c.o.process
-	return h
 }

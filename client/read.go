@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -193,7 +194,7 @@ func (r *reader) readSpan(ctx context.Context, s *span, in int64, p []byte) erro
 		} else if eggs.KindOf(err) != eggs.Unavailable {
 			return err
 		}
-		whole := r.c.currentMap().allUpSince
+		whole := r.c.rpc.Map().AllUpSince
 		if !whole.IsZero() && time.Since(whole) > goneAfter && time.Since(begin) > goneAfter {
 			return final
 		}
@@ -227,7 +228,7 @@ func (r *reader) span(ctx context.Context, off int64) (*span, error) {
 	select { // one caller asks, and the others find its answer
 	case r.fetch <- struct{}{}:
 	case <-ctx.Done():
-		return nil, timeoutError(ctx, false, nil)
+		return nil, rpc.TimeoutError(ctx, false, nil)
 	}
 	defer func() { <-r.fetch }()
 	if s := r.cachedSpan(off); s != nil {

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
 )
 
 // Limits of read-ahead.
@@ -98,7 +99,7 @@ func (a *readAhead) step(ctx context.Context, p []byte, off int64, view *View) (
 		case <-c.ready:
 		case <-ctx.Done():
 			a.release(index, c, 0)
-			return n, timeoutError(ctx, false, nil)
+			return n, rpc.TimeoutError(ctx, false, nil)
 		}
 		if err := c.err; err != nil {
 			a.release(index, c, chunkSize)

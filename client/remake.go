@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
 )
 
 // remade is a range of some blocks of a span, made from the same range of others.
@@ -82,7 +83,7 @@ func (sr *spanRead) collect(ctx context.Context, made *remade, to uint32, order 
 				made.blocks[a.block] = a.bytes
 				need--
 			} else if ctx.Err() != nil {
-				return timeoutError(ctx, false, nil)
+				return rpc.TimeoutError(ctx, false, nil)
 			}
 		case <-late:
 			wait := lateLeast
@@ -102,7 +103,7 @@ func (sr *spanRead) collect(ctx context.Context, made *remade, to uint32, order 
 // order lists the blocks to make others from, without those that failed: the good ones, and those that come last, as
 // their disks are avoided. The wanted ones are at the end.
 func (sr *spanRead) order(want []int) (good, others []int) {
-	cluster := sr.reader.c.currentMap()
+	cluster := sr.reader.c.rpc.Map()
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	for b := range sr.span.certs {

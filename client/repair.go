@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -100,11 +101,11 @@ func (c *Client) RecoverBlocks(ctx context.Context, b *BlockSpan, want []int) (*
 		reader: &reader{c: c, id: b.File}, span: b.span, bad: make(map[int]error),
 	}
 	blocks := make([][]byte, len(b.Blocks))
-	cluster := c.currentMap()
+	cluster := c.rpc.Map()
 	var first, rest []int // the blocks' own copies come first, what is out of reach last
 	for i := range b.Blocks {
 		switch wanted := slices.Contains(want, i); {
-		case wanted && cluster.reachable(certOf(b.Blocks[i])):
+		case wanted && cluster.Reachable(certOf(b.Blocks[i])):
 			first = append(first, i)
 		case !wanted:
 			rest = append(rest, i)
@@ -140,7 +141,7 @@ func (c *Client) rebuildWhole(ctx context.Context, sr *spanRead, rec *Recovered,
 	if len(missing()) == 0 {
 		return nil
 	}
-	cluster := c.currentMap()
+	cluster := c.rpc.Map()
 	slices.SortStableFunc(rest, func(a, b int) int {
 		return boolInt(sr.avoided(cluster, a)) - boolInt(sr.avoided(cluster, b))
 	})
@@ -153,7 +154,7 @@ func (c *Client) rebuildWhole(ctx context.Context, sr *spanRead, rec *Recovered,
 		c.readWholeBlocks(ctx, sr, rec, rest[:n], blocks)
 		rest = rest[n:]
 		if ctx.Err() != nil {
-			return timeoutError(ctx, false, nil)
+			return rpc.TimeoutError(ctx, false, nil)
 		}
 	}
 	lost := missing()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -33,9 +34,9 @@ type reservation struct {
 	requesting chan struct{}
 
 	// Under reservations.mu.
-	sess    *session // that holds the reservation at the shard; nil: none does
-	writers int      // that share it
-	ending  bool     // it is being released, or has ended
+	sess    *rpc.Session // that holds the reservation at the shard; nil: none does
+	writers int          // that share it
+	ending  bool         // it is being released, or has ended
 }
 
 // reservations are the reservations of one client.
@@ -68,7 +69,7 @@ func (t *reservations) add(ctx context.Context, n reservedName) (*reservation, e
 		select {
 		case <-r.removed:
 		case <-ctx.Done():
-			return nil, timeoutError(ctx, false, errors.New("an earlier reservation of the name is being released"))
+			return nil, rpc.TimeoutError(ctx, false, errors.New("an earlier reservation of the name is being released"))
 		}
 	}
 }
@@ -126,13 +127,13 @@ func (t *reservations) remove(r *reservation) {
 	}
 }
 
-func (t *reservations) session(r *reservation) *session {
+func (t *reservations) session(r *reservation) *rpc.Session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return r.sess
 }
 
-func (t *reservations) setSession(r *reservation, s *session) {
+func (t *reservations) setSession(r *reservation, s *rpc.Session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r.sess = s
@@ -158,7 +159,7 @@ func (c *Client) release(ctx context.Context, r *reservation) {
 	}
 }
 
-func (c *Client) sendRelease(ctx context.Context, s *session, n reservedName) {
+func (c *Client) sendRelease(ctx context.Context, s *rpc.Session, n reservedName) {
 	if _, err := c.shardIn(ctx, n.dir.Shard(), s, n.releaseVerb()); err != nil {
 		c.log.Warn("a name stays reserved until its session expires", "dir", n.dir, "name", n.name, "err", err)
 	}

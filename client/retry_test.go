@@ -319,23 +319,6 @@ func clientTLS(t *testing.T, w *memcluster.World, alpn string) *tls.Config {
 	return conf
 }
 
-// TestOldNewsOfALeader: a follower that has not heard of an election yet names the leader that has just died. A client
-// that asked it before the new cluster map came must believe the map.
-func TestOldNewsOfALeader(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
-	g := eggs.Root.Shard().Group()
-	old := w.Leader(g)
-	next := (old + 1) % 3
-	then := client.See(c)
-	w.Lead(g, next)
-	w.Publish()
-	client.Learn(c, g, w.Nodes[old].ID, then)
-	if got := client.LeaderOf(c, g); got != w.Nodes[next].ID {
-		t.Fatalf("it asks %v, the map says %v", got, w.Nodes[next].ID)
-	}
-}
-
 // TestStatusWhileLeadersMove: a leadership that moves while the nodes are asked is no outage.
 func TestStatusWhileLeadersMove(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})

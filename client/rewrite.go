@@ -71,10 +71,10 @@ func (b *BlockSpan) rewriteVerb(t SpanTarget, scratch uint64, cookie []byte) *wi
 
 // checkSpread fails if more than perDomain of the blocks are in one failure domain.
 func (c *Client) checkSpread(blocks []*wire.Certificate, perDomain int) error {
-	cluster := c.currentMap()
+	cluster := c.rpc.Map()
 	counts := make(map[string]int)
 	for _, b := range blocks {
-		d := cluster.disks[certOf(b)]
+		d := cluster.Disk(certOf(b))
 		if d == nil {
 			return eggs.E("", eggs.Unavailable, fmt.Sprintf("disk %s was chosen, and is not known here", certOf(b)))
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -52,14 +53,14 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 		if err == nil {
 			return s, nil
 		}
-		if !retryable(eggs.KindOf(err)) && eggs.KindOf(err) != eggs.Stale {
+		if !rpc.Retryable(eggs.KindOf(err)) && eggs.KindOf(err) != eggs.Stale {
 			return nil, fail("Snapshot", 0, "", err)
 		}
 		why = err
 		select {
 		case <-time.After(time.Duration(try+1) * snapshotRetryPause):
 		case <-ctx.Done():
-			return nil, fail("Snapshot", 0, "", timeoutError(ctx, false, why))
+			return nil, fail("Snapshot", 0, "", rpc.TimeoutError(ctx, false, why))
 		}
 	}
 	return nil, fail("Snapshot", 0, "", &eggs.Error{Kind: eggs.Timeout, Err: why})
@@ -106,7 +107,7 @@ func (c *Client) settleOthers(ctx context.Context) {
 // pauseTransactions has the coordinator begin no transaction over two directories for that long; 0 ends the pause. It
 // answers when those under way have ended, or do not end.
 func (c *Client) pauseTransactions(ctx context.Context, pause time.Duration) (*wire.Quieted, error) {
-	msg, err := c.ask(ctx, eggs.CDCGroup, wire.MethodQuiet, &wire.Quiet{HoldNs: int64(pause)},
+	msg, err := c.rpc.Query(ctx, eggs.CDCGroup, wire.MethodQuiet, &wire.Quiet{HoldNs: int64(pause)},
 		func() wire.Message { return &wire.Quieted{} }, func(wire.Message) *wire.Error { return nil })
 	if err != nil {
 		return nil, err
@@ -117,9 +118,9 @@ func (c *Client) pauseTransactions(ctx context.Context, pause time.Duration) (*w
 // pinViews has every leader keep the present state of its groups, for as long as the context pinned lasts.
 func (s *Snapshot) pinViews(ctx, pinned context.Context) error {
 	lead := map[eggs.NodeID][]uint32{}
-	cluster := s.c.currentMap()
+	cluster := s.c.rpc.Map()
 	for g := range eggs.GroupID(eggs.Groups) {
-		node := s.c.leader(cluster, g)
+		node := s.c.rpc.Leader(cluster, g)
 		if node == 0 {
 			return eggs.E("", eggs.Unavailable, "group "+g.String()+" has no leader now")
 		}
@@ -131,7 +132,7 @@ func (s *Snapshot) pinViews(ctx, pinned context.Context) error {
 			var once sync.Once
 			answer := func(err error) { once.Do(func() { answers <- err }) }
 			q := &wire.HoldViews{Groups: groups}
-			err := s.c.stream(pinned, node, wire.MethodHoldViews, q, func(b []byte) error {
+			err := s.c.rpc.Stream(pinned, node, wire.MethodHoldViews, q, func(b []byte) error {
 				held := &wire.Held{}
 				if err := held.UnmarshalVT(b); err != nil {
 					return &eggs.Error{Kind: eggs.Invalid, Err: err}
@@ -156,7 +157,7 @@ func (s *Snapshot) pinViews(ctx, pinned context.Context) error {
 				return err
 			}
 		case <-ctx.Done():
-			return timeoutError(ctx, false, nil)
+			return rpc.TimeoutError(ctx, false, nil)
 		}
 	}
 	return nil
@@ -177,7 +178,7 @@ func (s *Snapshot) Survey(ctx context.Context, q *wire.SurveyGroup, f func(*wire
 // Copy passes to f, in pieces, all that a group has stored.
 func (s *Snapshot) Copy(ctx context.Context, g eggs.GroupID, f func(*wire.Pairs) error) error {
 	v := s.views[g]
-	err := s.c.stream(ctx, v.node, wire.MethodCopyGroup, &wire.CopyGroup{Cut: v.id, Group: uint32(g)},
+	err := s.c.rpc.Stream(ctx, v.node, wire.MethodCopyGroup, &wire.CopyGroup{Cut: v.id, Group: uint32(g)},
 		func(b []byte) error {
 			p := &wire.Pairs{}
 			if err := p.UnmarshalVT(b); err != nil {

@@ -115,7 +115,7 @@ func (p *blockPuts) ended(i int, written bool) {
 	case p.half == 0 && 2*len(p.left) <= len(p.certs) && len(p.left) > 0:
 		p.half = took
 		c := p.u.w.c
-		wait := c.withSlack(max(stallLeast, stallTimes*took) - took)
+		wait := c.rpc.WithSlack(max(stallLeast, stallTimes*took) - took)
 		if late := c.badDisks.times.late; late > 0 {
 			wait = late
 		}
@@ -154,15 +154,15 @@ func (p *blockPuts) stalled() {
 // spares reports whether spans like this one can do without a disk and still be spread as far: its failure domain has
 // enough others.
 func (u *spanUpload) spares(d eggs.DiskID) bool {
-	cluster := u.w.c.currentMap()
+	cluster := u.w.c.rpc.Map()
 	avoid := append(u.w.c.badDisks.unwritable(), d)
 	left, domain := make(map[string]int), ""
-	for _, x := range cluster.routes.Disks {
+	for _, x := range cluster.Routes.Disks {
 		id := eggs.DiskID(x.Id)
 		if id == d {
 			domain = x.Domain
 		}
-		if !cluster.reachable(id) || !u.fits(x) {
+		if !cluster.Reachable(id) || !u.fits(x) {
 			continue
 		}
 		left[x.Domain] += 0

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
 )
 
 // spanRead is one read of a part of one span. It knows which blocks have proved bad.
@@ -42,7 +43,7 @@ type piece struct {
 func (sr *spanRead) run(ctx context.Context) error {
 	missing := sr.readData(ctx, sr.wanted())
 	if ctx.Err() != nil && len(missing) > 0 {
-		return timeoutError(ctx, false, nil)
+		return rpc.TimeoutError(ctx, false, nil)
 	}
 	if len(missing) > 0 {
 		if err := sr.rebuild(ctx, missing); err != nil {
@@ -86,11 +87,11 @@ func (sr *spanRead) wanted() []piece {
 // readData reads pieces at the same time, and returns those that it did not get. It does not ask disks that are known
 // to be out of reach while there are others.
 func (sr *spanRead) readData(ctx context.Context, want []piece) (missing []piece) {
-	cluster := sr.reader.c.currentMap()
+	cluster := sr.reader.c.rpc.Map()
 	var ask []piece
 	for _, q := range want {
 		if d := certOf(sr.span.certs[q.block]); sr.avoided(cluster, q.block) &&
-			!(cluster.reachable(d) && sr.reader.c.badDisks.tries(d)) {
+			!(cluster.Reachable(d) && sr.reader.c.badDisks.tries(d)) {
 			missing = append(missing, q)
 			continue
 		}
@@ -119,9 +120,9 @@ func (sr *spanRead) readData(ctx context.Context, want []piece) (missing []piece
 }
 
 // avoided reports whether a block's disk is better not asked.
-func (sr *spanRead) avoided(cluster *clusterMap, block int) bool {
+func (sr *spanRead) avoided(cluster *rpc.Map, block int) bool {
 	d := certOf(sr.span.certs[block])
-	return !cluster.reachable(d) || sr.reader.c.badDisks.unreadable(d)
+	return !cluster.Reachable(d) || sr.reader.c.badDisks.unreadable(d)
 }
 
 // get reads one piece and notes why it failed, and how long it took.

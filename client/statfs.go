@@ -23,9 +23,9 @@ func (c *Client) StatFSIn(ctx context.Context, dir eggs.InodeID) (StatFS, error)
 		k, class = p.Span[n-1].Parity, p.Span[n-1].Class
 		s.Expansion = float64(k.Blocks()) / float64(k.D)
 	}
-	cluster := c.currentMap()
+	cluster := c.rpc.Map()
 	var free []float64
-	for _, d := range cluster.routes.Disks {
+	for _, d := range cluster.Routes.Disks {
 		if d.Node == 0 {
 			continue
 		}
@@ -33,7 +33,7 @@ func (c *Client) StatFSIn(ctx context.Context, dir eggs.InodeID) (StatFS, error)
 		if class != 0 && d.Class != uint32(class) {
 			continue
 		}
-		if n := cluster.node(eggs.NodeID(d.Node)); d.Writable && (n == nil || n.Alive) {
+		if n := cluster.Node(eggs.NodeID(d.Node)); d.Writable && (n == nil || n.Alive) {
 			free = append(free, float64(d.Free))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/health"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -71,7 +72,7 @@ func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
 		select {
 		case <-time.After(electionTime):
 		case <-ctx.Done():
-			return nil, timeoutError(ctx, false, nil)
+			return nil, rpc.TimeoutError(ctx, false, nil)
 		}
 		if in, err = c.askAll(ctx); err != nil {
 			return nil, err
@@ -83,7 +84,7 @@ func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
 		r = health.Diagnose(*in)
 	}
 	return &ClusterStatus{
-		Cluster: c.cluster(), Nodes: in.Nodes, Routes: r.Routes, Silent: in.Silent, Problems: r.Problems,
+		Cluster: c.rpc.Cluster(), Nodes: in.Nodes, Routes: r.Routes, Silent: in.Silent, Problems: r.Problems,
 		Health: r.State, Safety: r.Safety, Notes: r.Notes, stuck: r.NoMajority,
 	}, nil
 }
@@ -112,7 +113,7 @@ func (c *Client) askAll(ctx context.Context) (*health.Input, error) {
 		case <-time.After(time.Until(end)):
 			return nil, eggs.E("client.ClusterStatus", eggs.Unavailable, "the node that answers knows of no other yet")
 		case <-ctx.Done():
-			return nil, timeoutError(ctx, false, nil)
+			return nil, rpc.TimeoutError(ctx, false, nil)
 		}
 	}
 	s := &health.Input{Map: r, Errors: make(map[uint64]error)}

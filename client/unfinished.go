@@ -8,6 +8,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -49,7 +50,7 @@ func (w *writer) save(ctx context.Context) error {
 		select {
 		case <-u.done:
 		case <-ctx.Done():
-			return timeoutError(ctx, false, nil)
+			return rpc.TimeoutError(ctx, false, nil)
 		}
 		if u.err != nil {
 			return w.setError(u.err)

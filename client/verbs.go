@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -39,7 +40,7 @@ func (c *Client) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.V
 }
 
 // shardIn sends verbs in the session s, or in the current one if s is nil.
-func (c *Client) shardIn(ctx context.Context, shard eggs.ShardID, s *session,
+func (c *Client) shardIn(ctx context.Context, shard eggs.ShardID, s *rpc.Session,
 	verbs ...*wire.Verb,
 ) (*wire.ShardReply, error) {
 	touched := lease.Touched(verbs)
@@ -47,16 +48,17 @@ func (c *Client) shardIn(ctx context.Context, shard eggs.ShardID, s *session,
 		return nil, err
 	}
 	own := c.ownChange(ctx, touched)
-	msg, err := c.do(ctx, &change{
-		group: shard.Group(), method: wire.MethodShard, in: s,
-		build: func(session, sequence, lowest uint64) wire.Message {
+	writeBehind := sending(ctx) != nil
+	msg, err := c.rpc.Do(ctx, &rpc.Change{
+		Group: shard.Group(), Method: wire.MethodShard, Session: s, WriteBehind: writeBehind,
+		Build: func(session, sequence, lowest uint64) wire.Message {
 			return &wire.ShardRequest{
 				Shard: uint32(shard), Session: session,
 				Sequence: sequence, Lowest: lowest, Verbs: verbs, Holder: own.holder(),
-				Answered: sending(ctx) != nil,
+				Answered: writeBehind,
 			}
 		},
-		reply: func() wire.Message { own.sending(); return newShardReply() }, refusal: shardRefusal,
+		Reply: func() wire.Message { own.sending(); return newShardReply() }, Refusal: shardRefusal,
 	})
 	reply, _ := msg.(*wire.ShardReply)
 	own.end(shard, reply.GetLease(), err)
@@ -97,7 +99,7 @@ func (c *Client) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnsw
 	if l := c.leases.Load(); l != nil {
 		q = &wire.ShardQuery{Shard: q.Shard, Query: q.Query, Holder: l.holder}
 	}
-	msg, err := c.ask(ctx, g, wire.MethodShardQuery, q, newShardAnswer, queryRefusal)
+	msg, err := c.rpc.Query(ctx, g, wire.MethodShardQuery, q, newShardAnswer, queryRefusal)
 	ans, _ := msg.(*wire.ShardAnswer)
 	return ans, err
 }
@@ -117,15 +119,15 @@ func (c *Client) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, e
 	if known { // otherwise the leases are recalled, as everybody's
 		own = c.beginChange(touched)
 	}
-	msg, err := c.do(ctx, &change{
-		group: eggs.CDCGroup, method: wire.MethodCdc,
-		build: func(session, sequence, lowest uint64) wire.Message {
+	msg, err := c.rpc.Do(ctx, &rpc.Change{
+		Group: eggs.CDCGroup, Method: wire.MethodCdc, WriteBehind: sending(ctx) != nil,
+		Build: func(session, sequence, lowest uint64) wire.Message {
 			return &wire.CdcRequest{
 				Session: session, Sequence: sequence, Lowest: lowest, Op: r.Op, IfVersion: r.IfVersion,
 				Holder: own.holder(),
 			}
 		},
-		reply: newCdcReply, refusal: cdcRefusal,
+		Reply: newCdcReply, Refusal: cdcRefusal,
 	})
 	reply, _ := msg.(*wire.CdcReply)
 	own.endCDC(r, reply, err)
@@ -160,7 +162,7 @@ func (o *ownChange) endCDC(r *wire.CdcRequest, reply *wire.CdcReply, err error) 
 
 // QueryCDC asks the coordinator.
 func (c *Client) QueryCDC(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, error) {
-	msg, err := c.ask(ctx, eggs.CDCGroup, wire.MethodCdcQuery, q, newCdcAnswer, cdcQRefusal)
+	msg, err := c.rpc.Query(ctx, eggs.CDCGroup, wire.MethodCdcQuery, q, newCdcAnswer, cdcQRefusal)
 	ans, _ := msg.(*wire.CdcAnswer)
 	return ans, err
 }
@@ -175,20 +177,7 @@ func (c *Client) Fenced() Fenced { return Fenced{c} }
 // Do sends a fenced request to its shard until a leader answers it. Kind Indeterminate when it may have happened and
 // ctx is over.
 func (f Fenced) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardReply, error) {
-	r := retrier{c: f.c, group: eggs.GroupID(req.Shard)}
-	sent := false
-	for {
-		msg, err := f.c.attempt(ctx, &r, wire.MethodShard, req, newShardReply)
-		if err == nil {
-			return msg.(*wire.ShardReply), nil
-		}
-		kind := eggs.KindOf(err)
-		if !retryable(kind) {
-			return nil, err
-		}
-		sent = sent || kind == eggs.Indeterminate
-		if r.wait(ctx, err) != nil {
-			return nil, timeoutError(ctx, sent, err)
-		}
-	}
+	msg, err := f.c.rpc.CallIdempotent(ctx, eggs.GroupID(req.Shard), wire.MethodShard, req, newShardReply)
+	reply, _ := msg.(*wire.ShardReply)
+	return reply, err
 }

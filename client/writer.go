@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -52,7 +53,7 @@ type writer struct {
 
 	// mu guards the rest. It is never held while waiting for the network.
 	mu          sync.Mutex
-	sess        *session
+	sess        *rpc.Session
 	id          eggs.InodeID
 	cookie      []byte // once constructed
 	name        string
@@ -145,7 +146,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	}
 	if o.Exclusive && w.res == nil {
 		if err := w.reserve(ctx, reservedName{dir, name}); err != nil {
-			w.sess.returnID(w.id)
+			returnID(w.sess, w.id)
 			w.endCharge(false)
 			return nil, err
 		}
@@ -189,16 +190,16 @@ func (w *writer) renew(ctx context.Context) error {
 
 // nextSession returns the session for the file's next request. A new writer that shares a reservation takes the session
 // of that, since the shard refuses the name to all others.
-func (w *writer) nextSession(ctx context.Context) (*session, error) {
+func (w *writer) nextSession(ctx context.Context) (*rpc.Session, error) {
 	w.mu.Lock()
 	r, first := w.res, w.sess == nil
 	w.mu.Unlock()
 	if r != nil && first {
-		if s := w.c.reserved.session(r); s != nil && !s.isDead() {
+		if s := w.c.reserved.session(r); s != nil && !s.Dead() {
 			return s, nil
 		}
 	}
-	return w.c.session(ctx, w.shard.Group())
+	return w.c.rpc.Session(ctx, w.shard.Group())
 }
 
 // request sends verbs in the file's session. If the session ended before they were sent, it takes another one, and
@@ -230,7 +231,7 @@ func notDone(reply *wire.ShardReply, err error) bool {
 	case eggs.Indeterminate, eggs.Corrupt:
 		return false
 	default:
-		return reply != nil || retryable(k) || k == eggs.BadSession
+		return reply != nil || rpc.Retryable(k) || k == eggs.BadSession
 	}
 }
 

@@ -263,7 +263,7 @@ func (w *writer) scrapVerbs(scrap bool) (verbs []*wire.Verb) {
 	case w.pinned:
 		w.c.spendID(w.sess, w.id)
 	default:
-		w.sess.returnID(w.id)
+		returnID(w.sess, w.id)
 	}
 	return verbs
 }

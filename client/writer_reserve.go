@@ -69,7 +69,7 @@ func (w *writer) sendReserve(ctx context.Context, r *reservation) error {
 	s := w.c.reserved.session(r)
 	if s == nil {
 		var err error
-		if s, err = w.c.session(ctx, r.dir.Shard().Group()); err != nil {
+		if s, err = w.c.rpc.Session(ctx, r.dir.Shard().Group()); err != nil {
 			return err
 		}
 		w.c.reserved.setSession(r, s)

@@ -87,7 +87,7 @@ var Races = slices.Concat([]Race{
 	{
 		"reply lost, seen by its client", "client", "TestLostReplies",
 		"deliver asks again under the same sequence number when the outcome is unknown",
-		cut("client/retry.go", "sent = sent || kind == eggs.Indeterminate",
+		cut("internal/rpc/retry.go", "sent = sent || kind == eggs.Indeterminate",
 			"if sent = sent || kind == eggs.Indeterminate; sent && OFF {\n\t\t\treturn nil, true, err\n\t\t}"),
 	},
 	{
@@ -256,8 +256,8 @@ var Races = slices.Concat([]Race{
 	{
 		"retry from an expired session, seen by its client", "client", "TestSessionEnds",
 		"deliver answers Indeterminate when the request may have been done in the session that is over",
-		cut("client/retry.go",
-			"\t\t\tif sent && (sending(ctx) == nil", "\t\t\tif sent && !OFF && (sending(ctx) == nil"),
+		cut("internal/rpc/retry.go",
+			"\t\t\tif sent && (!ch.WriteBehind", "\t\t\tif sent && !OFF && (!ch.WriteBehind"),
 	},
 	{
 		"new leader whose clock is behind", "raftshard", "Scripts/races",

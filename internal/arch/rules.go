@@ -65,9 +65,14 @@ var Rules = []Rule{
 		"client",
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
-			"internal/health",
+			"internal/health", "internal/rpc",
 		},
 		"knows no code of the servers",
+	},
+	{
+		"internal/rpc",
+		[]string{"eggs", "wire", "internal/auth"},
+		"delivers requests; it does not know what they mean",
 	},
 	{"internal/health", []string{"eggs", "wire", "internal/safety"}, "a pure function; it sends no requests"},
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},

@@ -1,4 +1,4 @@
-package client
+package rpc
 
 import (
 	"context"
@@ -15,10 +15,10 @@ import (
 // milliseconds, and every command pays this while a seed's machine is off.
 const seedTimeout = 500 * time.Millisecond
 
-// checkSeeds fails with Kind WrongCluster if a seed belongs to another cluster than the one whose routes the client
-// has, and accepts the same key. Chance would then decide where files go. Seeds that the routes list as live nodes are
-// not asked, so the check is free in a healthy cluster.
-func (c *Client) checkSeeds(ctx context.Context, w *watcher) error {
+// checkSeeds fails with Kind WrongCluster if a seed accepts the client's key but belongs to a different cluster than
+// the map does, since files could then end up in either cluster. Seeds that the map lists as live nodes are not
+// contacted, so the check costs nothing in a healthy cluster.
+func (c *Client) checkSeeds(ctx context.Context, w *Watcher) error {
 	w.mu.Lock()
 	routes, source := w.routes, w.current
 	w.mu.Unlock()
@@ -52,7 +52,7 @@ func (c *Client) checkSeeds(ctx context.Context, w *watcher) error {
 func (c *Client) clusterAt(ctx context.Context, addr string) eggs.ClusterID {
 	conn, err := wire.Dial(ctx, wire.DialConfig{
 		Addr:  addr,
-		Dial:  func(ctx context.Context, addr string) (net.Conn, error) { return c.o.Dial(ctx, addr, wire.ALPNRPC) },
+		Dial:  func(ctx context.Context, addr string) (net.Conn, error) { return c.cfg.Dial(ctx, addr, wire.ALPNRPC) },
 		Hello: c.hello(0),
 	})
 	if err != nil {

@@ -1,4 +1,4 @@
-package client
+package rpc
 
 import (
 	"context"
@@ -11,19 +11,18 @@ import (
 	"eggsfs/wire"
 )
 
-// peers keeps one rpc connection to each node, made when first needed.
+// peers holds one connection to each node, established on first use.
 type peers struct {
 	mu     sync.Mutex
 	byID   map[eggs.NodeID]*peer
 	closed bool
 }
 
-// peer is the connection to one node. At most one dial is under way, and those who need the connection wait for its
-// end.
+// peer is the connection to one node. At most one dial is in progress, and all callers wait for it.
 type peer struct {
 	mu      sync.Mutex
 	conn    *wire.Conn
-	dialing chan struct{} // closed when the dial under way has ended
+	dialing chan struct{} // closed when the current dial ends
 	err     error         // of the last dial
 	failed  time.Time     // when it failed
 }
@@ -93,9 +92,9 @@ func (p *peer) live() *wire.Conn {
 	}
 }
 
-// conn returns a connection to a node. Kind Unavailable when it cannot be reached; Permission, WrongCluster, Version
-// when one side refuses the other.
-func (c *Client) conn(ctx context.Context, id eggs.NodeID) (*wire.Conn, error) {
+// Conn returns the connection to a node. Kinds: Unavailable if the node is unreachable; Permission, WrongCluster or
+// Version if one side rejects the other.
+func (c *Client) Conn(ctx context.Context, id eggs.NodeID) (*wire.Conn, error) {
 	p := c.peers.get(id)
 	for {
 		p.mu.Lock()
@@ -110,7 +109,7 @@ func (c *Client) conn(ctx context.Context, id eggs.NodeID) (*wire.Conn, error) {
 				return nil, err
 			}
 			p.dialing = make(chan struct{})
-			if !c.spawn(func() { c.dialPeer(p, id) }) {
+			if !c.Go(func() { c.dialPeer(p, id) }) {
 				close(p.dialing)
 				p.dialing = nil
 				p.mu.Unlock()
@@ -134,23 +133,23 @@ func (c *Client) conn(ctx context.Context, id eggs.NodeID) (*wire.Conn, error) {
 	}
 }
 
-// awaitDial waits for the end of a dial. A hung node takes connections and never greets, so a dial to it lasts
-// dialTimeout. Others lead its groups before that. So once the cluster map shows the node as down, it has only downTime
-// left, and the caller looks again for the leader. The dial goes on, in case the map is wrong.
+// awaitDial waits for a dial to end. A hung node accepts connections but never completes the handshake, so the dial
+// lasts DialTimeout, while its groups fail over sooner. Once the cluster map shows the node as down, the caller
+// therefore waits only for downTime and then looks up the leader again. The dial continues in case the map is wrong.
 func (c *Client) awaitDial(ctx context.Context, dialed <-chan struct{}, id eggs.NodeID) error {
-	var over <-chan time.Time
+	var expired <-chan time.Time
 	for {
-		changed := c.o.Router.Changed()
-		if n := c.currentMap().node(id); over == nil && n != nil && !n.Alive {
+		changed := c.cfg.Router.Changed()
+		if n := c.Map().Node(id); expired == nil && n != nil && !n.Alive {
 			t := time.NewTimer(downTime)
 			defer t.Stop()
-			over = t.C
+			expired = t.C
 		}
 		select {
 		case <-dialed:
 			return nil
 		case <-changed:
-		case <-over:
+		case <-expired:
 			return &eggs.Error{
 				Op: "client.Dial", Name: id.String(), Kind: eggs.Unavailable,
 				Err: errors.New("the node is down"),
@@ -161,15 +160,15 @@ func (c *Client) awaitDial(ctx context.Context, dialed <-chan struct{}, id eggs.
 	}
 }
 
-// dialPeer makes the connection and wakes those who wait for it. It belongs to no caller, so that one who gives up does
-// not take it from the others.
+// dialPeer establishes the connection and wakes the waiting callers. It does not use a caller's context, so one
+// caller's cancellation does not affect the others.
 func (c *Client) dialPeer(p *peer, id eggs.NodeID) {
 	var conn *wire.Conn
 	err := error(&eggs.Error{
 		Op: "client.Dial", Name: id.String(), Kind: eggs.Unavailable,
 		Err: errors.New("no address is known for this node"),
 	})
-	if n := c.currentMap().nodes[id]; n != nil && n.Address != "" {
+	if n := c.Map().nodes[id]; n != nil && n.Address != "" {
 		conn, err = c.dial(c.ctx, n.Address, id, pingEvery)
 	}
 	if c.peers.isClosed() && conn != nil {
@@ -186,22 +185,22 @@ func (c *Client) dialPeer(p *peer, id eggs.NodeID) {
 	p.mu.Unlock()
 }
 
-// dial connects to an address. With want 0 it accepts any node. The connection is given up when 2.5 pings bring
-// nothing.
+// dial connects to an address. If want is 0 it accepts any node. The connection is closed after 2.5 ping intervals
+// without a response.
 func (c *Client) dial(ctx context.Context, addr string, want eggs.NodeID, ping time.Duration) (*wire.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.withSlack(dialTimeout))
+	ctx, cancel := context.WithTimeout(ctx, c.WithSlack(DialTimeout))
 	defer cancel()
-	cluster := c.cluster()
+	cluster := c.Cluster()
 	conn, err := wire.Dial(ctx, wire.DialConfig{
 		Addr: addr,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-			return c.o.Dial(ctx, addr, wire.ALPNRPC)
+			return c.cfg.Dial(ctx, addr, wire.ALPNRPC)
 		},
 		Hello:       c.hello(cluster),
 		WantNode:    want,
 		WantCluster: cluster,
 		Ping:        ping,
-		Quiet:       want != 0, // the one that follows the cluster map has to notice a node that hangs
+		Quiet:       want != 0, // the subscription to the cluster map must detect a hung node
 	})
 	if err != nil {
 		return nil, &eggs.Error{Op: "client.Dial", Err: err}
@@ -209,8 +208,20 @@ func (c *Client) dial(ctx context.Context, addr string, want eggs.NodeID, ping t
 	return conn, nil
 }
 
-// refused reports whether dialling again cannot help.
-func refused(err error) bool {
+// permanent reports whether a dial error would occur again on a retry.
+func permanent(err error) bool {
 	k := eggs.KindOf(err)
 	return k == eggs.Permission || k == eggs.Version || k == eggs.WrongCluster
+}
+
+// Stream sends a request to one node and calls on for each message of the response. It needs no timeout: the
+// connection's pings detect a dead node.
+func (c *Client) Stream(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message,
+	on func([]byte) error,
+) error {
+	conn, err := c.Conn(ctx, node)
+	if err != nil {
+		return err
+	}
+	return conn.Stream(ctx, m, req, on)
 }

@@ -1,4 +1,4 @@
-package client
+package rpc
 
 import (
 	"context"
@@ -11,17 +11,17 @@ import (
 	"eggsfs/wire"
 )
 
-// Times of a subscription.
+// Timing of a subscription.
 const (
 	watchPing       = 400 * time.Millisecond // a hung node is noticed after 2.5 of these
-	watchPause      = 100 * time.Millisecond // after a round in which no node answered; doubles
-	watchPauseUp    = time.Second            // and no further: a failover is shorter than a few of these
-	invalidateEvery = time.Second            // Invalidate changes the node at most so often
+	minWatchBackoff = 100 * time.Millisecond // backoff after a round in which no node responded; doubles
+	maxWatchBackoff = time.Second            // the maximum; a failover takes less than a few of these
+	invalidateEvery = time.Second            // Invalidate switches nodes at most this often
 )
 
-// watcher is the Router of mounts and the command line. It subscribes to one node's cluster map, and at once to
-// another's when that subscription breaks.
-type watcher struct {
+// Watcher is the Router of mounts and commands. It subscribes to one node's cluster map, and switches to another node
+// as soon as the subscription fails.
+type Watcher struct {
 	seeds []string
 	ready chan struct{} // closed when there is a cluster map
 
@@ -30,34 +30,35 @@ type watcher struct {
 	changed     chan struct{}
 	err         error // of the last round in which all refused
 	refused     chan struct{}
-	cancel      context.CancelFunc // ends the subscription under way
+	cancel      context.CancelFunc // ends the current subscription
 	invalidated time.Time          // when Invalidate last did that
 	current     string             // address of the node subscribed to
 }
 
-func newWatcher(seeds []string) *watcher {
-	return &watcher{
+// NewWatcher returns a Watcher that first contacts the given addresses. Client.Watch starts it.
+func NewWatcher(seeds []string) *Watcher {
+	return &Watcher{
 		seeds: seeds, ready: make(chan struct{}),
 		changed: make(chan struct{}), refused: make(chan struct{}),
 	}
 }
 
 // Routes implements Router.
-func (w *watcher) Routes() *wire.Routes {
+func (w *Watcher) Routes() *wire.Routes {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.routes
 }
 
 // Changed implements Router.
-func (w *watcher) Changed() <-chan struct{} {
+func (w *Watcher) Changed() <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.changed
 }
 
-// Invalidate implements Invalidator: it subscribes to another node, which may know more.
-func (w *watcher) Invalidate() {
+// Invalidate switches the subscription to another node, which may have a newer map.
+func (w *Watcher) Invalidate() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.cancel != nil && time.Since(w.invalidated) > invalidateEvery {
@@ -66,8 +67,20 @@ func (w *watcher) Invalidate() {
 	}
 }
 
+// Watch starts w, which must be the client's Router, and waits for the first cluster map. It fails with Kind
+// WrongCluster if the seeds belong to two clusters. The subscription runs until the client is closed.
+func (c *Client) Watch(ctx context.Context, w *Watcher) error {
+	c.wg.Go(func() { w.run(c) })
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
+	defer cancel()
+	if err := w.wait(ctx); err != nil {
+		return err
+	}
+	return c.checkSeeds(ctx, w)
+}
+
 // wait returns when there is a cluster map, or when every address refused.
-func (w *watcher) wait(ctx context.Context) error {
+func (w *Watcher) wait(ctx context.Context) error {
 	select {
 	case <-w.ready:
 		return nil
@@ -82,9 +95,9 @@ func (w *watcher) wait(ctx context.Context) error {
 	return w.err
 }
 
-// run keeps a subscription until the client ends.
-func (w *watcher) run(c *Client) {
-	pause := watchPause
+// run maintains a subscription until the client is closed.
+func (w *Watcher) run(c *Client) {
+	pause := minWatchBackoff
 	denied := false // a refusal is logged
 	for c.ctx.Err() == nil {
 		got, refusals, tried := false, 0, w.candidates()
@@ -98,9 +111,9 @@ func (w *watcher) run(c *Client) {
 				got = true
 				break // start over from the newest list of nodes
 			}
-			c.log.Debug("no routes from this node", "addr", addr, "err", err)
+			c.cfg.Logger.Debug("no routes from this node", "addr", addr, "err", err)
 			last = err
-			if refused(err) {
+			if permanent(err) {
 				refusals++
 			}
 			if k := eggs.KindOf(err); k == eggs.Permission || k == eggs.WrongCluster {
@@ -108,19 +121,19 @@ func (w *watcher) run(c *Client) {
 			}
 		}
 		if got {
-			pause, denied = watchPause, false
+			pause, denied = minWatchBackoff, false
 			continue
 		}
 		if denial != nil && !denied && w.Routes() != nil { // before there are routes, Open returns the error
 			denied = true
-			c.log.Error(denialText(denial), "err", denial)
+			c.cfg.Logger.Error(denialText(denial), "err", denial)
 		}
 		w.failed(last, refusals == len(tried))
 		select {
 		case <-c.ctx.Done():
 		case <-time.After(pause):
 		}
-		pause = min(2*pause, watchPauseUp)
+		pause = min(2*pause, maxWatchBackoff)
 	}
 }
 
@@ -132,8 +145,8 @@ func denialText(err error) string {
 	return "the cluster refuses this client's key: requests fail until its file has a valid one"
 }
 
-// failed notes why a whole round brought nothing.
-func (w *watcher) failed(err error, all bool) {
+// failed records the error of a round in which no node sent a map. all says that every node rejected the client.
+func (w *Watcher) failed(err error, all bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.err = err
@@ -146,9 +159,9 @@ func (w *watcher) failed(err error, all bool) {
 	}
 }
 
-// candidates lists the addresses to ask: nodes that were alive, then the addresses that were given, then the others.
-// The one that was just left comes last.
-func (w *watcher) candidates() []string {
+// candidates lists the addresses to try: live nodes, then the seeds, then dead nodes. The node of the last subscription
+// comes last.
+func (w *Watcher) candidates() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var alive, dead []string
@@ -181,8 +194,8 @@ func (w *watcher) candidates() []string {
 	return out
 }
 
-// subscribe follows one node's cluster map until that ends. ok: there was one.
-func (w *watcher) subscribe(c *Client, addr string) (ok bool, err error) {
+// subscribe follows one node's cluster map until the stream ends. ok says that at least one map arrived.
+func (w *Watcher) subscribe(c *Client, addr string) (ok bool, err error) {
 	conn, err := c.dial(c.ctx, addr, 0, watchPing)
 	if err != nil {
 		return false, err
@@ -208,9 +221,9 @@ func (w *watcher) subscribe(c *Client, addr string) (ok bool, err error) {
 	return ok, err
 }
 
-// update takes a new cluster map, but keeps what the last one knew of later terms, since this node may lag behind the
-// one before.
-func (w *watcher) update(r *wire.Routes) {
+// update stores a new cluster map. It keeps the leaders of the old map that have a later term, since this node may lag
+// behind the previous one.
+func (w *Watcher) update(r *wire.Routes) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if old := w.routes; old != nil && old.Cluster == r.Cluster {

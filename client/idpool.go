@@ -1,0 +1,170 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+// The first lease of a session has leaseMin file ids. The size doubles, up to leaseMax, while leases are used up within
+// leaseSoon.
+const (
+	leaseMin  = 64
+	leaseMax  = 256
+	leaseSoon = 10 * time.Second
+)
+
+// idPool holds the file ids that are leased in one session. They are void once the session is dead.
+type idPool struct {
+	mu      sync.Mutex
+	ids     []eggs.InodeID // leased and unused
+	batch   int            // size of the next lease
+	leased  time.Time      // when the last lease arrived
+	leasing chan struct{}  // closed when the current lease request ends
+	err     error          // of the last lease request
+}
+
+func newIDPool() any { return &idPool{batch: leaseMin} }
+
+func poolOf(s *rpc.Session) *idPool { return s.State.(*idPool) }
+
+// takeID returns an unused file id that s has leased. It asks for the next batch in the background when half of one is
+// used up.
+func (c *Client) takeID(ctx context.Context, s *rpc.Session) (eggs.InodeID, error) {
+	p := poolOf(s)
+	for again := true; ; {
+		p.mu.Lock()
+		if s.Dead() {
+			p.mu.Unlock()
+			return 0, eggs.E("client.Lease", eggs.BadSession, "")
+		}
+		if p.leasing == nil && len(p.ids) <= p.batch/2 {
+			p.leasing = make(chan struct{})
+			if len(p.ids) > 0 && time.Since(p.leased) < leaseSoon {
+				p.batch = min(2*p.batch, leaseMax)
+			}
+			count := p.batch
+			if !c.spawn(func() { c.lease(s, count) }) {
+				close(p.leasing)
+				p.leasing, p.err = nil, eggs.E("client.Lease", eggs.Canceled, "the client is closed")
+				p.mu.Unlock()
+				return 0, p.err
+			}
+		}
+		if n := len(p.ids); n > 0 {
+			id := p.ids[n-1]
+			p.ids = p.ids[:n-1]
+			p.mu.Unlock()
+			return id, nil
+		}
+		wait := p.leasing
+		p.mu.Unlock()
+		select {
+		case <-wait:
+		case <-ctx.Done():
+			return 0, rpc.TimeoutError(ctx, false, nil)
+		}
+		p.mu.Lock()
+		err := p.err
+		empty := len(p.ids) == 0 || s.Dead()
+		p.mu.Unlock()
+		if !empty || err == nil {
+			continue
+		}
+		// Files that are behind have ids, which count as unused until they land.
+		waited := eggs.KindOf(err) == eggs.TooLarge && c.behind != nil && c.behind.landing(ctx, s.Group)
+		if !waited && !(again && eggs.KindOf(err) == eggs.TooLarge) {
+			return 0, err
+		}
+		again = waited // the last ones may have landed since the shard refused
+	}
+}
+
+// returnID returns an id that was never used. It is the last to be taken again, since a kernel may know it for a
+// moment.
+func returnID(s *rpc.Session, id eggs.InodeID) {
+	p := poolOf(s)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !s.Dead() && id != 0 {
+		p.ids = slices.Insert(p.ids, 0, id)
+	}
+}
+
+// lease asks for ids and wakes those who wait for them.
+func (c *Client) lease(s *rpc.Session, count int) {
+	verb := &wire.Verb{Verb: &wire.Verb_LeaseIds{LeaseIds: &wire.LeaseIds{Count: uint32(count)}}}
+	reply, err := c.shardIn(c.ctx, eggs.ShardID(s.Group), s, verb)
+	var ids []uint64
+	if err == nil {
+		var r *wire.Result_IdsLeased
+		if r, err = resultOf[*wire.Result_IdsLeased](reply, 0); err == nil {
+			ids = r.IdsLeased.Ids
+		}
+	}
+	if err == nil && len(ids) == 0 {
+		err = eggs.E("client.Lease", eggs.Corrupt, "a lease without ids")
+	}
+	p := poolOf(s)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, id := range ids {
+		p.ids = append(p.ids, eggs.InodeID(id))
+	}
+	p.leased = time.Now()
+	p.err = err
+	close(p.leasing)
+	p.leasing = nil
+}
+
+// spendVerbs use up a leased id, or with 0 a new one, so that no file ever gets it.
+func spendVerbs(id eggs.InodeID) []*wire.Verb {
+	return []*wire.Verb{
+		{Verb: &wire.Verb_Construct{Construct: &wire.Construct{Id: uint64(id)}}},
+		{Verb: &wire.Verb_Scrap{Scrap: &wire.Scrap{}}},
+	}
+}
+
+// spendID uses up an id in the background, since a session may have only so many unused ones.
+func (c *Client) spendID(s *rpc.Session, id eggs.InodeID) {
+	c.spawn(func() {
+		if _, err := c.shardIn(c.ctx, id.Shard(), s, spendVerbs(id)...); err != nil {
+			c.log.Debug("an unused id is left to its session", "file", id, "err", err)
+		}
+	})
+}
+
+// Prepare fetches in the background what the first file in dir will need, so that making it costs one request. Create
+// meets again what fails here.
+func (c *Client) Prepare(dir eggs.InodeID) {
+	if !dir.IsDir() {
+		return
+	}
+	g := dir.Shard().Group()
+	preparing := &c.preparing[g]
+	if c.rpc.HasSession(g) || !preparing.CompareAndSwap(false, true) {
+		return
+	}
+	if !c.spawn(func() {
+		defer preparing.Store(false)
+		ctx, cancel := c.limit(c.ctx)
+		defer cancel()
+		s, err := c.rpc.Session(ctx, g)
+		var id eggs.InodeID
+		if err == nil {
+			id, err = c.takeID(ctx, s)
+		}
+		if err != nil {
+			c.log.Debug("not prepared", "dir", dir, "err", err)
+			return
+		}
+		returnID(s, id)
+	}) {
+		preparing.Store(false)
+	}
+}
