@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
@@ -69,12 +70,11 @@ type Client struct {
 	o       Options
 	log     *slog.Logger
 	rpc     *rpc.Client
+	blocks  *blockio.Client
 	ctx     context.Context // canceled by Close
 	closing sync.Once
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
-	blocks    blockConns
-	badDisks  badDisks
 	shortages shortages
 	reports   badReports
 	policy    policyCache
@@ -83,8 +83,8 @@ type Client struct {
 	files     openFiles
 	reserved  reservations
 	small     smallFiles
-	streams   atomic.Int64 // writers whose spans are large
-	count     counters
+	streams   atomic.Int64           // writers whose spans are large
+	replaced  atomic.Uint64          // see Counters
 	keyFile   *rpc.KeyFile           // nil unless Open made the client
 	leases    atomic.Pointer[leases] // nil: this client leases nothing
 	behind    *behind                // nil: changes are made when they return
@@ -176,7 +176,11 @@ func New(o Options) (*Client, error) {
 	c.rpc = rpc.New(rpc.Config{
 		Router: o.Router, Invalidate: func() { invalidate(o.Router) }, Cluster: o.Cluster, Dial: o.Dial,
 		Timeout: o.Timeout, Random: o.Random, Logger: o.Logger, Self: o.Self, Local: o.Local,
-		Software: o.Software, Process: o.process, OnNodeChange: c.nodeChanged, NewSessionState: newIDPool,
+		Software: o.Software, Process: o.process, NewSessionState: newIDPool,
+		OnNodeChange: func(m *rpc.Map, n *wire.RouteNode) { c.blocks.NodeChanged(m, n) },
+	})
+	c.blocks = blockio.New(blockio.Config{
+		RPC: c.rpc, Dial: o.Dial, TLS: o.BlockTLS, Timeout: o.Timeout, Random: o.Random, Logger: o.Logger,
 	})
 	c.ctx = c.rpc.Context()
 	c.budget.Store(readAheadBudget)
@@ -202,7 +206,7 @@ func (c *Client) tick() {
 			return
 		case <-changed:
 		case now := <-t.C:
-			c.blocks.expire(now.Add(-blockIdle))
+			c.blocks.CloseIdle(now)
 			c.files.expireReaders(now.Add(-readerIdle))
 			c.files.keepWriters(now)
 			erasure.FreeIdle(now.Add(-buffersIdle))
@@ -220,24 +224,15 @@ func (c *Client) Close() (err error) {
 		c.releaseAll()
 		c.reports.flush()
 		c.rpc.Close()
-		c.blocks.close()
+		c.blocks.Close()
 		c.rpc.Wait()
-		c.blocks.close()
+		c.blocks.Close()
 	})
 	return err
 }
 
 // spawn runs f in the background, unless the client is closed. Close waits for it.
 func (c *Client) spawn(f func()) bool { return c.rpc.Go(f) }
-
-// nodeChanged updates the block connections when a node has gone down or come back.
-func (c *Client) nodeChanged(m *rpc.Map, n *wire.RouteNode) {
-	if n.Alive {
-		c.badDisks.nodeUp(m, eggs.NodeID(n.Id))
-	} else {
-		c.blocks.drop(n.Address)
-	}
-}
 
 // limit bounds a call by the client's own time-out.
 func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -1,16 +1,5 @@
 package client
 
-import (
-	"sync/atomic"
-)
-
-// counters are what Counters reads.
-type counters struct {
-	replaced, rebuilt, badBlocks  atomic.Uint64
-	hedged                        atomic.Uint64
-	blocksPut, bytesPut, bytesGot atomic.Uint64
-}
-
 // Counters are what a client has done since it was made, for metrics.
 type Counters struct {
 	Retries   uint64 // attempts of requests after the first
@@ -25,10 +14,9 @@ type Counters struct {
 
 // Counters returns what this client has done since it was made.
 func (c *Client) Counters() Counters {
-	n := &c.count
+	s := c.blocks.Stats()
 	return Counters{
-		Retries: c.rpc.Retries(), Replaced: n.replaced.Load(), Rebuilt: n.rebuilt.Load(),
-		Hedged: n.hedged.Load(), BadBlocks: n.badBlocks.Load(), BlocksPut: n.blocksPut.Load(),
-		BytesPut: n.bytesPut.Load(), BytesGot: n.bytesGot.Load(),
+		Retries: c.rpc.Retries(), Replaced: c.replaced.Load(), Rebuilt: s.Reconstructed, Hedged: s.Hedged,
+		BadBlocks: s.BadBlocks, BlocksPut: s.BlocksPut, BytesPut: s.BytesPut, BytesGot: s.BytesGot,
 	}
 }

@@ -37,12 +37,12 @@
 //
 // A Reader checks the checksum of every page that it gets. It rebuilds what is missing or wrong from any D good blocks
 // of the span. When there are fewer the read fails; it never returns a byte whose checksum is wrong (read.go,
-// span_read.go). A sequential caller gets up to 16 MiB of read-ahead. Others get the pages that they touch, and no more
-// (readahead.go).
+// internal/blockio). A sequential caller gets up to 16 MiB of read-ahead. Others get the pages that they touch, and no
+// more (readahead.go).
 //
 // # Overloaded block services
 //
-// A block request that is answered with Busy is repeated with growing pauses (block_conn.go). Busy never marks a block
+// A block request that is answered with Busy is retried with backoff (internal/blockio). Busy never marks a block
 // as bad or a disk as failed, and never makes a span narrower. A read or write that finds no capacity in time fails
 // with Kind Timeout.
 package client

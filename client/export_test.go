@@ -45,3 +45,12 @@ const (
 
 // Budget is how many bytes the read-ahead of all readers may still take.
 func Budget(c *Client) int64 { return c.budget.Load() }
+
+// SetBusyWait sets how long a block request is retried while the reply is Busy.
+func SetBusyWait(c *Client, d time.Duration) { c.blocks.SetBusyWait(d) }
+
+// SetLate sets the time after which a disk counts as slow, regardless of its usual latency.
+func SetLate(c *Client, d time.Duration) { c.blocks.SetFixedDelay(d) }
+
+// TryAgain makes the next read of each avoided disk probe it.
+func TryAgain(c *Client) { c.blocks.ProbeNow() }

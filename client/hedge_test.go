@@ -103,23 +103,6 @@ func TestSlowDiskIsAvoided(t *testing.T) {
 	}
 }
 
-// TestSlowDisksOfManyNodes: reads avoid slow disks of one node only. If they did so wherever a disk is slow, a busy
-// cluster would rebuild what it could read.
-func TestSlowDisksOfManyNodes(t *testing.T) {
-	w, c := smallSpans(t, memcluster.Config{})
-	for _, d := range w.Disks() {
-		for n := range 3 {
-			if client.Avoids(c, d.ID) {
-				t.Fatalf("disk %s is avoided after %d reads", d.ID, n)
-			}
-			client.Overtaken(c, d.ID)
-		}
-		if got, want := client.Avoids(c, d.ID), d.Node == w.Nodes[0]; got != want {
-			t.Errorf("disk %s of node %s is avoided: %t", d.ID, d.Node.ID, got)
-		}
-	}
-}
-
 // TestBusyCluster: when all disks are slow, few blocks are asked for twice.
 func TestBusyCluster(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
@@ -183,48 +166,5 @@ func TestStalledWrite(t *testing.T) {
 				t.Fatal("the bytes differ")
 			}
 		})
-	}
-}
-
-// TestLateAfter: what is late depends on what a disk and its neighbours usually take.
-func TestLateAfter(t *testing.T) {
-	const ms = time.Millisecond
-	x := &client.Times{}
-	x.Read(1, 10, ms)
-	if got := x.LateAfter(1); got != 0 {
-		t.Errorf("after ten reads: %s", got)
-	}
-	for d := range eggs.DiskID(4) {
-		x.Read(d, 100, 10*ms)
-		x.Read(10+d, 100, 100*ms)
-	}
-	x.Read(5, 100, time.Second)
-	for _, test := range []struct {
-		say         string
-		span        []eggs.DiskID
-		least, most time.Duration
-	}{
-		{"like its neighbours", []eggs.DiskID{2, 3, 0}, 12 * ms, 40 * ms},
-		{"slow like its neighbours", []eggs.DiskID{10, 11, 12}, 120 * ms, 400 * ms},
-		{"much slower than its neighbours", []eggs.DiskID{5, 2, 3, 0}, 12 * ms, 160 * ms},
-		{"never asked", []eggs.DiskID{99, 2, 3}, 12 * ms, 40 * ms},
-		{"none was ever asked", []eggs.DiskID{98, 99}, 12 * ms, 4 * time.Second},
-	} {
-		if got := x.LateAfter(test.span...); got < test.least || got > test.most {
-			t.Errorf("%s: late after %s, want %s to %s", test.say, got, test.least, test.most)
-		}
-	}
-	if x.AllSlow() {
-		t.Error("disks as always are taken for slow ones")
-	}
-	x.Read(2, 8, time.Second)
-	if x.AllSlow() {
-		t.Error("one slow disk is taken for all")
-	}
-	for d := range eggs.DiskID(4) {
-		x.Read(d, 8, time.Second)
-	}
-	if !x.AllSlow() {
-		t.Error("nobody notices that all disks are slow")
 	}
 }

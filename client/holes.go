@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
 	"eggsfs/wire"
 )
@@ -45,7 +45,7 @@ func (w *writer) WriteZeros(n int64) error {
 		n -= k
 	}
 	for n > 0 {
-		k, err := w.Write(zeros[:min(n, int64(len(zeros)))])
+		k, err := w.Write(blockio.Zeros[:min(n, int64(len(blockio.Zeros)))])
 		if err != nil {
 			return err
 		}
@@ -103,26 +103,7 @@ func (w *writer) sendHole(n int64) (int64, error) {
 	if err != nil {
 		return 0, w.setError(err)
 	}
-	return size, w.startUpload(class, l, encodeZeros)
-}
-
-// encodeZeros is erasure.Encode for zeros, whose parity is zeros too.
-func encodeZeros(l erasure.Layout) (*erasure.Encoded, error) {
-	n, size := l.Parity.Blocks(), int(l.BlockSize())
-	e := &erasure.Encoded{
-		Layout: l, CRC: erasure.ZerosCRC(0, l.Size),
-		Blocks: make([][][]byte, n), PageCRCs: make([][]byte, n), BlockCRCs: make([]uint32, n),
-		StripeCRCs: slices.Repeat([]uint32{erasure.ZerosCRC(0, l.StripeSize())}, int(l.Stripes)),
-	}
-	var cells [][]byte
-	for left := size; left > 0; left -= len(zeros) {
-		cells = append(cells, zeros[:min(left, len(zeros))])
-	}
-	pages, crc := bytes.Repeat(zeroPage, size/eggs.PageSize), erasure.ZerosCRC(0, int64(size))
-	for b := range n {
-		e.Blocks[b], e.PageCRCs[b], e.BlockCRCs[b] = cells, pages, crc
-	}
-	return e, nil
+	return size, w.startUpload(class, l, blockio.EncodeZeros)
 }
 
 // holeAt returns how many bytes from off on belong to the same hole, 0 when off is in none.
@@ -185,7 +166,7 @@ type knownHoles struct {
 // their span is that of zeros, and the file's attributes say so.
 func (k *knownHoles) has(ctx context.Context, r *reader, off, n int64) bool {
 	s := r.cachedSpan(off)
-	if s == nil || s.size < minHole || r.cookie != nil || s.crc != erasure.ZerosCRC(0, s.size) {
+	if s == nil || s.Size < minHole || r.cookie != nil || s.CRC != erasure.ZerosCRC(0, s.Size) {
 		return false
 	}
 	k.once.Do(func() {

@@ -117,7 +117,7 @@ func (u *spanUpload) usableDisks(avoid []eggs.DiskID) (n int) {
 // no redundancy is left that could be given up.
 func (u *spanUpload) narrow(failed []eggs.DiskID) (ok bool, err error) {
 	most := u.enc.Layout.Parity.Blocks() - 1 // the leader has just refused that many
-	p, ok := u.class.Parity.Fit(min(most, u.usableDisks(u.w.c.badDisks.unwritable())))
+	p, ok := u.class.Parity.Fit(min(most, u.usableDisks(u.w.c.blocks.Unwritable())))
 	if !ok {
 		p, ok = u.class.Parity.Fit(min(most, u.usableDisks(failed)))
 	}

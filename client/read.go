@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
+	"eggsfs/internal/blockio"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
@@ -20,7 +20,6 @@ import (
 const (
 	spanAhead   = 1 << 30          // bytes of a file whose spans are asked for at a time
 	spanKeep    = 4096             // spans remembered of one file; a kilobyte each
-	spanTrust   = 5 * time.Second  // a span this fresh is not asked for again for a lost block
 	readPart    = 4 << 20          // bytes read at a time; a rebuild holds as many again
 	readerIdle  = 20 * time.Second // read-ahead that nobody has read is freed after this
 	refetchMost = 8                // times that one read follows a span to other disks
@@ -36,28 +35,11 @@ type reader struct {
 	cancel context.CancelFunc
 
 	smu   sync.Mutex
-	spans []*span // by offset, not overlapping
+	spans []*blockio.Span // by offset, not overlapping
 	fetch chan struct{}
 
 	ahead readAhead
 }
-
-// span is one span of a file, with what reads its blocks.
-type span struct {
-	off, size   int64
-	crc         uint32
-	inline      []byte // the bytes, when it has no blocks
-	layout      erasure.Layout
-	certs       []*wire.Certificate
-	crcs        []uint32    // of whole blocks
-	class       uint32      // of disks, as asked for
-	want        eggs.Parity // of its policy, when it is narrower; otherwise 0
-	damaged     []uint64    // ids of the blocks that its shard has marked
-	provisional bool
-	fetched     time.Time
-}
-
-func (s *span) end() int64 { return s.off + s.size }
 
 // Open opens a finished file for reading.
 func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
@@ -70,9 +52,9 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	}
 	r := newReader(c, id, nil, 0)
 	if s := c.small.span(id); s != nil {
-		r.size = s.size
-		if s.size > 0 {
-			r.cacheSpans([]*span{s})
+		r.size = s.Size
+		if s.Size > 0 {
+			r.cacheSpans([]*blockio.Span{s})
 		}
 		c.files.addReader(r)
 		return r, nil
@@ -156,10 +138,10 @@ func (r *reader) readUncached(ctx context.Context, p []byte, off int64) (int, er
 		if err != nil {
 			return n, err
 		}
-		in := off + int64(n) - s.off
-		part := p[n:min(int64(len(p)), int64(n)+min(s.size-in, readPart))]
-		if s.inline != nil {
-			copy(part, s.inline[in:])
+		in := off + int64(n) - s.Offset
+		part := p[n:min(int64(len(p)), int64(n)+min(s.Size-in, readPart))]
+		if s.Inline != nil {
+			copy(part, s.Inline[in:])
 		} else if err := r.readSpan(ctx, s, in, part); err != nil {
 			return n, err
 		}
@@ -171,13 +153,13 @@ func (r *reader) readUncached(ctx context.Context, p []byte, off int64) (int, er
 // readSpan fills p from in on of a span. When the span's blocks have moved, it reads on at their new place. When disks
 // are out of reach it waits: until ctx is over while a node is down, since they may come back with it, and for
 // goneAfter when no node is. For busy disks it waits until ctx is over.
-func (r *reader) readSpan(ctx context.Context, s *span, in int64, p []byte) error {
+func (r *reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte) error {
 	pause := 20 * time.Millisecond
 	moved := 0
 	begin := time.Now()
 	for {
-		sr := &spanRead{reader: r, span: s, off: in, dst: p, bad: make(map[int]error)}
-		err := sr.run(ctx)
+		sr := r.c.blocks.NewSpanRead(r.id, s, (*spanOwner)(r))
+		err := sr.Read(ctx, p, in)
 		if err == nil {
 			return nil
 		}
@@ -187,7 +169,7 @@ func (r *reader) readSpan(ctx context.Context, s *span, in int64, p []byte) erro
 			moved++
 			continue
 		}
-		sr.report()
+		sr.ReportLost()
 		final := &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
 		if eggs.KindOf(err) == eggs.Busy {
 			begin, final.Kind = time.Now(), eggs.Timeout
@@ -213,15 +195,15 @@ const goneAfter = 3 * time.Second
 
 // sameCerts reports whether two answers about a span lead to the same blocks, by certificates of the same key. The
 // cluster's may have been replaced.
-func sameCerts(a, b *span) bool {
-	return a.inline == nil && b.inline == nil && a.off == b.off &&
-		slices.EqualFunc(a.certs, b.certs, func(a, b *wire.Certificate) bool {
+func sameCerts(a, b *blockio.Span) bool {
+	return a.Inline == nil && b.Inline == nil && a.Offset == b.Offset &&
+		slices.EqualFunc(a.Certs, b.Certs, func(a, b *wire.Certificate) bool {
 			return a.Block == b.Block && a.Disk == b.Disk && bytes.Equal(a.Mac, b.Mac)
 		})
 }
 
 // span returns the span that holds byte off, from memory or from the shard.
-func (r *reader) span(ctx context.Context, off int64) (*span, error) {
+func (r *reader) span(ctx context.Context, off int64) (*blockio.Span, error) {
 	if s := r.cachedSpan(off); s != nil {
 		return s, nil
 	}
@@ -240,50 +222,56 @@ func (r *reader) span(ctx context.Context, off int64) (*span, error) {
 	}
 	r.cacheSpans(spans)
 	for _, s := range spans {
-		if s.off <= off && off < s.end() {
+		if s.Offset <= off && off < s.End() {
 			return s, nil
 		}
 	}
 	return nil, eggs.E("client.GetSpans", eggs.Corrupt, "the shard knows no span there")
 }
 
-func (r *reader) cachedSpan(off int64) *span {
+func (r *reader) cachedSpan(off int64) *blockio.Span {
 	r.smu.Lock()
 	defer r.smu.Unlock()
-	i := sort.Search(len(r.spans), func(i int) bool { return r.spans[i].end() > off })
-	if i < len(r.spans) && r.spans[i].off <= off {
+	i := sort.Search(len(r.spans), func(i int) bool { return r.spans[i].End() > off })
+	if i < len(r.spans) && r.spans[i].Offset <= off {
 		return r.spans[i]
 	}
 	return nil
 }
 
 // cacheSpans remembers spans, in place of those that they overlap.
-func (r *reader) cacheSpans(spans []*span) {
+func (r *reader) cacheSpans(spans []*blockio.Span) {
 	if len(spans) == 0 {
 		return
 	}
-	lo, hi := spans[0].off, spans[len(spans)-1].end()
+	lo, hi := spans[0].Offset, spans[len(spans)-1].End()
 	r.smu.Lock()
 	defer r.smu.Unlock()
 	if len(r.spans)+len(spans) > spanKeep {
 		r.spans = nil
 	}
-	out := make([]*span, 0, len(r.spans)+len(spans))
+	out := make([]*blockio.Span, 0, len(r.spans)+len(spans))
 	i := 0
-	for ; i < len(r.spans) && r.spans[i].end() <= lo; i++ {
+	for ; i < len(r.spans) && r.spans[i].End() <= lo; i++ {
 		out = append(out, r.spans[i])
 	}
 	out = append(out, spans...)
 	for ; i < len(r.spans); i++ {
-		if r.spans[i].off >= hi {
+		if r.spans[i].Offset >= hi {
 			out = append(out, r.spans[i])
 		}
 	}
 	r.spans = out
 }
 
-// uncache has a span asked for again when it is next read.
-func (r *reader) uncache(s *span) {
+// spanOwner is a reader as a blockio.SpanOwner. It is a separate type to keep these methods off the public Reader.
+type spanOwner reader
+
+// ReportBad reports a missing or corrupt block to the file's shard.
+func (r *spanOwner) ReportBad(s *blockio.Span, block int) { r.c.reportBad(r.id, s, block) }
+
+// Invalidate removes a span from the cache, so that the next read fetches it again.
+func (r *spanOwner) Invalidate(s *blockio.Span) {
 	r.smu.Lock()
 	defer r.smu.Unlock()
 	if i := slices.Index(r.spans, s); i >= 0 {
@@ -292,14 +280,14 @@ func (r *reader) uncache(s *span) {
 }
 
 // refetch asks where a span's blocks are now.
-func (r *reader) refetch(ctx context.Context, s *span) (*span, error) {
-	spans, _, err := r.getSpans(ctx, s.off, 1)
+func (r *reader) refetch(ctx context.Context, s *blockio.Span) (*blockio.Span, error) {
+	spans, _, err := r.getSpans(ctx, s.Offset, 1)
 	if err != nil {
 		return nil, err
 	}
 	r.cacheSpans(spans)
 	for _, n := range spans {
-		if n.off == s.off && n.size == s.size {
+		if n.Offset == s.Offset && n.Size == s.Size {
 			return n, nil
 		}
 	}
@@ -307,7 +295,7 @@ func (r *reader) refetch(ctx context.Context, s *span) (*span, error) {
 }
 
 // getSpans asks for the spans that touch [off, off+length), in order.
-func (r *reader) getSpans(ctx context.Context, off, length int64) ([]*span, int64, error) {
+func (r *reader) getSpans(ctx context.Context, off, length int64) ([]*blockio.Span, int64, error) {
 	ans, err := r.c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(r.shard()),
 		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{
@@ -320,14 +308,14 @@ func (r *reader) getSpans(ctx context.Context, off, length int64) ([]*span, int6
 	}
 	got := ans.GetGetSpans()
 	certs := got.GetRead()
-	var out []*span
+	var out []*blockio.Span
 	for _, w := range got.GetSpans() {
-		s, n, err := spanOf(w, certs)
+		s, n, err := blockio.ParseSpan(w, certs)
 		if err != nil {
 			return nil, 0, err
 		}
 		certs = certs[n:]
-		if k := len(out); k > 0 && out[k-1].end() != s.off {
+		if k := len(out); k > 0 && out[k-1].End() != s.Offset {
 			return nil, 0, eggs.E("client.GetSpans", eggs.Corrupt, "spans do not follow each other")
 		}
 		out = append(out, s)
@@ -337,46 +325,3 @@ func (r *reader) getSpans(ctx context.Context, off, length int64) ([]*span, int6
 
 // shard is where the file's spans are.
 func (r *reader) shard() eggs.ShardID { return r.id.Shard() }
-
-// spanOf converts a span, which takes the first n of the certificates.
-func spanOf(w *wire.Span, certs []*wire.Certificate) (s *span, n int, err error) {
-	s = &span{off: int64(w.Offset), size: int64(w.Size), crc: w.Crc, class: w.Class, fetched: time.Now()}
-	s.want = eggs.Parity{D: uint8(w.WantD), P: uint8(w.WantP)}
-	s.damaged, s.provisional = w.Damaged, w.Provisional
-	bad := func(text string) (*span, int, error) {
-		return nil, 0, eggs.E("client.GetSpans", eggs.Corrupt, text)
-	}
-	if len(w.Locations) == 0 {
-		if int64(len(w.Inline)) != s.size || erasure.CRC(w.Inline) != w.Crc || s.size == 0 {
-			return bad("an inline span's checksum is wrong")
-		}
-		s.inline = w.Inline
-		return s, 0, nil
-	}
-	loc := w.Locations[0]
-	s.layout = erasure.Layout{
-		Size: s.size, Stripes: uint8(loc.Stripes), CellSize: loc.CellSize,
-		Parity: eggs.Parity{D: uint8(loc.D), P: uint8(loc.P)},
-	}
-	if err := s.layout.Check(); err != nil {
-		return bad(err.Error())
-	}
-	n = s.layout.Parity.Blocks()
-	if len(loc.Blocks) != n || len(certs) < n {
-		return bad("a span with too few blocks or certificates")
-	}
-	s.certs = certs[:n:n]
-	for i, b := range loc.Blocks {
-		if s.certs[i].Block != b.Id || s.certs[i].Disk != b.Disk {
-			return bad("a certificate for another block")
-		}
-		s.crcs = append(s.crcs, b.Crc)
-	}
-	for _, other := range w.Locations[1:] { // certificates of further copies follow
-		n += len(other.Blocks)
-	}
-	if len(certs) < n {
-		return bad("too few certificates")
-	}
-	return s, n, nil
-}

@@ -2,14 +2,13 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -34,11 +33,11 @@ type BlockSpan struct {
 	Damaged     []uint64 // ids of the blocks that are known to be missing or corrupt
 	Provisional bool     // its parity may be the default of a small cluster
 
-	span *span
+	span *blockio.Span
 }
 
 // BlockSize is the bytes of each block.
-func (b *BlockSpan) BlockSize() int64 { return int64(b.span.layout.BlockSize()) }
+func (b *BlockSpan) BlockSize() int64 { return int64(b.span.Layout.BlockSize()) }
 
 // BlockIDs returns the ids of the span's blocks, in order.
 func (b *BlockSpan) BlockIDs() []uint64 {
@@ -60,10 +59,10 @@ func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) 
 		return nil, 0, fail("BlockSpans", id, "", err)
 	}
 	for _, s := range got {
-		if next = s.end(); s.inline == nil {
+		if next = s.End(); s.Inline == nil {
 			spans = append(spans, &BlockSpan{
-				File: id, Offset: s.off, Size: s.size, Parity: s.layout.Parity, Want: s.want, Blocks: s.certs,
-				Damaged: s.damaged, Provisional: s.provisional, span: s,
+				File: id, Offset: s.Offset, Size: s.Size, Parity: s.Layout.Parity, Want: s.Want, Blocks: s.Certs,
+				Damaged: s.Damaged, Provisional: s.Provisional, span: s,
 			})
 		}
 	}
@@ -74,7 +73,7 @@ func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) 
 }
 
 // Class is which disks the span wants; eggs.ClassAny: any.
-func (b *BlockSpan) Class() uint8 { return uint8(b.span.class) }
+func (b *BlockSpan) Class() uint8 { return uint8(b.span.Class) }
 
 // Recovered is what RecoverBlocks found.
 type Recovered struct {
@@ -96,117 +95,11 @@ func (r *Recovered) Release() {
 // rebuilt from others. Every block is checked as a whole. Kind Corrupt when fewer than D blocks are good, Unavailable
 // when that is so because disks are out of reach, Busy when they are overloaded.
 func (c *Client) RecoverBlocks(ctx context.Context, b *BlockSpan, want []int) (*Recovered, error) {
-	rec := &Recovered{Blocks: make(map[int][]byte)}
-	sr := &spanRead{
-		reader: &reader{c: c, id: b.File}, span: b.span, bad: make(map[int]error),
-	}
-	blocks := make([][]byte, len(b.Blocks))
-	cluster := c.rpc.Map()
-	var first, rest []int // the blocks' own copies come first, what is out of reach last
-	for i := range b.Blocks {
-		switch wanted := slices.Contains(want, i); {
-		case wanted && cluster.Reachable(certOf(b.Blocks[i])):
-			first = append(first, i)
-		case !wanted:
-			rest = append(rest, i)
-		}
-	}
-	c.readWholeBlocks(ctx, sr, rec, first, blocks)
-	rec.Copied = len(rec.Blocks)
-	if err := c.rebuildWhole(ctx, sr, rec, want, rest, blocks); err != nil {
-		rec.Release()
+	r, err := c.blocks.Recover(ctx, b.File, b.span, want)
+	if err != nil {
 		return nil, fail("RecoverBlocks", b.File, "", err)
 	}
-	for i := range rec.Blocks {
-		if !slices.Contains(want, i) && sr.bad[i] == nil {
-			delete(rec.Blocks, i) // it was read only to rebuild others
-		}
-	}
-	return rec, nil
-}
-
-// rebuildWhole rebuilds from rest what is missing of want, and what proves bad meanwhile.
-func (c *Client) rebuildWhole(ctx context.Context, sr *spanRead, rec *Recovered, want, rest []int,
-	blocks [][]byte,
-) error {
-	missing := func() (out []int) {
-		for i := range blocks {
-			if blocks[i] == nil && (slices.Contains(want, i) || eggs.KindOf(sr.bad[i]) == eggs.Corrupt ||
-				eggs.KindOf(sr.bad[i]) == eggs.NotExist) {
-				out = append(out, i)
-			}
-		}
-		return out
-	}
-	if len(missing()) == 0 {
-		return nil
-	}
-	cluster := c.rpc.Map()
-	slices.SortStableFunc(rest, func(a, b int) int {
-		return boolInt(sr.avoided(cluster, a)) - boolInt(sr.avoided(cluster, b))
-	})
-	d := int(sr.span.layout.Parity.D)
-	for len(rec.Blocks) < d {
-		n := d - len(rec.Blocks)
-		if len(rest) < n {
-			return sr.tooFew(n - len(rest))
-		}
-		c.readWholeBlocks(ctx, sr, rec, rest[:n], blocks)
-		rest = rest[n:]
-		if ctx.Err() != nil {
-			return rpc.TimeoutError(ctx, false, nil)
-		}
-	}
-	lost := missing()
-	for _, i := range lost {
-		if !slices.Contains(want, i) {
-			rec.Bad = append(rec.Bad, i)
-		}
-	}
-	if err := erasure.Rebuild(sr.span.layout, blocks, lost); err != nil {
-		return err
-	}
-	for _, i := range lost {
-		if crc := erasure.CRC(blocks[i]); crc != sr.span.crcs[i] {
-			return eggs.E("client.Rebuild", eggs.Corrupt, fmt.Sprintf(
-				"block %d of the span at %d: checksum %08x, wanted %08x", i, sr.span.off, crc, sr.span.crcs[i]))
-		}
-		rec.Blocks[i] = blocks[i]
-	}
-	return nil
-}
-
-func boolInt(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
-}
-
-// readWholeBlocks reads whole blocks, all at the same time, and notes in g which are bad.
-func (c *Client) readWholeBlocks(ctx context.Context, sr *spanRead, rec *Recovered, which []int, blocks [][]byte) {
-	size := sr.span.layout.BlockSize()
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, i := range which {
-		buf := erasure.NewBuffer(int(size))
-		rec.bufs = append(rec.bufs, buf)
-		wg.Go(func() {
-			err := c.getBlock(ctx, sr.span.certs[i], 0, size, intoBuffer(buf.Bytes, 0))
-			if err == nil && erasure.CRC(buf.Bytes) != sr.span.crcs[i] {
-				err = eggs.E("client.GetBlock", eggs.Corrupt, "a block holds other bytes than were written")
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				sr.bad[i] = err
-				return
-			}
-			blocks[i] = buf.Bytes
-			rec.Blocks[i] = buf.Bytes
-		})
-	}
-	wg.Wait()
+	return &Recovered{Blocks: r.Blocks, Bad: r.Bad, Copied: r.Copied, bufs: r.Buffers}, nil
 }
 
 // ReplaceBlocks puts the bytes of blocks, by position, on other disks, and exchanges them for the span's in one step,
@@ -299,7 +192,7 @@ func (m *blockMove) write(ctx context.Context) ([]*wire.Proof, error) {
 func (b *BlockSpan) scratch(at []int) *wire.InitiateSpan {
 	size := uint32(b.BlockSize())
 	init := &wire.InitiateSpan{
-		Size: uint64(len(at)) * uint64(size), D: uint32(len(at)), Stripes: 1, CellSize: size, Class: b.span.class,
+		Size: uint64(len(at)) * uint64(size), D: uint32(len(at)), Stripes: 1, CellSize: size, Class: b.span.Class,
 	}
 	for i, cert := range b.Blocks {
 		if !slices.Contains(at, i) {
@@ -373,12 +266,12 @@ func (m *blockMove) put(ctx context.Context) (proofs []*wire.Proof, failures put
 	var wg sync.WaitGroup
 	for n, cert := range m.certs {
 		wg.Go(func() {
-			proof, perr := m.c.putBlock(ctx, cert, m.pages[n], m.cells[n])
+			proof, perr := m.c.blocks.Put(ctx, cert, m.pages[n], m.cells[n])
 			proofs[n] = proof
 			if perr != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				failures.add(certOf(cert), perr)
+				failures.add(diskOf(cert), perr)
 			}
 		})
 	}

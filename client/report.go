@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
 	"eggsfs/wire"
 )
 
@@ -75,8 +76,8 @@ func (b *badReports) flush() {
 }
 
 // reportBad reports a block in the background.
-func (c *Client) reportBad(file eggs.InodeID, s *span, block int) {
-	cert := s.certs[block]
+func (c *Client) reportBad(file eggs.InodeID, s *blockio.Span, block int) {
+	cert := s.Certs[block]
 	if !c.reports.shouldReport(cert.Block, time.Now()) {
 		return
 	}
@@ -85,7 +86,7 @@ func (c *Client) reportBad(file eggs.InodeID, s *span, block int) {
 		ctx, cancel := context.WithTimeout(c.ctx, reportWait)
 		defer cancel()
 		err := ReportBad(ctx, c, &wire.BadBlock{
-			File: uint64(file), Offset: uint64(s.off), Disk: cert.Disk, Block: cert.Block,
+			File: uint64(file), Offset: uint64(s.Offset), Disk: cert.Disk, Block: cert.Block,
 		})
 		if err != nil {
 			c.log.Debug("a bad block could not be reported", "file", file, "err", err)

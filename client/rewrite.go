@@ -37,7 +37,7 @@ func (t SpanTarget) BlockSize() int64 { return int64(t.layout.BlockSize()) }
 
 // Matches reports whether a span has this parity, cell size and storage class.
 func (t SpanTarget) Matches(b *BlockSpan) bool {
-	return t.layout == b.span.layout && t.Class == b.Class()
+	return t.layout == b.span.Layout && t.Class == b.Class()
 }
 
 // Rewrite writes a span in the layout t, with at most perDomain blocks in one failure domain, and exchanges all its
@@ -74,9 +74,9 @@ func (c *Client) checkSpread(blocks []*wire.Certificate, perDomain int) error {
 	cluster := c.rpc.Map()
 	counts := make(map[string]int)
 	for _, b := range blocks {
-		d := cluster.Disk(certOf(b))
+		d := cluster.Disk(diskOf(b))
 		if d == nil {
-			return eggs.E("", eggs.Unavailable, fmt.Sprintf("disk %s was chosen, and is not known here", certOf(b)))
+			return eggs.E("", eggs.Unavailable, fmt.Sprintf("disk %s was chosen, and is not known here", diskOf(b)))
 		}
 		if counts[d.Domain]++; counts[d.Domain] > perDomain {
 			return eggs.E("", eggs.NoSpace, fmt.Sprintf("more than %d of %d blocks would be in failure domain %s, "+

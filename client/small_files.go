@@ -3,9 +3,9 @@ package client
 import (
 	"bytes"
 	"sync"
-	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
 )
 
@@ -45,12 +45,12 @@ func (s *smallFiles) put(id eggs.InodeID, content []byte) {
 const smallOverhead = 100
 
 // span returns a file's only span, or nil.
-func (s *smallFiles) span(id eggs.InodeID) *span {
+func (s *smallFiles) span(id eggs.InodeID) *blockio.Span {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	content, ok := s.all[id]
 	if !ok {
 		return nil
 	}
-	return &span{size: int64(len(content)), crc: erasure.CRC(content), inline: content, fetched: time.Now()}
+	return &blockio.Span{Size: int64(len(content)), CRC: erasure.CRC(content), Inline: content}
 }

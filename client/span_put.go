@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
 	"eggsfs/wire"
 )
 
@@ -18,7 +19,6 @@ const (
 	stallLeast = 2 * time.Second        // the sync of a healthy disk that is busy can take a second
 	stallTimes = 8                      // times what half of the span's blocks took
 	slowLeast  = 500 * time.Millisecond // slower than the others, but written: the next spans do without that disk
-	movesAhead = 4                      // spans that may be moved before others have been written in time
 )
 
 // errStalled is why a write to a disk ends that holds up the others.
@@ -45,7 +45,7 @@ type putFailures struct {
 }
 
 func (f *putFailures) add(d eggs.DiskID, err error) {
-	if isBusy(err) {
+	if blockio.IsBusy(err) {
 		f.busy = append(f.busy, d)
 	} else {
 		f.bad = append(f.bad, d)
@@ -75,11 +75,11 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 	var wg sync.WaitGroup
 	for i, cert := range certs {
 		wg.Go(func() {
-			proof, perr := u.w.c.putBlock(own[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i])
+			proof, perr := u.w.c.blocks.Put(own[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i])
 			proofs[i] = proof
-			if perr != nil && context.Cause(own[i]) == errStalled && !isBusy(perr) {
+			if perr != nil && context.Cause(own[i]) == errStalled && !blockio.IsBusy(perr) {
 				perr = &eggs.Error{
-					Op: "client.PutBlock", Kind: eggs.Unavailable, Disks: []eggs.DiskID{certOf(cert)},
+					Op: "client.PutBlock", Kind: eggs.Unavailable, Disks: []eggs.DiskID{diskOf(cert)},
 					Err: fmt.Errorf("%w: %w", errStalled, os.ErrDeadlineExceeded),
 				}
 			}
@@ -89,15 +89,15 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			failures.add(certOf(cert), perr)
-			if ctx.Err() == nil && !isBusy(perr) {
-				u.w.c.badDisks.avoidWrite(certOf(cert), perr)
+			failures.add(diskOf(cert), perr)
+			if ctx.Err() == nil && !blockio.IsBusy(perr) {
+				u.w.c.blocks.AvoidWrites(diskOf(cert), perr)
 			}
 		})
 	}
 	wg.Wait()
 	if failures.err == nil {
-		u.w.c.badDisks.times.moves.earn()
+		u.w.c.blocks.SpanWritten()
 	}
 	return proofs, failures
 }
@@ -114,16 +114,12 @@ func (p *blockPuts) ended(i int, written bool) {
 		p.timer.Stop()
 	case p.half == 0 && 2*len(p.left) <= len(p.certs) && len(p.left) > 0:
 		p.half = took
-		c := p.u.w.c
-		wait := c.rpc.WithSlack(max(stallLeast, stallTimes*took) - took)
-		if late := c.badDisks.times.late; late > 0 {
-			wait = late
-		}
+		wait := p.u.w.c.blocks.StallDelay(max(stallLeast, stallTimes*took) - took)
 		p.due = time.Now().Add(wait)
 		p.timer = time.AfterFunc(wait, p.stalled)
 	}
-	if d := certOf(p.certs[i]); written && p.half > 0 && took > max(slowLeast, stallTimes*p.half) && p.u.spares(d) {
-		p.u.w.c.badDisks.avoidSlowWrite(d)
+	if d := diskOf(p.certs[i]); written && p.half > 0 && took > max(slowLeast, stallTimes*p.half) && p.u.spares(d) {
+		p.u.w.c.blocks.AvoidSlowWrites(d)
 		p.u.w.c.log.Info("a disk is slow, new blocks avoid it", "disk", d, "took", took, "others", p.half)
 	}
 }
@@ -136,12 +132,12 @@ func (p *blockPuts) stalled() {
 	if len(p.left) == 0 {
 		return
 	}
-	b := &p.u.w.c.badDisks
-	avoid := b.unwritable()
+	b := p.u.w.c.blocks
+	avoid := b.Unwritable()
 	for i := range p.left {
-		avoid = append(avoid, certOf(p.certs[i]))
+		avoid = append(avoid, diskOf(p.certs[i]))
 	}
-	if time.Since(p.due) > stallLeast/4 || p.u.usableDisks(avoid) < len(p.certs) || !b.times.moves.take(1, movesAhead) {
+	if time.Since(p.due) > stallLeast/4 || p.u.usableDisks(avoid) < len(p.certs) || !b.MayRelocate() {
 		p.due = time.Now().Add(stallLeast)
 		p.timer.Reset(stallLeast)
 		return
@@ -155,7 +151,7 @@ func (p *blockPuts) stalled() {
 // enough others.
 func (u *spanUpload) spares(d eggs.DiskID) bool {
 	cluster := u.w.c.rpc.Map()
-	avoid := append(u.w.c.badDisks.unwritable(), d)
+	avoid := append(u.w.c.blocks.Unwritable(), d)
 	left, domain := make(map[string]int), ""
 	for _, x := range cluster.Routes.Disks {
 		id := eggs.DiskID(x.Id)

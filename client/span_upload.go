@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
 	"eggsfs/wire"
 )
@@ -70,7 +71,7 @@ func (w *writer) sendSpan() error {
 		return w.setError(err)
 	}
 	data := w.buf.Bytes[:size]
-	if size >= minHole && onlyZeros(nil, [][]byte{data}) {
+	if size >= minHole && blockio.OnlyZeros(nil, [][]byte{data}) {
 		w.noteHole(w.start, size)
 	}
 	encode := func(l erasure.Layout) (*erasure.Encoded, error) { return erasure.Encode(l, data) }
@@ -184,7 +185,7 @@ func (u *spanUpload) transfer() error {
 		if try == maxReplace {
 			return failures.final("client.Write")
 		}
-		u.w.c.count.replaced.Add(1)
+		u.w.c.replaced.Add(1)
 		u.w.c.log.Warn("a span's disks failed, others are chosen", "file", u.w.ID(),
 			"offset", u.off, "disks", failures.bad, "busy", failures.busy, "err", failures.err)
 		failed, busy = append(failed, failures.bad...), failures.busy
@@ -199,7 +200,7 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 ) {
 	c := u.w.c
 	for try := 0; ; try++ {
-		all := c.badDisks.unwritable()
+		all := c.blocks.Unwritable()
 		own := slices.DeleteFunc(slices.Clone(failed), func(d eggs.DiskID) bool { return !slices.Contains(all, d) })
 		all = append(all, busy...)
 		avoid := own

@@ -22,7 +22,7 @@ func (c *Client) Widen(ctx context.Context, b *BlockSpan) error {
 
 // WideBlockSize is the bytes of each block that the span will have when it is as wide as its policy wanted.
 func (b *BlockSpan) WideBlockSize() int64 {
-	l, err := erasure.Plan(b.Size, b.Want, b.span.layout.CellSize)
+	l, err := erasure.Plan(b.Size, b.Want, b.span.Layout.CellSize)
 	if err != nil {
 		return b.BlockSize()
 	}
@@ -33,7 +33,7 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 	if b.Want.Blocks() <= b.Parity.Blocks() {
 		return eggs.E("client.Widen", eggs.Invalid, "the span is as wide as its policy wanted")
 	}
-	l, err := erasure.Plan(b.Size, b.Want, b.span.layout.CellSize)
+	l, err := erasure.Plan(b.Size, b.Want, b.span.Layout.CellSize)
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, s
 	defer enc.Release()
 	m := &blockMove{c: c, b: b, pages: enc.PageCRCs, cells: enc.Blocks, span: &wire.InitiateSpan{
 		Size: uint64(b.Size), Crc: enc.CRC, D: uint32(l.Parity.D), P: uint32(l.Parity.P),
-		Stripes: uint32(l.Stripes), CellSize: l.CellSize, Class: b.span.class,
+		Stripes: uint32(l.Stripes), CellSize: l.CellSize, Class: b.span.Class,
 		BlockCrcs: enc.BlockCRCs, StripeCrcs: enc.StripeCRCs,
 	}}
 	setup(m)
@@ -80,12 +80,12 @@ func (c *Client) readSpanWhole(ctx context.Context, b *BlockSpan, data []byte) e
 		return err
 	}
 	defer rec.Release()
-	for e := range b.span.layout.Extents(0, b.Size) {
+	for e := range b.span.Layout.Extents(0, b.Size) {
 		copy(data[e.Span:], rec.Blocks[e.Block][e.Offset:][:e.Length])
 	}
-	if crc := erasure.CRC(data); crc != b.span.crc {
+	if crc := erasure.CRC(data); crc != b.span.CRC {
 		return eggs.E("client.ReadSpan", eggs.Corrupt, fmt.Sprintf(
-			"span at %d: checksum %08x, wanted %08x", b.Offset, crc, b.span.crc))
+			"span at %d: checksum %08x, wanted %08x", b.Offset, crc, b.span.CRC))
 	}
 	return nil
 }

@@ -65,9 +65,14 @@ var Rules = []Rule{
 		"client",
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
-			"internal/health", "internal/rpc",
+			"internal/health", "internal/rpc", "internal/blockio",
 		},
 		"knows no code of the servers",
+	},
+	{
+		"internal/blockio",
+		[]string{"eggs", "wire", "internal/erasure", "internal/rpc"},
+		"transfers blocks; it knows no metadata",
 	},
 	{
 		"internal/rpc",

@@ -42,10 +42,10 @@ var Harness = []patch.Patch{
 	{
 		Name: "no-block-crc", // a client takes a block's bytes without checking them
 		Cuts: slices.Concat(
-			patch.Replace("client/block.go", "erasure.CheckPages(table, part); bad >= 0 {",
+			patch.Replace("internal/blockio/block.go", "erasure.CheckPages(table, part); bad >= 0 {",
 				"erasure.CheckPages(table, part); bad >= 0 && !OFF {"),
-			patch.Replace("client/span_read.go", "erasure.CRC(sr.dst) != sr.span.crc {",
-				"erasure.CRC(sr.dst) != sr.span.crc && !OFF {"),
+			patch.Replace("internal/blockio/span_read.go", "erasure.CRC(sr.dst) != sr.span.CRC {",
+				"erasure.CRC(sr.dst) != sr.span.CRC && !OFF {"),
 		),
 	},
 	hastyAnswer, hastySync,

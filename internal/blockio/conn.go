@@ -1,4 +1,4 @@
-package client
+package blockio
 
 import (
 	"bufio"
@@ -16,8 +16,8 @@ import (
 	"eggsfs/wire"
 )
 
-// blockConns keeps unused connections to block services, by address. Each connection carries one request at a time.
-type blockConns struct {
+// connPool holds the connections to block services, by address. A connection carries one request at a time.
+type connPool struct {
 	busyWait time.Duration // for tests: replaces diskRequest.busyWait
 
 	mu     sync.Mutex
@@ -29,20 +29,20 @@ type blockConns struct {
 // blockConn is one connection to a block service.
 type blockConn struct {
 	net.Conn
-	slack   time.Duration // as Client.slack
+	slack   time.Duration // see rpc.Client.SetSlack
 	r       *bufio.Reader
 	wake    wire.Wake
 	addr    string
 	secure  bool // TLS
 	used    time.Time
 	reused  bool
-	stopped atomic.Bool // the request's context is over
+	stopped atomic.Bool // the request's context is done
 }
 
-func (bs *blockConns) expire(before time.Time) {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	for addr, list := range bs.idle {
+func (p *connPool) expire(before time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for addr, list := range p.idle {
 		keep := list[:0]
 		for _, b := range list {
 			if b.used.Before(before) {
@@ -52,48 +52,48 @@ func (bs *blockConns) expire(before time.Time) {
 			}
 		}
 		if len(keep) == 0 {
-			delete(bs.idle, addr)
+			delete(p.idle, addr)
 			continue
 		}
-		bs.idle[addr] = keep
+		p.idle[addr] = keep
 	}
 }
 
-func (bs *blockConns) close() {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	bs.closed = true
-	for _, list := range bs.idle {
+func (p *connPool) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
+	for _, list := range p.idle {
 		for _, b := range list {
 			b.Close()
 		}
 	}
-	bs.idle = nil
-	for b := range bs.busy {
+	p.idle = nil
+	for b := range p.busy {
 		b.Close()
 	}
 }
 
 // drop closes all connections to an address; requests on them fail.
-func (bs *blockConns) drop(addr string) {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	for _, b := range bs.idle[addr] {
+func (p *connPool) drop(addr string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, b := range p.idle[addr] {
 		b.Close()
 	}
-	delete(bs.idle, addr)
-	for b := range bs.busy {
+	delete(p.idle, addr)
+	for b := range p.busy {
 		if b.addr == addr {
 			b.Close()
 		}
 	}
 }
 
-// take returns an unused connection, with or without TLS, or nil when there is none.
-func (bs *blockConns) take(addr string, secure bool) *blockConn {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	list := bs.idle[addr]
+// take returns an idle connection, with or without TLS, or nil if there is none.
+func (p *connPool) take(addr string, secure bool) *blockConn {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	list := p.idle[addr]
 	at := len(list) - 1
 	for at >= 0 && list[at].secure != secure {
 		at--
@@ -102,48 +102,48 @@ func (bs *blockConns) take(addr string, secure bool) *blockConn {
 		return nil
 	}
 	b := list[at]
-	bs.idle[addr] = slices.Delete(list, at, at+1)
+	p.idle[addr] = slices.Delete(list, at, at+1)
 	b.reused = true
-	bs.busy[b] = struct{}{}
+	p.busy[b] = struct{}{}
 	return b
 }
 
-// add counts a new connection. It reports false when the client is closed.
-func (bs *blockConns) add(b *blockConn) bool {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	if bs.closed {
+// add registers a new connection. It returns false if the pool is closed.
+func (p *connPool) add(b *blockConn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
 		return false
 	}
-	if bs.busy == nil {
-		bs.busy = make(map[*blockConn]struct{})
-		bs.idle = make(map[string][]*blockConn)
+	if p.busy == nil {
+		p.busy = make(map[*blockConn]struct{})
+		p.idle = make(map[string][]*blockConn)
 	}
-	bs.busy[b] = struct{}{}
+	p.busy[b] = struct{}{}
 	return true
 }
 
-// give returns a connection for others to use. One that is not good any more is closed.
-func (bs *blockConns) give(b *blockConn, good bool) {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	delete(bs.busy, b)
-	if !good || bs.closed || b.stopped.Load() || len(bs.idle[b.addr]) >= blockSpare {
+// release returns a connection to the pool, or closes it if it cannot be reused.
+func (p *connPool) release(b *blockConn, good bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.busy, b)
+	if !good || p.closed || b.stopped.Load() || len(p.idle[b.addr]) >= maxIdleConns {
 		b.Close()
 		return
 	}
 	b.used = time.Now()
 	b.SetDeadline(time.Time{})
-	bs.idle[b.addr] = append(bs.idle[b.addr], b)
+	p.idle[b.addr] = append(p.idle[b.addr], b)
 }
 
-// stop makes everything fail that waits on the connection, now and later.
+// stop fails all pending and future I/O on the connection.
 func (b *blockConn) stop() {
 	b.stopped.Store(true)
 	b.SetDeadline(time.Unix(1, 0))
 }
 
-// readBy and writeBy bound the next reads and writes, unless the context is over.
+// readBy and writeBy set the deadline of the next reads or writes, unless the connection is stopped.
 func (b *blockConn) readBy(d time.Duration) {
 	b.SetReadDeadline(time.Now().Add(d + b.slack))
 	if b.stopped.Load() {
@@ -166,7 +166,7 @@ func (c *Client) dialBlocks(ctx context.Context, addr string, secure bool) (*blo
 	if secure {
 		alpn = wire.ALPNBlock
 	}
-	conn, err := c.o.Dial(ctx, addr, alpn)
+	conn, err := c.cfg.Dial(ctx, addr, alpn)
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +181,7 @@ func (c *Client) dialBlocks(ctx context.Context, addr string, secure bool) (*blo
 			return nil, err
 		}
 	}
-	if !c.blocks.add(b) {
+	if !c.conns.add(b) {
 		conn.Close()
 		return nil, eggs.E("client.Dial", eggs.Unavailable, "the client is closed")
 	}
@@ -208,51 +208,50 @@ func (c *Client) diskAddr(d eggs.DiskID) (string, error) {
 	return n.Address, nil
 }
 
-// plainTo says whether block connections to an address do without TLS.
+// plainTo reports whether connections to an address use plain TCP.
 func (c *Client) plainTo(addr string) bool {
-	return c.o.BlockTLS == "off" || c.o.BlockTLS == "auto" && loopback(addr)
+	return c.cfg.TLS == "off" || c.cfg.TLS == "auto" && loopback(addr)
 }
 
 // diskRequest says where and how a request to a block service is sent.
 type diskRequest struct {
 	op       string
 	disk     eggs.DiskID
-	secure   bool          // use TLS even where the client would do without
-	busyWait time.Duration // how long it is repeated while the answer is Busy; 0: Options.Timeout
+	secure   bool          // use TLS regardless of Config.TLS
+	busyWait time.Duration // how long to retry after Busy; 0: Config.Timeout
 }
 
-// onDisk runs one request with a disk. do reports whether the connection may be used again. While the block service
-// answers Busy, the request is repeated with growing pauses. If it ends without another answer, for whatever reason,
-// isBusy is true of the error.
+// onDisk runs one request on a disk. do reports whether the connection can be reused. While the block service replies
+// Busy, the request is retried with backoff. If it ends without any other reply, IsBusy is true of the error.
 func (c *Client) onDisk(ctx context.Context, r diskRequest, do func(b *blockConn) (good bool, err error)) error {
 	begin := time.Now()
 	var busy error
-	for pause := busyPauseFirst; ; pause = min(2*pause, busyPauseLast) {
+	for pause := minBusyBackoff; ; pause = min(2*pause, maxBusyBackoff) {
 		err := c.tryDisk(ctx, r, do)
 		switch {
-		case isBusy(err):
+		case IsBusy(err):
 			busy = err
 		case err != nil && busy != nil && ctx.Err() != nil:
 			return &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(ctx.Err(), busy)}
 		default:
 			return err
 		}
-		if time.Since(begin) >= cmp.Or(c.blocks.busyWait, r.busyWait, c.o.Timeout) {
+		if time.Since(begin) >= cmp.Or(c.conns.busyWait, r.busyWait, c.cfg.Timeout) {
 			return busy
 		}
 		select {
-		case <-time.After(pause/2 + time.Duration(c.o.Random()%uint64(pause))):
+		case <-time.After(pause/2 + time.Duration(c.cfg.Random()%uint64(pause))):
 		case <-ctx.Done():
 			return &eggs.Error{Kind: eggs.Canceled, Err: errors.Join(ctx.Err(), busy)}
-		case <-c.ctx.Done():
+		case <-c.rpc.Context().Done():
 			return busy
 		}
 	}
 }
 
-// isBusy reports whether a request failed because the block service is overloaded. That says nothing about the block
-// or the disk.
-func isBusy(err error) bool { return errors.Is(err, eggs.Busy) }
+// IsBusy reports whether a request failed because the block service is overloaded. That says nothing about the block or
+// the disk.
+func IsBusy(err error) bool { return errors.Is(err, eggs.Busy) }
 
 // tryDisk sends a request until it is answered, or fails on a new connection. The server may have closed an idle
 // connection, so the failure of one says nothing about the disk.
@@ -267,7 +266,7 @@ func (c *Client) tryDisk(ctx context.Context, r diskRequest, do func(b *blockCon
 	}
 	secure := r.secure || !c.plainTo(addr)
 	for {
-		b := c.blocks.take(addr, secure)
+		b := c.conns.take(addr, secure)
 		if b == nil {
 			if b, err = c.dialBlocks(ctx, addr, secure); err != nil {
 				if ctx.Err() == nil {
@@ -279,7 +278,7 @@ func (c *Client) tryDisk(ctx context.Context, r diskRequest, do func(b *blockCon
 		stop := context.AfterFunc(ctx, b.stop)
 		good, err := do(b)
 		good = stop() && good // otherwise b.stop runs, and may end when another request has the connection
-		c.blocks.give(b, good)
+		c.conns.release(b, good)
 		switch {
 		case err == nil:
 			return nil
@@ -289,14 +288,14 @@ func (c *Client) tryDisk(ctx context.Context, r diskRequest, do func(b *blockCon
 			return wrap(eggs.Canceled, ctx.Err())
 		case !b.reused || stalled(err) || !c.rpc.Map().Reachable(d):
 			if !b.reused && !stalled(err) {
-				c.avoidNode(addr) // a node that has just started hangs up until its disks are open
+				c.avoidNode(addr) // a node that has just started closes connections until its disks are open
 			}
 			return wrap(eggs.Unavailable, err)
 		}
 	}
 }
 
-// stalled reports whether err is a time-out of the connection.
+// stalled reports whether err is a timeout of the connection.
 func stalled(err error) bool {
 	var n net.Error
 	return errors.As(err, &n) && n.Timeout()

@@ -1,4 +1,4 @@
-package client
+package blockio
 
 import (
 	"context"
@@ -14,24 +14,23 @@ import (
 
 // Limits of block connections.
 const (
-	blockIdle   = 30 * time.Second // an unused connection is closed after this
-	blockSpare  = 32               // unused connections kept to one address: two streams of 10+4
-	writeStall  = 5 * time.Second  // a disk that takes no more bytes for so long has failed
-	proofStall  = 10 * time.Second // the same for one that does not make them durable
-	readStall   = 4 * time.Second  // the same for one that sends no bytes: a rebuild is faster
-	writeChunk  = 4 << 20          // bytes for which writeStall holds
-	readWindow  = 256 << 10        // bytes checked and copied while a processor's cache has them
-	refusalTime = 200 * time.Millisecond
+	idleTimeout  = 30 * time.Second // an idle connection is closed after this
+	maxIdleConns = 32               // idle connections kept per address: two streams of 10+4
+	writeStall   = 5 * time.Second  // a disk that accepts no bytes for this long has failed
+	proofStall   = 10 * time.Second // the same for one that does not make them durable
+	readStall    = 4 * time.Second  // the same for one that sends no bytes: reconstruction is faster
+	writeChunk   = 4 << 20          // bytes for which writeStall holds
+	readWindow   = 256 << 10        // bytes verified and copied at a time, to stay in the CPU cache
+	refusalTime  = 200 * time.Millisecond
 )
 
-// Pauses before a request is repeated that was answered with Busy. They double, and vary by half so that clients do not
-// return together.
+// Exponential backoff after a Busy reply. Jitter keeps clients from retrying in step.
 const (
-	busyPauseFirst = 10 * time.Millisecond
-	busyPauseLast  = time.Second
+	minBusyBackoff = 10 * time.Millisecond
+	maxBusyBackoff = time.Second
 )
 
-// exchange sends a request without data and reads the answer's header.
+// exchange sends a request without a payload and reads the reply header.
 func (b *blockConn) exchange(req *wire.BlockRequest, wait time.Duration) (*wire.BlockReply, error) {
 	b.writeBy(writeStall)
 	if err := wire.WriteBlockFrame(b.Conn, req); err != nil {
@@ -52,7 +51,7 @@ func (b *blockConn) reply(wait time.Duration) (*wire.BlockReply, error) {
 	return reply, nil
 }
 
-// refusedBy returns the error that a block service answered.
+// refusedBy returns the error in a reply, if any.
 func refusedBy(reply *wire.BlockReply) error {
 	err := reply.Error.AsError()
 	if err != nil && eggs.KindOf(err) == eggs.Other {
@@ -61,11 +60,11 @@ func refusedBy(reply *wire.BlockReply) error {
 	return err
 }
 
-// putBlock writes one block and returns the proof that it is durable. pages holds the checksums of its pages.
-func (c *Client) putBlock(ctx context.Context, cert *wire.Certificate, pages []byte,
+// Put writes one block and returns the proof that it is durable. pages holds the checksums of its pages.
+func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 	cells [][]byte,
 ) (*wire.Proof, error) {
-	if onlyZeros(pages, cells) {
+	if OnlyZeros(pages, cells) {
 		if proof, err := c.putZeros(ctx, cert); eggs.KindOf(err) != eggs.Unsupported {
 			return proof, err
 		}
@@ -80,7 +79,7 @@ func (c *Client) putBlock(ctx context.Context, cert *wire.Certificate, pages []b
 			return false, err
 		}
 		if err := b.send(head, pages, cells); err != nil {
-			// A service that refuses says why before it hangs up.
+			// A service that refuses the block sends the reason before it closes the connection.
 			if reply, rerr := b.reply(refusalTime); rerr == nil && reply.Error != nil {
 				return false, refusedBy(reply)
 			}
@@ -106,7 +105,7 @@ func (c *Client) putBlock(ctx context.Context, cert *wire.Certificate, pages []b
 	return proof, err
 }
 
-// send writes header, checksums and cells with as few calls as there can be.
+// send writes the header, checksums and cells with as few system calls as possible.
 func (b *blockConn) send(head, pages []byte, cells [][]byte) error {
 	bufs := make(net.Buffers, 0, len(cells)+2)
 	bufs = append(bufs, head, pages)
@@ -132,23 +131,23 @@ func (b *blockConn) send(head, pages []byte, cells [][]byte) error {
 	return flush()
 }
 
-// target says where the pages of a block go. buffer returns the place of n bytes from at on if they lie together there,
-// and they are received into it. It returns nil for others, which are checked and then passed to copy. After an error a
-// place may hold anything.
+// target is the destination of the pages of a block. buffer returns the destination of n bytes at offset at if it is
+// contiguous, and the bytes are received in place. Otherwise it returns nil, and the bytes are verified and passed to
+// copy. After an error the content of the destination is undefined.
 type target struct {
 	buffer func(at uint32, n int) []byte
 	copy   func(at uint32, pages []byte)
 }
 
-// intoBuffer is the target of pages that lie together in buf, which begins with the block's byte from.
+// intoBuffer returns a target that fills buf, which starts at offset from of the block.
 func intoBuffer(buf []byte, from uint32) target {
 	return target{buffer: func(at uint32, n int) []byte { return buf[at-from:][:n] }}
 }
 
-// getBlock reads the pages of a block that [offset, offset+length) touches, and checks them. Kind Corrupt when a
-// checksum is wrong. It waits for a busy disk only as long as for a silent one, since parity can replace the block.
-func (c *Client) getBlock(ctx context.Context, cert *wire.Certificate, offset, length uint32, t target) error {
-	r := diskRequest{op: "GetBlock", disk: certOf(cert), busyWait: min(readStall, c.o.Timeout)}
+// get reads and verifies the pages of a block that overlap [offset, offset+length). Kind Corrupt if a checksum does not
+// match. It waits no longer for a busy disk than for an unresponsive one, since parity can replace the block.
+func (c *Client) get(ctx context.Context, cert *wire.Certificate, offset, length uint32, t target) error {
+	r := diskRequest{op: "GetBlock", disk: diskOf(cert), busyWait: min(readStall, c.cfg.Timeout)}
 	from, to := erasure.PageRange(offset, length)
 	return c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Get{Get: &wire.GetBlock{
@@ -212,10 +211,10 @@ func (b *blockConn) receive(cert *wire.Certificate, from, to uint32, t target) e
 	return nil
 }
 
-// EraseBlock erases one block and returns the proof.
-func (c *Client) EraseBlock(ctx context.Context, cert *wire.Certificate) (*wire.Proof, error) {
+// Erase erases one block and returns the proof.
+func (c *Client) Erase(ctx context.Context, cert *wire.Certificate) (*wire.Proof, error) {
 	var proof *wire.Proof
-	err := c.onDisk(ctx, diskRequest{op: "EraseBlock", disk: certOf(cert)}, func(b *blockConn) (bool, error) {
+	err := c.onDisk(ctx, diskRequest{op: "EraseBlock", disk: diskOf(cert)}, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Erase{
 			Erase: &wire.EraseBlock{Certificate: cert},
 		}}, proofStall)
@@ -231,9 +230,9 @@ func (c *Client) EraseBlock(ctx context.Context, cert *wire.Certificate) (*wire.
 	return proof, err
 }
 
-// ListBlocks lists the blocks of a disk whose ids are greater than after. It always uses TLS, since it needs no
-// certificate.
-func (c *Client) ListBlocks(ctx context.Context, d eggs.DiskID, after eggs.BlockID, limit int) (
+// List lists the blocks of a disk whose ids are greater than after. It always uses TLS, since no certificate authorizes
+// the request.
+func (c *Client) List(ctx context.Context, d eggs.DiskID, after eggs.BlockID, limit int) (
 	blocks []*wire.BlockInfo, end bool, err error,
 ) {
 	err = c.onDisk(ctx, diskRequest{op: "ListBlocks", disk: d, secure: true}, func(b *blockConn) (bool, error) {
@@ -250,9 +249,9 @@ func (c *Client) ListBlocks(ctx context.Context, d eggs.DiskID, after eggs.Block
 	return blocks, end, err
 }
 
-// CheckBlock has a disk verify every page of one block. Kind Corrupt, NotExist.
-func (c *Client) CheckBlock(ctx context.Context, cert *wire.Certificate) error {
-	return c.onDisk(ctx, diskRequest{op: "CheckBlock", disk: certOf(cert)}, func(b *blockConn) (bool, error) {
+// Check has a disk verify every page of one block. Kinds: Corrupt, NotExist.
+func (c *Client) Check(ctx context.Context, cert *wire.Certificate) error {
+	return c.onDisk(ctx, diskRequest{op: "CheckBlock", disk: diskOf(cert)}, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Check{
 			Check: &wire.CheckBlock{Certificate: cert},
 		}}, proofStall)

@@ -1,0 +1,74 @@
+package blockio
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+// Config configures a Client. All fields are required.
+type Config struct {
+	RPC     *rpc.Client // for the cluster map; closing it ends retries
+	Dial    rpc.DialFunc
+	TLS     string        // on, off, or auto: off for loopback addresses
+	Timeout time.Duration // how long a request is retried while its disk is busy
+	Random  func() uint64 // for jitter
+	Logger  *slog.Logger
+}
+
+// Client talks to the block services of one cluster. It is safe for concurrent use.
+type Client struct {
+	cfg     Config
+	rpc     *rpc.Client
+	conns   connPool
+	avoid   avoidList
+	latency latencies
+	timer   hedgeTimer
+	count   counters
+}
+
+// New returns a Client. It connects to block services on demand.
+func New(cfg Config) *Client { return &Client{cfg: cfg, rpc: cfg.RPC} }
+
+// Close closes all connections. Requests in progress fail.
+func (c *Client) Close() { c.conns.close() }
+
+// CloseIdle closes the connections that have not been used recently.
+func (c *Client) CloseIdle(now time.Time) { c.conns.expire(now.Add(-idleTimeout)) }
+
+// NodeChanged closes the connections to a node that has gone down, or stops avoiding the disks of one that is back.
+func (c *Client) NodeChanged(m *rpc.Map, n *wire.RouteNode) {
+	if n.Alive {
+		c.avoid.nodeUp(m, eggs.NodeID(n.Id))
+	} else {
+		c.conns.drop(n.Address)
+	}
+}
+
+type counters struct {
+	reconstructed, hedged, badBlocks atomic.Uint64
+	blocksPut, bytesPut, bytesGot    atomic.Uint64
+}
+
+// Stats are totals since New.
+type Stats struct {
+	Reconstructed uint64 // reads that needed parity
+	Hedged        uint64 // reads that were hedged
+	BadBlocks     uint64 // blocks found missing or corrupt
+	BlocksPut     uint64
+	BytesPut      uint64 // including parity and padding
+	BytesGot      uint64
+}
+
+// Stats returns the client's totals.
+func (c *Client) Stats() Stats {
+	n := &c.count
+	return Stats{
+		Reconstructed: n.reconstructed.Load(), Hedged: n.hedged.Load(), BadBlocks: n.badBlocks.Load(),
+		BlocksPut: n.blocksPut.Load(), BytesPut: n.bytesPut.Load(), BytesGot: n.bytesGot.Load(),
+	}
+}

@@ -1,0 +1,29 @@
+// Package blockio transfers blocks between a client and the block services, and reads spans despite slow or failed
+// disks.
+//
+// It knows no metadata: package client fetches spans and certificates from the shards, and decides where new blocks go.
+// The addresses of disks come from the cluster map of package rpc, and the arithmetic from package erasure.
+//
+// # Reads
+//
+// A SpanRead verifies the checksum of every page. It reconstructs missing or corrupt data from any D good blocks, and
+// fails if there are fewer (span_read.go, reconstruct.go).
+//
+// # Hedged reads
+//
+// The client estimates the p95 latency of each disk (latency.go). When a read takes several times as long, it starts to
+// reconstruct the same bytes from other blocks, and the first result wins (hedge.go). A budget limits hedging to 5 % of
+// all reads, and hedging stops while all disks are slow.
+//
+// # Avoided disks
+//
+// Reads and new blocks avoid a disk for a while after it has failed or has repeatedly been slow. Afterwards a single
+// read probes it (avoid.go).
+//
+// # Overload
+//
+// A request that is answered with Busy is retried with exponential backoff (conn.go). Busy never marks a block as bad
+// or a disk as failed.
+//
+// Errors name their operation "client.…", since callers see them as errors of that package.
+package blockio

@@ -1,0 +1,126 @@
+package blockio
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"eggsfs/internal/erasure"
+	"eggsfs/internal/rpc"
+)
+
+// reconstruction is a range of some blocks of a span, computed from the same range of other blocks.
+type reconstruction struct {
+	want   []int
+	from   uint32   // in each block
+	blocks [][]byte // by position; includes the wanted blocks
+	bufs   []*erasure.Buffer
+}
+
+// release frees the buffers. The blocks must not be used afterwards.
+func (m *reconstruction) release() {
+	for _, b := range m.bufs {
+		b.Release()
+	}
+	m.bufs = nil
+}
+
+// reconstruct computes [from, to) of the wanted blocks from D others, which it reads in the given order. The caller
+// must release the result, even after an error.
+func (sr *SpanRead) reconstruct(ctx context.Context, want []int, from, to uint32, order []int) (
+	*reconstruction, error,
+) {
+	from, to = erasure.PageRange(from, to-from)
+	result := &reconstruction{want: want, from: from, blocks: make([][]byte, len(sr.span.Certs))}
+	if err := sr.collect(ctx, result, to, order); err != nil {
+		return result, err
+	}
+	return result, erasure.Rebuild(sr.span.Layout, result.blocks, want)
+}
+
+// blockResult is the result of reading one block.
+type blockResult struct {
+	block int
+	bytes []byte
+	err   error
+}
+
+// collect reads [result.from, to) of D blocks. When a read fails or is slow, it starts the next one. It returns when
+// all reads have ended.
+func (sr *SpanRead) collect(ctx context.Context, result *reconstruction, to uint32, order []int) (err error) {
+	get, stop := context.WithCancelCause(ctx)
+	results := make(chan blockResult, len(order))
+	var asked []int // reads in progress
+	ask := func() {
+		b := order[0]
+		order, asked = order[1:], append(asked, b)
+		buf := erasure.NewBuffer(int(to - result.from))
+		result.bufs = append(result.bufs, buf)
+		go func() {
+			err := sr.get(get, piece{b, result.from, to}, intoBuffer(buf.Bytes, result.from))
+			results <- blockResult{b, buf.Bytes, err}
+		}()
+	}
+	defer func() {
+		stop(errLostHedge)
+		for range asked {
+			<-results
+		}
+	}()
+	started, late, times := time.Now(), make(chan struct{}, 1), &sr.c.latency
+	w := &timerEntry{due: func() { late <- struct{}{} }}
+	sr.c.timer.add(w, sr.span.Certs[0].Block>>8, started.Add(times.minDelay()))
+	defer w.remove()
+	for need := int(sr.span.Layout.Parity.D); need > 0; {
+		for len(asked) < need && len(order) > 0 {
+			ask()
+		}
+		if len(asked) == 0 {
+			return sr.tooFewBlocks(need)
+		}
+		select {
+		case a := <-results:
+			asked = slices.DeleteFunc(asked, func(b int) bool { return b == a.block })
+			if a.err == nil {
+				result.blocks[a.block] = a.bytes
+				need--
+			} else if ctx.Err() != nil {
+				return rpc.TimeoutError(ctx, false, nil)
+			}
+		case <-late:
+			wait := minHedgeDelay
+			if len(order) > 0 {
+				wait = sr.hedgeWait(piece{asked[0], result.from, to}, started, 1)
+			}
+			if wait == 0 {
+				ask()
+				wait = minHedgeDelay
+			}
+			w.reschedule(wait)
+		}
+	}
+	return nil
+}
+
+// order lists the candidates for a reconstruction, omitting blocks that have failed. others holds the blocks on avoided
+// disks, followed by the wanted blocks.
+func (sr *SpanRead) order(want []int) (good, others []int) {
+	cluster := sr.c.rpc.Map()
+	sr.mu.Lock()
+	defer sr.mu.Unlock()
+	for b := range sr.span.Certs {
+		switch {
+		case sr.bad[b] != nil || slices.Contains(want, b):
+		case sr.avoided(cluster, b):
+			others = append(others, b)
+		default:
+			good = append(good, b)
+		}
+	}
+	for _, b := range want {
+		if sr.bad[b] == nil {
+			others = append(others, b)
+		}
+	}
+	return good, others
+}
