@@ -1,4 +1,4 @@
-# EggsFS. `make` lists what there is.
+# EggsFS. `make` lists the targets.
 
 GO        ?= go
 BIN       := bin
@@ -6,7 +6,7 @@ TESTFLAGS ?= -count=1 -timeout=600s
 # What takes longest starts first.
 PKG       ?= ./jepsen ./...
 TOOL      := $(GO) run -modfile=$(CURDIR)/tools/go.mod
-# The gateway for S3 is a Go module of its own, which ./... leaves out.
+# The S3 gateway is a Go module of its own, which ./... leaves out.
 S3        := cmd/eggss3
 # Go skips the folder in ./... for its underscore.
 PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
@@ -14,7 +14,7 @@ VERSION   := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS   := -X eggsfs/eggs.BuildVersion=$(VERSION)
 
 PREFIX    ?= /usr/local
-# The programs that users get, beside the gateway for S3.
+# The programs that users get, beside the S3 gateway.
 RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
@@ -59,13 +59,13 @@ test-main:
 	$(TOOL) gotest.tools/gotestsum --format pkgname --jsonfile $(BIN)/test.json -- -vet=off -p 3 $(TESTFLAGS) $(PKG)
 	@tools/noskip.sh $(BIN)/test.json
 
-test-s3: needs ## the tests of the gateway for S3; part of test
+test-s3: needs ## test the S3 gateway; part of test
 	@tools/needs.sh /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic
 	@mkdir -p $(BIN)
 	cd $(S3) && $(TOOL) gotest.tools/gotestsum --format pkgname --jsonfile $(abspath $(BIN))/test-s3.json -- -vet=off $(TESTFLAGS) ./...
 	@tools/noskip.sh $(BIN)/test-s3.json
 
-s3: needs ## the long tests of the gateway for S3, versitygw's own among them (minutes)
+s3: needs ## run the long tests of the S3 gateway, including versitygw's suite (minutes)
 	@tools/needs.sh /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic
 	$(GO) test -C $(S3) -tags s3 ./blackbox -count=1 -timeout=3600s -v
 
@@ -98,47 +98,47 @@ staticcheck:
 	@$(TOOL) honnef.co/go/tools/cmd/staticcheck ./...
 	@cd $(S3) && $(TOOL) honnef.co/go/tools/cmd/staticcheck ./...
 
-sim: ## play the metadata by a seed, SEEDS (2000) times; SEED=n plays one again (10 minutes)
+sim: ## simulate the metadata layer with SEEDS (2000) seeds; SEED=n replays one (10 minutes)
 	@$(GO) test ./internal/testing/sim -run TestSeeds -count=1 -timeout 7200s \
 	  -args $(if $(SEED),-seed $(SEED),-seeds $(or $(SEEDS),2000)) $(SIM)
 
-sim-mutants: ## plant known bugs in the metadata, one by one, and see that the simulation finds each (a minute)
+sim-mutants: ## plant known bugs in the metadata, one by one, and check that the simulation finds each (a minute)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/sim -run TestMutants -count=1 -timeout 7200s -v -args $(SIM)
 
-sim-whole: ## RUNS=n whole clusters in a process each, on a false clock, with faults by seed (SEED=s: that one)
+sim-whole: ## simulate RUNS (20) in-process clusters with a fake clock and seeded faults; SEED=n replays one
 	EGGS_WHOLE_RUNS=$(or $(RUNS),20) EGGS_WHOLE_ONLY=$(SEED) $(GO) test ./internal/testing/whole -count=1 -v -timeout 24h
 
 sim-safety: ## check for RUNS (20) seeds that a healthy status means that all files are safe (a minute)
 	@for s in $$(seq $(or $(RUNS),20)); do EGGS_SEED=$$s $(GO) test ./internal/testing/whole -count=1 -run HealthyMeansSafe || exit 1; done
 
-mutants: ## plant known bugs in the binaries, one by one, and see that the fault harness finds each (15 minutes, as root)
+mutants: ## plant known bugs in the binaries, one by one, and check that the fault harness finds each (15 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft
 	@mkdir -p $(BIN)/mutants && $(GO) build -overlay=$$($(PATCHED)) -o $(BIN)/mutants/ ./cmd/...
 	@$(BIN)/mutants/eggsjepsen mutants $(JEPSEN)
 
-guards: ## take away the lines that keep races from going wrong, one by one, and see their tests fail (3 minutes)
+guards: ## remove each guard against a race in turn, and check that its test fails (3 minutes)
 	$(GO) test -tags guards ./internal/arch -run Guards -count=1 -v -timeout 3600s
 
-golden: ## rewrite the golden files of the script tests, docs/reference.md and the examples of settings; read the diff
+golden: ## rewrite the golden files of the script tests, docs/reference.md and the example configuration files; review the diff
 	$(GO) test ./eggs ./wire ./raftshard ./cdc ./internal/arch ./internal/metrics/alerts ./cmd/eggsnode -run 'Golden|Script|Help' -update
 	$(GO) test -C $(S3) . -run Golden -update
 
-fuzz: ## fuzz what reads bytes from a socket, a minute each
+fuzz: ## fuzz the network decoders, a minute each
 	@for t in $$(grep -rhoE 'func (Fuzz[A-Za-z]+)' wire --include=*_test.go | cut -d' ' -f2); do \
 	  $(GO) test ./wire -run xxx -fuzz "^$$t$$" -fuzztime 60s || exit 1; done
 
-bench: build ## measure against every target: a table, and bin/bench.json (12 minutes; BENCH_SHORT=1: 4)
+bench: build ## run the benchmarks against their targets; prints a table, writes bin/bench.json (12 minutes; BENCH_SHORT=1: 4)
 	@tools/needs.sh fusermount3 ip git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench
 
 bench-large: build ## 1,000,000 files against 10,000: create rate, memory of the servers (15 minutes)
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --million
 
-bench-peers: build ## a mount beside go-fuse loopback, SeaweedFS and JuiceFS (15 minutes; the first time builds both)
+bench-peers: build ## compare a mount with go-fuse loopback, SeaweedFS and JuiceFS (15 minutes; the first time builds both)
 	@tools/needs.sh fusermount3 git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --peers
 
-bench-s3: build ## eggss3 beside versitygw over a folder and SeaweedFS's gateway (8 minutes; the first time builds both)
+bench-s3: build ## compare eggss3 with versitygw over a folder and SeaweedFS's gateway (8 minutes; the first time builds both)
 	@$(GO) build -C $(S3) -o $(abspath $(BIN))/ ./s3load
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts s3
 
@@ -147,10 +147,10 @@ grow: build ## long tests of growing, shrinking, repair and a million files (abo
 	$(GO) test -tags grow ./jepsen -run 'Grow|Repair' -count=1 -v -timeout 3600s
 	$(GO) test -tags grow ./internal/fsck -run Million -count=1 -v -timeout 3600s
 
-grow-figures: ## fill of disks (FILL_MIB=20480), moving replicas (FILES=1000000), repair MB/s (half an hour)
+grow-figures: ## measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
 	$(GO) test -tags grow ./jepsen -run 'TestFigures(Fill|Move)|TestRepairFigures' -count=1 -v -timeout 7200s
 
-lease-figures: ## what HOLDERS (1000) clients with a lease on one directory cost: changes, renewals, memory (2 minutes)
+lease-figures: ## measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
 	$(GO) test -tags grow ./jepsen -run TestFiguresHolders -count=1 -v -timeout 600s
 
 upgrade: needs ## upgrade a cluster from each release, or FROM=commit, while clients work (10 minutes each, as root)
@@ -170,11 +170,11 @@ jepsen-operator: build ## three nodes, 20 seeds of operator mistakes; reports in
 	@# 17s is the shortest time in which these seeds have each mistake four times. At this pace repair keeps up on 2 cores.
 	@$(BIN)/eggsjepsen run --nodes 3 --time 17s --pace 200ms --nemesis operator --seed 1 --runs 20 --out run/operator $(JEPSEN)
 
-alerts: build ## break clusters in the ways that there are alerts for, and see which fire (4 minutes, as root)
+alerts: build ## inject the fault behind each alert, and check which alerts fire (4 minutes, as root)
 	@tools/needs.sh fusermount3 ip promtool
 	@$(BIN)/eggsjepsen alerts $(JEPSEN)
 
-soak: build ## faults of all sorts by seed for SOAK (8h), until the first failure
+soak: build ## inject all kinds of seeded faults for SOAK (8h), until the first failure
 	@tools/needs.sh fusermount3 ip nft
 	@$(BIN)/eggsjepsen run --nodes 5 --time 2m --nemesis all --soak $(or $(SOAK),8h) --out run/soak $(JEPSEN)
 
@@ -185,11 +185,11 @@ release:
 install: release ## install programs, manual pages, completion and units below PREFIX (/usr/local) and DESTDIR
 	@DESTDIR='$(DESTDIR)' PREFIX='$(PREFIX)' tools/install.sh $(BIN)/release
 
-uninstall: release ## remove what install has put there, but for the settings
+uninstall: release ## remove the installed files, except the configuration
 	@DESTDIR='$(abspath $(BIN))/uninstall' PREFIX='$(PREFIX)' tools/install.sh $(BIN)/release $(BIN)/installed
 	@rm -rf $(BIN)/uninstall && sed 's|^|$(DESTDIR)|' $(BIN)/installed | xargs -d '\n' rm -f
 
-deb: release ## make a Debian package in dist/
+deb: release ## build a Debian package in dist/
 	@tools/deb.sh $(BIN)/release
 
 deb-test: ## install the package in dist/ on a bare Debian, in a container: a cluster, a mount by fstab, purge (as root)
@@ -201,7 +201,7 @@ image: ## build the container image localhost/eggsfs, by buildah, podman or dock
 	$(GO) build -C $(S3) -trimpath -tags netgo,osusergo -ldflags '-s -w -extldflags -static $(LDFLAGS)' -o $(abspath $(BIN))/image/ .
 	@tools/image.sh $(BIN)/image
 
-module: ## make OUT a git repository of this, with the module path MODULE (github.com/you/eggsfs), to publish it
+module: ## export a git repository to OUT with the module path MODULE (github.com/you/eggsfs), for publishing
 	@tools/module.sh '$(MODULE)' '$(OUT)'
 
 proto: ## generate code from the .proto files (needs Debian's protobuf-compiler)

@@ -143,7 +143,7 @@ func TestRepair(t *testing.T) {
 	n, _ = blocksIn(t, folder)
 	began = time.Now()
 	sh(t, "find %s -mindepth 1 -delete", folder)
-	waitOutput(t, c, "is retired for ever", "events")
+	waitOutput(t, c, "is retired permanently", "events")
 	t.Logf("the disk was retired %s after it was emptied", time.Since(began).Round(time.Millisecond))
 	c.Node(1).Kill()
 	must(t, c.Node(1).Start())

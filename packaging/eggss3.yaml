@@ -1,16 +1,16 @@
-# Settings of eggss3. Remove the "#" before a setting to change it; a restart puts it in force.
+# Settings of eggss3. Remove the "#" before a setting to change it; a restart applies it.
 # 'eggss3 user' and 'eggss3 bucket' read this file, too.
 
-# addresses of any nodes, ADDR[,ADDR…]
+# addresses of one or more nodes, ADDR[,ADDR…]
 #cluster: [10.0.0.1:3447, 10.0.0.2:3447]
 
-# the cluster's key
+# key file
 #key-file: /etc/eggsfs/cluster.key
 
 # the directory whose subdirectories are the buckets
 #dir: /
 
-# where S3's clients find it, HOST:PORT
+# listen address for S3 clients, HOST:PORT
 #listen: 0.0.0.0:9000
 
 # the certificate for HTTPS, a PEM file
@@ -19,13 +19,13 @@
 # the certificate's key, a PEM file
 #tls-key: /etc/eggsfs/s3.key
 
-# the region that clients have to name
+# region that clients must specify
 #region: us-east-1
 
-# take BUCKET.DOMAIN as a bucket's address, too
+# also accept virtual-hosted-style requests to BUCKET.DOMAIN
 #domain: s3.example.org
 
-# requests at once; more are told to slow down
+# maximum number of concurrent requests; further ones get SlowDown
 #max-requests: 1024
 
 # HOST:PORT for /metrics, /healthz and /readyz

@@ -11,7 +11,7 @@ description: |
   distributed file system for large write-once files
   It survives the loss of disks and nodes without help, keeps what was
   deleted for a day, and says in words what is wrong. The package has the
-  server (eggsnode), the mount (eggsfuse), a gateway for S3 (eggss3) and the
+  server (eggsnode), the mount (eggsfuse), an S3 gateway (eggss3) and the
   command line (eggs).
 depends:
   - libc6 (>= ${GLIBC})

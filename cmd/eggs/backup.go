@@ -21,20 +21,20 @@ import (
 func backupCommand(o *options) *cobra.Command {
 	var data string
 	cmd := &cobra.Command{
-		Use: "backup FILE|DIR", Short: "copy all metadata into a file, while the cluster serves",
+		Use: "backup FILE|DIR", Short: "back up all metadata to a file while the cluster is online",
 		Args: args(cobra.ExactArgs(1)),
-		Long: `backup writes the metadata of the whole cluster, as they are at one moment, into FILE, or into a new
-file in DIR that is named after the time: names, attributes, small files, and where the blocks of the others are. The
-blocks themselves stay on their disks. Clients go on; for some milliseconds directories can't be made, removed or moved.
+		Long: `backup writes a consistent snapshot of the cluster's metadata to FILE, or to a new timestamped file
+in DIR: names, attributes, small files, and the block locations of all other files. Blocks are not copied. Clients keep
+working; creating, removing and moving directories pauses for a few milliseconds.
 
-The file appears when it is complete and on the disk, for its owner alone to read. It replaces only an empty file or a
-backup of the same cluster; a device or a pipe is written to. It holds no key: keep a copy of the cluster's key with
-it, and both away from the cluster. 'eggs restore' makes a cluster of it. Nodes make backups on a schedule with
+The file appears once it is complete and synced, readable only by its owner. It replaces only an empty file or a
+backup of the same cluster; a device or a pipe is written to. It contains no key: keep a copy of the cluster key with
+it, and store both outside the cluster. 'eggs restore' creates a cluster from it. For scheduled backups, use
 'eggsnode --backup-dir'.
 
-With --data it reads the data folder of a stopped node instead, and needs no cluster: the way to continue from one
-surviving node. Changes that this node had not received are missing. The folder is not changed; its log and state are
-copied to a temporary folder beside FILE. If the metadata is inconsistent, the file is kept and the exit code is 1.
+With --data it reads the data folder of a stopped node instead, and needs no cluster. Use this to recover from one
+surviving node. Changes that this node had not received are missing. The folder is not modified; its log and state are
+copied to a temporary folder next to FILE. If the metadata is inconsistent, the file is kept and the exit code is 1.
 
 ` + exitCodes,
 		Example: "  eggs backup /mnt/safe/\n  eggs backup /mnt/safe/eggs.backup\n" +
@@ -61,7 +61,7 @@ copied to a temporary folder beside FILE. If the metadata is inconsistent, the f
 			})(cmd, a)
 		},
 	}
-	cmd.Flags().StringVar(&data, "data", "", "read this data folder of a stopped node, not the cluster")
+	cmd.Flags().StringVar(&data, "data", "", "read this data folder of a stopped node instead of the cluster")
 	return cmd
 }
 

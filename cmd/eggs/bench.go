@@ -18,7 +18,7 @@ import (
 )
 
 // bench measures the same actions in the cluster, through the client library, and in any folder, through the operating
-// system, so that the figures can be compared.
+// system, so that the results can be compared.
 type bench struct {
 	o       *options
 	callers int
@@ -82,16 +82,16 @@ func benchCommand(o *options) *cobra.Command {
 	b := &bench{o: o}
 	var pids string
 	cmd := &cobra.Command{
-		Use: "bench", Short: "measure the cluster, or any folder, in a folder made for it and removed again",
+		Use: "bench", Short: "benchmark the cluster or a mounted file system, in a temporary directory",
 		Args: args(cobra.NoArgs),
-		Long: `bench makes files and directories, stats, lists, reads and removes them, and prints
-rates, latencies and CPU. Without --dir it uses the client library, with --dir any
-mounted folder through the operating system, so that the two, and other file systems,
-can be compared. CPU is its own plus that of the processes in --pids.
+		Long: `bench creates, stats, lists, reads and removes files and directories, and prints
+throughput, latency and CPU time. It uses the client library, or with --dir any mounted
+directory through the operating system, so that both can be compared with each other and
+with other file systems. CPU time is its own plus that of the processes in --pids.
 
-Rates are files, directories, renames (move: of files, movedir: of directories, from one directory to
-another if there are several, there and back), entries (names: without attributes, list: with them),
-MiB (write, read, reread) or reads of 4 KiB (random) a second.
+Rates are per second: files, directories, renames (move: files, movedir: directories; between
+directories if there are several, and back), entries (names: without attributes, list: with them),
+MiB (write, read, reread) or 4 KiB reads (random).
 
 ` + exitCodes,
 		Example: "  eggs bench --callers 256 --count 20000\n  eggs bench --dir /mnt/eggs --callers 16 --size 1024",
@@ -113,21 +113,21 @@ MiB (write, read, reread) or reads of 4 KiB (random) a second.
 		},
 	}
 	f := cmd.Flags()
-	f.IntVar(&b.callers, "callers", 16, "how many at the same time")
-	f.IntVar(&b.count, "count", 5000, "how many files")
-	f.IntVar(&b.size, "size", 1024, "bytes of each file")
-	f.IntVar(&b.dirs, "dirs", 0, "directories to spread them over (default 64, 1 with --dir)")
-	f.Int64Var(&b.stream, "stream", 0, "MiB of each large file to write and read, 0 for none")
-	f.IntVar(&b.streams, "streams", 1, "how many large files at the same time")
-	f.IntVar(&b.random, "random", 2000, "how many random reads of the large files")
-	f.StringVar(&b.dir, "dir", "", "a folder to use through the operating system")
-	f.StringVar(&b.keep, "keep", "", "name of the folder to make, which stays")
-	f.StringVar(&b.reuse, "reuse", "", "name of a folder that --keep left: do only what --only says, there")
-	f.DurationVar(&b.limit, "limit", 0, "end each action after this time and go on with what was done, 0 for never")
+	f.IntVar(&b.callers, "callers", 16, "number of concurrent callers")
+	f.IntVar(&b.count, "count", 5000, "number of files")
+	f.IntVar(&b.size, "size", 1024, "size of each file in bytes")
+	f.IntVar(&b.dirs, "dirs", 0, "number of directories for the files (default 64, 1 with --dir)")
+	f.Int64Var(&b.stream, "stream", 0, "size of each large file in MiB, 0 for none")
+	f.IntVar(&b.streams, "streams", 1, "number of concurrent large files")
+	f.IntVar(&b.random, "random", 2000, "number of random reads of the large files")
+	f.StringVar(&b.dir, "dir", "", "benchmark this directory through the operating system")
+	f.StringVar(&b.keep, "keep", "", "create a directory with this name and keep it afterwards")
+	f.StringVar(&b.reuse, "reuse", "", "reuse a directory left by --keep; requires --only")
+	f.DurationVar(&b.limit, "limit", 0, "time limit for each operation type, 0 for none")
 	f.BoolVar(&b.cold, "cold", false, "drop the machine's page cache before read and random (root)")
 	f.BoolVar(&b.sync, "fsync", false, "with --dir: fsync large files before close")
-	f.StringVar(&pids, "pids", "", "processes whose CPU counts")
-	f.StringSliceVar(&b.only, "only", nil, "some of "+benchActions)
+	f.StringVar(&pids, "pids", "", "ids of processes whose CPU time is included")
+	f.StringSliceVar(&b.only, "only", nil, "run only these operations: "+benchActions)
 	return cmd
 }
 
@@ -268,7 +268,7 @@ func (b *bench) actions(p benchFolder) []action {
 	)
 }
 
-// benchResult is one action's figures.
+// benchResult is the result of one action.
 type benchResult struct {
 	Action  string  `json:"action"`
 	Callers int     `json:"callers"`

@@ -16,7 +16,7 @@ func catCommand(o *options) *cobra.Command {
 	var at timeFlag
 	cmd := &cobra.Command{
 		Use: "cat PATH…", Short: "write files to standard output", Args: args(cobra.MinimumNArgs(1)),
-		Long: "cat writes files to standard output as they are, or with --at as they were.\n\n" + timeHelp +
+		Long: "cat writes files to standard output. With --at it reads them as they were at that time.\n\n" + timeHelp +
 			"\n\n" + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			fsys := at.fs(ctx, c)
@@ -28,7 +28,7 @@ func catCommand(o *options) *cobra.Command {
 			return nil
 		}),
 	}
-	at.addFlag(cmd.Flags(), "as they were at this moment")
+	at.addFlag(cmd.Flags(), "use the snapshot at this time")
 	return cmd
 }
 

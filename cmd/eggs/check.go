@@ -15,12 +15,12 @@ import (
 func checkCommand(o *options) *cobra.Command {
 	var count bool
 	cmd := &cobra.Command{
-		Use: "check", Short: "run every shard's invariants", Args: args(cobra.NoArgs),
-		Long: `check has each of the 256 shards and the coordinator check its own invariants, and
-prints the faults. It changes nothing. It does not look across shards or at disks; 'eggs fsck' does.
-With --count it says instead how much the shards hold.
+		Use: "check", Short: "check the invariants of every shard", Args: args(cobra.NoArgs),
+		Long: `check verifies the invariants of each of the 256 shards and of the coordinator, and
+prints violations. It is read-only. For checks across shards and of disks, use 'eggs fsck'.
+With --count it prints the number of objects in the shards instead.
 
-Exit codes: 0 no fault, 1 faults or failure, 4 cluster out of reach.`,
+Exit codes: 0 no faults, 1 faults or failure, 4 cluster unreachable.`,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 			if count {
 				return countShards(ctx, o, c)
@@ -28,7 +28,7 @@ Exit codes: 0 no fault, 1 faults or failure, 4 cluster out of reach.`,
 			return checkShards(ctx, o, c)
 		}),
 	}
-	cmd.Flags().BoolVar(&count, "count", false, "say how much the shards hold")
+	cmd.Flags().BoolVar(&count, "count", false, "count directories, files, edges and blocks")
 	return cmd
 }
 

@@ -17,7 +17,7 @@ func chmodCommand(o *options) *cobra.Command {
 		Use: "chmod MODE PATH…", Short: "change the permissions of files and directories",
 		Args: args(cobra.MinimumNArgs(2)),
 		Long: `chmod sets permissions as chmod(1) does: MODE is octal (0750) or symbolic (u+x, go-w,
-a=rX, g=u; more than one after commas). Write one that begins with "-" after "--".
+a=rX, g=u; separate several with commas). Put "--" before a mode that starts with "-".
 
 ` + exitCodes,
 		Example: "  eggs chmod -R go+rX /data/public",
@@ -32,7 +32,7 @@ a=rX, g=u; more than one after commas). Write one that begins with "-" after "--
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "R", false, "with everything below")
+	cmd.Flags().BoolVarP(&recursive, "recursive", "R", false, "operate recursively")
 	return cmd
 }
 

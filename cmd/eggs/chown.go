@@ -15,11 +15,11 @@ import (
 func chownCommand(o *options) *cobra.Command {
 	var recursive bool
 	cmd := &cobra.Command{
-		Use: "chown [USER][:GROUP] PATH…", Short: "change who owns files and directories",
+		Use: "chown [USER][:GROUP] PATH…", Short: "change the owner and group of files and directories",
 		Args: args(cobra.MinimumNArgs(2)),
-		Long: `chown gives PATH to USER and GROUP, by name or number; "USER:" means the user's own group.
-Whoever has the cluster's key may do so, root or not: so a directory can be given to
-those who are to write there through a mount.
+		Long: `chown sets the owner and group of PATH, by name or number; "USER:" means the user's login group.
+It needs the cluster key, but not root. Use it to hand a directory to the users who will
+write to it through a mount.
 
 ` + exitCodes,
 		Example: "  eggs mkdir /home/anna && eggs chown anna: /home/anna",
@@ -37,7 +37,7 @@ those who are to write there through a mount.
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "R", false, "with everything below")
+	cmd.Flags().BoolVarP(&recursive, "recursive", "R", false, "operate recursively")
 	return cmd
 }
 

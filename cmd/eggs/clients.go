@@ -111,7 +111,7 @@ func (r clientsReport) print(o *options) (err error) {
 	for _, n := range r.Unanswered {
 		name := n.ID
 		if n.Host != "" {
-			name += " (" + shown(n.Host) + ")"
+			name += " (" + quoted(n.Host) + ")"
 		}
 		missing = append(missing, fmt.Errorf("node %s did not list its clients: %s", name, n.Error))
 	}
@@ -122,7 +122,7 @@ func (r clientsReport) printTable(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', 0)
 	fmt.Fprintln(w, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
 	for _, x := range r.Clients {
-		program, key, last := display.Cell(x.Program), shown(x.KeyName), "-"
+		program, key, last := display.Cell(x.Program), quoted(x.KeyName), "-"
 		if x.PID != 0 {
 			program += fmt.Sprintf("[%d]", x.PID)
 		}

@@ -16,20 +16,20 @@ import (
 
 func clusterCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "cluster", Short: "what is wanted of the cluster as a whole", Args: args(cobra.NoArgs), Long: exitCodes,
+		Use: "cluster", Short: "show or change cluster-wide settings", Args: args(cobra.NoArgs), Long: exitCodes,
 	}
 	get := &cobra.Command{
-		Use: "get", Short: "show what is wanted", Args: args(cobra.NoArgs), Long: exitCodes,
+		Use: "get", Short: "show the cluster settings", Args: args(cobra.NoArgs), Long: exitCodes,
 		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *members, _ []string) error {
 			return printCluster(o, m.facts)
 		}),
 	}
 	set := &cobra.Command{
-		Use: "set KEY=VALUE…", Short: "change what is wanted", Args: args(cobra.MinimumNArgs(1)),
-		Long: `set changes what is wanted of the cluster; the nodes carry it out.
+		Use: "set KEY=VALUE…", Short: "change cluster settings", Args: args(cobra.MinimumNArgs(1)),
+		Long: `set changes cluster-wide settings; the nodes apply them in the background.
 
-  replicas=N         voters of each group, 1, 3, 5 or 7, once there are nodes enough
-  retire-after=TIME  how long a disk may be silent before its blocks are made anew, as 1h; or never
+  replicas=N         voters per group (1, 3, 5 or 7), once there are enough nodes
+  retire-after=TIME  how long a disk may be offline before its blocks are rebuilt, such as 1h; or never
 
 ` + exitCodes,
 		Example: "  eggs cluster set replicas=5 retire-after=2h",

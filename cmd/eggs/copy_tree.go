@@ -177,7 +177,7 @@ func (o *options) sayHowToGoOn(verb string, sources []string, to string, into bo
 // shellWord quotes a word for a shell if it has to be.
 func shellWord(s string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:,@%="
-	if q := shown(s); q != s || s != "" && strings.Trim(s, plain) == "" {
+	if q := quoted(s); q != s || s != "" && strings.Trim(s, plain) == "" {
 		return q
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"

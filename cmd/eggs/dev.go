@@ -51,10 +51,10 @@ type devCluster struct {
 func devCommand(o *options) *cobra.Command {
 	d := &devCluster{o: o}
 	cmd := &cobra.Command{
-		Use: "dev", Short: "start a whole cluster on this machine, until Ctrl-C", Args: args(cobra.NoArgs),
-		Long: `dev starts real nodes on loopback, mounts the file system if asked, says what to
-try, and stops all of it on Ctrl-C. The data stays: the next 'eggs dev' with the
-same --data goes on with it.
+		Use: "dev", Short: "run a local development cluster until Ctrl-C", Args: args(cobra.NoArgs),
+		Long: `dev starts real nodes on loopback, optionally mounts the file system, prints commands
+to try, and stops everything on Ctrl-C. With --data the data is kept, and the next
+'eggs dev' with the same --data reuses it.
 
 Exit codes: 0 stopped, 1 failure, 2 usage.`,
 		Example: "  eggs dev --nodes 3 --mount /tmp/mnt",
@@ -65,12 +65,13 @@ Exit codes: 0 stopped, 1 failure, 2 usage.`,
 			return d.run(cmd.Context())
 		},
 	}
-	cmd.Flags().IntVar(&d.nodes, "nodes", 3, "how many nodes, 1 to 9")
-	cmd.Flags().StringVar(&d.data, "data", "", "folder of the nodes' data (default: a new one, removed at the end)")
-	cmd.Flags().StringVar(&d.mount, "mount", "", "mount the file system there")
-	cmd.Flags().BoolVar(&d.s3, "s3", false, "start a gateway for S3 too, at the port after the nodes'")
-	cmd.Flags().IntVar(&d.port, "port", devFirstPort, "port of the first node; the others follow")
-	cmd.Flags().IntVar(&d.web, "http-port", devFirstWeb, "port of the first status page; the others follow")
+	cmd.Flags().IntVar(&d.nodes, "nodes", 3, "number of nodes, 1 to 9")
+	cmd.Flags().StringVar(&d.data, "data", "", "data folder for the nodes (default: a temporary one, removed on exit)")
+	cmd.Flags().StringVar(&d.mount, "mount", "", "mount the file system at this path")
+	cmd.Flags().BoolVar(&d.s3, "s3", false, "also start an S3 gateway, on the port after the last node's")
+	cmd.Flags().IntVar(&d.port, "port", devFirstPort, "port of the first node; the others use consecutive ports")
+	cmd.Flags().IntVar(&d.web, "http-port", devFirstWeb,
+		"port of the first status page; the others use consecutive ports")
 	return cmd
 }
 
@@ -301,7 +302,7 @@ func (d *devCluster) watch(ctx context.Context) error {
 			return nil
 		case <-gateway:
 			gateway = nil
-			d.o.say("the gateway for S3 ended (%v). Its log: %s", d.gateway.Err(), filepath.Join(d.data, "s3.log"))
+			d.o.say("the S3 gateway ended (%v). Its log: %s", d.gateway.Err(), filepath.Join(d.data, "s3.log"))
 		case i := <-ended:
 			left--
 			d.o.say("node %d ended (%v); the others go on. Its log: %s", i+1, d.procs[i].Err(), d.log(i))

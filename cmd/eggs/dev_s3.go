@@ -15,7 +15,7 @@ import (
 	"eggsfs/internal/procs"
 )
 
-// devS3 is the gateway for S3 of a development cluster. It is a program of its own, beside this one.
+// devS3 is the S3 gateway of a development cluster. It is a program of its own, beside this one.
 type devS3 struct {
 	*procs.Process
 	addr, secret string
@@ -53,7 +53,7 @@ func (d *devCluster) startS3(ctx context.Context) error {
 	_ = exec.CommandContext(ctx, program, append(flags, "user", "remove", devS3User)...).Run() // of an earlier start
 	add := append(flags[:len(flags):len(flags)], "user", "add", devS3User, "--admin", "--secret-file", file)
 	if out, err := exec.CommandContext(ctx, program, add...).CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot make an account for S3: %w\n%s", err, out)
+		return fmt.Errorf("cannot create an S3 account: %w\n%s", err, out)
 	}
 	s := &devS3{addr: d.addr(d.nodes), secret: strings.TrimSpace(string(secret))}
 	log := filepath.Join(d.data, "s3.log")
@@ -61,7 +61,7 @@ func (d *devCluster) startS3(ctx context.Context) error {
 		return err
 	}
 	s.Process, err = procs.Start(procs.Command{
-		Name: "the gateway for S3", Path: program, Args: append(flags, "--listen", s.addr), Log: log,
+		Name: "the S3 gateway", Path: program, Args: append(flags, "--listen", s.addr), Log: log,
 		Attr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM},
 	})
 	if err != nil {

@@ -74,7 +74,7 @@ report all of it.
 			return r.print(stdout)
 		}),
 	}
-	addHumanFlag(cmd, new(bool), "sizes with units, which is the default")
+	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
 	return cmd
 }
 
@@ -132,7 +132,7 @@ func (r dfReport) print(out io.Writer) error {
 	for _, l := range r.Paths {
 		limit := fmt.Sprintf("disks (%.3gx with parity)", l.Expansion)
 		if l.Quota != nil {
-			limit = "quota of " + shown(l.Quota.Path)
+			limit = "quota of " + quoted(l.Quota.Path)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(max(l.Used, 0))),
 			humanize.IBytes(uint64(l.Available)), limit, printed(l.Path))

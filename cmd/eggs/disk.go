@@ -19,7 +19,7 @@ import (
 func diskCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "disk", Short: "list, add, drain and retire disks", Args: args(cobra.NoArgs),
-		Long: `A disk is named by its id or the beginning of it.
+		Long: `Specify a disk by its id or a prefix of it.
 
 ` + exitCodes,
 	}
@@ -97,9 +97,9 @@ func classNamed(name string) uint32 {
 func diskListCommand(o *options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "the disks, and what they hold", Args: args(cobra.NoArgs),
+		Use: "list", Short: "list disks with their state and block count", Args: args(cobra.NoArgs),
 		Long: `list shows every disk: its node, its state (ok, no-write, draining, drained, not served) and
-the blocks on it. With --all retired disks as well.
+the blocks on it. --all includes retired disks.
 
 ` + exitCodes,
 		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *members, _ []string) error {
@@ -119,12 +119,12 @@ the blocks on it. With --all retired disks as well.
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", r.ID, r.Node, r.Class,
 					strings.TrimSpace(r.State+" "+r.Since), r.Blocks, humanize.IBytes(r.Free),
 					humanize.IBytes(r.Capacity), display.Cell(r.Host),
-					strings.TrimSpace(shown(r.Path)+" "+display.Line(r.Why)))
+					strings.TrimSpace(quoted(r.Path)+" "+display.Line(r.Why)))
 			}
 			return w.Flush()
 		}),
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "retired disks as well")
+	cmd.Flags().BoolVar(&all, "all", false, "include retired disks")
 	return cmd
 }
 
@@ -140,10 +140,10 @@ func (m *members) diskToChange(id string) (*wire.DiskFact, error) {
 func diskDrainCommand(o *options) *cobra.Command {
 	var undo, noWait bool
 	cmd := &cobra.Command{
-		Use: "drain DISK", Short: "move all blocks off a disk, while clients work", Args: args(cobra.ExactArgs(1)),
-		Long: `drain moves a disk's blocks to other disks, and waits until it holds nothing; then 'eggs
-disk retire' takes it out of use for ever. Ctrl-C ends the waiting only. --undo takes
-the drain back.
+		Use: "drain DISK", Short: "move all blocks off a disk, without downtime", Args: args(cobra.ExactArgs(1)),
+		Long: `drain moves a disk's blocks to other disks and waits until it is empty; 'eggs disk retire'
+then removes it permanently. Ctrl-C stops waiting, but the drain continues. --undo cancels
+the drain.
 
 ` + exitCodes,
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
@@ -173,16 +173,16 @@ the drain back.
 			})
 		}),
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "take the drain back")
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until it holds nothing")
+	cmd.Flags().BoolVar(&undo, "undo", false, "cancel the drain")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return without waiting for the drain to finish")
 	return cmd
 }
 
 func diskNoWriteCommand(o *options) *cobra.Command {
 	var undo bool
 	cmd := &cobra.Command{
-		Use: "no-write DISK", Short: "put no new blocks on a disk", Args: args(cobra.ExactArgs(1)),
-		Long: `no-write keeps new blocks off a disk; what is on it stays and is read. --undo takes it back.
+		Use: "no-write DISK", Short: "stop placing new blocks on a disk", Args: args(cobra.ExactArgs(1)),
+		Long: `no-write stops placing new blocks on a disk. Its existing blocks remain readable. --undo reverts it.
 
 ` + exitCodes,
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
@@ -194,17 +194,17 @@ func diskNoWriteCommand(o *options) *cobra.Command {
 			return putDisk(ctx, c, &wire.DiskFact{Id: f.Id, NoWrite: !undo}, maskNoWrite)
 		}),
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "new blocks may come again")
+	cmd.Flags().BoolVar(&undo, "undo", false, "allow new blocks again")
 	return cmd
 }
 
 func diskRetireCommand(o *options) *cobra.Command {
 	var loss lossFlags
 	cmd := &cobra.Command{
-		Use: "retire DISK", Short: "take a disk out of use for ever", Args: args(cobra.ExactArgs(1)),
-		Long: `retire takes a disk that holds nothing ('eggs disk drain' first) out of use. It cannot be
-undone: the disk's identity is never used again, an emptied disk gets a new one.
---lost retires a disk whose content is gone: its blocks are rebuilt from parity.
+		Use: "retire DISK", Short: "remove a disk from the cluster permanently", Args: args(cobra.ExactArgs(1)),
+		Long: `retire removes an empty disk from the cluster (run 'eggs disk drain' first). It cannot be
+undone: the disk's id is never reused, and a wiped disk gets a new one.
+--lost retires a disk whose data is lost: its blocks are rebuilt from parity.
 
 ` + lossHelp + `
 
@@ -235,6 +235,6 @@ undone: the disk's identity is never used again, an emptied disk gets a new one.
 			return nil
 		}),
 	}
-	loss.add(cmd, "what is on it is gone")
+	loss.add(cmd, "the disk's data is lost: rebuild it from parity")
 	return cmd
 }

@@ -40,14 +40,14 @@ func (f *findings) add(state, do, what string, a ...any) {
 func doctorCommand(o *options) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "doctor", Short: "find what goes wrong around a cluster, and say what to do", Args: args(cobra.NoArgs),
-		Long: `doctor looks at what 'eggs status' can't see, too: the key file; the way from here to each
-address of --cluster, step by step; the addresses by which the nodes know each other, and whom
-they hear; clocks and versions; full disks; and on this machine the limits of nodes, what mounts
-need, and mounts that hang. It works without a cluster in reach, takes some seconds and changes
-nothing. Each line begins with ok, WARN or FAIL, with what to do below. -q leaves out what is ok.
+		Use: "doctor", Short: "diagnose network, configuration and host problems", Args: args(cobra.NoArgs),
+		Long: `doctor checks what 'eggs status' cannot: the key file; connectivity from this machine to each
+address in --cluster, step by step; the nodes' advertised addresses and gossip connectivity;
+clocks and versions; full disks; and, on this machine, resource limits of nodes, FUSE prerequisites
+and hung mounts. It is read-only, takes a few seconds and works even if the cluster is unreachable.
+Each line starts with ok, WARN or FAIL, and advice follows below it. -q omits the ok lines.
 
-Exit codes: 0 nothing fails, 1 something does, 2 usage.`,
+Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
 		Example: "  eggs doctor -q\n  eggs doctor -o json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if asJSON && !o.json() {
@@ -82,7 +82,7 @@ func (o *options) examine(ctx context.Context) findings {
 		key, usable = o.checkKey()
 		var each sync.WaitGroup
 		for i, addr := range addrs {
-			each.Go(func() { ways[i], clients[i] = o.checkWay(ctx, addr, usable) })
+			each.Go(func() { ways[i], clients[i] = o.checkConnection(ctx, addr, usable) })
 		}
 		each.Wait()
 		for _, c := range clients {

@@ -27,7 +27,7 @@ func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 	st, err := c.ClusterStatus(ctx)
 	if err != nil {
 		all.add(fails, "the log of the node that answers says what it waits for",
-			"the cluster does not say how it is: %s", userMessage(err))
+			"the cluster does not report its status: %s", userMessage(err))
 		return all
 	}
 	for _, p := range st.Problems {
@@ -44,7 +44,7 @@ func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 	all = append(all, checkAddresses(st.Nodes)...)
 	all = append(all, checkHearing(st.Nodes, time.Now())...)
 	all = append(all, checkVersions(st)...)
-	all = append(all, checkRoom(st.Nodes)...)
+	all = append(all, checkSpace(st.Nodes)...)
 	all = append(all, checkDevices(st.Nodes)...)
 	return append(all, checkClock(nodeClocks(ctx, c, st.Nodes))...)
 }
@@ -77,7 +77,7 @@ func checkAddresses(nodes []*wire.NodeStatus) (all findings) {
 				"%s can only be reached from its own machine", nodeName(n))
 		default:
 			all.add(fails, "start it with --advertise HOST:PORT, an address that the others reach",
-				"%s tells the others an address that leads each to itself", nodeName(n))
+				"%s advertises a wildcard or loopback address, which other nodes cannot use", nodeName(n))
 		}
 	}
 	return all
@@ -132,8 +132,8 @@ func checkVersions(st *client.ClusterStatus) (all findings) {
 	return all
 }
 
-// checkRoom finds disks that are nearly full, before files can't be written.
-func checkRoom(nodes []*wire.NodeStatus) (all findings) {
+// checkSpace finds disks that are nearly full, before files can't be written.
+func checkSpace(nodes []*wire.NodeStatus) (all findings) {
 	disks := 0
 	for _, n := range nodes {
 		full := 0
@@ -144,7 +144,7 @@ func checkRoom(nodes []*wire.NodeStatus) (all findings) {
 			}
 		}
 		if full > 0 {
-			all.add(warns, "remove files and free their room with 'eggs gc --now', or add disks or nodes; "+
+			all.add(warns, "remove files and free their space with 'eggs gc --now', or add disks or nodes; "+
 				"'eggs disk list' shows each", "%d of %s of %s are more than %.0f %% full", full,
 				count(len(n.Disks), "disk"), nodeName(n), 100*nearFull)
 		}
@@ -163,7 +163,7 @@ type clockAnswer struct {
 
 // nodeClocks asks the nodes for their clocks. The time of a group is no reference: it stays ahead after a clock was.
 func nodeClocks(ctx context.Context, c *client.Client, nodes []*wire.NodeStatus) (all []clockAnswer) {
-	ctx, cancel := context.WithTimeout(ctx, wayTime)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	for _, n := range nodes {
 		m, err := c.CallNode(ctx, eggs.NodeID(n.Id), wire.MethodPing, &wire.Ping{},

@@ -77,7 +77,7 @@ func checkFuse(device, conf string) (all findings) {
 			"mounts can't be made or ended by users: there is no fusermount3")
 	case os.Getuid() != 0 && !allowsOther(conf):
 		all.add(fine, "for eggsfuse --allow-other, add the line user_allow_other to "+conf,
-			"this user can mount, for himself only")
+			"this user can mount, but without --allow-other")
 	default:
 		all.add(fine, "", "this user can mount")
 	}
@@ -155,13 +155,13 @@ func checkMount(ctx context.Context, point string) (all findings) {
 		}
 		switch {
 		case errors.Is(err, syscall.ENOTCONN) || errors.Is(err, syscall.ECONNABORTED):
-			all.add(fails, unmount, "the mount at %s is dead: its eggsfuse has ended", shown(point))
+			all.add(fails, unmount, "the mount at %s is dead: its eggsfuse has ended", quoted(point))
 		case errors.Is(err, syscall.EACCES):
-			all.add(fine, "", "the mount at %s is another user's", shown(point))
+			all.add(fine, "", "the mount at %s is another user's", quoted(point))
 		case err != nil:
-			all.add(fails, unmount, "the mount at %s does not work: %v", shown(point), err)
+			all.add(fails, unmount, "the mount at %s does not work: %v", quoted(point), err)
 		default:
-			all.add(fine, "", "the mount at %s answers", shown(point))
+			all.add(fine, "", "the mount at %s answers", quoted(point))
 		}
 	case <-time.After(mountTime):
 	case <-ctx.Done():
@@ -169,7 +169,7 @@ func checkMount(ctx context.Context, point string) (all findings) {
 	if len(all) == 0 {
 		_ = ask.Process.Kill() // it ends when the mount does
 		all.add(fails, "look for its eggsfuse: if it was stopped (state T in ps), kill -CONT it; else "+unmount,
-			"the mount at %s hangs", shown(point))
+			"the mount at %s hangs", quoted(point))
 	}
 	return all
 }

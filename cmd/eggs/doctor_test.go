@@ -70,7 +70,7 @@ func TestDoctorOnTheWay(t *testing.T) {
 	} {
 		o := &options{cluster: x.cluster, keyFile: x.key}
 		all, usable := o.checkKey()
-		way, c := o.checkWay(t.Context(), x.cluster, usable)
+		way, c := o.checkConnection(t.Context(), x.cluster, usable)
 		if c != nil {
 			c.Close()
 		}
@@ -116,7 +116,8 @@ func TestDoctorOfNodes(t *testing.T) {
 	}{
 		{
 			"addresses", doctored(checkAddresses([]*wire.NodeStatus{a, b})),
-			"fail node 00000002 at 127.0.0.1:3447 tells the others an address that leads each to itself\n",
+			"fail node 00000002 at 127.0.0.1:3447 advertises a wildcard or loopback address, which other nodes " +
+				"cannot use\n",
 		},
 		{"addresses of one machine", doctored(checkAddresses([]*wire.NodeStatus{b, alone})), ""},
 		{
@@ -130,7 +131,7 @@ func TestDoctorOfNodes(t *testing.T) {
 		{"hearing by TCP only", doctored(checkHearing([]*wire.NodeStatus{tcp}, now)), ""},
 		{"a new node", doctored(checkHearing([]*wire.NodeStatus{a, young}, now)), "ok all nodes hear each other\n"},
 		{
-			"room", doctored(checkRoom([]*wire.NodeStatus{a})),
+			"room", doctored(checkSpace([]*wire.NodeStatus{a})),
 			"warn 1 of 2 disks of node 00000001 at 10.0.0.1:3447 are more than 90 % full\n",
 		},
 	} {

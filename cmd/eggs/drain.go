@@ -24,7 +24,7 @@ func drainBlocked(ctx context.Context, c *client.Client, disks ...eggs.DiskID) s
 		return ""
 	}
 	return why + "; or reduce the files' redundancy to fit, with 'eggs policy set / span=" +
-		policyWithout(c.Routes(), disks) + "' and 'eggs rewrite /'; or take the drain back with --undo"
+		policyWithout(c.Routes(), disks) + "' and 'eggs rewrite /'; or cancel the drain with --undo"
 }
 
 // policyWithout returns the default span policy for the writable disks other than these, as 'policy set' takes it.
@@ -136,7 +136,7 @@ func emptyDisk(ctx context.Context, c *client.Client, op string, disk uint64) er
 			some += " or more"
 		}
 		return refuse(op, eggs.DiskID(disk).String(), "this disk holds blocks of %s files: drain first, or say --lost "+
-			"if it is gone for good", some)
+			"if it is permanently lost", some)
 	}
 	return nil
 }

@@ -33,14 +33,14 @@ type duLine struct {
 func duCommand(o *options) *cobra.Command {
 	depth, sum := 1, false
 	cmd := &cobra.Command{
-		Use: "du [PATH…]", Short: "show how much is in directories and below them", Args: args(cobra.ArbitraryArgs),
-		Long: `du shows how many bytes, files and directories are below each PATH, and below the
-directories in it. It asks the directories, which know, and looks at no file: it takes as
-long for ten files as for a billion.
+		Use: "du [PATH…]", Short: "show the size and file count of directory trees", Args: args(cobra.ArbitraryArgs),
+		Long: `du shows the bytes, files and directories below each PATH and below its subdirectories.
+It reads counters that the directories maintain and visits no files, so its run time does
+not depend on the number of files.
 
-Bytes are those of files' contents, without parity, and of symlinks' targets. Snapshots do
-not count. What changes shows in the directory itself at once, and in those above it about a
-second later for each level, up to five where files are written all the time.
+Bytes count file contents, without parity, and symlink targets. Snapshots are not counted.
+A change shows in its own directory immediately, and propagates upwards at about one second
+per level, or up to five under continuous writes.
 
 ` + exitCodes,
 		Example: "  eggs du /home\n  eggs du -s /home /scratch\n  eggs du -d 3 -o json / | jq 'sort_by(.bytes)'",
@@ -85,9 +85,9 @@ second later for each level, up to five where files are written all the time.
 			return w.Flush()
 		}),
 	}
-	cmd.Flags().IntVarP(&depth, "depth", "d", 1, "show so many levels of directories below each path")
-	cmd.Flags().BoolVarP(&sum, "summary", "s", false, "each path by itself, as --depth 0")
-	addHumanFlag(cmd, new(bool), "sizes with units, which is the default")
+	cmd.Flags().IntVarP(&depth, "depth", "d", 1, "number of directory levels to show below each path")
+	cmd.Flags().BoolVarP(&sum, "summary", "s", false, "show only a total for each path, like --depth 0")
+	addHumanFlag(cmd, new(bool), "print human-readable sizes (the default)")
 	return cmd
 }
 

@@ -129,9 +129,9 @@ func userMessage(err error) string {
 	case p == "":
 		return strings.TrimSuffix(kind.String()+": "+why, ": ")
 	case why == "":
-		return shown(p) + ": " + kind.String()
+		return quoted(p) + ": " + kind.String()
 	case kind == eggs.Conflict || kind == eggs.Loop: // the kind's own words add nothing
-		return shown(p) + ": " + why
+		return quoted(p) + ": " + why
 	}
-	return shown(p) + ": " + kind.String() + ": " + why
+	return quoted(p) + ": " + kind.String() + ": " + why
 }

@@ -18,9 +18,9 @@ func eventsCommand(o *options) *cobra.Command {
 	var last int
 	var follow bool
 	cmd := &cobra.Command{
-		Use: "events", Short: "what happened lately, on all nodes", Args: args(cobra.NoArgs),
-		Long: `events shows what the nodes remember of what an operator should know, oldest first;
-each node keeps its last hundred since it started. With --follow it goes on.
+		Use: "events", Short: "show recent events from all nodes", Args: args(cobra.NoArgs),
+		Long: `events shows the nodes' recent operational events, oldest first. Each node keeps its
+last 100 events since it started. With --follow it keeps printing new ones.
 
 ` + exitCodes,
 		PreRunE: func(*cobra.Command, []string) error {
@@ -33,8 +33,8 @@ each node keeps its last hundred since it started. With --follow it goes on.
 			return watchEvents(ctx, o, c.ClusterStatus, last, follow)
 		}),
 	}
-	cmd.Flags().IntVarP(&last, "last", "n", 100, "how many")
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "go on until Ctrl-C")
+	cmd.Flags().IntVarP(&last, "last", "n", 100, "number of events to show")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "print new events until Ctrl-C")
 	return cmd
 }
 

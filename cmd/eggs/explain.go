@@ -59,16 +59,16 @@ type explainedBlock struct {
 func explainCommand(o *options) *cobra.Command {
 	var recursive, check, exit bool
 	cmd := &cobra.Command{
-		Use: "explain PATH", Short: "where a file is, and what may still be lost", Args: args(cobra.ExactArgs(1)),
-		Long: `explain says which shard and group keep a file's metadata, who leads it, on which
-disks, nodes and failure domains its blocks are and how they are, and how many disks
-or domains may be lost, whichever they are, before bytes are. A span that has more blocks in
-a failure domain than it must, as the others stand now, or fewer blocks than its policy asks
-for, has less than full redundancy.
+		Use: "explain PATH", Short: "show a file's block placement and fault tolerance", Args: args(cobra.ExactArgs(1)),
+		Long: `explain shows the shard, group and leader that hold a file's metadata; the disk, node,
+failure domain and state of each block; and how many arbitrary disks or failure domains
+can fail without data loss. A span has less than full redundancy if one failure domain holds
+more of its blocks than the current topology requires, or if it has fewer blocks than its
+policy specifies.
 
-With -r it says so of all files below PATH, a line each, and counts them in the classes of
-status, which also counts deleted files that snapshots keep. With --check the disks
-verify each block first. With --exit-code: 0 full redundancy, 1 less, 2 not readable.
+With -r it prints one line per file below PATH, and counts the files in the same classes as
+'eggs status', which also counts deleted files kept in snapshots. With --check the disks
+verify each block first. With --exit-code: 0 full redundancy, 1 reduced, 2 not readable.
 Otherwise: ` + exitCodes,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			p, err := cleanPath(a[0])
@@ -88,9 +88,9 @@ Otherwise: ` + exitCodes,
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVarP(&recursive, "recursive", "r", false, "all files below PATH")
-	f.BoolVar(&check, "check", false, "have the disks verify each block")
-	f.BoolVar(&exit, "exit-code", false, "0 full redundancy, 1 less, 2 not readable")
+	f.BoolVarP(&recursive, "recursive", "r", false, "explain all files below PATH")
+	f.BoolVar(&check, "check", false, "verify each block on its disk")
+	f.BoolVar(&exit, "exit-code", false, "exit with 0 for full redundancy, 1 for reduced, 2 for not readable")
 	return cmd
 }
 
@@ -293,7 +293,7 @@ func printExplainedLines(all []*explained) error {
 		if x.Full {
 			full++
 		}
-		fmt.Fprintf(stdout, "%s: %s\n", shown(x.Path), x.verdict())
+		fmt.Fprintf(stdout, "%s: %s\n", quoted(x.Path), x.verdict())
 	}
 	fmt.Fprintln(stdout, classCounts(sum))
 	fmt.Fprintf(stdout, "%d files, %d of them with full redundancy\n", len(all), full)
@@ -313,7 +313,7 @@ func (s explainedSpan) lacks() string {
 }
 
 func printExplained(x *explained) error {
-	fmt.Fprintf(stdout, "%s (inode %s, %s)\n", shown(x.Path), x.ID, humanize.IBytes(uint64(x.Size)))
+	fmt.Fprintf(stdout, "%s (inode %s, %s)\n", quoted(x.Path), x.ID, humanize.IBytes(uint64(x.Size)))
 	fmt.Fprintf(stdout, "metadata: shard %d, group %d, led by %s, voters %v\n", x.Shard, x.Group, x.Leader, x.Voters)
 	fmt.Fprintln(stdout, x.verdict())
 	for _, s := range x.Spans {
@@ -322,7 +322,7 @@ func printExplained(x *explained) error {
 		w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
 		for i, b := range s.Blocks {
 			fmt.Fprintf(w, "  %d\tblock %s\tdisk %s\tnode %s\tdomain %s\t%s\n",
-				i, b.Block, b.Disk, b.Node, shown(b.Domain), b.State)
+				i, b.Block, b.Disk, b.Node, quoted(b.Domain), b.State)
 		}
 		if err := w.Flush(); err != nil {
 			return err

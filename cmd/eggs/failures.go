@@ -27,7 +27,7 @@ type failures struct {
 	n      int
 	first  error
 	some   bool  // something succeeded
-	full   error // nothing more has room
+	full   error // set once there is no space left
 	silent int   // failures in a row because no node answered
 }
 
@@ -51,9 +51,9 @@ func (f *failures) add(ctx context.Context, err error) {
 	if f.first == nil {
 		f.first = err
 	}
-	if f.n++; hasNoRoom(err) {
+	if f.n++; isNoSpace(err) {
 		if f.full == nil {
-			f.full = err // what is under way goes on, since it may have its room already
+			f.full = err // running copies continue, since their space may be allocated
 		}
 		return
 	}
@@ -68,8 +68,8 @@ func (f *failures) add(ctx context.Context, err error) {
 	}
 }
 
-// hasNoRoom reports whether an error will meet all that follows, too.
-func hasNoRoom(err error) bool {
+// isNoSpace reports whether an error will meet all that follows, too.
+func isNoSpace(err error) bool {
 	switch eggs.KindOf(err) {
 	case eggs.NoSpace, eggs.Quota:
 		return true

@@ -19,17 +19,17 @@ func findCommand(o *options) *cobra.Command {
 	var print0, help bool
 	cmd := &cobra.Command{
 		Use: "find [PATH…]", Short: "find files by name, type, size and time", Args: args(cobra.ArbitraryArgs),
-		Long: `find prints what is at each PATH and below it, as find(1) does, in no particular order. Its flags
-may be written with one dash, too: -name. What is printed meets all of them; of several --name,
-or --iname, one has to match.
+		Long: `find searches each PATH recursively like find(1), and prints matches in no particular order. Flags
+may also be written with one dash: -name. An entry must meet all conditions; if --name or --iname
+is repeated, one of the patterns must match.
 
-A number N of --size, --mtime and --mmin means exactly N, +N more and -N less, after rounding as
-find(1) does it: sizes up to whole units, so that -size -1M finds empty files only; days down,
-so that -mtime +1 finds what is at least two days old. A SIZE is in units of 512 bytes, or ends
-with its unit: c (bytes), k, M, G or T.
+For --size, --mtime and --mmin, N means exactly N, +N more and -N less, after rounding as in
+find(1): sizes round up to whole units, so -size -1M finds only empty files; days round down,
+so -mtime +1 finds entries at least two days old. A SIZE is in units of 512 bytes, or has a
+suffix: c (bytes), k, M, G or T.
 
-On a terminal, names with control characters are written as a shell takes them: $'a\nb'.
-With -o json each line but the first and last is an object of the list.
+On a terminal, names with control characters are shell-quoted: $'a\nb'.
+With -o json each line except the first and last is one object of the array.
 
 ` + timeHelp + "\n\n" + exitCodes,
 		Example: `  eggs find /data -name '*.csv' -size +1G -mtime -7
@@ -68,11 +68,11 @@ With -o json each line but the first and last is an object of the list.
 		ValidArgsFunction: completeOneDash,
 	}
 	tests.addFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&print0, "print0", false, "end each path with a zero byte, for xargs -0")
+	cmd.Flags().BoolVar(&print0, "print0", false, "terminate each path with a NUL byte, for xargs -0")
 	cmd.Flags().Bool("print", true, "")
 	_ = cmd.Flags().MarkHidden("print") // it is what find does
 	cmd.Flags().BoolVarP(&help, "help", "h", false, "help for find")
-	at.addFlag(cmd.Flags(), "what was there at this moment")
+	at.addFlag(cmd.Flags(), "use the snapshot at this time")
 	return cmd
 }
 

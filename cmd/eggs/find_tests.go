@@ -33,15 +33,15 @@ func (t *findTests) addFlags(f *pflag.FlagSet) {
 	t.days = ageFlag{unit: 24 * time.Hour, from: math.MinInt64, less: math.MaxInt64}
 	t.minutes = ageFlag{unit: time.Minute, up: true, from: math.MinInt64, less: math.MaxInt64}
 	f.Var(&t.names, "name", "names that match this pattern of *, ? and [a-z]")
-	f.Var(&t.anyCase, "iname", "as --name, whether letters are small or capital")
+	f.Var(&t.anyCase, "iname", "like --name, but case-insensitive")
 	f.Var(&t.kinds, "type", "f for files, d for directories, l for symlinks, or several: f,l")
 	f.Var(&t.sizes, "size", "files of this size")
-	f.Var(&t.days, "mtime", "what was changed so many days ago")
-	f.Var(&t.minutes, "mmin", "what was changed so many minutes ago")
-	f.Var((*targetFlag)(&t.newer), "newer", "what was changed later than this `PATH` of the file system")
+	f.Var(&t.days, "mtime", "entries modified this many days ago")
+	f.Var(&t.minutes, "mmin", "entries modified this many minutes ago")
+	f.Var((*targetFlag)(&t.newer), "newer", "entries modified more recently than this `PATH` in the file system")
 	f.BoolVar(&t.empty, "empty", false, "empty files and directories")
 	t.maxDepth = math.MaxUint32
-	f.Var(&t.maxDepth, "maxdepth", "only so many levels below PATH")
+	f.Var(&t.maxDepth, "maxdepth", "descend at most this many levels below PATH")
 	f.Lookup("maxdepth").DefValue = ""
 }
 

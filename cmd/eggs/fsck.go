@@ -24,17 +24,17 @@ const (
 func fsckCommand(o *options) *cobra.Command {
 	var repair, metadata bool
 	cmd := &cobra.Command{
-		Use: "fsck", Short: "check the whole cluster, while it serves", Args: args(cobra.NoArgs),
-		Long: `fsck checks that the metadata of all shards fit together, that their replicas are the same on all nodes,
-and that every block of every file is on its disk and nothing else is. Files may be written and removed
-meanwhile: it looks at the metadata as of one moment, for which directories can't be made, removed or
-moved for some milliseconds. It reads no contents; 'eggs scrub' does.
+		Use: "fsck", Short: "check the consistency of the cluster while it is online", Args: args(cobra.NoArgs),
+		Long: `fsck checks that the metadata is consistent across shards, that all replicas are identical, that every
+block of every file is on its disk, and that there are no orphaned blocks. Files may be written and removed
+meanwhile: it checks a snapshot of the metadata, for which creating, removing and moving directories pauses
+for a few milliseconds. It does not read file contents; 'eggs scrub' does.
 
-With --repair it erases blocks that are in no file, makes missing ones anew from parity, and has directories
-count anew what is in them. It never touches a name or a file's content.
+With --repair it erases orphaned blocks, rebuilds missing ones from parity, and recomputes directory
+usage. It never changes a name or a file's content.
 
-Exit codes: 0 clean, 1 faults were found and all repaired, 4 faults are left, 8 it could not run, or not look at
-everything, such as a disk out of reach.`,
+Exit codes: 0 clean, 1 faults were found and all repaired, 4 faults remain, 8 it could not run or could not check
+everything, for example because a disk is unreachable.`,
 		Example: "  eggs fsck\n  eggs fsck --repair\n  eggs fsck -o json | jq .faults",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			err := withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
@@ -64,8 +64,8 @@ everything, such as a disk out of reach.`,
 			return notRun(err)
 		},
 	}
-	cmd.Flags().BoolVar(&repair, "repair", false, "mend what is safe to mend")
-	cmd.Flags().BoolVar(&metadata, "metadata", false, "look at the metadata only, not at disks")
+	cmd.Flags().BoolVar(&repair, "repair", false, "repair the faults that are safe to repair")
+	cmd.Flags().BoolVar(&metadata, "metadata", false, "check only the metadata, not the disks")
 	return cmd
 }
 

@@ -23,23 +23,22 @@ func gcCommand(o *options) *cobra.Command {
 	var transient string
 	var now, yes bool
 	cmd := &cobra.Command{
-		Use: "gc [DIR | --now PATH… | [--now] --transient ID]", Short: "free the room of deleted files",
+		Use: "gc [DIR | --now PATH… | [--now] --transient ID]", Short: "reclaim the space of deleted files",
 		Args: func(cmd *cobra.Command, a []string) error {
 			if now && transient == "" {
 				return args(cobra.MinimumNArgs(1))(cmd, a)
 			}
 			return args(cobra.MaximumNArgs(1))(cmd, a)
 		},
-		Long: `gc frees what the policies no longer keep: past versions in DIR and below, and the
-directories removed there; with --transient one expired file that has no name;
-with neither, everything in the cluster. The nodes do the same by themselves,
-a little later.
+		Long: `gc frees what the snapshot policies no longer retain: old versions and removed directories
+in DIR and below; with --transient, one expired transient file; with neither, all garbage
+in the cluster. The nodes also do this automatically, with some delay.
 
---now frees the room of everything that was deleted or replaced at PATH and below, also
-what the policies keep, and also when PATH itself is gone ("rm -r PATH" came before).
-None of it can be brought back then. It says how much that is, and asks; --yes answers.
-What is there now stays. With --transient it frees a file that is still under construction,
-as a killed program left it; if one is at work, it fails.
+--now frees everything that was deleted or replaced at PATH and below, regardless of the
+policies, even if PATH itself was removed. This cannot be undone. It prints the amount and
+asks for confirmation, which --yes skips. Current files are not affected. With --transient it
+frees a file that is still under construction, such as one left by a killed program; a
+program that is still writing the file fails.
 
 ` + exitCodes,
 		Example: "  rm -r /mnt/scratch/run7 && eggs gc --now /scratch/run7",
@@ -63,9 +62,9 @@ as a killed program left it; if one is at work, it fails.
 		}),
 	}
 	cmd.Flags().Var((*targetFlag)(&transient), "transient",
-		"one file without a name, by its id (see transient-files)")
-	cmd.Flags().BoolVar(&now, "now", false, "also what the policies keep of PATH: it can't be brought back")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with --now: do not ask")
+		"free one transient file, by id (see transient-files)")
+	cmd.Flags().BoolVar(&now, "now", false, "also free the snapshots of PATH that policies retain; cannot be undone")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "with --now: do not ask for confirmation")
 	return cmd
 }
 
@@ -89,7 +88,7 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 	case len(a) == 1:
 		dir, err := attrOf(eggsfs.New(c).WithContext(ctx), a[0])
 		if errors.Is(err, eggs.NotExist) {
-			return gc.Report{}, withAdvice(errorAt(a[0], err), "if it was removed, 'eggs gc --now' frees its room")
+			return gc.Report{}, withAdvice(errorAt(a[0], err), "if it was removed, 'eggs gc --now' frees its space")
 		}
 		if err != nil {
 			return gc.Report{}, err
@@ -162,9 +161,9 @@ func pastNameOf(ctx context.Context, c *client.Client, p string) (pastName, erro
 // confirm asks the user at the terminal, and fails unless the answer is yes.
 func confirm(ctx context.Context) error {
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return usageError{errors.New("gc --now: nobody can be asked here, so say --yes")}
+		return usageError{errors.New("gc --now: cannot ask for confirmation here: give --yes")}
 	}
-	fmt.Fprint(os.Stderr, "Free it for ever? [y/N] ")
+	fmt.Fprint(os.Stderr, "Free it permanently? [y/N] ")
 	answer, err := orInterrupted(ctx, func() (string, error) { return bufio.NewReader(os.Stdin).ReadString('\n') })
 	if err != nil {
 		return err
@@ -189,7 +188,7 @@ func (l loss) String() string {
 	return s
 }
 
-// add counts the past versions of a name, and of all names below it.
+// add counts the old versions of a name, and of all names below it.
 func (l *loss) add(ctx context.Context, c *client.Client, n pastName) error {
 	if n.dir == 0 {
 		return l.below(ctx, c, eggs.Root)
@@ -207,7 +206,7 @@ func (l *loss) add(ctx context.Context, c *client.Client, n pastName) error {
 	return nil
 }
 
-// past counts the past versions of one name. Of removed directories it counts what is below them, too.
+// past counts the old versions of one name. Of removed directories it counts what is below them, too.
 func (l *loss) past(ctx context.Context, c *client.Client, dir eggs.InodeID, versions []client.Version) error {
 	for _, v := range versions {
 		switch a := v.Attr; {
@@ -227,7 +226,7 @@ func (l *loss) past(ctx context.Context, c *client.Client, dir eggs.InodeID, ver
 	return nil
 }
 
-// below counts the past versions of all names below a directory.
+// below counts the old versions of all names below a directory.
 func (l *loss) below(ctx context.Context, c *client.Client, dir eggs.InodeID) error {
 	err := c.Past(ctx, dir, func(versions []client.Version) error { return l.past(ctx, c, dir, versions) })
 	for after, end := uint64(0), false; !end && err == nil; {

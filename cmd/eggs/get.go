@@ -21,13 +21,13 @@ func getCommand(o *options) *cobra.Command {
 	var recursive bool
 	cmd := &cobra.Command{
 		Use: "get PATH… LOCAL|-", Short: "copy files out of the file system", Args: args(cobra.MinimumNArgs(2)),
-		Long: `get copies PATH to LOCAL, or into it if LOCAL is a directory. Each file appears whole under
-its name, or not at all, with the mode that PATH has. "-" is standard output; a LOCAL that is a
-device or a pipe is written to. With --at it copies what was there then.
+		Long: `get copies PATH to LOCAL, or into it if LOCAL is a directory. Each file appears atomically,
+with the mode of PATH. "-" is standard output; a LOCAL that is a device or a pipe is written
+to. With --at it copies from the snapshot at that time.
 
-With -r it copies directories with all that is in them, many files at a time, and keeps
-permissions, times and symlinks. DIR/. means what is in DIR, without DIR itself. Files that are
-there already, with the same size and time, are skipped. Errors are reported, and the copy continues.
+With -r it copies directories recursively and in parallel, and preserves permissions, times and
+symlinks. DIR/. means the contents of DIR, without DIR itself. Existing files with the same size
+and modification time are skipped. Errors are reported, and the copy continues.
 
 As with cp(1), "get -r DIR LOCAL" creates LOCAL if it does not exist, and LOCAL/DIR if it does.
 To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOCAL itself.
@@ -54,8 +54,8 @@ To resume or repeat a copy, use "get -r DIR/. LOCAL", which always copies to LOC
 			return err
 		}),
 	}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "directories with all that is in them")
-	at.addFlag(cmd.Flags(), "as it was at this moment")
+	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy directories recursively")
+	at.addFlag(cmd.Flags(), "use the snapshot at this time")
 	return cmd
 }
 

@@ -14,11 +14,11 @@ import (
 
 func keyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "key", Short: "make and revoke keys with less power than the cluster's, and replace that one",
+		Use: "key", Short: "create and revoke restricted keys, and rotate the cluster key",
 		Args: args(cobra.NoArgs),
-		Long: `The cluster's own key may do everything. The keys that it makes are for mounts and
-programs, on machines that need no more: a client uses files, a reader only reads them.
-Neither changes the cluster. Give their file as --key-file, or as EGGS_KEY_FILE.
+		Long: `The cluster key has full access. Restricted keys are for mounts and programs that need
+less: a client key reads and writes files, a reader key only reads them. Neither can
+administer the cluster. Pass the key file with --key-file or EGGS_KEY_FILE.
 
 ` + exitCodes,
 	}
@@ -29,11 +29,11 @@ Neither changes the cluster. Give their file as --key-file, or as EGGS_KEY_FILE.
 func keyMakeCommand(o *options) *cobra.Command {
 	var role, file string
 	cmd := &cobra.Command{
-		Use: "make NAME", Short: "make a key file for a mount or a program", Args: args(cobra.ExactArgs(1)),
-		Long: `make writes a new key file, which only you can read. Name the key after the machine or
-program that will have it, so that you know which one to revoke.
+		Use: "make NAME", Short: "create a key file for a mount or a program", Args: args(cobra.ExactArgs(1)),
+		Long: `make writes a new key file, readable only by you. Name the key after the machine or
+program that will use it, so that you know which one to revoke.
 
-  client   uses files as a mount does: reads, writes, removes, undeletes
+  client   reads, writes, removes and undeletes files
   reader   reads files and lists directories
 
 ` + exitCodes,
@@ -56,7 +56,7 @@ program that will have it, so that you know which one to revoke.
 		},
 	}
 	cmd.Flags().StringVar(&role, "role", "", "client or reader")
-	cmd.Flags().StringVarP(&file, "output", "o", "", "the new file (default NAME.key)")
+	cmd.Flags().StringVarP(&file, "output", "o", "", "output file (default NAME.key)")
 	return cmd
 }
 
@@ -72,14 +72,14 @@ type keyRow struct {
 
 func keyListCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "the keys that were made, and whether nodes accept them", Args: args(cobra.NoArgs),
+		Use: "list", Short: "list restricted keys and their state", Args: args(cobra.NoArgs),
 		Long: `list shows the client and reader keys, each with its state:
 
   valid      nodes accept it
   expiring   not renewed yet: use it once before 'eggs key rotate --finish'
-  expired    it was not renewed during a rotation: revoke it, and make another
+  expired    it was not renewed during a rotation: revoke it and create another
   revoked    nodes refuse it
-  unknown    made by an earlier release, and a rotation since may have ended it
+  unknown    created by an earlier release; a later rotation may have invalidated it
 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
@@ -119,9 +119,9 @@ func keyListCommand(o *options) *cobra.Command {
 
 func keyRevokeCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "revoke NAME", Short: "have all nodes refuse a key, for ever", Args: args(cobra.ExactArgs(1)),
-		Long: `revoke has all nodes refuse a key, named by its name or its id, and ends its connections
-within seconds. A new key may have the name then.
+		Use: "revoke NAME", Short: "revoke a key permanently", Args: args(cobra.ExactArgs(1)),
+		Long: `revoke makes all nodes reject a key, specified by name or id, and closes its connections
+within seconds. The name can then be reused for a new key.
 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {

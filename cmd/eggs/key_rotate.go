@@ -20,14 +20,14 @@ type rotation struct {
 func keyRotateCommand(o *options) *cobra.Command {
 	var finish bool
 	cmd := &cobra.Command{
-		Use: "rotate", Short: "replace the cluster's own key while everybody works", Args: args(cobra.NoArgs),
-		Long: `rotate makes a new key for the cluster, and brings it to all nodes, one after the other,
-and into your own key file. Mounts and programs go on with the old key. Copy your key
-file to wherever the cluster's key is needed, and then let --finish end the old one.
+		Use: "rotate", Short: "rotate the cluster key without downtime", Args: args(cobra.NoArgs),
+		Long: `rotate generates a new cluster key, distributes it to the nodes one at a time, and writes
+it to your key file. Mounts and programs keep working with the old key. Copy your key file
+to every place that needs the cluster key, then run --finish to invalidate the old one.
 
-It can be stopped and run again at any time, and goes on where it was. While a node does
-not answer or can't write its key file, the old key stays good. With a copy of the key
-file from a rotation that was finished elsewhere, rotate begins a new one.
+It can be interrupted at any time, and resumes when run again. The old key stays valid while
+a node is unreachable or cannot write its key file. With a copy of the key file from a
+rotation that was finished elsewhere, rotate starts a new rotation.
 
 ` + exitCodes,
 		Example: "  eggs key rotate\n  eggs key rotate --finish",
@@ -57,6 +57,6 @@ file from a rotation that was finished elsewhere, rotate begins a new one.
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVar(&finish, "finish", false, "have all nodes refuse the old key")
+	cmd.Flags().BoolVar(&finish, "finish", false, "invalidate the old key on all nodes")
 	return cmd
 }

@@ -14,7 +14,7 @@ import (
 func lnCommand(o *options) *cobra.Command {
 	var symbolic bool
 	cmd := &cobra.Command{
-		Use: "ln -s TARGET PATH", Short: "make a symlink", Args: args(cobra.ExactArgs(2)),
+		Use: "ln -s TARGET PATH", Short: "create a symlink", Args: args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if !symbolic {
 				return usageError{errors.New("ln: there are no hard links, give -s")}
@@ -29,6 +29,6 @@ func lnCommand(o *options) *cobra.Command {
 			})(cmd, a)
 		},
 	}
-	cmd.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "make a symlink (required)")
+	cmd.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "create a symlink (required)")
 	return cmd
 }

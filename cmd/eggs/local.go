@@ -16,10 +16,10 @@ type localFile struct {
 	*os.File
 	name  string    // that it will get; "" if it is written to directly
 	mtime time.Time // that it will have, unless it is zero
-	hole  bool      // what was written last takes no room
+	hole  bool      // the last write left a hole
 }
 
-// minHole is from which length on zeros that are written at a time take no room here.
+// minHole is the shortest run of zeros in one write that becomes a hole in the local file.
 const minHole = 64 << 10 // bytes: shorter holes save little, and cut the file in pieces
 
 // longestPart is how much of a name is in that of its unfinished file, which may have 255 bytes, too.

@@ -23,7 +23,7 @@ lost or could not be rebuilt while other disks are down, and if the files can't 
 
 func (l *lossFlags) add(cmd *cobra.Command, usage string) {
 	cmd.Flags().BoolVar(&l.lost, "lost", false, usage)
-	cmd.Flags().BoolVar(&l.accept, "accept-data-loss", false, "with --lost: go on even if files would be lost")
+	cmd.Flags().BoolVar(&l.accept, "accept-data-loss", false, "with --lost: proceed even if files would be lost")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if l.accept && !l.lost {
 			return usageError{fmt.Errorf("%s: --accept-data-loss needs --lost", cmd.Name())}
@@ -109,7 +109,7 @@ func (m *members) checkRetiredDisks(ctx context.Context, c *client.Client, op st
 		return err
 	}
 	return refuse(op, eggs.NodeID(f.Id).String(), "%s would be lost with its retired disks%s: start it, or say --lost "+
-		"if it is gone for good", filesText(cost.Lost), examplesText(cost.Examples))
+		"if it is permanently lost", filesText(cost.Lost), examplesText(cost.Examples))
 }
 
 func filesText(t repair.Tally) string {

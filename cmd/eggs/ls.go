@@ -54,11 +54,11 @@ func lsCommand(o *options) *cobra.Command {
 	var at timeFlag
 	cmd := &cobra.Command{
 		Use: "ls [PATH…]", Short: "list directories", Args: args(cobra.ArbitraryArgs),
-		Long: `ls lists directories as they are, or with --at as they were.
+		Long: `ls lists directories. With --at it lists them as they were at that time.
 
-On a terminal, names with control characters are written as a shell takes them: $'a\nb'. Names
-that are not UTF-8 are in JSON under name_base64, too, and such paths of other commands under
-path_base64.
+On a terminal, names with control characters are shell-quoted: $'a\nb'. In JSON, a name that
+is not valid UTF-8 also appears as name_base64, and such a path in the output of other
+commands as path_base64.
 
 ` + timeHelp + "\n\n" + exitCodes,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.checkHumanFlag(cmd) },
@@ -84,9 +84,9 @@ path_base64.
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVarP(&long, "long", "l", false, "with kind, mode, owner, size and time")
-	addHumanFlag(cmd, &human, "with -l: sizes with units, such as 1.5GiB")
-	at.addFlag(cmd.Flags(), "as they were at this moment")
+	cmd.Flags().BoolVarP(&long, "long", "l", false, "show type, mode, owner, size and time")
+	addHumanFlag(cmd, &human, "with -l: print human-readable sizes, such as 1.5GiB")
+	at.addFlag(cmd.Flags(), "use the snapshot at this time")
 	return cmd
 }
 

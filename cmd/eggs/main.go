@@ -28,7 +28,7 @@ const (
 	exitPartly      = 6
 )
 
-const exitCodes = `Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 cluster out of reach or
+const exitCodes = `Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 cluster unreachable or
 timed out, 5 permission, 6 partly done.`
 
 // usageError is a mistake on the command line.
@@ -90,12 +90,12 @@ func newRoot() *cobra.Command {
 	o := &options{}
 	root := &cobra.Command{
 		Use:   "eggs VERB",
-		Short: "the command line of EggsFS, a distributed file system for large write-once files",
-		Long: `eggs works on a cluster of EggsFS: on its files (ls, put, get, …), and on the
-cluster itself (status, gc, …). Paths are absolute in the file system.
+		Short: "command-line client for the EggsFS distributed file system",
+		Long: `eggs accesses the files of an EggsFS cluster (ls, put, get, …) and administers the
+cluster (status, gc, …). Paths are absolute within the file system.
 
 ` + settingsHelp + "\n\n" + exitCodes,
-		Example: `  eggs dev --nodes 3 --mount /tmp/mnt     a whole cluster on this machine, until Ctrl-C
+		Example: `  eggs dev --nodes 3 --mount /tmp/mnt     run a local cluster until Ctrl-C
   eggs put big.tar /data/big.tar
   eggs ls -l /data
   eggs status`,
@@ -113,13 +113,13 @@ cluster itself (status, gc, …). Paths are absolute in the file system.
 	o.addFlags(root.PersistentFlags())
 	groups := []*cobra.Group{
 		{ID: "files", Title: "Files:"},
-		{ID: "look", Title: "Look:"},
-		{ID: "care", Title: "Care:"},
+		{ID: "monitor", Title: "Monitoring:"},
+		{ID: "admin", Title: "Administration:"},
 		{ID: "tools", Title: "Tools:"},
 	}
 	root.AddGroup(groups...)
 	for id, cmds := range map[string][]*cobra.Command{
-		"files": fileVerbs(o), "look": lookVerbs(o), "care": careVerbs(o), "tools": toolVerbs(o),
+		"files": fileVerbs(o), "monitor": monitorVerbs(o), "admin": adminVerbs(o), "tools": toolVerbs(o),
 	} {
 		for _, c := range cmds {
 			c.GroupID = id

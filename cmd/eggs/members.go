@@ -136,7 +136,7 @@ func (m *members) node(name string) (*wire.NodeFact, error) {
 	for _, n := range found {
 		ids = append(ids, eggs.NodeID(n.Id).String()+" at "+n.Address)
 	}
-	return nil, usageError{fmt.Errorf("%s is ambiguous; give one of the ids %s", shown(name), strings.Join(ids, ", "))}
+	return nil, usageError{fmt.Errorf("%s is ambiguous; give one of the ids %s", quoted(name), strings.Join(ids, ", "))}
 }
 
 // host returns a node's host name, or "" if it is not known.

@@ -20,14 +20,14 @@ func migrateCommand(o *options) *cobra.Command {
 	var disks []string
 	var rate string
 	cmd := &cobra.Command{
-		Use: "migrate", Short: "move blocks off leaving disks now", Args: args(cobra.NoArgs),
-		Long: `migrate makes the blocks of disks that are retired or draining anew on others,
-copied where they can be read and rebuilt from parity where not, as the nodes do by
-themselves, but from here and at once. The old blocks are erased by the nodes' collectors
-within a minute or two. It may be stopped and started again at any time.
+		Use: "migrate", Short: "move blocks off draining and retired disks now", Args: args(cobra.NoArgs),
+		Long: `migrate moves the blocks of retired and draining disks to other disks. It copies readable
+blocks and rebuilds the others from parity. The nodes do this automatically; migrate does it
+immediately, from this machine. The nodes erase the old blocks within a minute or two.
+It can be interrupted and restarted at any time.
 
-Exit codes: 0 all that could be moved is (a file under construction is moved when it is finished), 6 some
-could not be, and the rest as always.`,
+Exit codes: 0 all movable blocks were moved (a file under construction is moved once it is finished), 6 some
+could not be moved; the others as in 'eggs help'.`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			limit, err := parseRate(rate)
 			if err != nil {
@@ -38,8 +38,8 @@ could not be, and the rest as always.`,
 			})(cmd, a)
 		},
 	}
-	cmd.Flags().StringArrayVar(&disks, "disk", nil, "only this disk, by its id; may be given more than once")
-	cmd.Flags().StringVar(&rate, "rate", "", "bytes a second, such as 200MiB; default: no limit")
+	cmd.Flags().StringArrayVar(&disks, "disk", nil, "migrate only the disk with this id; can be repeated")
+	cmd.Flags().StringVar(&rate, "rate", "", "bandwidth limit in bytes per second, such as 200MiB; default: no limit")
 	return cmd
 }
 
@@ -118,7 +118,7 @@ func chooseLeaving(ctx context.Context, c *client.Client, names []string) ([]egg
 }
 
 func migrateLine(st repair.MigratorStats, took time.Duration) string {
-	s := fmt.Sprintf("%d files to look at, %d blocks made anew, %s", st.Queued, st.Blocks, humanize.IBytes(st.Bytes))
+	s := fmt.Sprintf("%d files to look at, %d blocks moved, %s", st.Queued, st.Blocks, humanize.IBytes(st.Bytes))
 	if took > time.Second {
 		s += fmt.Sprintf(" (%s/s)", humanize.IBytes(uint64(float64(st.Bytes)/took.Seconds())))
 	}

@@ -13,7 +13,7 @@ import (
 func mkdirCommand(o *options) *cobra.Command {
 	var parents bool
 	cmd := &cobra.Command{
-		Use: "mkdir PATH…", Short: "make directories", Args: args(cobra.MinimumNArgs(1)),
+		Use: "mkdir PATH…", Short: "create directories", Args: args(cobra.MinimumNArgs(1)),
 		Example: "  eggs mkdir -p /data/2026/run1",
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			fsys := eggsfs.New(c).WithContext(ctx)
@@ -25,7 +25,7 @@ func mkdirCommand(o *options) *cobra.Command {
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVarP(&parents, "parents", "p", false, "make what is missing above; no error if it is there")
+	cmd.Flags().BoolVarP(&parents, "parents", "p", false, "create missing parents; no error if the directory exists")
 	return cmd
 }
 

@@ -16,10 +16,10 @@ func mvCommand(o *options) *cobra.Command {
 	var noReplace bool
 	cmd := &cobra.Command{
 		Use: "mv FROM TO", Short: "rename a file, symlink or directory", Args: args(cobra.ExactArgs(2)),
-		Long: `mv renames FROM to TO; when TO is a directory, FROM keeps its name in it.
-A file that had the name becomes a snapshot. The change is atomic: at no
-instant is there no name, and a reader sees the old content or the new.
-A directory moves with all that is in it, at once, however much that is.
+		Long: `mv renames FROM to TO, or moves it into TO if that is a directory.
+A file that is replaced becomes a snapshot. The rename is atomic: the name
+always exists, and a reader sees either the old content or the new.
+A directory moves in one step, regardless of its size.
 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {

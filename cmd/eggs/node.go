@@ -17,8 +17,8 @@ import (
 func nodeCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "node", Short: "list, drain and remove nodes", Args: args(cobra.NoArgs),
-		Long: `A node is named by its id, the beginning of it, its address, or its host name. A name that
-matches several nodes is refused.
+		Long: `Specify a node by its id, a prefix of the id, its address or its host name. A name that
+matches several nodes is rejected.
 
 ` + exitCodes,
 	}
@@ -77,11 +77,11 @@ func (m *members) nodeRow(f *wire.NodeFact) nodeRow {
 func nodeListCommand(o *options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "the nodes, and what they hold", Args: args(cobra.NoArgs),
+		Use: "list", Short: "list nodes with their state, replicas and blocks", Args: args(cobra.NoArgs),
 		Long: `list shows every node: its state (ready, starting, down, draining, drained, lost), the
-replicas of groups that it holds and leads, the blocks on its disks, its software's version,
-and the newest protocol that this speaks ('eggs status' shows the cluster's). With --all
-those that were removed as well.
+replicas that it holds and leads, the blocks on its disks, its software version, and the
+newest protocol that it supports ('eggs status' shows the cluster's protocol). --all
+includes removed nodes.
 
 ` + exitCodes,
 		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *members, _ []string) error {
@@ -102,24 +102,26 @@ those that were removed as well.
 				if !r.Known {
 					blocks += "+?"
 				}
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s\n", r.ID, shown(r.Address), shown(r.Domain),
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s\n",
+					r.ID, quoted(r.Address), quoted(r.Domain),
 					r.State, r.Replicas, r.Leads, r.Disks, blocks, display.Cell(r.Version), r.Protocol,
 					display.Cell(r.Host))
 			}
 			return w.Flush()
 		}),
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "removed nodes as well")
+	cmd.Flags().BoolVar(&all, "all", false, "include removed nodes")
 	return cmd
 }
 
 func nodeDrainCommand(o *options) *cobra.Command {
 	var undo, noWait bool
 	cmd := &cobra.Command{
-		Use: "drain NODE", Short: "move everything off a node, while clients work", Args: args(cobra.ExactArgs(1)),
-		Long: `drain moves a node's replicas, leaderships and blocks to the other nodes, and waits until
-it holds nothing; then 'eggs node remove' can end its membership. It is refused when too
-few nodes would be left. Ctrl-C ends the waiting only. --undo takes the drain back.
+		Use: "drain NODE", Short: "move all replicas and blocks off a node, without downtime",
+		Args: args(cobra.ExactArgs(1)),
+		Long: `drain moves a node's replicas, leaderships and blocks to the other nodes and waits until it
+is empty; 'eggs node remove' can then remove it. It is refused if too few nodes would remain.
+Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 
 ` + exitCodes,
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
@@ -156,15 +158,15 @@ few nodes would be left. Ctrl-C ends the waiting only. --undo takes the drain ba
 				return drainLeft{left, text, func() string {
 					if !r.Known {
 						return "not all of its disks are served, so what is on them is not known: start it with " +
-							"all of them, or 'eggs node remove --lost' it if it is gone for good"
+							"all of them, or 'eggs node remove --lost' it if it is permanently lost"
 					}
 					return drainBlocked(ctx, c, m.disksOf(f.Id)...)
 				}, func() string { return drainWaitsFor(ctx, c, m.disksOf(f.Id)) }}, nil
 			})
 		}),
 	}
-	cmd.Flags().BoolVar(&undo, "undo", false, "take the drain back")
-	cmd.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until it holds nothing")
+	cmd.Flags().BoolVar(&undo, "undo", false, "cancel the drain")
+	cmd.Flags().BoolVar(&noWait, "no-wait", false, "return without waiting for the drain to finish")
 	return cmd
 }
 
@@ -192,15 +194,14 @@ func (m *members) checkDrain(f *wire.NodeFact) error {
 func nodeRemoveCommand(o *options) *cobra.Command {
 	var loss lossFlags
 	cmd := &cobra.Command{
-		Use: "remove NODE", Short: "end a node's membership", Args: args(cobra.ExactArgs(1)),
-		Long: `remove ends the membership of a node that holds nothing ('eggs node drain' first); it is
-refused while data would be lost. The identity is refused for ever after.
+		Use: "remove NODE", Short: "remove a node from the cluster", Args: args(cobra.ExactArgs(1)),
+		Long: `remove removes an empty node from the cluster (run 'eggs node drain' first). It is refused
+if data would be lost. The node's id can never rejoin.
 
---lost says that the node is gone for good, with what is on it: its replicas are made
-anew on other nodes, its disks are retired and their blocks rebuilt from parity, and it
-is removed when no group needs it any more. What is missing until then is shown by
-'eggs status'. It is refused while the node answers, and where a group would be left
-without a majority, since nothing could replace that.
+--lost declares the node and its data permanently lost: its replicas are re-created on other
+nodes, its disks are retired and their blocks rebuilt from parity, and it is removed once no
+group needs it. Until then 'eggs status' shows what is missing. It is refused while the node
+responds, and if a group would lose its majority, because that cannot be repaired.
 
 ` + lossHelp + `
 
@@ -219,7 +220,7 @@ without a majority, since nothing could replace that.
 			return removeNode(ctx, o, c, m, f)
 		}),
 	}
-	loss.add(cmd, "the node is gone for good, with what is on it")
+	loss.add(cmd, "the node and its data are permanently lost")
 	return cmd
 }
 
@@ -231,7 +232,7 @@ func removeNode(ctx context.Context, o *options, c *client.Client, m *members, f
 	}
 	if holds, _ := m.replicas(f.Id); holds > 0 {
 		return refuse(op, name, "it holds %d replicas: 'eggs node drain' it first, or say --lost "+
-			"if it is gone for good", holds)
+			"if it is permanently lost", holds)
 	}
 	for _, d := range m.facts.Disks {
 		if d.Node != f.Id || d.Retired && m.disks[d.Id] == nil { // a retired disk that is served may have the only copy
@@ -281,7 +282,7 @@ func declareLost(
 		}
 		if up <= len(g.Voters)/2 {
 			return refuse(op, name, "group %s would have %d of %d voters left, no majority, and could never be "+
-				"mended: start its other nodes first", eggs.GroupID(g.Group), up, len(g.Voters))
+				"repaired: start its other nodes first", eggs.GroupID(g.Group), up, len(g.Voters))
 		}
 	}
 	if err := m.checkCoordinator(op, name); err != nil {

@@ -15,9 +15,9 @@ import (
 
 func nodeOKToStopCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "ok-to-stop NODE…", Short: "whether nodes can be stopped without an outage",
+		Use: "ok-to-stop NODE…", Short: "check whether nodes can be stopped without an outage",
 		Args: args(cobra.MinimumNArgs(1)),
-		Long: `ok-to-stop checks whether the cluster goes on working if these nodes are stopped together,
+		Long: `ok-to-stop checks whether the cluster stays available if these nodes are stopped together,
 given the nodes, disks and blocks that are missing already:
 
   every group keeps a majority of voters that are ready;

@@ -33,15 +33,15 @@ func (o *options) addFlags(f *pflag.FlagSet) {
 	if cluster.Set(variable("EGGS_CLUSTER")) != nil {
 		_ = cluster.Set("127.0.0.1")
 	}
-	f.Var(cluster, "cluster", "addresses of any nodes, ADDR[,ADDR…] (EGGS_CLUSTER)")
-	f.StringVar(&o.keyFile, "key-file", "", "the cluster's key (EGGS_KEY_FILE, then "+
+	f.Var(cluster, "cluster", "addresses of one or more nodes, ADDR[,ADDR…] (EGGS_CLUSTER)")
+	f.StringVar(&o.keyFile, "key-file", "", "key file (EGGS_KEY_FILE, then "+
 		"$XDG_CONFIG_HOME/eggsfs/cluster.key, then /etc/eggsfs/cluster.key)")
 	f.Var((*targetFlag)(&o.settings), "settings", "file with defaults for these flags (EGGS_SETTINGS, then "+
 		"$XDG_CONFIG_HOME/eggsfs/eggs.yaml, then /etc/eggsfs/eggs.yaml)")
 	o.output = "table"
 	f.VarP((*outputFlag)(&o.output), "output", "o", "table or json")
-	f.BoolVarP(&o.quiet, "quiet", "q", false, "no talk, no progress")
-	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long one request waits through a failover")
+	f.BoolVarP(&o.quiet, "quiet", "q", false, "suppress progress and informational output")
+	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "timeout of each request, including retries during a failover")
 }
 
 // outputFlag is the flag --output.

@@ -19,7 +19,7 @@ func cleanPath(p string) (string, error) {
 	case p == "":
 		return "", usageError{errors.New("an empty path: paths are absolute in the file system, as /data/x")}
 	case p[0] != '/':
-		return "", usageError{fmt.Errorf("%s: paths are absolute in the file system, as /data/x", shown(p))}
+		return "", usageError{fmt.Errorf("%s: paths are absolute in the file system, as /data/x", quoted(p))}
 	}
 	var names []string
 	for name := range strings.SplitSeq(p, "/") {
@@ -64,7 +64,7 @@ func entryOf(fsys *eggsfs.FS, p string) (string, error) {
 		return "", err
 	}
 	if p == "/" || strings.HasSuffix(p, "/..") {
-		return "", usageError{fmt.Errorf("%s: this verb needs a name below the root", shown(p))}
+		return "", usageError{fmt.Errorf("%s: this verb needs a name below the root", quoted(p))}
 	}
 	return nameOf(fsys, p)
 }

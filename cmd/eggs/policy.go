@@ -20,7 +20,7 @@ import (
 func policyCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{Use: "policy", Short: "show or set a directory's policies"}
 	get := &cobra.Command{
-		Use: "get DIR", Short: "show what is in force for a directory", Args: args(cobra.ExactArgs(1)),
+		Use: "get DIR", Short: "show the effective policies of a directory", Args: args(cobra.ExactArgs(1)),
 		RunE: withDir(o, func(ctx context.Context, c *client.Client, dir client.Attr, a []string) error {
 			p, err := c.Policies(ctx, dir.ID)
 			if err != nil {
@@ -41,28 +41,28 @@ func policyCommand(o *options) *cobra.Command {
 	}
 	set := &cobra.Command{
 		Use: "set DIR TAG=VALUE…", Short: "set a directory's own policies", Args: args(cobra.MinimumNArgs(2)),
-		Long: `set gives DIR tags of its own; what is below inherits them.
+		Long: `set sets policy tags on DIR. Its subdirectories inherit them.
 
-  snapshot=DURATION   keep deleted and replaced content for so long (0: delete at once)
-  snapshot=30d+5      and the newest 5 versions of each name for longer, counting what has it now
-  span=SIZE:D+P,…     spans of up to SIZE are D blocks and P of parity, each on another disk;
-                      the greatest SIZE is that of large files' spans
-  span=SIZE:D+P:flash on disks of this class (hdd or flash) only
-  inline=SIZE         files up to this size live in the shard
+  snapshot=DURATION   retain deleted and replaced content for this long (0: delete immediately)
+  snapshot=30d+5      also retain the newest 5 versions of each name, including the current one
+  span=SIZE:D+P,…     store spans of up to SIZE as D data and P parity blocks, each on its own disk;
+                      the largest SIZE is the span size of large files
+  span=SIZE:D+P:flash use only disks of this class (hdd or flash)
+  inline=SIZE         store files up to this size in the metadata shard
   cell=SIZE           cell size of a stripe, a multiple of 4 KiB
-  files=changeable    programs on mounts may change files as on a local disk: each change makes a
-                      new version. The default is files=write-once
-  TAG=inherit         give the tag up again
+  files=changeable    allow programs on mounts to modify files as on a local disk: each change creates
+                      a new version. The default is files=write-once
+  TAG=inherit         remove the tag and inherit it from the parent
 
-Quotas limit what may be in DIR and below it. They are not replaced by those of directories below: all hold.
+Quotas limit the contents of DIR and its subdirectories. Nested quotas all apply.
 
-  quota=SIZE          bytes of files' contents
-  files=NUMBER        files, symlinks and directories together
+  quota=SIZE          bytes of file content
+  files=NUMBER        total number of files, symlinks and directories
   quota=none, files=none
 
-DIR itself lets nothing in beyond its quota. Files that go to directories below it are
-stopped within seconds, as these report what they have about once a second. A quota below
-what is there removes nothing.
+The quota is enforced immediately in DIR itself, and within seconds in its subdirectories,
+which report their usage about once per second. Setting a quota below the current usage
+removes nothing.
 
 ` + exitCodes,
 		Example: `  eggs policy set /scratch snapshot=0
@@ -227,8 +227,8 @@ func parseCell(p *wire.Policies, value string) error {
 	return nil
 }
 
-// roomFor counts the disks that can take blocks of a class, in each failure domain and in all.
-func roomFor(class uint32, disks []*wire.RouteDisk) (domains map[string]int, all uint32) {
+// writableDisks counts the disks that can take blocks of a class, in each failure domain and in all.
+func writableDisks(class uint32, disks []*wire.RouteDisk) (domains map[string]int, all uint32) {
 	domains = map[string]int{}
 	for _, d := range disks {
 		if d.Writable && (class == 0 || d.Class == class) {
@@ -243,10 +243,10 @@ func roomFor(class uint32, disks []*wire.RouteDisk) (domains map[string]int, all
 // could.
 func lossWarning(p *wire.SpanPolicy, disks []*wire.RouteDisk) string {
 	for _, c := range p.GetClasses() {
-		room, _ := roomFor(c.Class, disks)
-		if n := repair.FewestPerDomain(room, int(c.D+c.P)); len(room) > 1 && n > int(c.P) {
+		domains, _ := writableDisks(c.Class, disks)
+		if n := repair.FewestPerDomain(domains, int(c.D+c.P)); len(domains) > 1 && n > int(c.P) {
 			return fmt.Sprintf("note: of %d+%d blocks in %d failure domains one has %d: "+
-				"when it is gone, files can't be read until it is back", c.D, c.P, len(room), n)
+				"when it is gone, files can't be read until it is back", c.D, c.P, len(domains), n)
 		}
 	}
 	return ""
@@ -256,7 +256,7 @@ func lossWarning(p *wire.SpanPolicy, disks []*wire.RouteDisk) string {
 // written.
 func checkDisks(p *wire.SpanPolicy, disks []*wire.RouteDisk) error {
 	for _, c := range p.GetClasses() {
-		if _, n := roomFor(c.Class, disks); c.D+c.P > n {
+		if _, n := writableDisks(c.Class, disks); c.D+c.P > n {
 			return fmt.Errorf("policy: span: %d+%d needs as many disks, and %d of class %s can be written to",
 				c.D, c.P, n, className(c.Class))
 		}

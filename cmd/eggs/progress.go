@@ -29,7 +29,7 @@ func (o *options) onTerminal() bool {
 }
 
 func (o *options) progress(name string, size int64) *progress {
-	name = shown(name)
+	name = quoted(name)
 	p := &progress{name: name, size: size, say: o.say, last: time.Now()}
 	if !o.onTerminal() {
 		return p

@@ -22,17 +22,17 @@ func putCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put LOCAL…|- PATH", Short: "copy local files into the file system", Args: args(cobra.MinimumNArgs(2)),
 		Long: `put copies LOCAL (or standard input, "-") to PATH, or into it if PATH is a directory. Each
-file appears whole, or not at all; one that had the name becomes a snapshot.
+file appears atomically; a file that it replaces becomes a snapshot.
 
-With -r it copies directories with all that is in them, many files at a time, and keeps
-permissions, times and symlinks. DIR/. means what is in DIR, without DIR itself. Files that are
-there already, with the same size and time, are skipped. Errors are reported, and the copy continues.
+With -r it copies directories recursively and in parallel, and preserves permissions, times and
+symlinks. DIR/. means the contents of DIR, without DIR itself. Existing files with the same size
+and modification time are skipped. Errors are reported, and the copy continues.
 
 As with cp(1), "put -r DIR PATH" creates PATH if it does not exist, and PATH/DIR if it does.
 To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH itself.
 
 ` + exitCodes,
-		Example: `  eggs put -r photos /home/ann           makes /home/ann/photos, or brings it up to date
+		Example: `  eggs put -r photos /home/ann           creates or updates /home/ann/photos
   eggs put -r photos/. /home/ann/old
   tar c src | eggs put - /backup/src.tar`,
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -74,7 +74,7 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 		},
 	}
 	cmd.Flags().BoolVar(&exclusive, "exclusive", false, "fail if PATH exists")
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "directories with all that is in them")
+	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy directories recursively")
 	return cmd
 }
 
@@ -92,7 +92,7 @@ func checkSources(sources []string, recursive bool) error {
 }
 
 func needsRecursive(from string) error {
-	return fmt.Errorf("%s: is a directory: give -r to copy it", shown(from))
+	return fmt.Errorf("%s: is a directory: give -r to copy it", quoted(from))
 }
 
 // openLocal opens a local file, or standard input for "-". The size is -1 if it is unknown.
@@ -114,7 +114,7 @@ func openLocal(ctx context.Context, name string) (f *os.File, size int64, mode u
 	case st.IsDir():
 		err = needsRecursive(name)
 	default:
-		err = fmt.Errorf("%s: not a regular file", shown(name))
+		err = fmt.Errorf("%s: not a regular file", quoted(name))
 	}
 	f.Close()
 	return nil, 0, 0, err

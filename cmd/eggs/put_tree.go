@@ -112,7 +112,7 @@ func (t *putTree) entry(ctx context.Context, from, name string, e fs.DirEntry, t
 	default:
 		t.file(ctx, to.d, func() error {
 			t.shown.add(1, 0)
-			t.note("%s: left out, since it is a socket, pipe or device", shown(from))
+			t.note("%s: left out, since it is a socket, pipe or device", quoted(from))
 			return nil
 		})
 	}
@@ -126,7 +126,7 @@ func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copi
 	}
 	if sys, ok := st.Sys().(*syscall.Stat_t); ok {
 		if _, itself := t.into.Load(sys.Ino); itself {
-			return nil, fmt.Errorf("%s: left out, since the copy goes there", shown(from))
+			return nil, fmt.Errorf("%s: left out, since the copy goes there", quoted(from))
 		}
 	}
 	f, err := os.Open(from) // before it is made there, so that what can't be read leaves nothing
@@ -225,7 +225,7 @@ func (t *putTree) put(ctx context.Context, from, name string, to target) error {
 	}
 	t.shown.add(1, 0)
 	if now, err := f.Stat(); err == nil && (now.Size() != st.Size() || !now.ModTime().Equal(st.ModTime())) {
-		return fmt.Errorf("%s: it changed while it was copied: copy it again", shown(from))
+		return fmt.Errorf("%s: it changed while it was copied: copy it again", quoted(from))
 	}
 	return nil
 }

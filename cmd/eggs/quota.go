@@ -32,7 +32,7 @@ func (q quotaLine) String() string {
 		parts = append(parts, fmt.Sprintf("%s of %s files", humanize.Comma(q.Used.Files+q.Used.Directories),
 			humanize.Comma(q.MaxFiles)))
 	}
-	return strings.Join(parts, ", ") + " used below " + shown(q.Path)
+	return strings.Join(parts, ", ") + " used below " + quoted(q.Path)
 }
 
 // quotasOf lists the quotas that apply to a directory.

@@ -23,30 +23,30 @@ func restoreCommand(o *options) *cobra.Command {
 	var data string
 	var check, drill bool
 	cmd := &cobra.Command{
-		Use: "restore FILE --data DIR [-- FLAGS]", Short: "make a cluster of a backup",
+		Use: "restore FILE --data DIR [-- FLAGS]", Short: "restore a cluster from a backup",
 		Args: args(cobra.MinimumNArgs(1)),
-		Long: `restore makes DIR, on this machine, the data folder of the first node of a cluster that goes
-on from the backup in FILE. It refuses while a node that the backup names answers: a single lost node
-is replaced with --join, not restored. FLAGS are eggsnode's; it warns of those that it does not remember. Then:
+		Long: `restore creates DIR on this machine as the data folder of the first node of a cluster restored from
+the backup in FILE. It refuses while a node listed in the backup responds: replace a single lost node with
+--join instead. FLAGS are eggsnode flags; it warns about those that the data folder does not store. Then run:
 
   1  eggsnode --data DIR                          the first node, with all names and small files
-  2  eggsnode --data NEW --join … --disk OLD      the others, each new, with the disks of the old ones
-  3  eggs fsck                                    says what was lost since the backup
+  2  eggsnode --data NEW --join … --disk OLD      the other nodes, with new data folders and the old disks
+  3  eggs fsck                                    reports what was lost since the backup
 
-Files whose blocks are on disks that are not there yet can be read when they are. No disk is given up for being
-silent until you say so again: eggs cluster set retire-after=1h.
+Files with blocks on missing disks become readable once those disks are attached. Offline disks are not retired
+automatically until you enable that again: eggs cluster set retire-after=1h.
 
 The restored cluster has a new id. Nodes and clients of the old one can't connect to it, so restart all mounts. It
 adopts the old disks, which the old cluster can't use afterwards.
 
-Keys are as in the backup: one that was revoked since is valid again, unless a newer backup in the same folder has
-the revocation, and newer ones are refused. Without a key file, restore makes a new key and revokes all others.
+Keys are restored as in the backup: a key revoked since then is valid again, unless a newer backup in the same folder
+has the revocation, and newer keys are rejected. Without a key file, restore creates a new key and revokes all others.
 
-With --drill it makes a copy that can't touch the live cluster, which may keep running: the copy has a key of its own,
-listens on loopback, has no disks, and neither collects nor repairs. EGGS_ variables are ignored.
+With --drill it creates a copy that is isolated from the live cluster, which may keep running: the copy has its own
+key, listens on loopback, has no disks, and runs neither garbage collection nor repair. EGGS_ variables are ignored.
 
-A file that is damaged or was cut off is refused before anything is written, and so is a folder that is a node's
-already. With --check nothing is made: the file is read and checked.
+A corrupt or truncated backup is rejected before anything is written, and so is a folder that already belongs to
+a node. With --check the backup is only read and verified.
 
 Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 		Example: "  eggs restore /mnt/safe/eggs.backup --data /srv/eggs -- --listen 10.0.0.1:3447 " +
@@ -76,9 +76,9 @@ Exit codes: 0 ok, 1 failure (nothing was changed), 2 usage.`,
 			return checkBackup(o, a[0])
 		},
 	}
-	cmd.Flags().StringVar(&data, "data", "", "folder to make")
-	cmd.Flags().BoolVar(&check, "check", false, "only check the file")
-	cmd.Flags().BoolVar(&drill, "drill", false, "make an isolated copy without disks, to test the backup")
+	cmd.Flags().StringVar(&data, "data", "", "data folder to create")
+	cmd.Flags().BoolVar(&check, "check", false, "only verify the backup")
+	cmd.Flags().BoolVar(&drill, "drill", false, "create an isolated copy without disks, to test the backup")
 	return cmd
 }
 

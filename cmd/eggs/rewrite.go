@@ -42,7 +42,7 @@ its policy asks. Old blocks take space until the nodes erase them, a minute or t
 Files that are still being written are not included.
 
 Exit codes: 0 all files have their policy's layout (with --dry-run: can get it), 6 some were
-not done, and the rest as always.`,
+not rewritten; the others as in 'eggs help'.`,
 		Example: `  eggs policy set /archive span=128KiB:1+3,32MiB:10+4
   eggs rewrite --dry-run /archive
   eggs rewrite --rate 200MiB /archive`,
@@ -62,7 +62,7 @@ not done, and the rest as always.`,
 		},
 	}
 	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "count what would be rewritten, and change nothing")
-	cmd.Flags().StringVar(&rate, "rate", "", "bytes of new blocks a second, such as 200MiB; default: no limit")
+	cmd.Flags().StringVar(&rate, "rate", "", "write limit in bytes per second, such as 200MiB; default: no limit")
 	return cmd
 }
 
@@ -142,7 +142,7 @@ func (r *rewriteReport) addFailure(path string, past bool, err error) {
 	}
 	r.Failures = append(r.Failures, rewriteFailure{fieldOf(path), past, err.Error()})
 	if past {
-		path += " (past version)"
+		path += " (old version)"
 	}
 	fmt.Fprintln(display.Stderr, "eggs:", userMessage(&eggs.Error{Op: "eggs", Name: path, Err: err}))
 }

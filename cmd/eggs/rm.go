@@ -15,8 +15,8 @@ func rmCommand(o *options) *cobra.Command {
 	var recursive, force bool
 	cmd := &cobra.Command{
 		Use: "rm PATH…", Short: "remove files, and directories with -r", Args: args(cobra.MinimumNArgs(1)),
-		Long: `rm removes names. The content stays as a snapshot until the directory's snapshot
-policy lets it go; the nodes free the blocks then. 'eggs gc --now' does it at once.
+		Long: `rm removes names. The content is retained as a snapshot until the directory's snapshot
+policy expires it; the nodes then free the blocks. 'eggs gc --now' frees them immediately.
 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
@@ -34,8 +34,8 @@ policy lets it go; the nodes free the blocks then. 'eggs gc --now' does it at on
 			return allOf(len(paths), failed)
 		}),
 	}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "directories with all that is in them")
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "no error for what does not exist")
+	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "remove directories recursively")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "ignore paths that do not exist")
 	return cmd
 }
 

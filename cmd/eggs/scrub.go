@@ -17,12 +17,12 @@ import (
 func scrubCommand(o *options) *cobra.Command {
 	var rate string
 	cmd := &cobra.Command{
-		Use: "scrub [PATH]", Short: "verify blocks and mend the bad ones", Args: args(cobra.MaximumNArgs(1)),
-		Long: `scrub has the disks read and verify all blocks of the files at and below PATH, or of
-the whole cluster, and makes those anew that are missing or wrong. The nodes do the same
-by themselves, slowly.
+		Use: "scrub [PATH]", Short: "verify blocks and repair the bad ones", Args: args(cobra.MaximumNArgs(1)),
+		Long: `scrub reads and verifies all blocks of the files at and below PATH, or of the whole
+cluster, and rebuilds missing and corrupt blocks. The nodes also scrub in the background,
+at a limited rate.
 
-Exit codes: 0 all good, or mended; 6 some blocks could not be checked or mended; and the rest as always.`,
+Exit codes: 0 all blocks are good or repaired, 6 some could not be checked or repaired; the others as in 'eggs help'.`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			limit, err := parseRate(rate)
 			if err != nil {
@@ -33,11 +33,11 @@ Exit codes: 0 all good, or mended; 6 some blocks could not be checked or mended;
 			})(cmd, a)
 		},
 	}
-	cmd.Flags().StringVar(&rate, "rate", "", "bytes a second that disks read, such as 200MiB; default: no limit")
+	cmd.Flags().StringVar(&rate, "rate", "", "read limit in bytes per second, such as 200MiB; default: no limit")
 	return cmd
 }
 
-// scrub checks the blocks of all files, or of those below a path, and makes the bad ones anew.
+// scrub checks the blocks of all files, or of those below a path, and rebuilds the bad ones.
 func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit int64) error {
 	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
 	s := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: limit, Bad: m.Report})
@@ -51,32 +51,32 @@ func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit 
 	} else {
 		err = scrubBelow(ctx, c, s, a[0])
 	}
-	var mended repair.MigratorStats
+	var repaired repair.MigratorStats
 	if err == nil {
-		mended, err = m.Once(ctx, []eggs.DiskID{})
+		repaired, err = m.Once(ctx, []eggs.DiskID{})
 	}
 	stop()
-	return scrubbed(o, s.Stats(), mended, err)
+	return scrubbed(o, s.Stats(), repaired, err)
 }
 
 // scrubbed prints what a scrub found, and returns the error that stands for it.
-func scrubbed(o *options, st repair.ScrubStats, mended repair.MigratorStats, err error) error {
+func scrubbed(o *options, st repair.ScrubStats, repaired repair.MigratorStats, err error) error {
 	if o.json() {
 		perr := printJSON(map[string]any{
 			"files": st.Files, "blocks": st.Blocks, "bytes": st.Bytes, "bad": st.Bad, "skipped": st.Skipped,
-			"mended": mended.Blocks,
+			"mended": repaired.Blocks,
 		})
 		if err == nil {
 			err = perr
 		}
 	}
-	o.say("%d files, %d good blocks, %s; %d bad, %d mended, %d on disks out of reach", st.Files, st.Blocks,
-		humanize.IBytes(st.Bytes), st.Bad, mended.Blocks, st.Skipped)
+	o.say("%d files, %d good blocks, %s; %d bad, %d repaired, %d on unreachable disks", st.Files, st.Blocks,
+		humanize.IBytes(st.Bytes), st.Bad, repaired.Blocks, st.Skipped)
 	switch {
 	case err != nil && st.Files > 0:
 		return partlyError{err}
-	case err == nil && (mended.Blocks < st.Bad || st.Skipped > 0):
-		return partlyError{errors.New("some blocks could not be checked or mended; see eggs explain")}
+	case err == nil && (repaired.Blocks < st.Bad || st.Skipped > 0):
+		return partlyError{errors.New("some blocks could not be checked or repaired; see eggs explain")}
 	}
 	return err
 }

@@ -40,7 +40,7 @@ func (o *options) applySettings(given func(flag string) bool) error {
 	}
 	s, err := readSettings(path)
 	if err != nil {
-		return usageError{fmt.Errorf("settings file %s: %w", shown(path), err)}
+		return usageError{fmt.Errorf("settings file %s: %w", quoted(path), err)}
 	}
 	if s.cluster != "" && !given("cluster") && variable("EGGS_CLUSTER") == "" {
 		o.cluster = string(s.cluster)
@@ -103,7 +103,7 @@ func readSettings(path string) (s settings, err error) {
 		}
 		lines[name] = key.Line
 		if err := s.set(name, value, filepath.Dir(path)); err != nil {
-			return s, fmt.Errorf("line %d: %s: %w", key.Line, shown(key.Value), err)
+			return s, fmt.Errorf("line %d: %s: %w", key.Line, quoted(key.Value), err)
 		}
 	}
 	return s, nil

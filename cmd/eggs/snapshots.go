@@ -34,21 +34,21 @@ func snapshotsCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use: "snapshots PATH…", Short: "show deleted and replaced files, and until when they are kept",
 		Args: args(cobra.MinimumNArgs(1)),
-		Long: `snapshots shows what a file's name has been: each version with its size, from when to
-when it was there, and until when it is kept; of very many versions the newest. Of a
-directory it shows what was deleted or replaced in it, also when the directory itself is
-removed, and what had its name before.
+		Long: `snapshots lists the versions of a file: the size of each, when it was current, and until
+when it is retained. If there are very many, it lists the newest. For a directory, even a
+removed one, it lists the entries that were deleted or replaced in it, and whatever had
+its name before.
 
-  current     what the name is now
-  replaced    another file took the name; 'eggs undelete' brings it back
-  deleted     the same, and nothing has the name since
-  unfinished  its program was killed before it had closed it, or another mount took the
-              file away meanwhile: the name never led to it, and 'eggs undelete' brings
-              back what was written
-  elsewhere   it was renamed, or brought back: its content went to another name
+  current     the current version
+  replaced    another file replaced it; 'eggs undelete' restores it
+  deleted     it was deleted, and the name is unused; 'eggs undelete' restores it
+  unfinished  its writer was killed before closing it, or another mount removed or replaced
+              the file meanwhile: it was never visible, and 'eggs undelete' restores
+              what was written
+  elsewhere   it was renamed or restored: its content now has another name
 
-How long things are kept is the snapshot policy of their directory ('eggs policy').
-To look into one: 'eggs cat --at TIME PATH', 'eggs ls --at TIME DIR'.
+The snapshot policy of the directory sets the retention ('eggs policy').
+To read a snapshot: 'eggs cat --at TIME PATH', 'eggs ls --at TIME DIR'.
 
 ` + exitCodes,
 		Example: `  eggs snapshots /data/report.pdf
@@ -67,7 +67,7 @@ To look into one: 'eggs cat --at TIME PATH', 'eggs ls --at TIME DIR'.
 	}
 }
 
-// versionsAt lists the versions of a file, or the past versions of what is or was in a directory.
+// versionsAt lists the versions of a file, or the old versions of what is or was in a directory.
 func versionsAt(ctx context.Context, c *client.Client, p string) ([]versionItem, error) {
 	p, err := cleanPath(p)
 	if err != nil {
@@ -101,7 +101,7 @@ func versionsAt(ctx context.Context, c *client.Client, p string) ([]versionItem,
 	return items, nil
 }
 
-// pastOfDir lists what had a directory's name before it, and the past versions of what was in it.
+// pastOfDir lists what had a directory's name before it, and the old versions of what was in it.
 func pastOfDir(ctx context.Context, c *client.Client, dir eggs.InodeID, p string) ([]versionItem, error) {
 	var items []versionItem
 	if above, name, err := c.NameOf(ctx, p); err == nil {
@@ -119,7 +119,7 @@ func pastOfDir(ctx context.Context, c *client.Client, dir eggs.InodeID, p string
 	return append(items, below...), err
 }
 
-// pastOf lists the past versions of what is or was in a directory.
+// pastOf lists the old versions of what is or was in a directory.
 func pastOf(ctx context.Context, c *client.Client, dir eggs.InodeID, p string) ([]versionItem, error) {
 	var items []versionItem
 	err := c.Past(ctx, dir, func(versions []client.Version) error {

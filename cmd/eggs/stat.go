@@ -12,7 +12,7 @@ import (
 
 func statCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "stat PATH…", Short: "show what is known of a file or directory", Args: args(cobra.MinimumNArgs(1)),
+		Use: "stat PATH…", Short: "show the attributes of a file or directory", Args: args(cobra.MinimumNArgs(1)),
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 			for _, p := range paths {
 				p, a, err := walkTo(ctx, c, p)

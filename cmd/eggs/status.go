@@ -22,11 +22,11 @@ import (
 func statusCommand(o *options) *cobra.Command {
 	var exit bool
 	cmd := &cobra.Command{
-		Use: "status", Short: "is the cluster healthy, and if not, what is missing", Args: args(cobra.NoArgs),
-		Long: `status asks every node and says what it finds: healthy; degraded (all works, but
-less may fail than should) or unavailable (something does not work), with what is
-missing and what is being done about it. It also counts the files that are lost,
-unavailable, degraded, below their policy, or that would not survive the loss of a node.
+		Use: "status", Short: "show the cluster's health and problems", Args: args(cobra.NoArgs),
+		Long: `status queries every node and reports the cluster as healthy, degraded (everything works,
+but with reduced fault tolerance) or unavailable (some operations fail). It lists each problem
+and what is being done about it. It also counts the files that are lost, unavailable,
+degraded, below their policy, or that would not survive the loss of a node.
 
 With --exit-code: 0 healthy, 1 degraded, 2 unavailable.
 Otherwise: ` + exitCodes,
@@ -54,7 +54,7 @@ Otherwise: ` + exitCodes,
 			return err
 		}).connectedBy(o.openToLook),
 	}
-	cmd.Flags().BoolVar(&exit, "exit-code", false, "0 healthy, 1 degraded, 2 unavailable")
+	cmd.Flags().BoolVar(&exit, "exit-code", false, "exit with 0 if healthy, 1 if degraded, 2 if unavailable")
 	return cmd
 }
 
@@ -193,7 +193,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 		if n.DisksBad > 0 {
 			disks += fmt.Sprintf(" (%d failed)", n.DisksBad)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", n.ID, shown(n.Address), n.State, n.Leads, n.Holds,
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", n.ID, quoted(n.Address), n.State, n.Leads, n.Holds,
 			disks, humanize.IBytes(n.Free), humanize.IBytes(n.Memory), display.Cell(n.Host))
 	}
 	if err := w.Flush(); err != nil {
@@ -221,7 +221,7 @@ func addLeft(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
 		}
 	}
 	left, err := repair.LeftOn(ctx, c, all)
-	doing := "the nodes make them anew on other disks"
+	doing := "the nodes rebuild them on other disks"
 	if why, err := repair.NoPlace(ctx, c, all); err == nil && why != "" {
 		doing = why
 	}

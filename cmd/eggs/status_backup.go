@@ -54,6 +54,6 @@ func printLastBackup(out io.Writer, all []statusBackup, now time.Time) {
 		fmt.Fprintln(out, "last automatic backup: none yet")
 	default:
 		fmt.Fprintf(out, "last automatic backup: %s ago, in %s on node %s\n",
-			max(now.Sub(*newest.Last), 0).Truncate(time.Second), shown(newest.Dir), newest.Node)
+			max(now.Sub(*newest.Last), 0).Truncate(time.Second), quoted(newest.Dir), newest.Node)
 	}
 }

@@ -10,11 +10,11 @@ import (
 
 func syncCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "sync MOUNTPOINT…", Short: "wait until a mount with --write-behind has sent all it has answered",
+		Use: "sync MOUNTPOINT…", Short: "flush the pending changes of a mount with --write-behind",
 		Args: args(cobra.MinimumNArgs(1)),
-		Long: `sync returns when everything that programs have changed through a mount is durable.
-Only mounts with --write-behind have anything to wait for. It fails when such a
-change was lost since the last sync(1), fsync(2) or close(2) that told of it.
+		Long: `sync returns when all changes made through a mount are durable. Only mounts with
+--write-behind have pending changes. It fails if such a change was lost and no sync(1),
+fsync(2) or close(2) has reported that yet.
 
 MOUNTPOINT may be any directory of the mount.`,
 		Example: "  tar xf src.tar -C /mnt/eggs && eggs sync /mnt/eggs",
@@ -37,7 +37,7 @@ func syncMount(path string) error {
 	defer d.Close()
 	var at unix.Statfs_t
 	if err := unix.Fstatfs(int(d.Fd()), &at); err != nil || at.Type != unix.FUSE_SUPER_MAGIC {
-		return fmt.Errorf("%s: not on a mount of EggsFS", shown(path))
+		return fmt.Errorf("%s: not on a mount of EggsFS", quoted(path))
 	}
 	return d.Sync()
 }

@@ -18,12 +18,12 @@ func topCommand(o *options) *cobra.Command {
 	var mount string
 	var every time.Duration
 	cmd := &cobra.Command{
-		Use: "top", Short: "what the nodes, or a mount, do now", Args: args(cobra.NoArgs),
-		Long: `top shows what each node does: requests for names and attributes in a second, how
-long the slowest hundredth of them takes at least, and bytes of blocks; below it its
-disks that are much slower than the others. On a terminal it goes on until Ctrl-C.
+		Use: "top", Short: "show live activity of the nodes or of a mount", Args: args(cobra.NoArgs),
+		Long: `top shows each node's metadata requests per second, their p99 latency, and its block
+throughput, followed by any disks that are much slower than the others. On a terminal
+it refreshes until Ctrl-C.
 
-With --mount it shows what the kernel asks a mount that was started with --metrics.
+With --mount it shows the FUSE operations of a mount that was started with --metrics.
 
 ` + exitCodes,
 		RunE: func(cmd *cobra.Command, a []string) error {
@@ -39,8 +39,8 @@ With --mount it shows what the kernel asks a mount that was started with --metri
 			}).connectedBy(o.openToLook)(cmd, a)
 		},
 	}
-	cmd.Flags().Var((*targetFlag)(&mount), "mount", "HOST:PORT that a mount has for --metrics")
-	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "the time that is looked at")
+	cmd.Flags().Var((*targetFlag)(&mount), "mount", "the mount's --metrics address, HOST:PORT")
+	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "sampling interval")
 	return cmd
 }
 
@@ -50,7 +50,7 @@ type printer interface{ print(out io.Writer) error }
 // clearScreen has a terminal begin at the top again.
 const clearScreen = "\033[H\033[J"
 
-// follow looks again and again, and reports what happened in between: for ever on a terminal, otherwise once.
+// follow samples periodically and reports each interval: until interrupted on a terminal, otherwise once.
 func follow[T any, R printer](
 	ctx context.Context, o *options, every time.Duration, look func(context.Context) (T, error), between func(T, T) R,
 ) error {

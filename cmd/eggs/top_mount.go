@@ -113,10 +113,10 @@ func mountReportOf(before, after *mountWork) mountReport {
 func (r mountReport) print(out io.Writer) error {
 	size := func(v float64) string { return humanize.IBytes(uint64(v)) }
 	fmt.Fprintf(out, "read %s/s, written %s/s; %.0f changes not durable yet\n", size(r.Read), size(r.Written), r.Behind)
-	fmt.Fprintf(out, "cache: %.3g hits/s, %.3g misses/s; %.3g reads/s whose disk was late, %.3g/s by parity\n\n",
+	fmt.Fprintf(out, "cache: %.3g hits/s, %.3g misses/s; %.3g hedged reads/s, %.3g/s reconstructed from parity\n\n",
 		r.CacheHits, r.CacheMisses, r.Hedged, r.Rebuilt)
 	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "OPERATION\tPER SECOND\tMEAN\tSLOWEST 1%\t")
+	fmt.Fprintln(w, "OPERATION\tPER SECOND\tMEAN\tP99\t")
 	for _, op := range r.Operations {
 		fmt.Fprintf(w, "%s\t%.3g\t%s\t%s\t\n", op.Name, op.Rate, brief(op.Mean), brief(op.Slowest))
 	}

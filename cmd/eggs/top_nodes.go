@@ -138,7 +138,7 @@ func slowDisks(before map[uint64]*wire.NodeStatus, nodes []*wire.NodeStatus) map
 func (r topReport) print(out io.Writer) error {
 	fmt.Fprintf(out, "the cluster is %s\n\n", r.Health)
 	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "NODE\tADDRESS\tSTATE\tQUERIES/s\tSLOWEST 1%\tCHANGES/s\tSLOWEST 1%\tFAILED/s\tCOMMIT\tREAD/s\t"+
+	fmt.Fprintln(w, "NODE\tADDRESS\tSTATE\tQUERIES/s\tP99\tCHANGES/s\tP99\tFAILED/s\tCOMMIT\tREAD/s\t"+
 		"WRITTEN/s\tCLIENTS\t")
 	for _, n := range r.Nodes {
 		if n.silent {
@@ -155,7 +155,7 @@ func (r topReport) print(out io.Writer) error {
 	for _, n := range r.Nodes {
 		for _, d := range n.Slow {
 			fmt.Fprintf(out, "\n! disk %s (%s) of node %.8s is slow: %s for a call, others %s\n",
-				shown(d.Path), d.ID, n.ID, brief(d.Call), brief(d.Typical))
+				quoted(d.Path), d.ID, n.ID, brief(d.Call), brief(d.Typical))
 		}
 	}
 	return nil

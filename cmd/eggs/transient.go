@@ -15,8 +15,8 @@ import (
 func transientCommand(o *options) *cobra.Command {
 	return &cobra.Command{
 		Use: "transient-files", Short: "list files under construction or being destroyed", Args: args(cobra.NoArgs),
-		Long: `transient-files lists files that have no name yet, or no longer: each with what it
-was meant to be called and its deadline. The collector destroys one after its deadline.
+		Long: `transient-files lists files that have no name yet, or no longer have one, each with its
+intended name and its deadline. The garbage collector destroys a file after its deadline.
 
 ` + exitCodes,
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
@@ -33,7 +33,7 @@ was meant to be called and its deadline. The collector destroys one after its de
 			}
 			for _, f := range files {
 				fmt.Fprintf(stdout, "%s  %12d bytes  until %s  %s/%s\n", f.ID, f.Size,
-					f.Deadline.Format(time.RFC3339), f.Dir, shown(f.Name))
+					f.Deadline.Format(time.RFC3339), f.Dir, quoted(f.Name))
 			}
 			o.say("%d transient files", len(files))
 			return nil

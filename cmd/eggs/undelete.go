@@ -25,23 +25,23 @@ func undeleteCommand(o *options) *cobra.Command {
 	var r client.Restore
 	var at timeFlag
 	cmd := &cobra.Command{
-		Use: "undelete PATH…", Short: "bring back deleted and replaced files, and directories",
+		Use: "undelete PATH…", Short: "restore deleted and replaced files and directories",
 		Args: args(cobra.MinimumNArgs(1)),
-		Long: `undelete brings back the last deleted or replaced version of each PATH, with the
-directories above it that are gone too; with -r everything below it as well. It takes no
-time and no room, since the content was kept. 'eggs snapshots' shows what there is.
+		Long: `undelete restores the last deleted or replaced version of each PATH, along with any removed
+parent directories; with -r also everything below it. It copies no data and needs no extra
+space, because the content was retained. 'eggs snapshots' lists the available versions.
 
-It never takes a name from what has it now: a file that was replaced comes back with --as
-NAME, or with --replace, which makes the newer one a snapshot in its turn.
+It does not overwrite an existing name: restore a replaced file with --as NAME, or with
+--replace, which turns the newer file into a snapshot.
 
---at TIME brings back what was there then. Without it -r brings back everything that is
-kept, also what was temporary. To undo "rm -r": give a time just before it began.
+--at TIME restores the state at that time. Without it, -r restores everything that is
+retained, including temporary files. To undo "rm -r", give a time just before it started.
 
-What a program had written when it was killed counts as a version, the unfinished one.
-If it is not the one that you want, take the time of another from 'eggs snapshots'.
+The data that a killed program had written counts as an unfinished version.
+To restore a different version, take its time from 'eggs snapshots'.
 ` + timeHelp + `
 
-Each path that came back is printed, the reason for each that did not goes to stderr.
+Restored paths are printed to standard output, and failures to standard error.
 
 ` + exitCodes,
 		Example: `  eggs undelete /data/report.pdf
@@ -58,11 +58,11 @@ Each path that came back is printed, the reason for each that did not goes to st
 		},
 	}
 	f := cmd.Flags()
-	at.addFlag(f, "what was there at this moment")
-	f.Var((*targetFlag)(&r.As), "as", "under this name instead, in the same directory")
-	f.BoolVarP(&r.Recursive, "recursive", "r", false, "with everything below")
-	f.BoolVar(&r.Replace, "replace", false, "take names from files that have them; those become snapshots")
-	f.BoolVarP(&r.DryRun, "dry-run", "n", false, "change nothing, print what would come back")
+	at.addFlag(f, "use the snapshot at this time")
+	f.Var((*targetFlag)(&r.As), "as", "restore under this name, in the same directory")
+	f.BoolVarP(&r.Recursive, "recursive", "r", false, "operate recursively")
+	f.BoolVar(&r.Replace, "replace", false, "replace existing files, which become snapshots")
+	f.BoolVarP(&r.DryRun, "dry-run", "n", false, "print what would be restored, and change nothing")
 	return o.withUnfinished(cmd)
 }
 
@@ -90,7 +90,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 			fmt.Fprintln(stdout, printed(p))
 		}
 		if u.Unfinished {
-			o.say("%s: this version is unfinished, its program was killed", shown(p))
+			o.say("%s: this version is unfinished, its program was killed", quoted(p))
 		}
 	}
 	for _, p := range paths {
@@ -110,7 +110,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		case err == nil && back == before && !r.Recursive:
 			o.explainNothingRestored(ctx, c, p)
 		case bare:
-			o.say("%s came back empty: -r brings back what was in it", shown(p))
+			o.say("%s came back empty: -r brings back what was in it", quoted(p))
 		}
 	}
 	if o.json() {
@@ -132,7 +132,7 @@ func (o *options) explainNothingRestored(ctx context.Context, c *client.Client, 
 	if a, err := c.Walk(ctx, p); err == nil && a.ID.IsDir() {
 		more = "; -r brings back what is gone from it"
 	}
-	o.say("%s is there already%s", shown(p), more)
+	o.say("%s is there already%s", quoted(p), more)
 }
 
 // nameTakenAdvice adds to an error what to do if a name is taken. wanted is what should get the name, or 0 if that is a

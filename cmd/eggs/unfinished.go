@@ -18,10 +18,10 @@ import (
 
 const unfinishedHelp = `
 
---unfinished is for files that never got their name, since the mount or the machine of the
-program that wrote them died, or 'eggs put' was killed: what had arrived by then is kept
-for two hours. With a directory, or nothing, it lists them; with the PATH of a file it
-brings the latest one back. Files that are being written are listed too.`
+--unfinished handles files that never got their name because the writer's mount or machine
+crashed, or 'eggs put' was killed. The data received until then is kept for two hours. With
+a directory or no argument it lists them; with the PATH of a file it restores the latest
+one. Files that are still being written are listed too.`
 
 // unfinishedItem is one line of the list in JSON.
 type unfinishedItem struct {
@@ -33,7 +33,8 @@ type unfinishedItem struct {
 
 // withUnfinished adds the flag --unfinished to undelete.
 func (o *options) withUnfinished(cmd *cobra.Command) *cobra.Command {
-	unfinished := cmd.Flags().Bool("unfinished", false, "files whose mount or machine died before they were closed")
+	unfinished := cmd.Flags().Bool("unfinished", false,
+		"list or restore files whose mount or machine crashed before they were closed")
 	some, run := cmd.Args, cmd.RunE
 	cmd.Long += unfinishedHelp
 	cmd.Args = func(cmd *cobra.Command, paths []string) error {
@@ -50,7 +51,7 @@ func (o *options) withUnfinished(cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		if as, _ := cmd.Flags().GetString("as"); as != "" && eggs.CheckName(as) != nil {
-			return usageError{fmt.Errorf("--as %s: must be a file name without a directory", shown(as))}
+			return usageError{fmt.Errorf("--as %s: must be a file name without a directory", quoted(as))}
 		}
 		return o.undeleteUnfinished(cmd, append(paths, "/")[0], len(paths) == 0)
 	}

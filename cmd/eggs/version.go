@@ -11,8 +11,8 @@ import (
 
 func versionCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "print the version, and the protocols that are spoken", Args: args(cobra.NoArgs),
-		Long: `version is about this binary. 'eggs status' shows the protocol that the cluster has come to, and
+		Use: "version", Short: "print the version and the supported protocols", Args: args(cobra.NoArgs),
+		Long: `version describes this binary. 'eggs status' shows the cluster's current protocol, and
 'eggs node list' each node's version and newest protocol.`,
 		RunE: func(*cobra.Command, []string) error {
 			if o.json() {

@@ -24,14 +24,14 @@ const warmAtOnce = 4
 
 func warmCommand(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "warm PATH…", Short: "fetch files into the cache of the mount that they are on",
+		Use: "warm PATH…", Short: "prefetch files into the cache of their mount",
 		Args: args(cobra.MinimumNArgs(1)),
-		Long: `warm copies files to the local disk that a mount has its cache on (eggsfuse --cache-dir),
-and returns when all are there: a job that starts then reads nothing from the cluster.
-Copies that are there already are checked when they have not been since the mount began.
+		Long: `warm copies files into a mount's local disk cache (eggsfuse --cache-dir) and returns when all
+are cached, so that a job started afterwards reads nothing from the cluster. Files that are
+already cached are verified, unless that was done since the mount started.
 
-PATH is a file or a directory on a mount, with all that is below it. Whoever may read a
-file may warm it. Files of up to 16 KiB are left out.
+PATH is a file or a directory on a mount; directories are warmed recursively. Read permission
+is sufficient. Files of up to 16 KiB are skipped.
 
 ` + exitCodes,
 		Example: "  eggs warm /mnt/eggs/datasets/train && ./train.py /mnt/eggs/datasets/train",
@@ -100,7 +100,7 @@ func (w *warming) find(ctx context.Context, path string) error {
 	}
 	var at unix.Statfs_t
 	if err := unix.Statfs(real, &at); err != nil || at.Type != unix.FUSE_SUPER_MAGIC {
-		return fmt.Errorf("%s: not on a mount of EggsFS", shown(path))
+		return fmt.Errorf("%s: not on a mount of EggsFS", quoted(path))
 	}
 	return filepath.WalkDir(real, func(p string, d fs.DirEntry, err error) error {
 		if ctx.Err() != nil {
@@ -131,7 +131,7 @@ func (w *warming) find(ctx context.Context, path string) error {
 }
 
 // plan asks the mount for the limits of its cache. It takes out the files that the cache does not keep, and fails when
-// it has no room for the others.
+// it has no space for the others.
 func (w *warming) plan() error {
 	for _, f := range w.files {
 		a, err := ask(f.path)
@@ -207,7 +207,7 @@ func warmError(path string, err error) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", shown(path), err)
+		return fmt.Errorf("%s: %w", quoted(path), err)
 	}
 	return nil
 }

@@ -93,7 +93,7 @@ func background(args []string) error {
 	case word == okWord:
 		return nil
 	case word == "":
-		return fmt.Errorf("the daemon ended without a word: %w", c.Wait())
+		return fmt.Errorf("the daemon exited without a message: %w", c.Wait())
 	default:
 		return errors.New(word)
 	}

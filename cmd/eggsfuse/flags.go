@@ -21,34 +21,34 @@ import (
 	"eggsfs/fuse"
 )
 
-const long = `eggsfuse mounts EggsFS, or its directory SUBDIR, at MOUNTPOINT, and returns when
-the mount answers; a daemon goes on in the background. ADDR is HOST[:PORT] of any
-nodes of the cluster, $EGGS_CLUSTER or 127.0.0.1:3447 when there is none.
+const long = `eggsfuse mounts EggsFS, or its directory SUBDIR, at MOUNTPOINT. It returns once the
+mount is ready, and a daemon keeps running in the background. ADDR is HOST[:PORT] of any
+node of the cluster; the default is $EGGS_CLUSTER, or else 127.0.0.1:3447.
 
-Files are written once. While a file is being made, by the handle that creates it,
-a program may do what it likes; close(2) returns when the file is durable and every
-mount finds it. From then on it does not change: to append or to write to it fails with
-EROFS, unless it is empty or was truncated to nothing first. Opening with O_TRUNC, as
-"cp" and ">" do, makes a new version that replaces the old one at close.
+Files are write-once, unless their directory has the policy files=changeable. The handle
+that creates a file can write to it freely; close(2) returns when the file is durable and
+visible on every mount. After that, appending or writing to it fails with EROFS, unless it
+is empty or was first truncated to zero length. Opening with O_TRUNC, as "cp" and ">" do,
+creates a new version that replaces the old one on close.
 
-The key is looked for at --key-file, $EGGS_KEY_FILE,
+The key is searched for in --key-file, $EGGS_KEY_FILE,
 $XDG_CONFIG_HOME/eggsfs/cluster.key and /etc/eggsfs/cluster.key.
 
 umount(8), "fusermount3 -u", SIGTERM, SIGINT and SIGHUP unmount. After a signal eggsfuse
 exits within 60 s, even if the mount is in use. It publishes open changeable files, and
 keeps other files that are open for writing as unfinished versions ("eggs undelete").
-The mount point of a daemon that died is replaced.
+A stale mount left by a crashed daemon is replaced.
 
-As mount.eggs, and by "mount -t fuse.eggsfs", it takes the options of mount(8), remount
-too; each of the flags below may be given to -o, such as -o key-file=PATH,dir-timeout=5s.
-An option that cannot have its effect is refused, as is a remount that changes a flag.
+As mount.eggs, or through "mount -t fuse.eggsfs", it accepts the options of mount(8), including
+remount. Each flag below can also be passed with -o, such as -o key-file=PATH,dir-timeout=5s.
+An option that cannot take effect is rejected, as is a remount that changes a flag.
 
-Deleted and replaced files: DIR/.snapshot/TIME, which no listing shows, is DIR as it was
-then, and --snapshot TIME mounts everything as it was. TIME is 2026-12-17T18:30:00Z,
-"2026-12-17 18:30", 18:30, or 90m or 3d for so long ago.
+Snapshots: the hidden directory DIR/.snapshot/TIME shows DIR as it was at that time, and
+--snapshot TIME mounts the whole tree as it was. TIME is 2026-12-17T18:30:00Z,
+"2026-12-17 18:30", 18:30, or an age such as 90m or 3d.
 
 Exit codes: 0 mounted, or unmounted with --foreground; 1 failure, or data lost while
-unmounting; 2 usage. Started by mount(8) they are that one's: 32 failure; 1 usage.`
+unmounting; 2 usage. When started by mount(8): 32 failure; 1 usage.`
 
 const example = `  eggsfuse 10.0.0.1:3447,10.0.0.2:3447 /mnt/eggs
   eggsfuse --key-file cluster.key 10.0.0.1/home/me ~/eggs
@@ -84,39 +84,40 @@ type settings struct {
 func (s *settings) addFlags(f *pflag.FlagSet) {
 	m := &s.mount
 	f.SortFlags = false
-	f.StringVar(&s.keyFile, "key-file", "", "the cluster's key")
+	f.StringVar(&s.keyFile, "key-file", "", "key file")
 	f.BoolVarP(&s.foreground, "foreground", "f", false, "stay in the foreground, log to stderr")
-	f.BoolVarP(&s.debug, "debug", "d", false, "log what is done to files")
-	f.BoolVar(&s.debugFuse, "debug-fuse", false, "log each message from and to the kernel")
+	f.BoolVarP(&s.debug, "debug", "d", false, "log file operations")
+	f.BoolVar(&s.debugFuse, "debug-fuse", false, "log every FUSE request and reply")
 	f.StringArrayVarP(&s.options, "options", "o", nil, "options of mount(8), separated by commas")
-	f.BoolVar(&m.AllowOther, "allow-other", false, "let other users in (always for root)")
-	f.BoolVar(&m.ReadOnly, "read-only", false, "change nothing")
+	f.BoolVar(&m.AllowOther, "allow-other", false, "allow access by other users (always on for root)")
+	f.BoolVar(&m.ReadOnly, "read-only", false, "mount read-only")
 	f.BoolVar(&m.Suid, "allow-suid", false, "honour set-user-id bits (root only)")
 	f.BoolVar(&m.Dev, "allow-dev", false, "honour device files (root only)")
 	f.StringVar(&s.snapshot, "snapshot", "", "show the tree as it was at this TIME, read-only")
 	f.BoolVar(&s.writeBehind, "write-behind", false,
-		"answer changes of names and small files before they are durable; fsync(2) waits")
+		"acknowledge metadata changes and small files before they are durable; fsync(2) waits")
 	f.DurationVar(&m.FileTimeout, "file-timeout", 0,
-		"how long the kernel may use names and attributes of files without asking")
-	f.DurationVar(&m.NegativeTimeout, "negative-timeout", 0, "the same for the absence of a name")
-	f.DurationVar(&m.DirTimeout, "dir-timeout", time.Second, "the same for directories")
-	f.Var(size(&m.ReadAhead, 4<<20), "read-ahead", "bytes the kernel reads ahead (root only)")
-	f.IntVar(&m.MaxBackground, "max-background", 128, "requests of the kernel's read-ahead in flight")
-	f.Var(size(&m.FileMemory, 4<<20), "file-memory", "bytes of one file being made kept in memory")
-	f.Var(size(&m.TotalMemory, 96<<20), "memory", "the same for all of them")
+		"how long the kernel caches names and attributes of files")
+	f.DurationVar(&m.NegativeTimeout, "negative-timeout", 0, "how long the kernel caches failed lookups")
+	f.DurationVar(&m.DirTimeout, "dir-timeout", time.Second,
+		"how long the kernel caches names and attributes of directories")
+	f.Var(size(&m.ReadAhead, 4<<20), "read-ahead", "kernel read-ahead size (root only)")
+	f.IntVar(&m.MaxBackground, "max-background", 128, "maximum number of kernel read-ahead requests in flight")
+	f.Var(size(&m.FileMemory, 4<<20), "file-memory", "memory buffer limit for each file being written")
+	f.Var(size(&m.TotalMemory, 96<<20), "memory", "memory buffer limit for all files being written")
 	f.StringVar(&m.SpillDir, "spill-dir", fuse.SpillFolder(),
-		"where large files lie that are not written front to back")
-	f.Var(size(&m.SpillMax, 64<<30), "spill-max", "bytes of all of those")
+		"directory for spilling large files that are not written sequentially")
+	f.Var(size(&m.SpillMax, 64<<30), "spill-max", "total size limit of spilled files")
 	f.Var(size(&m.ChangeMax, 256<<20), "change-max",
-		"files up to this size can be changed, where files=changeable")
+		"maximum size of a file that can be modified under files=changeable")
 	f.StringVar(&m.CacheDir, "cache-dir", "",
-		"a folder on a local disk for copies of files that are read again (default: none)")
-	f.Var(size(&m.CacheSize, 16<<30), "cache-size", "bytes of all copies")
-	f.DurationVar(&s.timeout, "timeout", connectTime, "how long a request waits through a failover")
+		"local directory for caching files that are read repeatedly (default: none)")
+	f.Var(size(&m.CacheSize, 16<<30), "cache-size", "size limit of the cache")
+	f.DurationVar(&s.timeout, "timeout", connectTime, "timeout of each request, including retries during a failover")
 	f.DurationVar(&s.wait, "wait", 0,
 		"how long mounting waits for the cluster (default: as --timeout; from mount(8) 5m)")
 	f.StringVar(&s.blockTLS, "block-tls", "auto", "TLS for blocks: auto (all but loopback), on, off")
-	f.StringVar(&s.logFile, "log-file", "", "where the daemon logs to (default: syslog)")
+	f.StringVar(&s.logFile, "log-file", "", "log file of the daemon (default: syslog)")
 	f.StringVar(&s.metrics, "metrics", "", "HOST:PORT for Prometheus and \"eggs top --mount\" (default: none)")
 	f.StringVar(&s.pprof, "pprof", "", "HOST:PORT for Go's profiler (default: none)")
 }
@@ -139,7 +140,7 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 	case 2:
 		source, s.mount.Mountpoint = words[0], words[1]
 	default:
-		return fmt.Errorf("got %d words, want [ADDR[,ADDR…][/SUBDIR]] MOUNTPOINT", len(words))
+		return fmt.Errorf("got %d arguments, want [ADDR[,ADDR…][/SUBDIR]] MOUNTPOINT", len(words))
 	}
 	if err := s.parseSource(source); err != nil {
 		return err

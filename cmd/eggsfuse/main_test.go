@@ -253,7 +253,7 @@ func TestFailures(t *testing.T) {
 		{"memory", "host /nowhere/at/all", exitFailure, "does not exist"},
 		{"memory", "host/nothing " + dir, exitFailure, "does not exist"},
 		{"away", "host " + dir, exitFailure, "Is a node running there?"},
-		{"panic", "host " + dir, exitFailure, "without a word"},
+		{"panic", "host " + dir, exitFailure, "without a message"},
 		{"memory", "--help", 0, "Exit codes: 0"},
 		{"memory", "--version", 0, "eggsfuse version"},
 	} {

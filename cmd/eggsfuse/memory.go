@@ -12,12 +12,12 @@ const (
 	// gcPercent trades memory for time: a mount's heap is small, and at the default of 100 it would be collected
 	// several times a second.
 	gcPercent = 400
-	// heapRoom is the bytes that the client's spans and read-ahead and the kernel's requests take at most, beside the
-	// files under construction (--memory). With gcPercent alone, garbage could be four times as much as all that
+	// heapHeadroom is the bytes that the client's spans and read-ahead and the kernel's requests take at most, beside
+	// the files under construction (--memory). With gcPercent alone, garbage could be four times as much as all that
 	// together: near this limit it is collected earlier.
-	heapRoom = 352 << 20
-	// cacheRoom is the bytes that copies take on their way to the cache's disk, and the list of them.
-	cacheRoom = 48 << 20
+	heapHeadroom = 352 << 20
+	// cacheHeadroom is the bytes that copies take on their way to the cache's disk, and the list of them.
+	cacheHeadroom = 48 << 20
 	// blockedReaders is how many goroutines wait in read(2) of the kernel's requests. Go takes the processor of one
 	// that waits back only after a while, in which answers from the cluster would wait as well.
 	blockedReaders = 2
@@ -33,11 +33,11 @@ func (s *settings) tune() {
 		debug.SetGCPercent(gcPercent)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		room := heapRoom + s.mount.TotalMemory
+		limit := heapHeadroom + s.mount.TotalMemory
 		if s.mount.CacheDir != "" {
-			room += cacheRoom
+			limit += cacheHeadroom
 		}
-		debug.SetMemoryLimit(room)
+		debug.SetMemoryLimit(limit)
 	}
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + blockedReaders)

@@ -14,13 +14,13 @@ func alertsCommand() *cobra.Command {
 	var only []string
 	var rules, out, bin string
 	cmd := &cobra.Command{
-		Use: "alerts", Short: "break clusters in all the ways that there are alerts for, and see which fire",
+		Use: "alerts", Short: "inject the fault behind each alert, and check which alerts fire",
 		Args: cobra.NoArgs,
-		Long: `alerts starts a cluster of three nodes for each fault, scrapes their metrics before and after
-some seconds, and has promtool see which alerts fire if it goes on so for hours. Each fault
-must raise the alerts about it, and no others. It needs root and Debian's package prometheus.
+		Long: `alerts starts a three-node cluster for each fault, scrapes its metrics twice a few seconds
+apart, and uses promtool to evaluate which alerts fire if that state lasts for hours. Each fault
+must raise its own alerts and no others. It needs root and Debian's prometheus package.
 
-Exit codes: 0 all as it should be, 1 not so, 2 it could not run.`,
+Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if bin == "" {
 				self, err := os.Executable()
@@ -42,8 +42,8 @@ Exit codes: 0 all as it should be, 1 not so, 2 it could not run.`,
 	}
 	l := cmd.Flags()
 	l.StringSliceVar(&only, "fault", nil, "names of faults (default: all)")
-	l.StringVar(&rules, "rules", "packaging/prometheus/eggsfs.rules.yml", "the rules")
-	l.StringVar(&out, "out", "run/alerts", "folder of the nodes' logs; data is below it meanwhile")
+	l.StringVar(&rules, "rules", "packaging/prometheus/eggsfs.rules.yml", "file with the alerting rules")
+	l.StringVar(&out, "out", "run/alerts", "folder for the nodes' logs and temporary data")
 	l.StringVar(&bin, "bin", "", "folder of the binaries (default: this one's)")
 	return cmd
 }

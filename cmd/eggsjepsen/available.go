@@ -22,12 +22,13 @@ func availabilityCommand() *cobra.Command {
 	var trials, only int
 	var out, bin string
 	cmd := &cobra.Command{
-		Use: "availability", Short: "measure how soon all groups serve again without a minority", Args: cobra.NoArgs,
-		Long: `availability kills, and cuts off, one node of three and two of five, and measures each time how
-long it takes until every shard and the coordinator have answered a write. Others write all
-the time; what was acknowledged must be there in the end.
+		Use: "availability", Short: "measure the failover time after the loss of a minority of nodes",
+		Args: cobra.NoArgs,
+		Long: `availability kills or partitions one of three nodes and two of five, and measures the time until
+every shard and the coordinator have acknowledged a write. Background clients write throughout;
+all acknowledged writes must be present at the end.
 
-Exit codes: 0 all served again and nothing was lost, 1 not so, 2 it could not run.`,
+Exit codes: 0 all groups recovered and nothing was lost, 1 otherwise, 2 it could not run.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if trials < 1 {
 				return fmt.Errorf("availability: %d trials, must be 1 or more", trials)
@@ -59,7 +60,7 @@ Exit codes: 0 all served again and nothing was lost, 1 not so, 2 it could not ru
 			return table.Flush()
 		},
 	}
-	cmd.Flags().IntVar(&trials, "trials", 20, "of each outage, at least 1")
+	cmd.Flags().IntVar(&trials, "trials", 20, "trials per outage, at least 1")
 	cmd.Flags().IntVar(&only, "only", 0, "one outage: 1 or 2 are one of three nodes, 3 or 4 two of five; 0 for all")
 	cmd.Flags().StringVar(&out, "out", "run/availability", "folder of the clusters' data, removed in the end")
 	cmd.Flags().StringVar(&bin, "bin", "", "folder of the binaries (default: this one's)")

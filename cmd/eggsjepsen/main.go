@@ -40,10 +40,10 @@ func main() {
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
-		Use: "eggsjepsen", Short: "run EggsFS under faults and judge what its clients saw",
-		Long: `eggsjepsen starts a cluster of the real binaries, each node on an address of its own
-(network namespaces when root, else loopback), has clients work on it while it is
-being broken, heals it, and judges the recorded history. The report is DIR/report.html.
+		Use: "eggsjepsen", Short: "run EggsFS under fault injection and check the client history",
+		Long: `eggsjepsen starts a cluster of the real binaries, each node on its own address (network
+namespaces when root, otherwise loopback), runs client workloads while it injects faults,
+heals the cluster, and checks the recorded history. The report is DIR/report.html.
 
 Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 		SilenceUsage: true, SilenceErrors: true,

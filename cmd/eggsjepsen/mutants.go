@@ -74,10 +74,10 @@ Exit codes: 0 every bug was found, 1 one was not, 2 it could not run.`,
 			return testMutants(cmd.Context(), o, only, tries, cmd.OutOrStdout())
 		},
 	}
-	cmd.Flags().DurationVar(&o.Time, "time", 40*time.Second, "of faults, in each run")
+	cmd.Flags().DurationVar(&o.Time, "time", 40*time.Second, "duration of fault injection in each run")
 	cmd.Flags().IntVar(&tries, "tries", 3, "runs, each with another seed, until a bug counts as not found")
 	cmd.Flags().StringVar(&o.Out, "out", "run/mutants", "folder of the reports")
-	cmd.Flags().Uint64Var(&o.Seed, "seed", 1, "of the first run")
+	cmd.Flags().Uint64Var(&o.Seed, "seed", 1, "seed of the first run")
 	cmd.Flags().StringSliceVar(&only, "only", nil, "these bugs only; none for the run without any")
 	return cmd
 }

@@ -39,10 +39,10 @@ type flags struct {
 func runCommand() *cobra.Command {
 	var f flags
 	cmd := &cobra.Command{
-		Use: "run", Short: "run workloads under faults, and judge", Args: cobra.NoArgs,
-		Long: `run does one run, or several with --runs or --soak, each with the next seed. The last
-line is "N passed, N failed". A seed decides which fault comes when, to whom; the
-history is whatever the cluster made of it.
+		Use: "run", Short: "run workloads under fault injection and check the history", Args: cobra.NoArgs,
+		Long: `run performs one run, or several with --runs or --soak, using consecutive seeds. The last
+line is "N passed, N failed". The seed determines the order, timing and targets of the faults;
+the history itself is not deterministic.
 
 Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 		Example: `  eggsjepsen run --nodes 5 --time 120s --workload names,bank --nemesis kill-one,partition-halves
@@ -57,18 +57,18 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.StringSliceVar(&f.workloads, "workload", []string{"all"}, "names from list, or all")
 	l.StringSliceVar(&f.nemeses, "nemesis", []string{"mixed"},
 		"names from list, mixed, all (but for operator mistakes), operator, or none")
-	l.Uint64Var(&f.o.Seed, "seed", 0, "of the schedule (default: by chance)")
+	l.Uint64Var(&f.o.Seed, "seed", 0, "seed of the fault schedule (default: random)")
 	l.StringVar(&f.o.Out, "out", "run/jepsen", "folder of the report")
 	l.StringVar(&f.o.Bin, "bin", "", "folder of the binaries (default: this one's)")
 	l.IntVar(&f.o.Mounts, "mounts", 3, "mounts that files, links and changes go through")
 	l.BoolVar(&f.o.WriteBehind, "write-behind", false,
 		"the mounts write behind; with links none of them is killed, as names may be lost then")
-	l.BoolVar(&f.o.Cache, "cache", false, "the mounts keep files that are read again on the disk")
+	l.BoolVar(&f.o.Cache, "cache", false, "enable the mounts' disk cache")
 	l.DurationVar(&f.o.Pace, "pace", 40*time.Millisecond, "mean pause of each worker between operations")
 	l.BoolVar(&f.o.Loopback, "loopback", false, "no network namespaces: no faults of the network")
 	l.BoolVar(&f.o.Keep, "keep", false, "keep the data of a run that has passed")
 	l.IntVar(&f.runs, "runs", 1, "runs, each with the next seed, in folders by seed below --out")
-	l.DurationVar(&f.soak, "soak", 0, "runs until this time is over or one fails")
+	l.DurationVar(&f.soak, "soak", 0, "repeat runs for this long, or until one fails")
 	return cmd
 }
 
@@ -261,7 +261,7 @@ func listCommand() *cobra.Command {
 // judgeCommand judges a recorded history again, with the checkers as they are now.
 func judgeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "judge HISTORY", Short: "judge a history.jsonl again", Args: cobra.ExactArgs(1),
+		Use: "judge HISTORY", Short: "check a recorded history.jsonl again", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			in, err := os.Open(a[0])
 			if err != nil {

@@ -18,7 +18,7 @@ import (
 
 func totalCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "total DIR…", Short: "sum up the reports below folders", Args: cobra.MinimumNArgs(1),
+		Use: "total DIR…", Short: "summarize the reports below folders", Args: cobra.MinimumNArgs(1),
 		Long: `total reads every report.json below the folders, and prints tables: runs, operations by
 workload, faults by kind. Failed runs are named.
 
@@ -113,7 +113,7 @@ func (t *totals) print(out io.Writer) {
 		faults += f.times
 		fmt.Fprintf(out, "| %s | %d | %d |\n", kind, f.times, f.met)
 	}
-	fmt.Fprintf(out, "\n%d runs, %s of torment, %d faults, %d acknowledged operations; versions: %s\n",
+	fmt.Fprintf(out, "\n%d runs, %s of fault injection, %d faults, %d acknowledged operations; versions: %s\n",
 		t.runs, t.torment, faults, acked, slices.Sorted(maps.Keys(t.versions)))
 	for _, f := range t.failed {
 		fmt.Fprintln(out, "FAILED", f)

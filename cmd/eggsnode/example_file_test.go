@@ -24,14 +24,14 @@ const (
 	unitFile    = "../../packaging/eggsnode.service"
 )
 
-const exampleHead = `# Settings of eggsnode. Remove the "#" before a setting to change it; a restart puts it in force.
+const exampleHead = `# Settings of eggsnode. Remove the "#" before a setting to change it; a restart applies it.
 #
 # Every node of a cluster needs data, listen, join and key-file. The node that is first in join creates the cluster and
 # its key at its first start, which must be without key-file. A node without join creates a cluster of its own.
 #
 #     eggsnode --config /etc/eggsfs/eggsnode.yaml --check
 #
-# prints what is in force, and what a start would do.
+# prints the effective settings, and what a start would do.
 `
 
 // examples are values of settings that have no default, or whose default is of no use to others.

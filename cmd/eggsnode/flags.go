@@ -21,27 +21,28 @@ import (
 	"eggsfs/internal/node"
 )
 
-const long = `eggsnode is a server of EggsFS. The first one makes a cluster; every other
-one joins it, with the same key. After that the data folder knows who it is,
-where it listens and whom it knew, so that --data is all it needs.
+const long = `eggsnode is the EggsFS server. The first node creates a cluster; the others
+join it with the same key. The data folder then stores the node's identity,
+its address and its peers, so later starts need only --data.
 
 It prints one line that begins with "ready" when every replica assigned to it
-is a caught-up voter and its disks serve. SIGTERM hands leadership over and
-stops; SIGKILL at any instant loses nothing that was acknowledged.
+is a caught-up voter and its disks are online. SIGTERM transfers leadership and
+stops the node; SIGKILL at any time loses no acknowledged write.
 
 Every flag can be set in the environment (EGGS_LISTEN for --listen) and in the
-file that --config names (listen: …). A flag wins over the environment, that
-over the file, that over what the data folder remembers. --check prints what
-that amounts to, without starting.
+--config file (listen: …). The order of precedence is flag, environment, file,
+then the values stored in the data folder. --check prints the effective
+settings without starting the node.
 
 A node with the role meta holds replicas of the metadata. The leader of a shard
-always repairs, scrubs and collects for it, with or without the role upkeep.
+always runs its repair, scrubbing and garbage collection, with or without the
+role upkeep.
 
-Exit codes: 0 stopped, 1 failure, 2 usage. A node also ends with 1 when others
-could have taken its leaderships and did not within 10 s of SIGTERM. Nothing is
-lost then, but requests wait until the groups have elected new leaders. Under
-systemd a node ends with 3 when it was removed from the cluster, or when it is
-a clone or an outdated copy of a node.`
+Exit codes: 0 stopped, 1 failure, 2 usage. A node also exits with 1 if other
+nodes could have taken over its leaderships but did not within 10 s of SIGTERM.
+No data is lost then, but requests wait until the groups have elected new
+leaders. Under systemd a node exits with 3 if it was removed from the cluster,
+or if it is a clone or an outdated copy of a node.`
 
 const example = `  eggsnode --data /srv/eggs                                    the first node
   eggsnode --data /srv/eggs --listen 10.0.0.2:3447 --join 10.0.0.1:3447 --key-file cluster.key
@@ -54,40 +55,43 @@ func addFlags(f *pflag.FlagSet) {
 		f.Var(v, name, usage)
 		f.Lookup(name).DefValue = preset
 	}
-	add("string", "data", "", "folder that keeps everything of this node (required)")
-	add("string", "listen", "", "the node's one address, HOST:PORT, TCP and UDP (default "+node.DefaultListen+")")
-	add("string", "advertise", "", "what others dial (default: the listen address, or for 0.0.0.0 this machine's)")
+	add("string", "data", "", "data folder of this node (required)")
+	add("string", "listen", "", "listen address, HOST:PORT, TCP and UDP (default "+node.DefaultListen+")")
+	add("string", "advertise", "",
+		"address advertised to nodes and clients (default: the listen address, or for 0.0.0.0 this machine's)")
 	add("string", "http", "", `status page, /metrics, /healthz, /readyz, /api/; "off" for none (default `+
 		node.DefaultHTTP+")")
-	add("strings", "join", "", "addresses of nodes of the cluster, the first node's first; only a hint later")
-	add("string", "key-file", "", "the cluster's key (default DATA/cluster.key)")
-	add("int", "block-services", strconv.Itoa(node.DefaultBlockServices), "disks simulated as folders DATA/blocks/00 …")
-	add("strings", "disk", "", "a real disk, PATH[,class=hdd|flash]; once for each, instead of --block-services")
-	add("string", "failure-domain", "", "nodes that can fail together carry one name (default: the node)")
+	add("strings", "join", "", "addresses of cluster nodes, starting with the first node; only a hint after joining")
+	add("string", "key-file", "", "cluster key file (default DATA/cluster.key)")
+	add("int", "block-services", strconv.Itoa(node.DefaultBlockServices),
+		"number of disks simulated as folders DATA/blocks/00 …")
+	add("strings", "disk", "", "a real disk, PATH[,class=hdd|flash]; repeat for each disk; replaces --block-services")
+	add("string", "failure-domain", "",
+		"name shared by nodes that can fail together, such as a rack (default: the node)")
 	add("string", "roles", "", "meta: holds replicas; block: has disks; upkeep: no effect (default meta,block,upkeep)")
-	add("int", "replicas", "", fmt.Sprintf("first node only: voters of each group once there are nodes enough "+
+	add("int", "replicas", "", fmt.Sprintf("first node only: voters per group, once there are enough nodes "+
 		"(default %d)", node.DefaultReplicas))
 	addRestoreFlags(f)
 	add("string", "block-tls", "", "TLS for blocks: auto (all but loopback), on, off (default auto)")
-	add("string", "reserve", "1 GiB", "room kept free on each disk, for log and state")
-	add("duration", "gc-interval", "1m0s", "how often the collector looks for garbage")
+	add("string", "reserve", "1 GiB", "free space reserved on each disk for the Raft log and metadata")
+	add("duration", "gc-interval", "1m0s", "interval between garbage collection runs")
 	add("string", "repair-rate", "64 MiB",
-		"bytes a second that this node makes anew of blocks lost or leaving; 0: no limit")
-	add("string", "scrub-rate", "8 MiB", "bytes a second that disks read to find rot; 0: no limit")
+		"repair bandwidth per node, in bytes per second; 0: no limit")
+	add("string", "scrub-rate", "8 MiB", "scrub bandwidth for detecting bit rot, in bytes per second; 0: no limit")
 	add("string", "backup-dir", "", `existing folder for automatic backups of all metadata; "off" for none`)
 	add("duration", "backup-interval", node.DefaultBackupInterval.String(), "time between automatic backups")
 	add("int", "backup-keep", strconv.Itoa(node.DefaultBackupKeep), "number of automatic backups to keep")
-	add("string", "pprof", "", "HOST:PORT for Go's profiler, for whoever looks into speed (default: none)")
-	add("string", "test-clock-file", "", "for tests: a file that holds how far the clock is off, in ns")
-	add("bool", "unsafe-test-knobs", "", "for tests: allow what can lose data")
+	add("string", "pprof", "", "HOST:PORT for Go's profiler (default: none)")
+	add("string", "test-clock-file", "", "for tests: file with the clock offset, in ns")
+	add("bool", "unsafe-test-knobs", "", "for tests: allow settings that can lose data")
 	f.Lookup("unsafe-test-knobs").NoOptDefVal = "true"
 	for _, name := range []string{"test-clock-file", "unsafe-test-knobs"} {
 		if err := f.MarkHidden(name); err != nil {
 			panic(err) // the name is not one of those above
 		}
 	}
-	f.String("config", "", "a YAML file of these settings")
-	f.Bool("check", false, "print the settings in force and where each comes from, and end")
+	f.String("config", "", "YAML configuration file")
+	f.Bool("check", false, "print the effective settings and their sources, and exit")
 	add("string", "log-format", "text", "text or json")
 	add("string", "log-level", "info", "debug, info, warn or error")
 }

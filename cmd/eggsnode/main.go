@@ -45,7 +45,7 @@ func main() {
 	code := 0
 	cmd := &cobra.Command{
 		Use:           "eggsnode --data DIR [--join ADDR[,ADDR…]]",
-		Short:         "a server of EggsFS",
+		Short:         "the EggsFS server",
 		Long:          long,
 		Example:       example,
 		Args:          cobra.NoArgs,

@@ -14,11 +14,11 @@ import (
 
 // addRestoreFlags adds the flags with which eggsnode works on a data folder and ends.
 func addRestoreFlags(f *pflag.FlagSet) {
-	f.String("restore", "", "make DATA the first node's of a cluster that goes on from this backup, and end; "+
-		"see 'eggs restore'")
-	f.Bool("restore-drill", false, "with --restore: make an isolated copy without disks, to test the backup")
+	f.String("restore", "",
+		"restore this backup into DATA as the first node of a cluster, and exit; see 'eggs restore'")
+	f.Bool("restore-drill", false, "with --restore: create an isolated copy without disks, to test the backup")
 	f.StringSlice("restore-ignore", nil, "with --restore: addresses in the backup where an unrelated server runs now")
-	f.String("export", "", "write a backup of this stopped node's metadata to this file, and end; see 'eggs backup'")
+	f.String("export", "", "write a backup of this stopped node's metadata to this file, and exit; see 'eggs backup'")
 }
 
 // checkRestore fails for flags of addRestoreFlags that would have no effect.
@@ -72,7 +72,7 @@ func restore(cfg node.Config, file string, o node.RestoreOptions) error {
 		fmt.Fprintln(display.Stderr, "note:", note)
 	}
 	for _, f := range r.Faults {
-		fmt.Fprintln(display.Stderr, "eggsnode: the backup breaks a rule:", f)
+		fmt.Fprintln(display.Stderr, "eggsnode: the backup violates an invariant:", f)
 	}
 	return nil
 }

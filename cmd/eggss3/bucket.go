@@ -19,10 +19,10 @@ import (
 
 func bucketCommand(s *settings) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "bucket", Short: "list the buckets, and give them to accounts", Args: args(cobra.NoArgs),
-		Long: `Every directory in --dir whose name S3 allows is a bucket: 3 to 63 lower-case letters,
-digits, dots and dashes. One that an account made belongs to it. One that was made on a
-mount belongs to nobody: only accounts with --admin use it until it is given to one.
+		Use: "bucket", Short: "list buckets and change their owners", Args: args(cobra.NoArgs),
+		Long: `Every directory in --dir with a valid S3 bucket name is a bucket: 3 to 63 lower-case letters,
+digits, dots and dashes. A bucket created through S3 belongs to the account that created it. One
+created on a mount has no owner: only --admin accounts can use it until it is assigned to one.
 
 ` + exitCodes,
 	}
@@ -39,7 +39,7 @@ type bucketRow struct {
 
 func bucketListCommand(s *settings) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "the buckets, and whose they are", Args: args(cobra.NoArgs), Long: exitCodes,
+		Use: "list", Short: "list buckets and their owners", Args: args(cobra.NoArgs), Long: exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, _ []string) error {
 			all, err := gateway.New(c, s.dir, s.log).ListBucketsAndOwners(ctx)
 			if err != nil {
@@ -64,9 +64,9 @@ func bucketListCommand(s *settings) *cobra.Command {
 
 func bucketChownCommand(s *settings) *cobra.Command {
 	return &cobra.Command{
-		Use: "chown ACCESSKEY BUCKET", Short: "give a bucket to an account", Args: args(cobra.ExactArgs(2)),
-		Long: `chown gives a bucket, and its directory, to an account. It ends what its ACL and policy
-allowed to others. What is in the bucket stays whose it is on a mount.
+		Use: "chown ACCESSKEY BUCKET", Short: "change the owner of a bucket", Args: args(cobra.ExactArgs(2)),
+		Long: `chown assigns a bucket and its directory to an account, and revokes the access that its ACL
+and policy granted to others. The files in the bucket keep their POSIX owners.
 
 ` + exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, a []string) error {

@@ -16,23 +16,23 @@ import (
 	"eggsfs/internal/display"
 )
 
-const long = `eggss3 answers S3's requests from a cluster of EggsFS: a bucket is a directory,
-an object is a file in it. What a mount writes is read by S3, and the reverse.
-ADDR is HOST[:PORT] of any nodes of the cluster.
+const long = `eggss3 is an S3 gateway for an EggsFS cluster: a bucket is a directory, and an
+object is a file in it. Files written on a mount can be read through S3, and vice
+versa. ADDR is HOST[:PORT] of any node of the cluster.
 
-Clients need an account: 'eggss3 user add'. Accounts are kept in the cluster, and so
-is everything else: several gateways beside each other show the same.
+Clients need an account: 'eggss3 user add'. Accounts and all other state are stored
+in the cluster, so several gateways can serve the same buckets.
 
-It prints one line that begins with "ready" when it answers. SIGTERM lets requests
-end, for 10 s; SIGHUP reads the certificate again.
+It prints one line that begins with "ready" when it accepts requests. SIGTERM gives
+running requests 10 s to finish; SIGHUP reloads the certificate.
 
 Every flag can be set in the environment (EGGS_S3_LISTEN for --listen, but
-EGGS_CLUSTER and EGGS_KEY_FILE) and in the file that --config names (listen: …). A
-flag wins over the environment, that over the file.
+EGGS_CLUSTER and EGGS_KEY_FILE) and in the --config file (listen: …). The order of
+precedence is flag, environment, file.
 
 ` + exitCodes
 
-const example = `  eggss3 user add me                                      an account, and its secret
+const example = `  eggss3 user add me                                      create an account
   eggss3 10.0.0.1:3447,10.0.0.2:3447 --listen 0.0.0.0:9000
   aws --endpoint-url http://127.0.0.1:9000 s3 ls`
 
@@ -58,12 +58,12 @@ type settings struct {
 func (s *settings) addFlags(root *cobra.Command) {
 	f := root.Flags()
 	f.SortFlags = false
-	f.StringVar(&s.listen, "listen", "127.0.0.1:"+defaultPort, "where S3's clients find it, HOST:PORT")
+	f.StringVar(&s.listen, "listen", "127.0.0.1:"+defaultPort, "listen address for S3 clients, HOST:PORT")
 	f.StringVar(&s.tlsCert, "tls-cert", "", "the certificate for HTTPS, a PEM file (default: plain HTTP)")
 	f.StringVar(&s.tlsKey, "tls-key", "", "the certificate's key, a PEM file")
-	f.StringVar(&s.region, "region", "us-east-1", "the region that clients have to name")
-	f.StringVar(&s.domain, "domain", "", "take BUCKET.DOMAIN as a bucket's address, too (default: none)")
-	f.IntVar(&s.maxRequests, "max-requests", 1024, "requests at once; more are told to slow down")
+	f.StringVar(&s.region, "region", "us-east-1", "region that clients must specify")
+	f.StringVar(&s.domain, "domain", "", "also accept virtual-hosted-style requests to BUCKET.DOMAIN (default: none)")
+	f.IntVar(&s.maxRequests, "max-requests", 1024, "maximum number of concurrent requests; further ones get SlowDown")
 	f.StringVar(&s.http, "http", "", "HOST:PORT for /metrics, /healthz and /readyz (default: none)")
 	f.StringVar(&s.blockTLS, "block-tls", "auto", "TLS for blocks: auto (all but loopback), on, off")
 	f.StringVar(&s.pprof, "pprof", "", "HOST:PORT for Go's profiler (default: none)")
@@ -72,10 +72,10 @@ func (s *settings) addFlags(root *cobra.Command) {
 
 	p := root.PersistentFlags()
 	p.SortFlags = false
-	p.StringVar(&s.cluster, "cluster", "127.0.0.1:"+nodePort, "addresses of any nodes, ADDR[,ADDR…]")
-	p.StringVar(&s.keyFile, "key-file", "", "the cluster's key (default: as 'eggs' finds it)")
+	p.StringVar(&s.cluster, "cluster", "127.0.0.1:"+nodePort, "addresses of one or more nodes, ADDR[,ADDR…]")
+	p.StringVar(&s.keyFile, "key-file", "", "key file (default: the same search as 'eggs')")
 	p.StringVar(&s.dir, "dir", "/", "the directory whose subdirectories are the buckets")
-	p.StringVar(&s.config, "config", "", "a YAML file of these settings (default "+systemFile+", if it is there)")
+	p.StringVar(&s.config, "config", "", "YAML configuration file (default "+systemFile+", if it exists)")
 }
 
 // read puts flags, environment and file together.

@@ -26,7 +26,7 @@ const (
 	exitPermission  = 5
 )
 
-const exitCodes = `Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 cluster out of reach or
+const exitCodes = `Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 cluster unreachable or
 timed out, 5 permission.`
 
 // usageError is a mistake on the command line, or in the file of settings.
@@ -80,7 +80,7 @@ func newRoot() *cobra.Command {
 	s := &settings{}
 	root := &cobra.Command{
 		Use:           "eggss3 [flags] [ADDR[,ADDR…]]",
-		Short:         "let S3's clients use EggsFS",
+		Short:         "S3 gateway for EggsFS",
 		Long:          long,
 		Example:       example,
 		Version:       eggs.BuildVersion,

@@ -31,9 +31,9 @@ const (
 	connectionsEach = 4
 	// maxParts is the number of parts of one object, as S3 has it.
 	maxParts = 10000
-	// heapRoom is the bytes from which on garbage is collected sooner. Spans on their way and read-ahead take up to 350
-	// MB of them, and small objects the rest.
-	heapRoom = 512 << 20
+	// heapHeadroom is the bytes from which on garbage is collected sooner. Spans on their way and read-ahead take up
+	// to 350 MB of them, and small objects the rest.
+	heapHeadroom = 512 << 20
 )
 
 // open connects to the cluster and looks whether the directory of the buckets is there.
@@ -68,7 +68,7 @@ func (s *settings) serve(ctx context.Context) (err error) {
 		go func() { s.log.Warn("the profiler ended", "err", http.ListenAndServe(s.pprof, nil)) }()
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(heapRoom)
+		debug.SetMemoryLimit(heapHeadroom)
 	}
 	c, err := s.open(ctx, true)
 	if err != nil {

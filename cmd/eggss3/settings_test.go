@@ -102,7 +102,7 @@ func TestSettingsRefused(t *testing.T) {
 	}
 }
 
-const exampleHead = `# Settings of eggss3. Remove the "#" before a setting to change it; a restart puts it in force.
+const exampleHead = `# Settings of eggss3. Remove the "#" before a setting to change it; a restart applies it.
 # 'eggss3 user' and 'eggss3 bucket' read this file, too.
 `
 

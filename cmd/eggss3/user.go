@@ -21,10 +21,10 @@ import (
 
 func userCommand(s *settings) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "user", Short: "make, list and remove the accounts of S3's clients", Args: args(cobra.NoArgs),
-		Long: `An account is an access key with its secret. Accounts are kept in the cluster, below
---dir, so that all gateways to the same directory know them at once. Buckets belong to
-the access key that made them; policies name access keys, too.
+		Use: "user", Short: "create, list and remove S3 accounts", Args: args(cobra.NoArgs),
+		Long: `An account is an access key and its secret key. Accounts are stored in the cluster, below
+--dir, so all gateways for the same directory see changes immediately. Buckets belong to
+the access key that created them; bucket policies also refer to access keys.
 
 ` + exitCodes,
 	}
@@ -65,13 +65,13 @@ func userAddCommand(s *settings) *cobra.Command {
 	u := users.User{}
 	var secretFile string
 	cmd := &cobra.Command{
-		Use: "add NAME", Short: "make an account, and print its secret, once", Args: args(cobra.ExactArgs(1)),
-		Long: `add makes an account and prints its access key and secret. The secret is not shown
-again: for a new one remove the account and add it with the same access key. What the
-account writes belongs to --uid and --gid on a mount.
+		Use: "add NAME", Short: "create an account and print its secret key", Args: args(cobra.ExactArgs(1)),
+		Long: `add creates an account and prints its access key and secret key. The secret is shown only
+once: to replace it, remove the account and add it again with the same access key. On a
+mount, the account's objects belong to --uid and --gid.
 
-An account makes buckets, and uses those that it made or that others let it use. One with
---admin uses all of them.
+An account can create buckets, and use its own and those that others share with it. An
+--admin account can use all buckets.
 
 ` + exitCodes,
 		Example: "  eggss3 user add backup\n  eggss3 user add ann --access AKIA5ZQ --secret-file ann.secret",
@@ -108,11 +108,11 @@ An account makes buckets, and uses those that it made or that others let it use.
 	}
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.BoolVar(&u.Admin, "admin", false, "may do everything in all buckets")
+	f.BoolVar(&u.Admin, "admin", false, "grant full access to all buckets")
 	f.StringVar(&u.Access, "access", "", "the access key (default NAME)")
-	f.StringVar(&secretFile, "secret-file", "", "a file with the secret (default: a new one)")
-	f.Uint32Var(&u.UID, "uid", uint32(os.Getuid()), "user id of what it writes")
-	f.Uint32Var(&u.GID, "gid", uint32(os.Getgid()), "group id of that")
+	f.StringVar(&secretFile, "secret-file", "", "file containing the secret key (default: generate one)")
+	f.Uint32Var(&u.UID, "uid", uint32(os.Getuid()), "user id of the account's objects")
+	f.Uint32Var(&u.GID, "gid", uint32(os.Getgid()), "group id of the account's objects")
 	for _, name := range []string{"uid", "gid"} {
 		f.Lookup(name).DefValue = "yours"
 	}
@@ -121,7 +121,7 @@ An account makes buckets, and uses those that it made or that others let it use.
 
 func userListCommand(s *settings) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "the accounts, without their secrets", Args: args(cobra.NoArgs), Long: exitCodes,
+		Use: "list", Short: "list accounts, without their secret keys", Args: args(cobra.NoArgs), Long: exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, _ []string) error {
 			list, err := users.New(c, s.dir).List(ctx)
 			if err != nil {
@@ -146,9 +146,9 @@ func userListCommand(s *settings) *cobra.Command {
 
 func userRemoveCommand(s *settings) *cobra.Command {
 	return &cobra.Command{
-		Use: "remove ACCESSKEY", Short: "end an account", Args: args(cobra.ExactArgs(1)),
-		Long: `remove has all gateways refuse an access key from the next request on. Its buckets and
-objects stay.
+		Use: "remove ACCESSKEY", Short: "remove an account", Args: args(cobra.ExactArgs(1)),
+		Long: `remove makes all gateways reject an access key, starting with the next request. Its buckets
+and objects are kept.
 
 ` + exitCodes,
 		RunE: withClient(s, func(ctx context.Context, c *client.Client, a []string) error {

@@ -56,7 +56,7 @@ type disks struct {
 	k          *check
 	by         map[uint64]*disk
 	domains    map[uint64]string
-	room       map[string]int // disks of each failure domain that take blocks
+	diskCounts map[string]int // disks of each failure domain that take blocks
 	fewest     map[int]int    // repair.FewestPerDomain, by blocks of a span
 	unbalanced int            // spans
 	leaving    int            // blocks on retired disks
@@ -79,7 +79,7 @@ type disk struct {
 
 func (k *check) openDisks() *disks {
 	d := &disks{
-		k: k, by: map[uint64]*disk{}, domains: map[uint64]string{}, room: map[string]int{}, fewest: map[int]int{},
+		k: k, by: map[uint64]*disk{}, domains: map[uint64]string{}, diskCounts: map[string]int{}, fewest: map[int]int{},
 		migrator: repair.NewMigrator(repair.MigratorConfig{Client: k.c, Rate: -1}),
 	}
 	for _, f := range k.facts.GetDisks() {
@@ -94,7 +94,7 @@ func (k *check) openDisks() *disks {
 		}
 		d.domains[r.Id] = r.Domain
 		if r.Writable {
-			d.room[r.Domain]++
+			d.diskCounts[r.Domain]++
 		}
 	}
 	return d
@@ -248,7 +248,7 @@ func (d *disks) reportMissing(ctx context.Context, s eggs.ShardID, h *shardBlock
 		at := &h.spans[b.span]
 		retired := d.by[b.disk].retired
 		if !retired && d.missing == nil {
-			d.missing = d.k.report.fault(21, "missing or cut-off blocks", "--repair makes them anew from parity")
+			d.missing = d.k.report.fault(21, "missing or cut-off blocks", "--repair rebuilds them from parity")
 		}
 		if !retired {
 			d.missing.add(at.file, "block %v of file %v at %d is not on disk %v, or not whole",
@@ -321,7 +321,7 @@ func (d *disks) countUnbalanced(h *shardBlocks) {
 		}
 		n := j - i
 		if d.fewest[n] == 0 {
-			d.fewest[n] = repair.FewestPerDomain(d.room, n)
+			d.fewest[n] = repair.FewestPerDomain(d.diskCounts, n)
 		}
 		if most > d.fewest[n] && !h.spans[h.blocks[i].span].unfinished {
 			d.unbalanced++
@@ -336,7 +336,7 @@ func (d *disks) finish(ctx context.Context) error {
 		st, err := d.migrator.Once(ctx, []eggs.DiskID{})
 		d.missing.Repaired = min(int(st.Blocks), d.missing.Count)
 		if err != nil {
-			d.k.unchecked("not all missing blocks could be made anew: %v", err)
+			d.k.unchecked("not all missing blocks could be rebuilt: %v", err)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.by)) {

@@ -25,7 +25,7 @@
 //
 // Notes are no faults: blocks on disks that are leaving, and spans with too many blocks in a failure domain, which the
 // nodes repair by themselves; and replicas that were not compared, since their node does not answer or they were
-// never seen at the same entry. The report also lists what could not be checked, such as a disk out of reach,
+// never seen at the same entry. The report also lists what could not be checked, such as an unreachable disk,
 // since then the check is incomplete.
 //
 // # Replicas

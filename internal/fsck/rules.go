@@ -29,7 +29,7 @@ func onlyID(m mismatch) []any   { return ids(m)[:1] }
 var (
 	fileWithoutName = &rule{
 		6, "files without a name", onlyID, "file %v is in no directory",
-		"their content is whole; it takes room until the file is removed",
+		"their content is intact; it uses space until the file is removed",
 	}
 	fileWithTwoNames = &rule{
 		6, "files with two owning names", idAndDir, "file %v has another name beside that in %v", "",

@@ -185,7 +185,7 @@ func (g *Collector) erase(ctx context.Context, certs []*wire.Certificate) ([]*wi
 	}
 }
 
-// isRetired reports whether a disk is given up for good, so that its blocks need no erasing.
+// isRetired reports whether a disk is permanently retired, so that its blocks need no erasing.
 func (g *Collector) isRetired(ctx context.Context, d eggs.DiskID) bool {
 	f, err := g.facts.Get(ctx)
 	return err == nil && clusterfacts.LeavingDisks(f)[d] == clusterfacts.Retired

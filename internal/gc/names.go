@@ -22,7 +22,7 @@ type expiredName struct {
 	policy eggs.SnapshotPolicy // what the target inherits if it was removed under this name
 }
 
-// names are the past names of directories that one collection has met.
+// names are the former names of directories that one collection has seen.
 //
 // An expired name still has to stay while the directory that was removed under it is there: it is the only way to what
 // that directory keeps. So the collection looks up the targets of expired names, many at a time. When a removed

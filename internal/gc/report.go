@@ -30,7 +30,7 @@ func (r Report) Any() bool { return r.Versions+r.Directories+r.Files+r.Spans > 0
 
 // String is the report in words.
 func (r Report) String() string {
-	s := fmt.Sprintf("collected %d past versions, %d directories, %d files and %d blocks",
+	s := fmt.Sprintf("collected %d old versions, %d directories, %d files and %d blocks",
 		r.Versions, r.Directories, r.Files, r.Blocks)
 	if r.Left > 0 {
 		s += fmt.Sprintf("; left %d files for later", r.Left)

@@ -60,28 +60,29 @@ var (
 	GroupsLed  = ofNode.gauge("node_groups_led", "groups that this node leads")
 	GroupsHeld = ofNode.gauge("node_groups_held", "groups that this node holds a replica of")
 	Leaderless = ofNode.gauge("node_groups_leaderless",
-		"groups held here that have no leader known here")
+		"groups with a replica on this node and no known leader")
 	Memory     = ofNode.gauge("node_resident_bytes", "resident memory")
-	ClockWrong = ofNode.gauge("node_clock_wrong", "1 when its clock differs from the others', or may do")
-	DataFree   = ofNode.gauge("node_data_free_bytes", "room for log and state, in the data folder")
+	ClockWrong = ofNode.gauge("node_clock_wrong", "1 when the node's clock is or may be skewed")
+	DataFree   = ofNode.gauge("node_data_free_bytes", "free space in the data folder, for the Raft log and metadata")
 	DataShort  = ofNode.gauge("node_data_short",
-		"1 when that is too little, as the cluster's status says, too")
+		"1 when the data folder is low on free space")
 	BackupAge = ofNode.gauge("backup_age_seconds",
 		"age of the newest automatic backup in this node's backup folder; absent while there is none")
 	BackupFailing = ofNode.gauge("backup_failing",
 		"1 when this node's automatic backup has failed or is overdue; absent without --backup-dir")
-	NodesDown = ofNode.gauge("nodes_down", "members of the cluster that this node does not reach")
+	NodesDown = ofNode.gauge("nodes_down", "cluster members that are unreachable from this node")
 	NodesLost = ofNode.gauge("nodes_lost", "nodes that were declared lost and whose replicas are not replaced yet")
 	Health    = ofNode.gauge("cluster_health",
-		"the verdict of eggs status: 0 healthy, 1 degraded, 2 unavailable; on nodes with a replica of the coordinator")
+		"health as in eggs status: 0 healthy, 1 degraded, 2 unavailable; on nodes with a replica of the coordinator")
 	Clients = ofNode.gauge("clients",
-		"clients that this node tells of the cluster; each has chosen one node")
+		"clients that get cluster map updates from this node; each client uses one node")
 	NarrowSpans = ofNode.gauge("narrow_spans",
 		"spans narrower than their policy, in the shards that this node leads")
-	ApplyLag        = ofNode.gauge("group_apply_lag_entries", "committed but not yet applied here", "group")
-	Applied         = ofNode.gauge("group_applied_entries", "index of the last entry applied here", "group")
+	ApplyLag = ofNode.gauge("group_apply_lag_entries",
+		"log entries committed but not yet applied on this node", "group")
+	Applied         = ofNode.gauge("group_applied_entries", "index of the last log entry applied on this node", "group")
 	RunningTransact = ofNode.gauge("cdc_running_transactions",
-		"transactions under way; on the coordinator's leader only")
+		"transactions in progress; on the coordinator's leader only")
 	QueuedTransact = ofNode.gauge("cdc_queued_transactions",
 		"transactions waiting; on the coordinator's leader only")
 )
@@ -89,74 +90,74 @@ var (
 // Requests to a node. A failure is what the node could not do; a refusal, such as of a name that exists, is none.
 var (
 	RequestTime = ofNode.timing("request_seconds",
-		"requests to shards and the coordinator; kind is query or change", "kind", "method")
+		"latency of requests to shards and the coordinator; kind is query or change", "kind", "method")
 	RequestFailures = ofNode.counter("request_failures_total", "requests to shards and the coordinator that failed",
 		"kind", "method")
 	CommitTime = ofNode.timing("commit_seconds",
-		"from an entry's proposal by this node until it is applied")
+		"latency from proposing a log entry on this node until it is applied")
 	CommitFailures = ofNode.counter("commit_failures_total",
 		"proposals that failed, or whose outcome is unknown")
 	BlockTime = ofNode.timing("block_request_seconds",
-		"requests for blocks, with their transfer", "method")
-	BlockFailures = ofNode.counter("block_request_failures_total", "requests for blocks that failed", "method")
-	BlockConns    = ofNode.gauge("block_connections", "connections for blocks")
+		"latency of block requests, including the transfer", "method")
+	BlockFailures = ofNode.counter("block_request_failures_total", "failed block requests", "method")
+	BlockConns    = ofNode.gauge("block_connections", "block connections")
 )
 
 // A node's disks.
 var (
 	DiskCapacity = ofNode.gauge("disk_capacity_bytes", "size of the disk", "disk")
-	DiskFree     = ofNode.gauge("disk_free_bytes", "room for blocks, less the reserve", "disk")
+	DiskFree     = ofNode.gauge("disk_free_bytes", "free space for blocks, excluding the reserve", "disk")
 	DiskBlocks   = ofNode.gauge("disk_blocks", "blocks on the disk", "disk")
-	DiskFailed   = ofNode.gauge("disk_failed", "1 when the disk does not serve", "disk")
+	DiskFailed   = ofNode.gauge("disk_failed", "1 when the disk is out of service", "disk")
 
 	DiskCalls = ofNode.counter("disk_calls_total",
-		"reads, writes and syncs that the disk did", "disk", "class", "call")
-	DiskSeconds = ofNode.counter("disk_call_seconds_total", "how long reads, writes and syncs took",
+		"disk reads, writes and syncs", "disk", "class", "call")
+	DiskSeconds = ofNode.counter("disk_call_seconds_total", "time spent in disk reads, writes and syncs",
 		"disk", "class", "call")
 	DiskRead     = ofNode.counter("disk_read_bytes_total", "bytes of blocks read", "disk")
 	DiskWritten  = ofNode.counter("disk_written_bytes_total", "bytes of blocks written", "disk")
 	DiskBadReads = ofNode.counter("disk_bad_reads_total",
-		"reads that met a wrong checksum, or that the disk could not do", "disk")
+		"reads that failed with a checksum mismatch or an I/O error", "disk")
 )
 
 // The care that a node takes of blocks.
 var (
-	RepairedBlocks = ofNode.counter("upkeep_repaired_blocks_total", "blocks made anew")
-	RepairedBytes  = ofNode.counter("upkeep_repaired_bytes_total", "bytes of them")
-	RebuiltBlocks  = ofNode.counter("upkeep_rebuilt_blocks_total", "of them, rebuilt from parity")
-	RepairFailures = ofNode.counter("upkeep_repair_failures_total", "attempts to repair a file that failed")
+	RepairedBlocks = ofNode.counter("upkeep_repaired_blocks_total", "blocks repaired, by copying or from parity")
+	RepairedBytes  = ofNode.counter("upkeep_repaired_bytes_total", "bytes of repaired blocks")
+	RebuiltBlocks  = ofNode.counter("upkeep_rebuilt_blocks_total", "repaired blocks that were rebuilt from parity")
+	RepairFailures = ofNode.counter("upkeep_repair_failures_total", "failed attempts to repair a file")
 	LostSpans      = ofNode.counter("upkeep_lost_spans_total",
-		"times that too few good blocks of a span were in reach")
+		"times that a span had too few reachable good blocks")
 	SpreadSpans = ofNode.counter("upkeep_spread_spans_total",
-		"spans that crowded a failure domain and were spread again")
-	RepairQueue  = ofNode.gauge("upkeep_repair_queue_files", "files that the present round has to look at")
+		"spans rebalanced across failure domains")
+	RepairQueue  = ofNode.gauge("upkeep_repair_queue_files", "files queued in the current repair pass")
 	UsageReports = ofNode.counter("upkeep_usage_reports_total",
-		"directories whose parents were told what they have")
+		"directories whose usage was reported to their parents")
 	UsageRequests = ofNode.counter("upkeep_usage_requests_total",
-		"requests that this took, each an entry in a log")
-	ScrubbedBlocks  = ofNode.counter("upkeep_scrubbed_blocks_total", "blocks that disks verified")
-	ScrubbedBytes   = ofNode.counter("upkeep_scrubbed_bytes_total", "bytes of them")
-	ScrubBadBlocks  = ofNode.counter("upkeep_scrub_bad_blocks_total", "blocks that were missing or wrong")
+		"usage report requests, one log entry each")
+	ScrubbedBlocks  = ofNode.counter("upkeep_scrubbed_blocks_total", "blocks verified by scrubbing")
+	ScrubbedBytes   = ofNode.counter("upkeep_scrubbed_bytes_total", "bytes verified by scrubbing")
+	ScrubBadBlocks  = ofNode.counter("upkeep_scrub_bad_blocks_total", "blocks that scrubbing found missing or corrupt")
 	ScrubPassesDone = ofNode.counter("upkeep_scrub_passes_total",
-		"passes over all files of the shards led here")
+		"scrub passes over the shards that this node leads")
 )
 
 // A mount.
 var (
-	MountTime      = ofMount.timing("mount_request_seconds", "requests of the kernel", "operation")
-	MountRead      = ofMount.counter("mount_read_bytes_total", "bytes that the kernel read by the mount")
-	MountWritten   = ofMount.counter("mount_written_bytes_total", "bytes that the kernel wrote")
-	MountCacheHits = ofMount.counter("mount_cache_hits_total", "reads that the cache answered")
+	MountTime      = ofMount.timing("mount_request_seconds", "latency of FUSE requests", "operation")
+	MountRead      = ofMount.counter("mount_read_bytes_total", "bytes read through the mount")
+	MountWritten   = ofMount.counter("mount_written_bytes_total", "bytes written through the mount")
+	MountCacheHits = ofMount.counter("mount_cache_hits_total", "reads served from the cache")
 	MountCacheMiss = ofMount.counter("mount_cache_misses_total",
-		"reads of files in the cache that asked the cluster")
+		"reads of cached files that went to the cluster")
 	MountCacheOpens = ofMount.counter("mount_cache_kernel_opens_total",
-		"files opened whose copy the kernel reads by itself, without the mount")
+		"opens of cached files that use FUSE passthrough")
 	MountBehind = ofMount.gauge("mount_changes_behind",
-		"changes that were answered and are not durable yet")
+		"write-behind changes that are acknowledged but not yet durable")
 	MountHedged = ofMount.counter("mount_hedged_reads_total",
-		"reads whose disk was late, so that others were asked, too")
-	MountRebuilt = ofMount.counter("mount_rebuilt_reads_total", "reads that needed parity")
-	MountRetries = ofMount.counter("mount_retries_total", "attempts of requests after the first")
+		"hedged reads: a disk was slow, so other disks were read too")
+	MountRebuilt = ofMount.counter("mount_rebuilt_reads_total", "reads reconstructed from parity")
+	MountRetries = ofMount.counter("mount_retries_total", "request retries")
 	MountBad     = ofMount.counter("mount_bad_blocks_total", "blocks found missing or with a wrong checksum")
 	MountSent    = ofMount.counter("mount_sent_bytes_total",
 		"bytes of blocks sent to disks, parity included")
@@ -166,12 +167,13 @@ var (
 // A gateway of S3.
 var (
 	S3Requests = ofGateway.counter("s3_requests_total",
-		"requests by S3's names; outcome is ok, refused (the client's fault) or failed", "operation", "outcome")
+		"requests by S3 operation; outcome is ok, refused (client error) or failed", "operation", "outcome")
 	S3Time = ofGateway.timing("s3_request_seconds",
-		"from a request's head until its answer begins, so with an upload and without a download", "operation")
-	S3Running  = ofGateway.gauge("s3_running_requests", "requests whose answer has not begun")
-	S3Received = ofGateway.counter("s3_received_bytes_total", "bytes of requests, without their heads")
-	S3Sent     = ofGateway.counter("s3_sent_bytes_total", "bytes of answers, without their heads")
+		"latency from the request headers to the start of the response; includes uploads, excludes downloads",
+		"operation")
+	S3Running  = ofGateway.gauge("s3_running_requests", "requests in flight whose response has not started")
+	S3Received = ofGateway.counter("s3_received_bytes_total", "bytes of request bodies")
+	S3Sent     = ofGateway.counter("s3_sent_bytes_total", "bytes of response bodies")
 )
 
 // Sink takes the values of metrics, with one label for each that the metric has.

@@ -20,7 +20,7 @@ const (
 	warnPart  = 15 // per cent free below which the status warns, where log and state have a file system of their own
 )
 
-// noDataSpace is the operation of the error that data folders have no room. Disks for blocks have others.
+// noDataSpace is the operation of the error that data folders are full. Disks for blocks have others.
 const noDataSpace = "node.Room"
 
 // dataSpace is the space on the data folder's file system, in bytes.
@@ -42,13 +42,13 @@ func (r dataSpace) problem(me, data string, reserve uint64) *wire.Problem {
 	case r.short(reserve):
 		return &wire.Problem{
 			What: "only " + left,
-			Doing: "make room there, or give it a larger file system; when most replicas of a group are short of " +
-				"room, it takes nothing but removals",
+			Doing: "free up space there, or enlarge the file system; when most replicas of a group are low on " +
+				"space, it accepts only removals",
 		}
 	case r.own && r.free*100 < r.capacity*warnPart:
 		return &wire.Problem{
 			What:  left,
-			Doing: "make room there, or give it a larger file system, before names and small files find no room",
+			Doing: "free up space there, or enlarge the file system, before metadata and small files run out of space",
 		}
 	}
 	return nil
@@ -97,8 +97,8 @@ func (n *Node) refuseWithoutSpace(id eggs.GroupID, grows bool) error {
 	if count == 0 {
 		return nil
 	}
-	return eggs.E(noDataSpace, eggs.NoSpace, fmt.Sprintf("%d of the %d nodes that hold this group have no room left "+
-		"for log and state in their data folders: remove something, or make room there", count, len(voters)))
+	return eggs.E(noDataSpace, eggs.NoSpace, fmt.Sprintf("%d of the %d nodes that hold this group have no space "+
+		"left for log and state in their data folders: remove files, or free up space there", count, len(voters)))
 }
 
 // countShort counts the voters that are short of space. It returns 0 while the others are a majority.

@@ -64,7 +64,7 @@ type diskIdentity struct {
 	Class uint8  `json:"class"`
 	ID    string `json:"id"` // "" until formatted
 
-	Retired bool `json:"retired,omitempty"` // for ever; another disk may take its path, see replaceRetiredDisks
+	Retired bool `json:"retired,omitempty"` // permanent; another disk may take its path, see replaceRetiredDisks
 	Added   bool `json:"added,omitempty"`   // by AddDisk; it is served although --disk does not name it
 	Vacated bool `json:"vacated,omitempty"` // its disk is at another path now, so this may be a bare mount point
 

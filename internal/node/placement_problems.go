@@ -20,7 +20,8 @@ func (n *Node) downProblems() []*wire.Problem {
 		if nv.State != gossip.Dead || f == nil || f.Removed || f.Lost {
 			continue
 		}
-		doing := "its groups are led by others; start it again, or 'eggs node remove --lost' it if it is gone for good"
+		doing := "its groups are led by others; start it again, or 'eggs node remove --lost' it if it is " +
+			"permanently lost"
 		for _, other := range view.Nodes { // two identities have one address when a node lost its data folder
 			if other.ID != nv.ID && other.Addr == nv.Addr && other.State == gossip.Alive {
 				doing = fmt.Sprintf("node %s answers at its address now: if its data is gone, "+
@@ -29,7 +30,7 @@ func (n *Node) downProblems() []*wire.Problem {
 		}
 		for _, d := range facts.Disks {
 			if d.Node == f.Id && d.SilentSince != 0 && !d.Retired && facts.RetireAfterNs >= 0 {
-				doing += "; its disks are retired, and their blocks made anew, when they have been silent for " +
+				doing += "; its disks are retired, and their blocks rebuilt, when they have been silent for " +
 					retireAfter(facts).String()
 				break
 			}

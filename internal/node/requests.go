@@ -89,7 +89,7 @@ func (r *requests) count(ctx context.Context, method int, took time.Duration, re
 		}
 		kind = eggs.Kind(said.Kind)
 		if kind == eggs.NoSpace && said.Op != noDataSpace && methods[method].name == "initiate_span" {
-			return // too few disks have room for the span, and the client makes a narrower one
+			return // too few disks have space for the span, and the client makes a narrower one
 		}
 	} else if err == nil {
 		return

@@ -50,7 +50,7 @@ const (
 	maskSilent  = 16
 )
 
-// retireAfter is how long a disk may be silent; negative: for ever.
+// retireAfter is how long a disk may be silent; negative: no limit.
 func retireAfter(f *wire.Facts) time.Duration {
 	if f.GetRetireAfterNs() == 0 {
 		return retireDefault
@@ -104,8 +104,9 @@ func (s *silentDisks) decide() (v *diskDecision, blocked string) {
 		why := fmt.Sprintf("silent since %s", eggs.Time(d.SilentSince).Std().UTC().Format(time.RFC3339))
 		return &diskDecision{
 			disk: &wire.DiskFact{Id: d.Id, Retired: true, Why: why}, mask: maskRetired, level: "warn",
-			text: fmt.Sprintf("disk %s of node %s is retired for ever: no node has served it for %s; what was on it "+
-				"is rebuilt from parity", shortDisk(d.Id), eggs.NodeID(d.Node).String()[:8], age(s.now, d.SilentSince)),
+			text: fmt.Sprintf("disk %s of node %s is retired permanently: no node has served it for %s; what was "+
+				"on it is rebuilt from parity",
+				shortDisk(d.Id), eggs.NodeID(d.Node).String()[:8], age(s.now, d.SilentSince)),
 		}, ""
 	}
 	return nil, blocked

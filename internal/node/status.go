@@ -130,7 +130,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 		if d.Error != "" {
 			all = append(all, &wire.Problem{
 				What: fmt.Sprintf("disk %s of node %s does not serve: %s", d.Path, me, d.Error),
-				Doing: "reads rebuild what was on it from parity; mend the disk, or retire it; keep its content " +
+				Doing: "reads rebuild what was on it from parity; repair the disk, or retire it; keep its content " +
 					"until its blocks are rebuilt",
 			})
 		}

@@ -29,13 +29,13 @@ const (
 // other one less full than that, so it comes to rest. Nothing is persisted: a new leader's node looks at all spans
 // again.
 type balancer struct {
-	m        *Migrator
-	limit    *rate.Limiter  // files
-	room     map[string]int // by domain: the most disks that could take blocks since it appeared
-	grown    time.Time      // when a domain was last seen to appear, or to have more disks than ever
-	open     int            // disks that could take blocks at the last look
-	shards   map[eggs.ShardID]*balancePass
-	notified uint64 // spans that an event has told of
+	m          *Migrator
+	limit      *rate.Limiter  // files
+	diskCounts map[string]int // by domain: the most disks that could take blocks since it appeared
+	grown      time.Time      // when a domain was last seen to appear, or to have more disks than ever
+	open       int            // disks that could take blocks at the last look
+	shards     map[eggs.ShardID]*balancePass
+	notified   uint64 // spans that an event has told of
 }
 
 // balancePass is what is known of a shard that is led here.
@@ -78,7 +78,7 @@ func (m *Migrator) Balance(ctx context.Context) (MigratorStats, error) {
 func (s *balancer) look(ctx context.Context) {
 	now := time.Now()
 	s.refresh(now)
-	if len(s.room) < 2 {
+	if len(s.diskCounts) < 2 {
 		return
 	}
 	for i := range eggs.Shards {
@@ -111,15 +111,15 @@ func (s *balancer) look(ctx context.Context) {
 // refresh notes which domains have grown, and which shards are led here.
 func (s *balancer) refresh(now time.Time) {
 	placement := NewPlacement(s.m.c.Routes())
-	room, moreDisks := placement.domains(), len(placement.open) > s.open
+	diskCounts, moreDisks := placement.domains(), len(placement.open) > s.open
 	s.open = len(placement.open)
-	for d, n := range room {
-		if n > s.room[d] {
+	for d, n := range diskCounts {
+		if n > s.diskCounts[d] {
 			s.grown = now
 		}
-		room[d] = max(n, s.room[d]) // a disk that goes and comes back is no growth
+		diskCounts[d] = max(n, s.diskCounts[d]) // a disk that goes and comes back is no growth
 	}
-	s.room = room
+	s.diskCounts = diskCounts
 	for i := range eggs.Shards {
 		id := eggs.ShardID(i)
 		switch p := s.shards[id]; {

@@ -1,10 +1,10 @@
 // Package repair keeps every span as redundant, as spread and as wide as it should be.
 //
-//	Migrator.Once, Run   make blocks anew that are bad, or on disks that are retired or draining
+//	Migrator.Once, Run   rebuild blocks that are bad, or on disks that are retired or draining
 //	                     (docs/adr/0009)
 //	Migrator.Balance     moves blocks out of failure domains that hold more of a span than they
 //	                     must, as after a node was down
-//	Migrator.Widen       writes spans anew that have fewer blocks than their policy asks for, since
+//	Migrator.Widen       rewrites spans that have fewer blocks than their policy asks for, since
 //	                     there were too few disks (docs/adr/0020)
 //	Rewriter             gives the files of a tree the layout of their present policy;
 //	                     Migrator.UpgradeParity runs it for files that a smaller cluster wrote

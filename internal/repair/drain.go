@@ -98,8 +98,8 @@ func NoPlace(ctx context.Context, c client.Operator, disks []eggs.DiskID) (why s
 	if missing > 1 {
 		add = fmt.Sprintf("add %d disks", missing)
 	}
-	return fmt.Sprintf("no other disk can take their blocks: a span of %s needs %d disks with room for %d bytes each, "+
-		"and %d that stay have it; %s", worst.Parity, worst.Parity.Blocks(), worst.BlockSize(),
+	return fmt.Sprintf("no other disk can take their blocks: a span of %s needs %d disks with %d bytes free each, "+
+		"and only %d such disks remain; %s", worst.Parity, worst.Parity.Blocks(), worst.BlockSize(),
 		worst.Parity.Blocks()-missing, add), nil
 }
 

@@ -16,7 +16,7 @@ func TestNoPlace(t *testing.T) {
 	disks := w.Disks()
 	w.SetDisk(bg, c, disks[6].ID, "draining") // not there yet
 	putBytes(t, c, "f", 60_000)
-	for n, want := range []string{"", "5 that stay have it; add a disk", "4 that stay have it; add 2 disks"} {
+	for n, want := range []string{"", "only 5 such disks remain; add a disk", "only 4 such disks remain; add 2 disks"} {
 		var leaving []eggs.DiskID
 		for _, d := range disks[:n] {
 			w.SetDisk(bg, c, d.ID, "draining")

@@ -9,14 +9,14 @@ import (
 	"eggsfs/internal/clusterfacts"
 )
 
-// job is a span with blocks to make anew.
+// job is a span with blocks to rebuild.
 type job struct {
 	span *client.BlockSpan
 	at   []int // their positions
 	dead int   // how many of them are on retired disks, or bad
 }
 
-// file makes blocks of one file anew, beginning with the span that has lost most.
+// file rebuilds blocks of one file, beginning with the span that has lost most.
 func (w *work) file(ctx context.Context, id eggs.InodeID) {
 	m := w.m
 	jobs, err := w.jobs(ctx, id)
@@ -99,7 +99,7 @@ func (m *Migrator) tryRecord(ctx context.Context, s *client.BlockSpan, found []f
 	}
 }
 
-// repair makes blocks of one span anew on other disks.
+// repair rebuilds blocks of one span on other disks.
 func (m *Migrator) repair(ctx context.Context, j job) error {
 	return m.rebuild(ctx, j, func(rec *client.Recovered) error {
 		var avoid []eggs.DiskID // leaving disks are never chosen; that of a bad block is only if there is no other
@@ -147,7 +147,7 @@ func (m *Migrator) rebuild(ctx context.Context, j job, replace func(*client.Reco
 	return nil
 }
 
-// lost reports whether an error says that too few good blocks of a span are in reach.
+// lost reports whether an error says that too few good blocks of a span are reachable.
 func lost(err error) bool {
 	k := eggs.KindOf(err)
 	return k == eggs.Corrupt || k == eggs.IO || k == eggs.Unavailable

@@ -26,7 +26,7 @@ type work struct {
 	err  error // why the last file that failed did
 }
 
-// task is a file with blocks to make anew.
+// task is a file with blocks to rebuild.
 type task struct {
 	file eggs.InodeID
 	dead uint16 // retired disks that it has blocks on
@@ -90,7 +90,7 @@ func (m *Migrator) setQueue(n int) {
 	m.queue = n
 }
 
-// find lists the files with blocks to make anew, by the shards' indexes and by the confirmed reports.
+// find lists the files with blocks to rebuild, by the shards' indexes and by the confirmed reports.
 func (m *Migrator) find(
 	ctx context.Context, takes func(eggs.ShardID) bool, leaving map[eggs.DiskID]clusterfacts.Leaving,
 ) ([]task, error) {

@@ -50,7 +50,7 @@ const (
 	page              = 1000             // files or spans asked for at a time
 )
 
-// Migrator makes blocks anew that are bad or on disks that are retired or draining, balances spans over failure domains
+// Migrator rebuilds blocks that are bad or on disks that are retired or draining, balances spans over failure domains
 // and widens narrow ones. It is safe for concurrent use.
 type Migrator struct {
 	c          client.Operator
@@ -233,6 +233,6 @@ func (m *Migrator) notify(err error) {
 	}
 	m.mu.Unlock()
 	if due {
-		m.cfg.Event("warn", fmt.Sprintf("blocks could not be made anew, it is tried again: %v", err))
+		m.cfg.Event("warn", fmt.Sprintf("blocks could not be rebuilt, retrying: %v", err))
 	}
 }

@@ -37,7 +37,7 @@ type Tally struct {
 // Outage is a set of disks that can't be read.
 type Outage struct {
 	Down []eggs.DiskID // may come back
-	Gone []eggs.DiskID // for good
+	Gone []eggs.DiskID // permanently
 }
 
 // CostOf compares the files' state during a further outage with that during the present one. A disk that is in both
@@ -179,7 +179,7 @@ func classify(ctx context.Context, c client.Operator, id eggs.InodeID, o Outage,
 	}
 }
 
-// missing counts the blocks of a span that can't be read for now, and for good.
+// missing counts the blocks of a span that are temporarily and permanently unreadable.
 func (o Outage) missing(s *client.BlockSpan) (down, gone int) {
 	for _, b := range s.Blocks {
 		switch disk := eggs.DiskID(b.Disk); {

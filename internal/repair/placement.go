@@ -75,13 +75,13 @@ func (p *Placement) balance(s *client.BlockSpan) (counts map[string]int, fewest 
 	if most <= 1 {
 		return counts, 1
 	}
-	room := maps.Clone(counts) // blocks that a domain has or could take
+	diskCounts := maps.Clone(counts) // blocks that a domain has or could take
 	for _, d := range p.open {
 		if p.takes(d, s) {
-			room[d.Domain]++
+			diskCounts[d.Domain]++
 		}
 	}
-	return counts, FewestPerDomain(room, len(s.Blocks))
+	return counts, FewestPerDomain(diskCounts, len(s.Blocks))
 }
 
 // takes reports whether a disk could have one more block of a span.
@@ -91,12 +91,12 @@ func (p *Placement) takes(d *wire.RouteDisk, s *client.BlockSpan) bool {
 }
 
 // FewestPerDomain returns the smallest limit for the blocks of one failure domain with which need blocks still find a
-// place. room is how many disks each domain has for them. The disks of new spans are chosen by the same limit. It is
-// need when there are too few disks.
-func FewestPerDomain(room map[string]int, need int) int {
+// place. diskCounts is how many disks each domain has for them. The disks of new spans are chosen by the same limit. It
+// is need when there are too few disks.
+func FewestPerDomain(diskCounts map[string]int, need int) int {
 	for limit := 1; limit < need; limit++ {
 		sum := 0
-		for _, n := range room {
+		for _, n := range diskCounts {
 			sum += min(limit, n)
 		}
 		if sum >= need {
@@ -130,7 +130,7 @@ type move struct {
 }
 
 // move picks the next block to move, from the fullest domain. Two migrators pick the same block, so that one of them is
-// refused. ok is false when nothing can be gained, or when the domains that hold too many are out of reach: an
+// refused. ok is false when nothing can be gained, or when the domains that hold too many are unreachable: an
 // outage moves nothing.
 func (p *Placement) move(s *client.BlockSpan) (m move, ok bool) {
 	counts, fewest := p.balance(s)

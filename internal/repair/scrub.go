@@ -47,7 +47,7 @@ type Scrubber struct {
 type ScrubStats struct {
 	Files, Blocks, Bytes uint64 // that were checked
 	Bad                  uint64 // blocks that are missing or wrong
-	Skipped              uint64 // blocks on disks out of reach
+	Skipped              uint64 // blocks on unreachable disks
 	Passes               uint64 // finished
 }
 

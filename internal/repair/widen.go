@@ -16,14 +16,14 @@ import (
 
 const (
 	// widenEvery is how often shards are asked for narrow spans when no disk has come: there may be new ones, or
-	// room on disks that were full.
+	// free space on disks that were full.
 	widenEvery = time.Minute
 	// widenTries is how often a span is read again that others change.
 	widenTries = 3
 )
 
 // widener finds spans that are narrower than their policy asks for, since there were too few disks when they were
-// written, and writes them anew as wide as that when there are enough. Repair goes first. Nothing is persisted: shards
+// written, and rewrites them at that width when there are enough. Repair goes first. Nothing is persisted: shards
 // have an index of such spans.
 type widener struct {
 	m        *Migrator
@@ -191,7 +191,7 @@ func (w *widener) span(ctx context.Context, b *client.BlockSpan) error {
 	return nil
 }
 
-// widen writes one span anew, within the limits of repair and after it.
+// widen rewrites one span, within the limits of repair and after it.
 func (m *Migrator) widen(ctx context.Context, b *client.BlockSpan) error {
 	if err := m.awaitRepair(ctx); err != nil {
 		return err

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// A chart is drawn in these units, and stretched to the room that it has.
+// A chart is drawn in these units, and stretched to the available space.
 const (
 	chartStep   = 5 // a minute
 	chartHeight = 100
@@ -18,7 +18,7 @@ const (
 type chart struct {
 	Name  string
 	Lines []line
-	Text  string // what it shows, for those who can't see it
+	Text  string // what it shows, for screen readers
 	Box   string // the part of the hour that is drawn, as SVG has it
 	From  string
 	Most  string
@@ -32,13 +32,13 @@ type line struct {
 	Area      string // below it
 }
 
-// series is one figure of each minute.
+// series is one value per minute.
 type series struct {
 	name string
 	of   func(*minute) float64
 }
 
-// charts draws what nodes did in the last hour. There are none when no node tells.
+// charts draws what nodes did in the last hour. There are none when no node reports.
 func (h *hour) charts() []chart {
 	if h.known == 0 {
 		return nil
@@ -56,9 +56,9 @@ func (h *hour) charts() []chart {
 	latency := h.chart("Latency", micros,
 		series{"queries", func(m *minute) float64 { return float64(m.slowQueries) }},
 		series{"changes", func(m *minute) float64 { return float64(m.slowChanges) }})
-	latency.Note = "1 of 100 takes longer"
+	latency.Note = "p99"
 	if h.nodes > 1 {
-		latency.Note += ", at the slowest node"
+		latency.Note += " of the slowest node"
 	}
 	return []chart{operations, throughput, latency}
 }
@@ -79,11 +79,11 @@ func (h *hour) chart(name string, show func(float64) string, all ...series) char
 			}
 		}
 		if most > scale {
-			scale, c.Most = most, fmt.Sprintf("most %s at %s", show(most), h.at(when))
+			scale, c.Most = most, fmt.Sprintf("peak %s at %s", show(most), h.at(when))
 		}
 		now := show(s.of(&h.minutes[hourMinutes-1]))
 		c.Lines = append(c.Lines, line{Name: s.name, Now: now})
-		text = append(text, fmt.Sprintf("%s %s in the last minute, at most %s (%s)", s.name, now, show(most),
+		text = append(text, fmt.Sprintf("%s %s in the last minute, peak %s (%s)", s.name, now, show(most),
 			h.at(when)))
 	}
 	c.Text = fmt.Sprintf("%s since %s: %s", name, h.at(first), strings.Join(text, "; "))

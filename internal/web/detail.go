@@ -25,12 +25,12 @@ type detail struct {
 	Problems []problem
 	Tasks    []taskRow
 	Repair   string
-	HasRoom  bool
+	HasSpace bool
 	Fill     int // per cent
-	Room     string
+	Space    string
 
 	Charts  []chart
-	Figures []figureRow
+	Metrics []metricsRow
 	Disks   []diskRow
 	Retired int // disks that nobody serves
 	Events  events
@@ -64,7 +64,7 @@ func (l *look) node(id uint64) *detail {
 	row := l.m.node(l.Top, id, address, domain, l.now)
 	d := &detail{
 		view: l.view, Kind: "Node", ID: row.ID, State: row.State, Why: row.Left, Bad: row.Bad,
-		HasRoom: row.hasRoom, Fill: row.Fill, Room: row.Room(),
+		HasSpace: row.hasSpace, Fill: row.Fill, Space: row.Space(),
 	}
 	d.add("Host", row.Host)
 	d.add("Address", row.Address)
@@ -92,12 +92,12 @@ func (l *look) answers(d *detail, s *wire.NodeStatus, row nodeRow) {
 	d.add("Memory", row.Memory)
 	if up := l.now.Sub(eggs.Time(s.Started).Std()).Seconds(); up > 0 {
 		used := time.Duration(s.CpuSeconds * float64(time.Second))
-		d.add("Processor", fmt.Sprintf("%s, on average %.1f %% of one core", spell(used), 100*s.CpuSeconds/up))
+		d.add("CPU", fmt.Sprintf("%s, on average %.1f %% of one core", spell(used), 100*s.CpuSeconds/up))
 	}
-	d.add("Its own page", s.Http)
+	d.add("Status page", s.Http)
 	nodes := []*wire.NodeStatus{s}
 	h := hourOf(nodes, l.now)
-	d.Charts, d.Figures = h.charts(), h.table()
+	d.Charts, d.Metrics = h.charts(), h.table()
 	d.Events = l.events(nodes)
 }
 
@@ -132,7 +132,7 @@ func (l *look) disk(id uint64) *detail {
 	row := l.m.disk(l.Top, id, s, node)
 	d := &detail{
 		view: l.view, Kind: "Disk", ID: row.ID, State: row.State, Why: row.Why, Bad: row.Bad,
-		HasRoom: s.GetCapacity() > 0, Fill: row.Fill, Room: row.Room,
+		HasSpace: s.GetCapacity() > 0, Fill: row.Fill, Space: row.Space,
 	}
 	d.Facts = append(d.Facts, fact{"Node", row.Node, row.NodeLink})
 	d.add("Host", row.Host)
@@ -140,7 +140,7 @@ func (l *look) disk(id uint64) *detail {
 	d.add("Class", className(max(f.GetClass(), s.GetClass())))
 	d.add("Blocks", row.Blocks)
 	if left, ok := l.known.left[eggs.DiskID(id)]; ok {
-		d.add("Not made anew yet", fmt.Sprintf("%d blocks of %d files", left.Blocks, left.Files))
+		d.add("Not rebuilt yet", fmt.Sprintf("%d blocks of %d files", left.Blocks, left.Files))
 	}
 	l.about(d, id)
 	return d
@@ -162,7 +162,7 @@ func find(kind, name string, ids func(yield func(uint64) bool)) (found uint64, w
 	}
 	switch n {
 	case 0:
-		return 0, fmt.Sprintf("This cluster has no %s whose id is %s, or begins so.", kind, name)
+		return 0, fmt.Sprintf("This cluster has no %s whose id is or starts with %s.", kind, name)
 	case 1:
 		return found, ""
 	}

@@ -13,7 +13,7 @@ import (
 
 const (
 	hourMinutes = 60
-	stepMinutes = 5 // of a row of the table of figures
+	stepMinutes = 5 // of a row of the metrics table
 	// leastKnown is how many minutes must be known before a pace is taken from them: a shorter time is chance.
 	leastKnown = 10
 )
@@ -88,16 +88,16 @@ func (h *hour) failed(starting bool) string {
 	return fmt.Sprintf("%s failed, the last at %s", humanize.Comma(int64(sum)), h.at(last))
 }
 
-// figureRow is a row of the table that says what the charts show.
-type figureRow struct {
+// metricsRow is a row of the table that says what the charts show.
+type metricsRow struct {
 	From                            string
 	Queries, Changes, Read, Written string
 	Failed                          uint64
 	SlowQueries, SlowChanges        string
 }
 
-// table returns the figures of the hour, the latest first.
-func (h *hour) table() (rows []figureRow) {
+// table returns the metrics of the hour, the latest first.
+func (h *hour) table() (rows []metricsRow) {
 	for from := hourMinutes - stepMinutes; from >= 0 && from+stepMinutes > hourMinutes-h.known; from -= stepMinutes {
 		var sum minute
 		begin := max(from, hourMinutes-h.known)
@@ -108,7 +108,7 @@ func (h *hour) table() (rows []figureRow) {
 			})
 		}
 		seconds := float64(from+stepMinutes-begin) * 60
-		rows = append(rows, figureRow{
+		rows = append(rows, metricsRow{
 			From: h.at(begin), Failed: sum.failed,
 			Queries: perSecond(float64(sum.queries) / seconds), Changes: perSecond(float64(sum.changes) / seconds),
 			Read: bytesPerSecond(float64(sum.read) / seconds), Written: bytesPerSecond(float64(sum.written) / seconds),
@@ -144,9 +144,9 @@ func fullIn(nodes []*wire.NodeStatus, now time.Time) string {
 	const years = 5 // a longer time says nothing
 	minutes := free / pace
 	if pace == 0 || minutes > years*365*24*60 {
-		return "At the last hour's pace it is not full for years."
+		return "At the last hour's rate, the free space lasts for years."
 	}
-	return fmt.Sprintf("At the last hour's pace it is full in %s, if nothing is removed.",
+	return fmt.Sprintf("At the last hour's rate it is full in %s, if nothing is removed.",
 		spell(time.Duration(minutes)*time.Minute))
 }
 

@@ -36,9 +36,9 @@ func TestHour(t *testing.T) {
 	}
 	charts := h.charts()
 	for i, want := range []string{
-		"Operations since 11:40: queries 30/s in the last minute, at most 100/s (11:57); changes 1.0/s",
-		"Throughput since 11:40: read 2.0 MiB/s in the last minute, at most 2.0 MiB/s (11:59); written 512 B/s",
-		"Latency since 11:40: queries 1.5 ms in the last minute, at most 1.5 ms (11:59); changes –",
+		"Operations since 11:40: queries 30/s in the last minute, peak 100/s (11:57); changes 1.0/s",
+		"Throughput since 11:40: read 2.0 MiB/s in the last minute, peak 2.0 MiB/s (11:59); written 512 B/s",
+		"Latency since 11:40: queries 1.5 ms in the last minute, peak 1.5 ms (11:59); changes –",
 	} {
 		if !strings.HasPrefix(charts[i].Text, want) {
 			t.Errorf("a chart says %q, want %q", charts[i].Text, want)
@@ -47,7 +47,7 @@ func TestHour(t *testing.T) {
 	if want := "2 failed, the last at 11:59"; charts[0].Warn != want {
 		t.Errorf("the warning is %q, want %q", charts[0].Warn, want)
 	}
-	if want := "1 of 100 takes longer, at the slowest node"; charts[2].Note != want {
+	if want := "p99 of the slowest node"; charts[2].Note != want {
 		t.Errorf("the latency is said to be %q, want %q", charts[2].Note, want)
 	}
 	if p := charts[0].Lines[0].Path; !strings.HasPrefix(p, "M200,97L205,97") || !strings.HasSuffix(p, "L285,3L290,97L295,69") {
@@ -68,8 +68,8 @@ func TestFullIn(t *testing.T) {
 	silent := node(60, 0)
 	silent.Minutes = nil
 	for want, nodes := range map[string][]*wire.NodeStatus{
-		"At the last hour's pace it is full in 12 days, if nothing is removed.": {node(60, 60<<20), node(20, 20<<20)},
-		"At the last hour's pace it is not full for years.":                     {node(60, 0)},
+		"At the last hour's rate it is full in 12 days, if nothing is removed.": {node(60, 60<<20), node(20, 20<<20)},
+		"At the last hour's rate, the free space lasts for years.":              {node(60, 0)},
 		"": {node(60, 60<<20), node(9, 1<<20)},
 	} {
 		if got := fullIn(nodes, noon); got != want {

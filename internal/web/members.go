@@ -114,21 +114,21 @@ func (m *members) removed() (all []string) {
 type nodeRow struct {
 	ID, Short, Link, Host, Address, Domain, State, Version string
 
-	Left             string // what is still on it if it is leaving
-	Bad              bool   // an operator should look at it
-	Leads, Holds     int
-	Memory, Up       string
-	Disks, Serve     int // those that are not retired; of them, those that serve
-	Fill             int // per cent of its disks' room
-	Free, capacity   uint64
-	hasRoom, leaving bool
+	Left              string // what is still on it if it is leaving
+	Bad               bool   // an operator should look at it
+	Leads, Holds      int
+	Memory, Up        string
+	Disks, Serve      int // those that are not retired; of them, those that serve
+	Fill              int // percentage of its disks' capacity
+	Free, capacity    uint64
+	hasSpace, leaving bool
 }
 
-// Room says how much of a node's disks is free.
-func (r nodeRow) Room() string { return roomText(r.Free, r.capacity) }
+// Space says how much of a node's disks is free.
+func (r nodeRow) Space() string { return spaceText(r.Free, r.capacity) }
 
-// HasRoom reports whether the room of a node is known.
-func (r nodeRow) HasRoom() bool { return r.hasRoom }
+// HasSpace reports whether the space of a node is known.
+func (r nodeRow) HasSpace() bool { return r.hasSpace }
 
 func (m *members) node(top string, id uint64, address, domain string, now time.Time) nodeRow {
 	row := nodeRow{
@@ -155,7 +155,7 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 	for _, d := range s.Disks {
 		row.Free, row.capacity = row.Free+d.Free, row.capacity+d.Capacity
 	}
-	row.Fill, row.hasRoom = fill(row.Free, row.capacity), row.capacity > 0
+	row.Fill, row.hasSpace = fill(row.Free, row.capacity), row.capacity > 0
 	return row
 }
 
@@ -166,7 +166,7 @@ type diskRow struct {
 	State  string // "ok" when there is nothing to say
 	Why    string // and since when
 	Fill   int    // per cent
-	Room   string
+	Space  string
 	Blocks string // "" when nobody tells
 	Bad    bool   // an operator should look at it
 	Serves bool
@@ -207,7 +207,7 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 	row := diskRow{
 		State: "ok", Path: d.GetPath(), Node: short(node), Host: m.hosts[eggs.NodeID(node)],
 		NodeLink: top + "node/" + eggs.NodeID(node).String(), Serves: d != nil && d.Error == "",
-		Fill: fill(d.GetFree(), d.GetCapacity()), Room: roomText(d.GetFree(), d.GetCapacity()),
+		Fill: fill(d.GetFree(), d.GetCapacity()), Space: spaceText(d.GetFree(), d.GetCapacity()),
 	}
 	if d != nil {
 		row.Blocks = humanize.Comma(int64(d.Blocks))
@@ -221,7 +221,7 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 	case f.GetRetired():
 		row.State, row.Why, row.Serves, row.rank = "retired", day(f.RetiredAt)+": "+f.Why, false, rankRetired
 	case d == nil:
-		row.State, row.Why, row.Bad, row.rank = "silent", "no living node serves it", true, rankFailed
+		row.State, row.Why, row.Bad, row.rank = "silent", "no live node serves it", true, rankFailed
 		if f.GetSilentSince() != 0 {
 			row.State = "silent since " + clock(f.SilentSince)
 			row.Why += " since " + day(f.SilentSince)
@@ -259,7 +259,7 @@ func fill(free, capacity uint64) int {
 	return int(100 * float64(capacity-min(free, capacity)) / float64(capacity))
 }
 
-func roomText(free, capacity uint64) string {
+func spaceText(free, capacity uint64) string {
 	if capacity == 0 {
 		return ""
 	}

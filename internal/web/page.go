@@ -29,7 +29,7 @@ const (
 	maxAlike    = 4  // problems with the same remedy that are shown
 
 	maxFoldedDisks = 60 // more are only counted: they are on the pages of their nodes
-	lowRoom        = 90 // per cent: so full that an operator should know
+	lowSpace       = 90 // per cent: so full that an operator should know
 )
 
 // view is what every page has.
@@ -85,8 +85,8 @@ type page struct {
 
 	Safety  safetyPanel
 	Charts  []chart
-	Figures []figureRow
-	Room    room
+	Metrics []metricsRow
+	Space   space
 
 	Nodes, Others []nodeRow // shown, and folded
 	OthersAre     string
@@ -108,8 +108,8 @@ type problem struct {
 
 type taskRow struct{ What, Until template.HTML }
 
-// room is how full the cluster is.
-type room struct {
+// space is how full the cluster is.
+type space struct {
 	Known        bool
 	Fill         int // per cent
 	Low          bool
@@ -131,7 +131,7 @@ func (l *look) page() page {
 	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety()}
 	l.problems(&p)
 	h := hourOf(l.st.Nodes, l.now)
-	p.Charts, p.Figures = h.charts(), h.table()
+	p.Charts, p.Metrics = h.charts(), h.table()
 	l.nodes(&p)
 	l.disks(&p)
 	p.Groups = l.groupsSum()
@@ -165,7 +165,7 @@ func (l *look) problems(p *page) {
 		all = all[1:]
 	case len(p.Tasks) > 0 && p.Health != client.Healthy:
 		p.Reason = p.Tasks[0].What
-		p.Main = &problem{Doing: "the nodes make them anew on other disks"}
+		p.Main = &problem{Doing: "the nodes rebuild them on other disks"}
 	default:
 		led := l.led()
 		p.Reason = template.HTML(fmt.Sprintf("%d of %d groups have a leader, and nothing is missing", led, eggs.Groups))
@@ -251,14 +251,14 @@ func (l *look) nodes(p *page) {
 		states[r.State]++
 	}
 	p.OthersAre = counts(states)
-	p.Room = room{
-		Known: capacity > 0, Fill: fill(free, capacity), Text: roomText(free, capacity),
+	p.Space = space{
+		Known: capacity > 0, Fill: fill(free, capacity), Text: spaceText(free, capacity),
 		Full: fullIn(l.st.Nodes, l.now),
 	}
-	p.Room.Low = p.Room.Fill >= lowRoom
+	p.Space.Low = p.Space.Fill >= lowSpace
 	if u := l.known.usage; u != nil {
-		p.Room.Files = count(int(u.Files), "file")
-		p.Room.Bytes = humanize.IBytes(uint64(max(0, u.Bytes)))
+		p.Space.Files = count(int(u.Files), "file")
+		p.Space.Bytes = humanize.IBytes(uint64(max(0, u.Bytes)))
 	}
 }
 

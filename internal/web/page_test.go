@@ -66,7 +66,7 @@ func TestLeavingPage(t *testing.T) {
 		"! lost", "! down", "draining 3 replicas and 4 blocks left", "ready",
 		"Removed: ", "(h4:1) since",
 		"! full", "! slow", "no-write", "draining, 7 left", "1 silent", "! silent since 08:15:00", "retired",
-		"Retired, and not served any more: 1 disk.", "Repair by this node: 12 files to look at; 340 blocks")
+		"Retired, and not served any more: 1 disk.", "Repair by this node: 12 files queued; 340 blocks")
 }
 
 // maxPage is how large the first page may be, however large the cluster is: a line of 1 Mbit/s, such as a phone's in a
@@ -87,8 +87,8 @@ func TestLargePage(t *testing.T) {
 		"restart it, or run 'eggs node remove --lost "+short(madeUpID(40)),
 		"node "+short(madeUpID(41)), "disk /mnt/d09",
 		"does not serve: input/output error", "more like these", "repair the disk",
-		"Operations", "queries", "12 failed, the last at", "Throughput", "Latency", "Room used", "free of", "full in",
-		"node "+short(madeUpID(70))+" is draining", "its pace is not known yet",
+		"Operations", "queries", "12 failed, the last at", "Throughput", "Latency", "Space used", "free of", "full in",
+		"node "+short(madeUpID(70))+" is draining", "no estimate yet",
 		"Nodes", "! down", "! down", "! 19 of 20", "88 more: 87 ready, 1 draining",
 		"Disks", "! failed input/output error", "1,927 ok, 40 silent, 20 draining; 59 to 68 % full. Each node's page",
 		"Groups 257 of 257 groups have a leader")
@@ -155,7 +155,7 @@ func TestNodePage(t *testing.T) {
 	s := serverOf(shows{st: st})
 	inOrder(t, ask(s, "/node/"+short(madeUpID(7)), t.Context()).Body.String(),
 		"Node "+eggs.NodeID(madeUpID(7)).String()+" is ready", "/mnt/d09", "does not serve",
-		"Operations", "Room", "Address 10.0.0.17:3447", "Failure domain rack 0", "Version 0.2.0", "Up 40 days",
+		"Operations", "Space", "Address 10.0.0.17:3447", "Failure domain rack 0", "Version 0.2.0", "Up 40 days",
 		"Disks", "! failed", "/mnt/d19", "Recent events", "placed 3 replicas")
 	inOrder(t, ask(s, "/node/"+eggs.NodeID(madeUpID(40)).String(), t.Context()).Body.String(),
 		"is down", "does not answer", "restart it", "Address 10.0.2.10:3447", "silent")
@@ -165,7 +165,7 @@ func TestNodePage(t *testing.T) {
 func TestDiskPage(t *testing.T) {
 	s := serverOf(shows{st: large(time.Now())})
 	inOrder(t, ask(s, "/disk/"+short(madeUpID(1000)), t.Context()).Body.String(),
-		"Disk "+eggs.DiskID(madeUpID(1000)).String()+" is ok", "Room used", "free of", "Node "+short(madeUpID(0)),
+		"Disk "+eggs.DiskID(madeUpID(1000)).String()+" is ok", "Space used", "free of", "Node "+short(madeUpID(0)),
 		"Path /mnt/d00", "Class hdd", "Blocks 400,000")
 	inOrder(t, ask(s, "/disk/"+short(madeUpID(1149)), t.Context()).Body.String(),
 		"is failed: input/output error", "does not serve", "repair the disk", "Path /mnt/d09")
@@ -175,8 +175,8 @@ func TestDiskPage(t *testing.T) {
 func TestNoSuchPage(t *testing.T) {
 	s := serverOf(shows{st: leaving()})
 	for path, want := range map[string]string{
-		"/node/%3Ci%3Ex":         "This cluster has no node whose id is <i>x, or begins so.",
-		"/disk/0123456789abcdef": "This cluster has no disk whose id is 0123456789abcdef, or begins so.",
+		"/node/%3Ci%3Ex":         "This cluster has no node whose id is or starts with <i>x.",
+		"/disk/0123456789abcdef": "This cluster has no disk whose id is or starts with 0123456789abcdef.",
 		"/node/0000":             "The ids of 5 nodes begin with 0000: give more of it.",
 	} {
 		w := ask(s, path, t.Context())
@@ -202,7 +202,7 @@ func TestHealthy(t *testing.T) {
 	}
 	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
 	inOrder(t, page, "The cluster is healthy: 257 of 257 groups have a leader, and nothing is missing",
-		"a node tells of each minute when it is over")
+		"nodes report metrics at the end of each minute")
 }
 
 func BenchmarkLargePage(b *testing.B) {

@@ -133,7 +133,7 @@ func until(was, is lookAt) string {
 	}
 	rest := time.Duration(float64(took) * float64(is.left) / float64(was.left-is.left))
 	if rest > 100*24*time.Hour {
-		return "at this pace it takes months"
+		return "at this rate it takes months"
 	}
 	end := is.at.Add(rest).Local()
 	format := "15:04"

@@ -1,5 +1,5 @@
 
-// Draws the page anew now and then. What is open, selected, focused and scrolled to stays so.
+// Refreshes the page periodically, preserving open sections, selection, focus and scroll position.
 (() => {
   const every = 10_000, patience = 10_000; // ms
   const stale = document.getElementById('stale');

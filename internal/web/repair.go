@@ -27,7 +27,7 @@ func repairOf(r Reporter) string {
 		return ""
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "%d files to look at; %d blocks (%s) made anew since it started, %d of them rebuilt from "+
+	fmt.Fprintf(&text, "%d files queued; %d blocks (%s) repaired since it started, %d of them rebuilt from "+
 		"parity; %d blocks verified, %d bad", v[metrics.RepairQueue.Name], v[metrics.RepairedBlocks.Name],
 		humanize.IBytes(v[metrics.RepairedBytes.Name]), v[metrics.RebuiltBlocks.Name],
 		v[metrics.ScrubbedBlocks.Name], v[metrics.ScrubBadBlocks.Name])
@@ -35,7 +35,7 @@ func repairOf(r Reporter) string {
 		fmt.Fprintf(&text, "; %d attempts failed", n)
 	}
 	if n := v[metrics.LostSpans.Name]; n > 0 {
-		fmt.Fprintf(&text, "; %d times too few good blocks were in reach", n)
+		fmt.Fprintf(&text, "; %d times too few good blocks were reachable", n)
 	}
 	return text.String()
 }

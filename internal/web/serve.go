@@ -111,7 +111,7 @@ func (s *Server) draw(w http.ResponseWriter, code int, name string, data any) {
 	var b bytes.Buffer
 	if err := templates.ExecuteTemplate(&b, name, data); err != nil {
 		s.log.Error("status page", "err", err)
-		http.Error(w, "the page could not be drawn", http.StatusInternalServerError)
+		http.Error(w, "the page could not be rendered", http.StatusInternalServerError)
 		return
 	}
 	h := w.Header()

@@ -13,7 +13,7 @@ import (
 type Surveyor interface {
 	// Usage returns how much is in the file system.
 	Usage(ctx context.Context) (eggs.Usage, error)
-	// Left counts what the shards still have on disks that are retired, whose blocks are made anew elsewhere.
+	// Left counts what the shards still have on disks that are retired, whose blocks are rebuilt elsewhere.
 	Left(ctx context.Context, retired []eggs.DiskID) (map[eggs.DiskID]Left, error)
 }
 
@@ -47,7 +47,7 @@ type surveyed struct {
 	left  map[eggs.DiskID]Left
 }
 
-// get returns what is known, and asks anew when that is old.
+// get returns the cached result, and refreshes it when it is stale.
 func (s *survey) get(r Reporter, retired []eggs.DiskID) surveyed {
 	from, ok := r.(Surveyor)
 	if !ok {

@@ -37,7 +37,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Files can't be read: more blocks of a span are out of reach than its parity makes up for."
+          summary: "Files can't be read: a span has more unreachable blocks than parity blocks."
           runbook_url: docs/runbook/disk-dead.md
       - alert: EggsDisksFull
         expr: |-
@@ -76,7 +76,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Disk {{ $labels.disk }} of {{ $labels.instance }} does not serve."
+          summary: "Disk {{ $labels.disk }} of {{ $labels.instance }} is out of service."
           runbook_url: docs/runbook/disk-dead.md
       - alert: EggsDiskSlow
         expr: |-
@@ -87,7 +87,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Disk {{ $labels.disk }} of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a call, much longer than the others."
+          summary: "Disk {{ $labels.disk }} of {{ $labels.instance }} takes {{ $value | humanizeDuration }} per operation, much longer than the others."
           runbook_url: docs/runbook/disk-slow.md
       - alert: EggsClockWrong
         expr: |-
@@ -105,7 +105,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The data folder of {{ $labels.instance }} has little room left for names and small files."
+          summary: "The data folder of {{ $labels.instance }} is low on free space for metadata and small files."
           runbook_url: docs/runbook/disk-full.md
       - alert: EggsRequestsFail
         expr: |-
@@ -116,7 +116,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests for names and attributes fail."
+          summary: "{{ $value | humanizePercentage }} of metadata requests fail."
           runbook_url: docs/runbook/requests-fail.md
       - alert: EggsRepairStuck
         expr: |-
@@ -127,7 +127,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Lost blocks are not made anew: each attempt of the last hour has failed."
+          summary: "Lost blocks are not being rebuilt: every attempt in the last hour has failed."
           runbook_url: docs/runbook/repair-stuck.md
       - alert: EggsNodeLost
         expr: |-
@@ -156,7 +156,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Spans have had fewer blocks than their policy asks for during two hours: {{ $value }}."
+          summary: "Spans have had fewer blocks than their policy specifies for two hours: {{ $value }}."
           runbook_url: docs/runbook/status-not-healthy.md
       - alert: EggsFilesUnsafe
         expr: |-

@@ -27,9 +27,9 @@ const (
 	checksumAttr = "user.s3.checksum"
 )
 
-// stampRoom is kept free for the attributes that describe the contents, in bytes: the ETag takes 61 and the longest
+// stampReserve is kept free for the attributes that describe the contents, in bytes: the ETag takes 61 and the longest
 // checksum 140.
-const stampRoom = 256
+const stampReserve = 256
 
 // props are what a client says of an object, beside its contents. What is nil or empty was not said.
 type props struct {
@@ -92,7 +92,7 @@ func (p *props) xattrs() (map[string][]byte, error) {
 	if len(tags) > 0 {
 		x[tagsAttr] = encodeTags(tags)
 	}
-	return x, checkRoom(x)
+	return x, checkXattrSize(x)
 }
 
 // keptEncodings returns a Content-Encoding without aws-chunked, in which only the request was encoded.
@@ -106,13 +106,13 @@ func keptEncodings(header string) string {
 	return strings.Join(kept, ",")
 }
 
-// checkRoom refuses more attributes than an inode can have. The error is S3's.
-func checkRoom(x map[string][]byte) error {
+// checkXattrSize refuses more attributes than an inode can have. The error is S3's.
+func checkXattrSize(x map[string][]byte) error {
 	size := 0
 	for name, v := range x {
 		size += len(name) + len(v)
 	}
-	if most := eggs.MaxXattrBytes - stampRoom; size > most {
+	if most := eggs.MaxXattrBytes - stampReserve; size > most {
 		return s3err.GetMetadataTooLargeErr(size, most)
 	}
 	return nil

@@ -63,7 +63,7 @@ func TestEncodings(t *testing.T) {
 }
 
 func TestAttributesTooLarge(t *testing.T) {
-	p := props{Metadata: map[string]string{"a": strings.Repeat("v", eggs.MaxXattrBytes-stampRoom)}}
+	p := props{Metadata: map[string]string{"a": strings.Repeat("v", eggs.MaxXattrBytes-stampReserve)}}
 	if _, err := p.xattrs(); !errors.Is(err, s3err.GetAPIError(s3err.ErrMetadataTooLarge)) {
 		t.Error(err)
 	}

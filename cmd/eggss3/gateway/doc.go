@@ -30,7 +30,7 @@
 //	user.s3.parts                        the upload in parts that made the object, their sizes, and the inode
 //
 // A file's content never changes, so an ETag holds as long as the inode is the same: a copy that took the attribute
-// along, or a file that was written anew, has another inode. A file without a valid ETag has one made of its inode.
+// along, or a file that was rewritten, has another inode. A file without a valid ETag has one made of its inode.
 // A directory with a valid ETag is an object itself, whose key ends with a slash.
 //
 // # Versions
@@ -41,5 +41,5 @@
 // most, "null", as S3 has it; a mount sees all.
 // Attributes, such as tags, are those of now. A directory that is an object has no past.
 //
-// No version can be deleted: only the cluster's own key may forget the past, so that a stolen key of S3 can't.
+// No version can be deleted: only the cluster's own key may delete snapshots, so that a stolen key of S3 can't.
 package gateway

@@ -21,16 +21,16 @@ func (r *reading) wait() ([]found, bool, error) {
 	return r.found, r.end, r.err
 }
 
-// readAhead begins to read the directories among the names that come next, as long as the page has room for what is in
+// readAhead begins to read the directories among the names that come next, as long as the page has space for what is in
 // them.
 func (c *cursor) readAhead(next []found) {
-	room := int64(c.page)
+	remaining := int64(c.page)
 	for i := range next[:min(len(next), readsAhead)] {
 		f := &next[i]
-		if room--; f.attr != nil {
-			room -= f.attr.Usage.Files
+		if remaining--; f.attr != nil {
+			remaining -= f.attr.Usage.Files
 		}
-		if room < 0 {
+		if remaining < 0 {
 			return
 		}
 		if len(f.dirs) == 0 || f.below != nil {

@@ -34,7 +34,7 @@ type found struct {
 	dirs     []eggs.InodeID // what is below the name
 	attr     *client.Attr   // what has it now
 	below    *reading       // the first names in dirs, if they are being read
-	versions []version      // if the tree has the past: what had it, newest first
+	versions []version      // if the tree includes snapshots: its versions, newest first
 }
 
 // openDir is a directory of which a cursor has read the names up to one.

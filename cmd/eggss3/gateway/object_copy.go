@@ -133,7 +133,7 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 			}
 		}
 	}
-	return x, checkRoom(x)
+	return x, checkXattrSize(x)
 }
 
 // renew gives an object other attributes, one after the other. It counts as modified now.

@@ -26,7 +26,7 @@ type keyVersion struct {
 	version
 }
 
-// add adds versions of a key. It reports whether there is room for more.
+// add adds versions of a key. It reports whether more fit.
 func (p *versionPage) add(key string, versions []version) bool {
 	for _, v := range versions {
 		if p.full() {

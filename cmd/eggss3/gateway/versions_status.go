@@ -69,7 +69,7 @@ var errKeepsNothing = s3err.APIError{
 }
 
 // PutBucketVersioning switches versions on, or pauses them. How long they are kept is the directory's policy, which
-// stays as it is: it says what the cluster has room for, and S3 has no request that would say how long.
+// stays as it is: it says what the cluster has space for, and S3 has no request that would say how long.
 func (g *Gateway) PutBucketVersioning(ctx context.Context, name string, status types.BucketVersioningStatus) error {
 	if status == types.BucketVersioningStatusEnabled {
 		bucket, err := g.bucket(ctx, name)

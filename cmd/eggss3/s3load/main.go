@@ -1,4 +1,4 @@
-// Command s3load measures a server that speaks S3, for `make bench-s3`. It prints figures as `eggs bench -o json` does.
+// Command s3load measures a server that speaks S3, for `make bench-s3`. It prints results as `eggs bench -o json` does.
 package main
 
 import (
@@ -74,19 +74,19 @@ func run(ctx context.Context) error {
 			return err
 		}
 	}
-	var figures []figure
+	var results []result
 	for _, action := range strings.Split(*only, ",") {
 		f, err := l.measure(ctx, action)
 		if err != nil {
 			return fmt.Errorf("%s: %w", action, err)
 		}
-		figures = append(figures, f)
+		results = append(results, f)
 	}
-	return json.NewEncoder(os.Stdout).Encode(figures)
+	return json.NewEncoder(os.Stdout).Encode(results)
 }
 
 // measure does one action until the objects or the time are over.
-func (l *load) measure(ctx context.Context, action string) (figure, error) {
+func (l *load) measure(ctx context.Context, action string) (result, error) {
 	do := map[string]func(context.Context, int) error{
 		"put": l.put, "write": l.put, "get": l.get, "read": l.get,
 	}[action]
@@ -94,7 +94,7 @@ func (l *load) measure(ctx context.Context, action string) (figure, error) {
 		return l.list(ctx)
 	}
 	if do == nil {
-		return figure{}, errors.New("no such action")
+		return result{}, errors.New("no such action")
 	}
 	count := l.count
 	if action == "get" || action == "read" {
@@ -123,9 +123,9 @@ func (l *load) measure(ctx context.Context, action string) (figure, error) {
 	}
 	wait.Wait()
 	if err := context.Cause(ctx); err != nil {
-		return figure{}, err
+		return result{}, err
 	}
-	f := m.figure(action)
+	f := m.result(action)
 	if action == "put" || action == "write" {
 		l.made.Store(int64(f.Count))
 	}
@@ -162,25 +162,25 @@ func (l *load) get(ctx context.Context, i int) error {
 }
 
 // list lists all objects of the prefix, page by page. Its latencies are those of a page.
-func (l *load) list(ctx context.Context) (figure, error) {
+func (l *load) list(ctx context.Context) (result, error) {
 	m := newMeter(l.pids)
 	pages := s3.NewListObjectsV2Paginator(l.c, &s3.ListObjectsV2Input{Bucket: &l.bucket, Prefix: &l.prefix})
 	for pages.HasMorePages() {
 		begin := time.Now()
 		page, err := pages.NextPage(ctx)
 		if err != nil {
-			return figure{}, err
+			return result{}, err
 		}
 		m.add(time.Since(begin), len(page.Contents))
 	}
-	f := m.figure("list")
+	f := m.result("list")
 	if f.Count != l.count {
 		return f, fmt.Errorf("%d objects are listed, not %d", f.Count, l.count)
 	}
 	return f, nil
 }
 
-// joined reads two slices as one, and can begin anew, as the client wants it.
+// joined reads two slices as one, and can be rewound, as the client requires.
 type joined struct {
 	head, rest []byte
 	at         int

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// figure is one action's result, as `eggs bench -o json` has it.
-type figure struct {
+// result is the measurement of one action, as `eggs bench -o json` has it.
+type result struct {
 	Action string  `json:"action"`
 	Count  int     `json:"count"`
 	Rate   float64 `json:"per_second"`
@@ -42,7 +42,7 @@ func (m *meter) add(took time.Duration, n int) {
 	m.count += n
 }
 
-func (m *meter) figure(action string) figure {
+func (m *meter) result(action string) result {
 	took := m.since().Seconds()
 	slices.Sort(m.took)
 	at := func(part float64) float64 {
@@ -51,7 +51,7 @@ func (m *meter) figure(action string) figure {
 		}
 		return m.took[int(part*float64(len(m.took)-1))].Seconds() * 1000
 	}
-	return figure{
+	return result{
 		Action: action, Count: m.count, Rate: float64(m.count) / took, P50: at(0.5), P99: at(0.99),
 		CPU: (cpuOf(m.pids) - m.cpu) * 1000 / float64(max(m.count, 1)),
 	}

@@ -104,7 +104,7 @@ func redundancyAlerts() []Alert {
 			"EggsSpansNarrow", "warning", "2h",
 			fmt.Sprintf("%s(%s) > 0", sum, metrics.NarrowSpans) +
 				unlessFiring(`alertname=~"Eggs(NoMajority|NodeDown|NodeLost|DiskFailed|DisksFull|RepairStuck)"`),
-			"Spans have had fewer blocks than their policy asks for during two hours: {{ $value }}.",
+			"Spans have had fewer blocks than their policy specifies for two hours: {{ $value }}.",
 			"status-not-healthy",
 		},
 		{
@@ -149,7 +149,7 @@ func causeAlerts() []Alert {
 		{
 			"EggsSpansLost", "critical", "10m",
 			fmt.Sprintf("%s(increase(%s[15m])) > 0", sum, metrics.LostSpans),
-			"Files can't be read: more blocks of a span are out of reach than its parity makes up for.", "disk-dead",
+			"Files can't be read: a span has more unreachable blocks than parity blocks.", "disk-dead",
 		},
 		{
 			"EggsDisksFull", "critical", "10m",
@@ -170,14 +170,14 @@ func causeAlerts() []Alert {
 		{
 			"EggsDiskFailed", "warning", "5m",
 			fmt.Sprintf("%s > 0", metrics.DiskFailed),
-			"Disk {{ $labels.disk }} of {{ $labels.instance }} does not serve.", "disk-dead",
+			"Disk {{ $labels.disk }} of {{ $labels.instance }} is out of service.", "disk-dead",
 		},
 		{
 			"EggsDiskSlow", "warning", "15m",
 			fmt.Sprintf("%s > %v\nand\n%s > on (job, class) group_left () (%d * quantile by (job, class) (0.5, %s))",
 				diskSeconds, metrics.SlowCall.Seconds(), diskSeconds, metrics.SlowFactor, diskSeconds),
-			"Disk {{ $labels.disk }} of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a call, " +
-				"much longer than the others.", "disk-slow",
+			"Disk {{ $labels.disk }} of {{ $labels.instance }} takes {{ $value | humanizeDuration }} per " +
+				"operation, much longer than the others.", "disk-slow",
 		},
 		{
 			"EggsClockWrong", "warning", "2m",
@@ -187,20 +187,20 @@ func causeAlerts() []Alert {
 		{
 			"EggsDataFolderFull", "warning", "5m",
 			fmt.Sprintf("%s > 0", metrics.DataShort),
-			"The data folder of {{ $labels.instance }} has little room left for names and small files.", "disk-full",
+			"The data folder of {{ $labels.instance }} is low on free space for metadata and small files.", "disk-full",
 		},
 		{
 			"EggsRequestsFail", "warning", "10m",
 			fmt.Sprintf("%s(rate(%s[5m])) / %s(rate(%s_count[5m])) > 0.01\nand %s(rate(%s[5m])) > 0.05\nunless %s",
 				sum, metrics.RequestFailures, sum, metrics.RequestTime, sum, metrics.RequestFailures, noMajority),
-			"{{ $value | humanizePercentage }} of the requests for names and attributes fail.", "requests-fail",
+			"{{ $value | humanizePercentage }} of metadata requests fail.", "requests-fail",
 		},
 		{
 			"EggsRepairStuck", "warning", "1h",
 			// Each file is tried every ten minutes at least. RepairQueue is 0 between two rounds.
 			fmt.Sprintf("%s(increase(%s[30m])) > 0\nand %s(increase(%s[1h])) == 0\nunless %s(increase(%s[30m])) > 0",
 				sum, metrics.RepairFailures, sum, metrics.RepairedBlocks, sum, metrics.LostSpans),
-			"Lost blocks are not made anew: each attempt of the last hour has failed.", "repair-stuck",
+			"Lost blocks are not being rebuilt: every attempt in the last hour has failed.", "repair-stuck",
 		},
 	}
 }

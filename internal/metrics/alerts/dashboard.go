@@ -18,7 +18,7 @@ type chart struct {
 	lines       []line
 }
 
-// row is a question and the charts that answer it.
+// row is a titled group of charts.
 type row struct {
 	title  string
 	charts []chart
@@ -34,8 +34,8 @@ func perSecond(m *metrics.Metric, by string) string {
 	return fmt.Sprintf(`sum by (%s) (rate(%s_count{job=~"$job"}[5m]))`, by, m)
 }
 
-// slowest is how long the slowest hundredth takes at least.
-func slowest(m *metrics.Metric, by string) string {
+// p99 is the 99th percentile of a histogram's durations.
+func p99(m *metrics.Metric, by string) string {
 	if by != "" {
 		by = ", " + by
 	}
@@ -48,52 +48,52 @@ func rows() []row {
 	one := func(title, unit, expr, legend string) chart { return chart{title, unit, false, []line{{expr, legend}}} }
 	now := func(title, unit, expr string) chart { return chart{title, unit, true, []line{{expr, ""}}} }
 	return []row{
-		{"Is it well?", []chart{
+		{"Health", []chart{
 			now("Status: 0 healthy, 1 degraded, 2 unavailable", "none", "min("+of(metrics.Health)+")"),
 			one("Unsafe files", "none", "sum by (class) ("+of(metrics.UnsafeFiles)+")", "{{class}}"),
 			now("Nodes down", "none", "min("+of(metrics.NodesDown)+")"),
 			now("Groups without a leader", "none", fmt.Sprintf("%d - %s", eggs.Groups, total(of(metrics.GroupsLed)))),
-			now("Disks that do not serve", "none", total(of(metrics.DiskFailed))),
-			now("Room left", "bytes", total(of(metrics.DiskFree))),
+			now("Disks out of service", "none", total(of(metrics.DiskFailed))),
+			now("Free space", "bytes", total(of(metrics.DiskFree))),
 		}},
-		{"Is it busy?", []chart{
-			one("Requests for names and attributes", "reqps", perSecond(metrics.RequestTime, "kind"), "{{kind}}"),
-			one("The slowest hundredth takes", "s", slowest(metrics.RequestTime, "kind"), "{{kind}}"),
+		{"Load", []chart{
+			one("Metadata requests", "reqps", perSecond(metrics.RequestTime, "kind"), "{{kind}}"),
+			one("Metadata latency p99", "s", p99(metrics.RequestTime, "kind"), "{{kind}}"),
 			{"Blocks", "Bps", false, []line{
 				{total(rate(metrics.DiskRead)), "read"}, {total(rate(metrics.DiskWritten)), "written"},
 			}},
 			one("Failures", "reqps", "sum by (method) ("+rate(metrics.RequestFailures)+") > 0", "{{method}}"),
 			one("Methods", "reqps", "topk(10, "+perSecond(metrics.RequestTime, "method")+")", "{{method}}"),
-			one("The slowest hundredth of each takes", "s", slowest(metrics.RequestTime, "method"), "{{method}}"),
+			one("Latency p99 by method", "s", p99(metrics.RequestTime, "method"), "{{method}}"),
 			one("Commits", "ops", perSecond(metrics.CommitTime, "instance"), "{{instance}}"),
-			one("The slowest hundredth of them takes", "s", slowest(metrics.CommitTime, "instance"), "{{instance}}"),
+			one("Commit latency p99", "s", p99(metrics.CommitTime, "instance"), "{{instance}}"),
 			one("Clients", "none", of(metrics.Clients), "{{instance}}"),
 		}},
 		{"Disks", []chart{
-			one("A call takes, on the slowest ten", "s",
+			one("Mean latency of the ten slowest disks", "s",
 				"topk(10, "+diskSeconds+`{job=~"$job"})`, "{{instance}} {{disk}}"),
-			one("Requests for blocks", "reqps", perSecond(metrics.BlockTime, "method"), "{{method}}"),
-			one("The slowest hundredth of them takes", "s", slowest(metrics.BlockTime, "method"), "{{method}}"),
+			one("Block requests", "reqps", perSecond(metrics.BlockTime, "method"), "{{method}}"),
+			one("Block latency p99", "s", p99(metrics.BlockTime, "method"), "{{method}}"),
 			one("Bad reads", "none", "increase("+of(metrics.DiskBadReads)+"[1h]) > 0", "{{instance}} {{disk}}"),
-			{"Room", "bytes", false, []line{
-				{total(of(metrics.DiskFree)), "left"}, {total(of(metrics.DiskCapacity)), "in all"},
+			{"Space", "bytes", false, []line{
+				{total(of(metrics.DiskFree)), "free"}, {total(of(metrics.DiskCapacity)), "total"},
 			}},
 			{"Repair", "Bps", false, []line{
-				{total(rate(metrics.RepairedBytes)), "made anew"}, {total(rate(metrics.ScrubbedBytes)), "verified"},
+				{total(rate(metrics.RepairedBytes)), "repaired"}, {total(rate(metrics.ScrubbedBytes)), "verified"},
 			}},
 		}},
 		{"Mounts", []chart{
-			one("Requests of the kernel", "reqps", perSecond(metrics.MountTime, "operation"), "{{operation}}"),
-			one("The slowest hundredth takes", "s", slowest(metrics.MountTime, "operation"), "{{operation}}"),
+			one("FUSE requests", "reqps", perSecond(metrics.MountTime, "operation"), "{{operation}}"),
+			one("FUSE latency p99", "s", p99(metrics.MountTime, "operation"), "{{operation}}"),
 			{"Files", "Bps", false, []line{
 				{total(rate(metrics.MountRead)), "read"}, {total(rate(metrics.MountWritten)), "written"},
 			}},
-			one("Changes not durable yet", "none", of(metrics.MountBehind), "{{instance}}"),
+			one("Pending write-behind changes", "none", of(metrics.MountBehind), "{{instance}}"),
 			{"Cache", "reqps", false, []line{
 				{total(rate(metrics.MountCacheHits)), "hits"}, {total(rate(metrics.MountCacheMiss)), "misses"},
 			}},
-			{"Reads that needed more", "reqps", false, []line{
-				{total(rate(metrics.MountHedged)), "a disk was late"}, {total(rate(metrics.MountRebuilt)), "parity"},
+			{"Hedged and reconstructed reads", "reqps", false, []line{
+				{total(rate(metrics.MountHedged)), "hedged"}, {total(rate(metrics.MountRebuilt)), "parity"},
 			}},
 		}},
 	}

@@ -53,14 +53,14 @@ func TestCount(t *testing.T) {
 	}
 }
 
-// TestShown: no name does anything to a terminal, and what is shown can be given to a shell. Plain names stay plain.
-func TestShown(t *testing.T) {
+// TestQuoted: no name does anything to a terminal, and the quoted form can be given to a shell. Plain names stay plain.
+func TestQuoted(t *testing.T) {
 	for name, want := range map[string]string{
 		"report.pdf": "report.pdf", "two words": "two words", "it's": "it's", `a\b`: `a\b`, "über 日本": "über 日本",
 		"a\nb": `$'a\nb'`, "\x1b[31mred": `$'\033[31mred'`, "it's\r": `$'it\'s\015'`, "\xff": `$'\377'`,
 		"\\\t": `$'\\\t'`, "gpj.\u202etxt": `$'gpj.\342\200\256txt'`, "\x011": `$'\0011'`, "\ufffd\n": "$'\ufffd\\n'",
 	} {
-		got := shown(name)
+		got := quoted(name)
 		if got != want {
 			t.Errorf("%q is shown as %s, want %s", name, got, want)
 		}

@@ -16,9 +16,9 @@ func count[N int | uint64](n N, thing string) string {
 	return humanize.Comma(int64(n)) + " " + english.PluralWord(int(n), thing, "")
 }
 
-// shown returns a name or path for people to read. If it has characters that are invisible, move the cursor or colour
+// quoted returns a name or path for display. If it has characters that are invisible, move the cursor or colour
 // the screen, it is quoted as for a shell: $'a\nb'.
-func shown(name string) string { return display.Quote(name) }
+func quoted(name string) string { return display.Quote(name) }
 
 // pathField is a path in JSON.
 type pathField struct {
@@ -36,10 +36,10 @@ func unlessUTF8(name string) []byte {
 	return []byte(name)
 }
 
-// printed returns a name or path for standard output: as shown on a terminal, unchanged for a program.
+// printed returns a name or path for standard output: quoted on a terminal, unchanged for a program.
 func printed(name string) string {
 	if term.IsTerminal(int(os.Stdout.Fd())) {
-		return shown(name)
+		return quoted(name)
 	}
 	return name
 }

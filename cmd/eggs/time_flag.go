@@ -12,9 +12,9 @@ import (
 )
 
 // timeHelp says how a moment is written, in the help of each verb that takes one.
-const timeHelp = `TIME is written 2026-12-17T18:30:00Z, "2026-12-17 18:30", 18:30, or 90m or 3d for so long ago.`
+const timeHelp = `TIME is written 2026-12-17T18:30:00Z, "2026-12-17 18:30", 18:30, or an age such as 90m or 3d.`
 
-// timeFlag is the flag --at: a moment of the past.
+// timeFlag is the flag --at: the time of a snapshot.
 type timeFlag struct{ at eggs.Time }
 
 func (w *timeFlag) addFlag(f *pflag.FlagSet, usage string) { f.Var(w, "at", usage) }

@@ -12,7 +12,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// Limits of what is read of a directory's past.
+// Limits on reading a directory's snapshots.
 const (
 	pastWindow = 50000 // names that are held of one directory: some MB
 	pastDirs   = 64    // directories of which they are remembered

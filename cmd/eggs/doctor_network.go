@@ -15,8 +15,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// wayTime is how long each step to a node may take. One that is well takes milliseconds.
-const wayTime = 3 * time.Second
+// stepTimeout limits each step of connecting to a node. A healthy node takes milliseconds.
+const stepTimeout = 3 * time.Second
 
 // checkKey says whether the key file can be used.
 func (o *options) checkKey() (all findings, usable bool) {
@@ -40,7 +40,7 @@ func (o *options) checkKey() (all findings, usable bool) {
 	case eggs.Permission:
 		do = "a key gives access to the cluster: only its owner, or a group, may read it"
 	}
-	all.add(fails, do, "%s", strings.Replace(client.PlainCause(err.Error()), strconv.Quote(file), shown(file), 1))
+	all.add(fails, do, "%s", strings.Replace(client.PlainCause(err.Error()), strconv.Quote(file), quoted(file), 1))
 	return all, false
 }
 
@@ -60,16 +60,16 @@ func (o *options) refusedKey(addr string, cause error) (all findings) {
 	return all
 }
 
-// checkWay goes to a node step by step: the name, TCP, then TLS with the key, and the protocol. It returns a client if
-// it arrives.
-func (o *options) checkWay(ctx context.Context, addr string, key bool) (all findings, c *client.Client) {
+// checkConnection connects to a node step by step: DNS, TCP, TLS with the key, and the protocol. It returns a
+// client if all steps succeed.
+func (o *options) checkConnection(ctx context.Context, addr string, key bool) (all findings, c *client.Client) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || host == "" || port == "" {
 		all.add(fails, "write HOST:PORT, such as 10.0.0.1:3447, after --cluster or in EGGS_CLUSTER",
 			"%q is not the address of a node", addr)
 		return all, nil
 	}
-	step, cancel := context.WithTimeout(ctx, wayTime)
+	step, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if _, err := net.DefaultResolver.LookupHost(step, host); err != nil {
 		all.add(fails, "correct the name, or have it in DNS or in /etc/hosts of this machine",
@@ -89,13 +89,13 @@ func (o *options) checkWay(ctx context.Context, addr string, key bool) (all find
 	}
 	conn.Close()
 	if !key {
-		all.add(warns, "see to the key first", "something listens at %s; without a key nobody can ask who it is", addr)
+		all.add(warns, "fix the key first", "something listens at %s; it cannot be identified without a key", addr)
 		return all, nil
 	}
 	began := time.Now()
-	step, cancel = context.WithTimeout(ctx, wayTime)
+	step, cancel = context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	c, err = client.Open(step, client.Config{Addrs: []string{addr}, KeyFile: o.keyFile, Timeout: wayTime})
+	c, err = client.Open(step, client.Config{Addrs: []string{addr}, KeyFile: o.keyFile, Timeout: stepTimeout})
 	switch eggs.KindOf(err) {
 	case eggs.Other:
 		if err == nil {
@@ -118,7 +118,7 @@ func (o *options) checkWay(ctx context.Context, addr string, key bool) (all find
 // innermost returns the cause of an error in a few words.
 func innermost(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return "it took too long"
+		return "it timed out"
 	}
 	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
 		return dns.Err
