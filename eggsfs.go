@@ -87,7 +87,7 @@ func New(c *client.Client) *FS { return &FS{c: c, ctx: context.Background()} }
 
 // FS is the tree of a cluster, or a part of it.
 type FS struct {
-	c    client.API // a *client.Client, or a view of the past
+	c    client.API // a *client.Client, or a snapshot view
 	ctx  context.Context
 	root string // of a part: its name in the whole
 }

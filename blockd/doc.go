@@ -40,7 +40,7 @@
 // Large blocks are written past the page cache (O_DIRECT), out of large pages of memory (transfer.go), into space that
 // was allocated at once; small ones through it.
 //
-// A repeated put of a block that is there writes it anew: the bytes are the same, and the proof is about bytes that
+// A repeated put of a block that exists rewrites it: the bytes are the same, and the proof is about bytes that
 // were just verified.
 //
 // # Late writes
@@ -99,7 +99,7 @@
 // A disk that is pulled, unmounted, emptied or swapped is not served any more. A disk with an input/output error while
 // writing, or a damaged journal, takes no writes and serves what can still be read. A block that the disk can't read is
 // bad, as one with a wrong checksum is, and the disk goes on; with the 64th such block it takes no more writes. Disks
-// says so in words; a restart looks anew. A full disk is no failure: puts are refused (Kind NoSpace) at the reserve
+// says so in words; a restart checks again. A full disk is no failure: puts are refused (Kind NoSpace) at the reserve
 // already.
 //
 // # Invariants

@@ -7,7 +7,7 @@ import (
 	"eggsfs/wire"
 )
 
-// erase removes a block for ever and answers with a proof.
+// erase removes a block permanently and answers with a proof.
 func (c *conn) erase(wc *wire.Certificate) error {
 	cert, err := certOf(wc)
 	if err != nil {

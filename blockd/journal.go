@@ -25,9 +25,9 @@ const (
 	// rewritten: 256 KiB, which a start reads in a millisecond.
 	compactRecords = 8192
 
-	// journalRoom is what the journal has allocated ahead, in bytes, so that
+	// journalPrealloc is what the journal has allocated ahead, in bytes, so that
 	// some thousand blocks can be erased when the file system is full.
-	journalRoom = 256 << 10
+	journalPrealloc = 256 << 10
 )
 
 // record is one of the journal.
@@ -74,12 +74,12 @@ type journal struct {
 	batch *batch // that has not begun to be written, or nil
 
 	// Held by the batch that is being written:
-	writing sync.Mutex
-	file    *os.File
-	count   uint64 // records, all durable
-	rewrite uint64 // the count from which a rewrite may be worth it
-	room    int64  // bytes allocated, as far as known
-	broken  error  // set after a failed sync: nothing is appended any more
+	writing   sync.Mutex
+	file      *os.File
+	count     uint64 // records, all durable
+	rewrite   uint64 // the count from which a rewrite may be worth it
+	allocated int64  // bytes allocated, as far as known
+	broken    error  // set after a failed sync: nothing is appended any more
 }
 
 // batch is what one sync makes durable. It is bounded by the number of connections.
@@ -193,8 +193,8 @@ func (j *journal) write(records []record) error {
 	for _, r := range records {
 		out = r.append(out, j.count)
 	}
-	if j.room < j.end()+journalRoom/2 && disk.Reserve(j.file, j.end()+journalRoom) == nil {
-		j.room = j.end() + journalRoom
+	if j.allocated < j.end()+journalPrealloc/2 && disk.Reserve(j.file, j.end()+journalPrealloc) == nil {
+		j.allocated = j.end() + journalPrealloc
 	}
 	if err := j.folder.WriteAt(j.file, out, j.end()); err != nil {
 		if !errors.Is(err, eggs.NoSpace) || j.cut() != nil {
@@ -241,7 +241,7 @@ func (j *journal) compact(live func() ([]record, error)) error {
 		return err
 	}
 	j.file.Close()
-	j.file, j.count, j.room = file, uint64(len(records)), 0
+	j.file, j.count, j.allocated = file, uint64(len(records)), 0
 	return nil
 }
 

@@ -25,7 +25,7 @@ type lookRun struct {
 	done  chan struct{}
 }
 
-// look checks that the disk is still there and asks for its room, waiting for
+// look checks that the disk is still there and asks for its free space, waiting for
 // the answer as long as patience allows. silent is how long the disk has not answered, 0
 // when it has.
 func (s *service) look(patience time.Duration) (space disk.Space, silent time.Duration) {

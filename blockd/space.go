@@ -9,7 +9,7 @@ import (
 )
 
 // volume is one file system, which several disk folders may share: ten
-// simulated disks on one must not report its room ten times.
+// simulated disks on one must not report its space ten times.
 type volume struct {
 	reserve uint64 // bytes left free for whoever else lives there, such as the log and state
 
@@ -30,7 +30,7 @@ func (v *volume) leave() {
 	v.mu.Unlock()
 }
 
-// share returns a folder's part of the room, without the reserve.
+// share returns a folder's part of the space, without the reserve.
 func (v *volume) share(space disk.Space) disk.Space {
 	v.mu.Lock()
 	n := uint64(max(v.folders, 1))

@@ -11,8 +11,8 @@ import (
 const maxUnreadable = 64
 
 // unreadable returns what to tell a client whose block the disk can't read. A lost sector fails each read until
-// it is written anew, and the others are well. So if the folder is there, the block is bad, as with a wrong
-// checksum: it is made anew elsewhere, and the disk goes on taking writes.
+// it is rewritten, and the others are intact. So if the folder is there, the block is bad, as with a wrong
+// checksum: it is rebuilt elsewhere, and the disk goes on taking writes.
 func (s *service) unreadable(id eggs.BlockID, err error) error {
 	if s.folder.Check() != nil {
 		return s.trouble(err)
@@ -46,7 +46,7 @@ func (s *service) unreadable(id eggs.BlockID, err error) error {
 var zeros [copyBytes]byte
 
 // sendZeros sends zeros in place of n bytes that can't be read. Their checksums went ahead, so the reader finds
-// the block bad and reports it. If the peer hung up instead, the reader would take the node for one out of reach.
+// the block bad and reports it. If the peer hung up instead, the reader would consider the node unreachable.
 func (c *conn) sendZeros(n int64) error {
 	for n > 0 {
 		c.progress()

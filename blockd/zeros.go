@@ -11,7 +11,7 @@ import (
 var zeroPage = crc32.Checksum(make([]byte, pageSize), castagnoli)
 
 // putZeros writes a block of zeros, of which nothing is sent. Its file is like that of any other block, but
-// the data is a hole, which takes no room and reads as zeros.
+// the data is a hole, which takes no space and reads as zeros.
 func (c *conn) putZeros(wc *wire.Certificate) error {
 	cert, err := certOf(wc)
 	if err != nil {

@@ -184,9 +184,9 @@ func (a *applier) latest() *wire.Facts {
 	return a.m.Facts()
 }
 
-// removeNode ends a membership for ever. It refuses a node that holds a replica, because the group would wait for it,
-// and one with a disk that is not retired, because that may have the only copy of something. The record stays, so that
-// the identity is known and refused.
+// removeNode ends a membership permanently. It refuses a node that holds a replica, because the group would wait for
+// it, and one with a disk that is not retired, because that may have the only copy of something. The record stays, so
+// that the identity is known and refused.
 func (a *applier) removeNode(id uint64) *wire.Error {
 	const verb = "cdc.RemoveNode"
 	name := eggs.NodeID(id).String()

@@ -167,7 +167,7 @@
 //
 // A move carries the usage of what it moves: LockEdge answers it, and CreateEdge gives it to the new parent, which
 // counts it from then on. A file's usage is its size, which is exact. A directory's usage is what the old parent knew
-// of it. SetOwner and RestoreOwner have the directory report its usage anew. For a moment both parents count it.
+// of it. SetOwner and RestoreOwner have the directory report its usage again. For a moment both parents count it.
 //
 // A directory may have a quota, and refuse a CreateEdge with Quota. Where RemoveOwner comes before CreateEdge, the
 // LockEdge before both says what is to come and is refused instead. Both can be rolled back. The CreateEdge that
@@ -197,7 +197,7 @@
 // (CdcRequest.if_version), or on that of one group's record (PutReplicas.version). Machine.Facts is an immutable copy
 // of what this replica has applied.
 //
-// A disk that is retired, a node that is lost and a node that is removed stay so for ever. Disks follow their node:
+// A disk that is retired, a node that is lost and a node that is removed stay so permanently. Disks follow their node:
 // they drain when it drains, and are retired when it is lost. A node that holds a replica, or has a disk that is not
 // retired, can't be removed. A removed node stays in the facts, flagged, so that its identity is refused. A group's
 // replicas are on members. The cluster gets its name once.

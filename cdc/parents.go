@@ -103,7 +103,7 @@ func (a *applier) settleMoved(op *wire.RenameDirectory, reply *wire.CdcReply) {
 }
 
 // loop refuses to put the directory target under dir if dir is below target, or may be soon. If that depends on an
-// unfinished move the refusal is Busy: the request is judged anew when the move is done.
+// unfinished move the refusal is Busy: the request is evaluated again when the move is done.
 func (a *applier) loop(verb string, dir, target uint64) *wire.Error {
 	type step struct {
 		dir  uint64

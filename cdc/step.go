@@ -86,7 +86,7 @@ func (s *steps) step(number uint32, at uint64, v *wire.Verb) (r *wire.Result, no
 	}
 }
 
-// send makes one attempt, in a batch with other steps for that shard. The fence is made anew each time, because the
+// send makes one attempt, in a batch with other steps for that shard. The fence is recomputed each time, because the
 // oldest unfinished transaction changes.
 func (s *steps) send(number uint32, at uint64, v *wire.Verb) (*wire.ShardReply, error) {
 	oldest := s.t.id

@@ -66,7 +66,7 @@ type join struct {
 // resolved is where the packets for an address go.
 type resolved struct {
 	addr net.Addr
-	at   time.Time // zero: a literal, for ever
+	at   time.Time // zero: a literal, never expires
 }
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)

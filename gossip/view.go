@@ -15,7 +15,7 @@ type NodeInfo struct {
 	Domain  string    // failure domain
 	Roles   uint32    // bits: 1 meta, 2 block, 4 upkeep
 	Version string    // of its software
-	Short   bool      // of room for log and state, in its data folder
+	Short   bool      // of space for log and state, in its data folder
 	Start   int64     // identifies its process; 0 for binaries before protocol 7
 	Epoch   int64     // of its data folder, see package node
 	Clock   eggs.Time // its clock when it said so
@@ -83,7 +83,7 @@ type member struct {
 	behind  time.Time          // since when a later version is known to exist, or zero
 }
 
-// maxMembers bounds what is remembered: the member that is dead for longest makes room for a new one.
+// maxMembers bounds what is remembered: the member that has been dead longest is evicted for a new one.
 // More than a thousand living nodes would need other timings anyway.
 const maxMembers = 4096
 
@@ -135,7 +135,7 @@ func (g *Gossip) announced(mt meta) {
 	g.publish()
 }
 
-// forget makes room for one more member. g.mu is held.
+// forget evicts a member so that one more fits. g.mu is held.
 func (g *Gossip) forget() {
 	if len(g.members) < maxMembers {
 		return

@@ -149,7 +149,7 @@ type apply struct {
 }
 
 // run answers the request: from memory, or by its verbs, all or none. Only
-// Unavailable is not remembered: the leader is to prepare the same request anew.
+// Unavailable is not remembered: the leader is to prepare the same request again.
 func (a *apply) run() *wire.ShardReply {
 	a.start()
 	reply, remember := a.known()

@@ -48,11 +48,10 @@
 //
 // A past edge is removed only if it is still what the caller says. If that leaves two deletion markers in a row, the
 // later one is removed too.
-//
-// # The past
+// # Snapshots
 //
 // A directory at a time in the past has, for each name, the newest edge that is not younger, unless that is a
-// deletion marker (query_past.go). The collector removes a name's oldest edges first. So a view of the past may lose
+// deletion marker (query_past.go). The collector removes a name's oldest edges first. So a snapshot view may lose
 // names, but never shows those of another time. An edge that does not own its target says nothing about the target's
 // present state: it has moved, was undeleted, or is a removed directory.
 //

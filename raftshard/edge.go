@@ -145,14 +145,14 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 	if err := a.checkReplaced(&to, dst, v.Replaces); err != nil {
 		return nil, err
 	}
-	// The new name begins a nanosecond before the old one ends, so that a view of the past always has one of them.
+	// The new name begins a nanosecond before the old one ends, so that a snapshot view always has one of them.
 	a.linkName(&to, &EdgeRecord{Target: src.Target, Size: src.Size}, dst)
 	a.unlinkName(&from, src, false, a.tick())
 	return nil, nil
 }
 
-// exchange gives each of two names the target of the other. Both edges begin at the same time, so that every view of
-// the past has each target once.
+// exchange gives each of two names the target of the other. Both edges begin at the same time, so that every snapshot
+// view has each target once.
 func (a *apply) exchange(from, to *dirEntry, src *EdgeRecord) error {
 	dst := a.edge(to)
 	if dst == nil {

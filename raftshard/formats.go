@@ -111,7 +111,7 @@ func u64(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
 // nameKey is the key of a table by (directory, hash, name).
 func nameKey(table byte, dir eggs.InodeID, hash uint64, name string) []byte {
-	k := make([]byte, 1, 17+len(name)+9) // room for a snapshot's tail
+	k := make([]byte, 1, 17+len(name)+9) // capacity for a snapshot's tail
 	k[0] = table
 	k = binary.BigEndian.AppendUint64(k, uint64(dir))
 	k = binary.BigEndian.AppendUint64(k, hash)

@@ -9,7 +9,7 @@ import (
 	"eggsfs/wire"
 )
 
-// maxPastRows bounds the edges that one answer about the past reads. Most of them may be of other times: a name in a
+// maxPastRows bounds the edges that one snapshot query reads. Most of them may be of other times: a name in a
 // directory of logs has thousands of versions.
 const maxPastRows = 100_000
 

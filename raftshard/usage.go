@@ -76,7 +76,7 @@ func (a *apply) removeEdgeUsage(p *dirEntry, e *EdgeRecord) {
 	p.rec.Directories--
 	s := subtree(a.tx, p.dir, e.Target)
 	if s == nil {
-		return // Check tells, RecountUsage mends it
+		return // Check reports it, RecountUsage repairs it
 	}
 	if s.Names--; s.Names > 0 {
 		a.tx.Set(key2(tableSubtree, p.dir, e.Target), encode(s))
@@ -175,7 +175,7 @@ func (a *apply) usageReported(v *wire.UsageReported) (*wire.Result, error) {
 	return nil, nil
 }
 
-// recountUsage counts a directory anew from its edges and from what its subdirectories reported, and marks it to be
+// recountUsage recounts a directory from its edges and from what its subdirectories reported, and marks it to be
 // reported. It reads every edge, so it is for repairs only.
 func (a *apply) recountUsage(v *wire.RecountUsage) (*wire.Result, error) {
 	id, d, err := a.dir(v.Dir)

@@ -17,7 +17,7 @@
 //
 //	#eggsfs-old-1 ID SECRET
 //
-// which older programs skip. Nodes accept cookies and proofs of such a key for ever, and nothing else.
+// which older programs skip. Nodes accept cookies and proofs of such a key indefinitely, and nothing else.
 //
 // # Replacing the key
 //
@@ -49,7 +49,7 @@
 // # Certificates
 //
 // Whoever holds the key can derive the authority's private key and mints its
-// own certificate: an Ed25519 key made anew in each process, valid from
+// own certificate: an Ed25519 key generated in each process, valid from
 // 2000 to 9999 so that no clock cuts a node off. Its one URI says who it is:
 // eggs://node/ID, eggs://client, or eggs://role-ROLE/NAME for a key with less power.
 // Only a node's certificate may serve. Both ends check the other's.

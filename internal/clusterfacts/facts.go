@@ -51,7 +51,7 @@ func (c *Cache) Get(ctx context.Context) (*wire.Facts, error) {
 // Leaving says why blocks leave a disk.
 type Leaving int
 
-// A disk stays, is emptied while it can be read, or is given up for good.
+// A disk stays, is emptied while it can be read, or is permanently retired.
 const (
 	Stays Leaving = iota
 	Draining

@@ -41,6 +41,6 @@
 // # Invariants
 //
 // Data cells alias the span's buffer, parity cells a pooled one: nothing is
-// copied but the last cells of a span whose buffer has no room for padding.
+// copied but the last cells of a span whose buffer has no space for padding.
 // CellSize is a multiple of eggs.CellAlign; no stripe is all padding.
 package erasure

@@ -28,13 +28,13 @@ const (
 	maxPieces = 24
 	// writers is how many of them are written at a time.
 	writers = 2
-	// troubleTime is how long a full disk is not asked for more room, and a failing one for anything.
+	// troubleTime is how long a full disk is not asked for more space, and a failing one for anything.
 	troubleTime = 10 * time.Minute
 	// closeLimit is how long Close waits for copies that are being made.
 	closeLimit = 5 * time.Second
 )
 
-// Key names a file for ever.
+// Key identifies a file permanently.
 type Key uint64
 
 // Original is the file that a copy is made of. It returns no wrong bytes.
@@ -76,11 +76,11 @@ type Cache struct {
 	copies  index
 	open    map[Key]*shared // files that somebody has open, or that are being copied
 	past    history
-	uses    uint32 // how often files were opened; it may begin anew at 0
+	uses    uint32 // how often files were opened; it may wrap to 0
 	fills   int
 	used    int64 // bytes of disk of all copies and fills
 	trouble struct {
-		room  int64 // bytes that the cache may take until then
+		limit int64 // bytes that the cache may take until then
 		until time.Time
 		text  string
 		said  time.Time // when a damaged copy was logged last
@@ -104,10 +104,10 @@ func (c *Cache) troubled(err error) {
 	c.mu.Lock()
 	t := &c.trouble
 	what := "the cache's disk fails: the cache takes nothing new for a while"
-	t.room = 0
+	t.limit = 0
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		what = "the cache's disk is full: the cache stays within the room there is for a while"
-		t.room = c.used + free
+		what = "the cache's disk is full: the cache is temporarily limited to the available space"
+		t.limit = c.used + free
 	}
 	t.until = time.Now().Add(troubleTime)
 	again := t.text == what
@@ -118,10 +118,10 @@ func (c *Cache) troubled(err error) {
 	}
 }
 
-// roomNow is how many bytes the cache may take at present. mu is held.
-func (c *Cache) roomNow() int64 {
+// limitNow is how many bytes the cache may take at present. mu is held.
+func (c *Cache) limitNow() int64 {
 	if time.Now().Before(c.trouble.until) {
-		return min(c.trouble.room, c.config.Size)
+		return min(c.trouble.limit, c.config.Size)
 	}
 	return c.config.Size
 }
@@ -133,7 +133,7 @@ var errTiny = eggs.E("filecache", eggs.Invalid, "the file is too small for the c
 var errBusy = eggs.E("filecache", eggs.Unavailable, "the cache is busy")
 
 // idleRatio is how much longer than the file that comes a copy must have been left alone before it goes. Without that,
-// a job that reads more files than the cache has room for, again and again, would find none of them there: each would
+// a job that reads more files than the cache has space for, again and again, would find none of them there: each would
 // have gone shortly before its turn.
 const idleRatio = 2
 
@@ -155,7 +155,7 @@ func (c *Cache) begin(s *shared, size int64, asked bool) (*fill, error) {
 		return nil, errBusy
 	}
 	idle := int64(c.uses - s.before)
-	victims, ok := c.copies.makeRoom(c.used+cost-c.roomNow(), func(e *entry) bool {
+	victims, ok := c.copies.pickVictims(c.used+cost-c.limitNow(), func(e *entry) bool {
 		return c.open[e.key] != nil || !asked && int64(c.uses-e.last) < idleRatio*idle
 	})
 	if !ok {

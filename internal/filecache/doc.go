@@ -10,7 +10,7 @@
 // When the last reader has closed the file, or after ten seconds, the rest is fetched. Memory, files and requests for
 // that are bounded. A reader never waits for the disk of the cache to take something.
 //
-// When there is no more room, the files go that were opened longest ago, except those that are open. A file that nobody
+// When the cache is full, the least recently opened files are evicted, except those that are open. A file that nobody
 // has asked for does not replace one that was used nearly as lately as itself.
 //
 // # What is checked
@@ -22,7 +22,7 @@
 // after a day at the latest, and not at each read.
 //
 // A damaged copy is dropped, and the reader goes on from the original. When the disk is full, the cache stays within
-// the room that there is for ten minutes. When it fails, the cache takes nothing new for as long.
+// the available space for ten minutes. When it fails, the cache takes nothing new for as long.
 //
 // # On the disk
 //

@@ -315,7 +315,7 @@ func (f *fill) readAt(p []byte, off int64, o Original) (int, error) {
 	}
 	n := copy(p, all[off-low:])
 	mine := all[int64(from)*blockSize-low : min(int64(to)*blockSize, f.size)-low]
-	f.cache.queue <- piece{f, buf, mine, from} // it has room for all pieces
+	f.cache.queue <- piece{f, buf, mine, from} // its capacity covers all pieces
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -339,7 +339,7 @@ func (c *Cache) write() {
 	}
 }
 
-// allocate gives a new file its size and its room on the disk, so that a full disk says so at once.
+// allocate gives a new file its size and its space on the disk, so that a full disk says so at once.
 func allocate(f *os.File, size int64) error {
 	err := unix.Fallocate(int(f.Fd()), 0, 0, size)
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {

@@ -129,7 +129,7 @@ func (d folder) remove(k Key) {
 	}
 }
 
-// free is how many bytes the disk has room for, but for a sixteenth, which file systems need for themselves.
+// free is how many bytes the disk has space for, but for a sixteenth, which file systems need for themselves.
 func (d folder) free() int64 {
 	var st unix.Statfs_t
 	if err := unix.Statfs(d.path, &st); err != nil {
@@ -159,7 +159,7 @@ func (c *Cache) scan() {
 		c.copies.add(e)
 		c.used += costOf(e.size)
 	}
-	victims, _ := c.copies.makeRoom(c.used-c.config.Size, func(e *entry) bool { return c.open[e.key] != nil })
+	victims, _ := c.copies.pickVictims(c.used-c.config.Size, func(e *entry) bool { return c.open[e.key] != nil })
 	for _, v := range victims {
 		c.used -= costOf(v.size)
 	}

@@ -7,7 +7,7 @@ const (
 	pastLimit = 15 // is as far as is counted
 )
 
-// pastSlots is how many files the history has room for. Two files may have the same slot; then the later one has it.
+// pastSlots is how many files the history can hold. Two files may have the same slot; then the later one has it.
 const pastSlots = 1 << 20
 
 // history remembers which files were read and when, as best it can: the low half of a slot has 28 bits of the file's

@@ -54,9 +54,9 @@ func (x *index) use(e *entry) {
 	}
 }
 
-// makeRoom takes out the oldest copies, but for those that stay, until they free so many bytes and leave a place for
+// pickVictims takes out the oldest copies, but for those that stay, until they free so many bytes and leave a place for
 // one more. It takes out none, and reports false, if that is not possible.
-func (x *index) makeRoom(bytes int64, stays func(*entry) bool) (victims []*entry, ok bool) {
+func (x *index) pickVictims(bytes int64, stays func(*entry) bool) (victims []*entry, ok bool) {
 	for e := x.oldest; e != nil && (bytes > 0 || len(x.byKey)-len(victims) >= maxFiles); e = e.newer {
 		if !stays(e) {
 			bytes -= costOf(e.size)

@@ -14,7 +14,7 @@ import (
 // use.
 type Config struct {
 	Dir     string         // for log and state; nothing else writes there
-	Node    eggs.NodeID    // this node's id, for ever
+	Node    eggs.NodeID    // this node's permanent id
 	Cluster eggs.ClusterID // frames of another cluster are refused
 	Logger  *slog.Logger   // nil: discard
 
@@ -113,7 +113,7 @@ func (t *Timers) heartbeatRound() time.Duration { return t.Raft / 3 }
 const (
 	MaxEntry        = 2 << 20  // bytes of one proposal: 16 spans of MaxInline and their verbs, twice
 	maxProposals    = 4096     // proposals of one group not yet answered: 16 batches of the log
-	maxAppend       = 128      // entries of one append; raft makes room for all of them each time
+	maxAppend       = 128      // entries of one append; raft allocates for all of them each time
 	maxEntries      = 1024     // entries of a received append: the most that raft allows
 	maxChunk        = 1 << 20  // bytes of entries in one frame: others' frames wait behind it
 	maxFrame        = 4 << 20  // bytes of one frame: maxChunk + MaxEntry + headers

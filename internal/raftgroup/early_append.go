@@ -88,7 +88,7 @@ type earlyAppend struct {
 	done     func([]byte, error) // raft has asked, and waits for the answer
 }
 
-// sendEarly sends an append, unless entries before it are still to be sent. It does not wait for room.
+// sendEarly sends an append, unless entries before it are still to be sent. It does not wait for queue space.
 func (l *pipeline) sendEarly(a *raft.AppendEntriesRequest) {
 	link := l.p.current()
 	l.mu.Lock()

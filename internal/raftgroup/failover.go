@@ -236,7 +236,7 @@ func (mon *monitor) campaign(g *Group, from eggs.NodeID, now int64) {
 	}
 }
 
-// inject hands raft a request of our own, in order with those of peers. If there is no room it is dropped:
+// inject hands raft a request of our own, in order with those of peers. If the queue is full, it is dropped:
 // the next turn comes soon.
 func (g *Group) inject(cmd any) {
 	select {

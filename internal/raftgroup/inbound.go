@@ -17,7 +17,7 @@ import (
 )
 
 // inbound is a connection that a peer dialled: its requests come in, and our answers go out. One goroutine
-// reads and distributes the requests. It never waits: neither for a disk or a group, nor for room to answer.
+// reads and distributes the requests. It never waits: neither for a disk or a group, nor for queue space to answer.
 type inbound struct {
 	host    *Host
 	peer    *peer
@@ -142,7 +142,7 @@ func (in *inbound) take(f *frame) error {
 	return fmt.Errorf("%w: kind %d as a request", errMalformed, f.kind)
 }
 
-// answer does not wait for room: a peer that sends requests and reads no answers is disconnected.
+// answer does not wait for queue space: a peer that sends requests and reads no answers is disconnected.
 func (in *inbound) answer(f *frame, kind byte, fill func([]byte) []byte) error {
 	return in.out.put(kind, f.group, f.id, false, fill)
 }

@@ -12,7 +12,7 @@ type inbox struct {
 	in *inbound
 	g  *Group
 
-	answers chan raft.RPCResponse // has room for the answers to all requests that raft has: raft never waits
+	answers chan raft.RPCResponse // can hold the answers to all requests that raft has: raft never waits
 
 	mu      sync.Mutex
 	held    []request // requests that raft has, oldest first; at most maxConsumer
@@ -45,7 +45,7 @@ func (x *inbox) add(q request) error {
 	return nil
 }
 
-// push gives q to raft, if raft has room. The caller holds mu.
+// push gives q to raft, unless raft's queue is full. The caller holds mu.
 func (x *inbox) push(q request) bool {
 	select {
 	case x.g.trans.consumer <- raft.RPC{Command: q.cmd, RespChan: x.answers}:
@@ -105,7 +105,7 @@ func (x *inbox) abandon() {
 	}
 }
 
-// send answers one request. It may wait for room, since it does not run on the reading goroutine.
+// send answers one request. It may wait for queue space, since it does not run on the reading goroutine.
 func (x *inbox) send(q request, a raft.RPCResponse) {
 	x.in.bytes.Add(-int64(q.size))
 	if a.Error != nil || a.Response == nil {

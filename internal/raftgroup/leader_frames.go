@@ -48,7 +48,7 @@ func (h *Host) sendTable(o *outbox) {
 			rows = append(rows, announcement{eggs.GroupID(i), r})
 		}
 	}
-	// If there is no room the connection is about to end.
+	// If the queue is full, the connection is about to end.
 	_ = o.put(frameTable, 0, 0, false, func(b []byte) []byte {
 		return h.appendTable(b, true, version, rows)
 	})
@@ -110,7 +110,7 @@ func (h *Host) announce(g eggs.GroupID, row leaderRow) {
 	h.monitor.nudge()
 }
 
-// sendNews sends what was announced since the last time. A peer whose queue has no room gets the whole table
+// sendNews sends what was announced since the last time. A peer whose queue is full gets the whole table
 // later.
 func (h *Host) sendNews(peers []*peer) {
 	h.newsMu.Lock()

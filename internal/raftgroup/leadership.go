@@ -129,7 +129,7 @@ const announceDelay = 50 * time.Millisecond
 
 // announceCommit lets followers learn soon that the last entry is committed. Raft tells them with the next
 // entry. So the leader proposes an empty one, which is not applied. A short Timers.Commit would do the same,
-// but wake every node for ever.
+// but wake every node forever.
 func (g *Group) announceCommit() {
 	if g.leadership.Load() == nil || g.announcing.Swap(true) {
 		return

@@ -80,7 +80,7 @@ func (l *link) register(ttl time.Duration, done func([]byte, error)) (uint64, er
 	return l.next, nil
 }
 
-// call sends a request. done is called if and only if the error is nil. wait says whether to wait for room in
+// call sends a request. done is called if and only if the error is nil. wait says whether to wait for queue space in
 // the queue.
 func (l *link) call(
 	kind byte, group eggs.GroupID, ttl time.Duration, wait bool,

@@ -284,7 +284,7 @@ func (mon *monitor) inContact(n eggs.NodeID) bool {
 // Unavailable at once; raft itself would let them wait.
 func (mon *monitor) markNoQuorum(peers []*peer) {
 	// Each peer is looked at once, for all groups. A peer that was lost and found again between two looks
-	// would leave a group marked for ever.
+	// would leave a group marked forever.
 	whole := true
 	reached := []eggs.NodeID{mon.host.cfg.Node}
 	for _, p := range peers {

@@ -20,21 +20,21 @@ type outbox struct {
 	conn  net.Conn
 	stats *counters
 
-	mu     sync.Mutex
-	room   sync.Cond // signalled when buf was taken, and at the end
-	buf    []byte
-	closed bool
+	mu      sync.Mutex
+	notFull sync.Cond // signalled when buf was taken, and at the end
+	buf     []byte
+	closed  bool
 
 	wake chan struct{} // holds one: there is something in buf, or the end
 }
 
 func newOutbox(conn net.Conn, stats *counters) *outbox {
 	o := &outbox{conn: conn, stats: stats, wake: make(chan struct{}, 1)}
-	o.room.L = &o.mu
+	o.notFull.L = &o.mu
 	return o
 }
 
-// put adds a frame. When there is no room it waits, or fails with errQueueFull if wait is false: goroutines
+// put adds a frame. When the queue is full it waits, or fails with errQueueFull if wait is false: goroutines
 // that read connections must not wait.
 func (o *outbox) put(
 	kind byte, group eggs.GroupID, id uint64, wait bool, fill func([]byte) []byte,
@@ -45,7 +45,7 @@ func (o *outbox) put(
 			o.mu.Unlock()
 			return errQueueFull
 		}
-		o.room.Wait()
+		o.notFull.Wait()
 	}
 	if o.closed {
 		o.mu.Unlock()
@@ -73,7 +73,7 @@ func (o *outbox) run() {
 			b := o.buf
 			o.buf = spare[:0]
 			closed := o.closed
-			o.room.Broadcast()
+			o.notFull.Broadcast()
 			o.mu.Unlock()
 			if closed {
 				return
@@ -88,19 +88,19 @@ func (o *outbox) run() {
 			}
 			o.stats.writes.Add(1)
 			o.stats.bytesOut.Add(uint64(len(b)))
-			if spare = b; cap(b) > maxOut/4 { // a burst must not keep memory for ever
+			if spare = b; cap(b) > maxOut/4 { // a burst must not keep memory forever
 				spare = nil
 			}
 		}
 	}
 }
 
-// close closes the connection, and ends the wait for room.
+// close closes the connection, and ends the wait for queue space.
 func (o *outbox) close() {
 	o.mu.Lock()
 	first := !o.closed
 	o.closed = true
-	o.room.Broadcast()
+	o.notFull.Broadcast()
 	o.mu.Unlock()
 	if first {
 		_ = o.conn.Close()

@@ -23,7 +23,7 @@ func (t *transport) AppendEntriesPipeline(
 }
 
 // pipeline returns an append to raft as soon as it was sent, in the order of sending. Asking an append for
-// its response waits for it. So the room of the channel bounds how many are on their way, and none can be
+// its response waits for it. So the capacity of the channel bounds how many are on their way, and none can be
 // dropped.
 type pipeline struct {
 	t      *transport

@@ -12,7 +12,7 @@ import (
 )
 
 // stallRounds is for how many checks a group that we lead may apply nothing of what is committed: as long as
-// a commit to the log may take. Raft would keep such a leader for ever, since its heartbeats go on. Checks
+// a commit to the log may take. Raft would keep such a leader forever, since its heartbeats go on. Checks
 // are counted, not time: in a process that was stopped nothing could be applied. Checks during which the
 // store wrote tables do not count either: on a slow disk writers wait for compactions.
 const stallRounds = int(raftlog.CommitTimeout / checkInterval)

@@ -131,7 +131,7 @@ func TestStateBehindLog(t *testing.T) {
 	}
 }
 
-// raftNode is a member of a group with hashicorp/raft itself on top of this room's stores.
+// raftNode is a member of a group with hashicorp/raft itself on top of this package's stores.
 type raftNode struct {
 	name  string
 	path  string

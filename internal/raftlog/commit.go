@@ -201,7 +201,7 @@ func (l *Log) info(r *raft.Log) recordInfo {
 // commit that fails or takes too long ends the process. It may still reach the disk, so its callers must
 // never get an answer.
 func (l *Log) write(recs []*raft.Log, first uint64) error {
-	if err := l.waitForRoom(); err != nil {
+	if err := l.waitForSpace(); err != nil {
 		return err
 	}
 	f := &journalFrame{first: l.next, floor: first, recs: recs}

@@ -54,7 +54,7 @@
 //	frame    the journal's first frame whose records are not in the file
 //
 // A start reads all records that count, in order, and then those of the journal; for each group the last word
-// holds. Truncation writes terms, votes and the last entries of idle groups anew at the end, and a
+// holds. Truncation rewrites terms, votes and the last entries of idle groups at the end, and a
 // greater first with the last of them.
 //
 // The journal is the folder raft.log.journal with files N.seg, the segments. Their names mean nothing.

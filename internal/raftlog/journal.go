@@ -183,7 +183,7 @@ func (j *journal) last() *segment {
 	return j.chain[len(j.chain)-1]
 }
 
-// roll ends the segment and continues in another one, with room for a frame of size bytes. The seal, which
+// roll ends the segment and continues in another one, with space for a frame of size bytes. The seal, which
 // names the next segment, is written when that one is durable. So a start notices when a segment is missing.
 func (j *journal) roll(size int64) error {
 	s, err := j.takeSpare(size)

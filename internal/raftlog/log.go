@@ -38,7 +38,7 @@ const (
 	// just stored, and leaders what they just sent. More helps only followers that are far behind.
 	recentBytes = 8 << 20
 
-	// mapBytes is the address space reserved for the file. When the file outgrows it, the file is mapped anew
+	// mapBytes is the address space reserved for the file. When the file outgrows it, the file is remapped
 	// while all readers wait.
 	mapBytes = 256 << 20
 

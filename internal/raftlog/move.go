@@ -83,8 +83,8 @@ func (p *pendingFrames) moved(frames []*journalFrame) {
 	p.change.Broadcast()
 }
 
-// waitForRoom waits until a frame may be added. It returns the fault that ended the mover.
-func (l *Log) waitForRoom() error {
+// waitForSpace waits until a frame may be added. It returns the fault that ended the mover.
+func (l *Log) waitForSpace() error {
 	p := &l.pending
 	p.mu.Lock()
 	for p.bytes >= l.options.moveLimit && l.broken.Load() == nil {

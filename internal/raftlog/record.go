@@ -45,7 +45,7 @@ const (
 	formatVersion = 2
 )
 
-// castagnoli is the polynomial of every checksum in this room.
+// castagnoli is the polynomial of every checksum in this package.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // errRecord marks the faults of a record.

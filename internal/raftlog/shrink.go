@@ -21,9 +21,9 @@ const (
 	shrinkBatch = 4 << 20 // bytes of one commit to the copy
 )
 
-// shrink writes the log file anew if most of its pages are free. bbolt never gives pages back. So a log that
-// was long once, because a group or the receiver of a snapshot needed it, would keep its size for ever.
-// Without room for the copy everything stays as it is. The node's folder is locked: no other process waits
+// shrink rewrites the log file if most of its pages are free. bbolt never gives pages back. So a log that
+// was long once, because a group or the receiver of a snapshot needed it, would keep its size forever.
+// Without space for the copy everything stays as it is. The node's folder is locked: no other process waits
 // for this file.
 func (l *Log) shrink(used, size int64) error {
 	from := l.options.shrinkFrom
@@ -45,7 +45,7 @@ func (l *Log) shrink(used, size int64) error {
 		err = syncFolder(filepath.Dir(l.path))
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		l.log.Warn("no room to make the log file smaller", "bytes", size, "used", used)
+		l.log.Warn("not enough free space to compact the log file", "bytes", size, "used", used)
 		return os.Remove(fresh)
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 )
 
 // A group without new entries has its last ones far back in the file. There they would keep everything after them from
-// being truncated. So up to this much of a group is written anew at the end. A group that needs more does keep the
+// being truncated. So up to this much of a group is rewritten at the end. A group that needs more does keep the
 // file from being truncated.
 const (
 	rewriteEntries = 64        // of one group
@@ -38,7 +38,7 @@ type truncation struct {
 // groupTruncation is the part of one group.
 type groupTruncation struct {
 	oldest  uint64     // sequence number of the oldest entry needed; 0: all of them are in the tail
-	rewrite []raft.Log // the entries needed, to be written anew; none: they stay where they are
+	rewrite []raft.Log // the entries needed, to be rewritten; none: they stay where they are
 }
 
 // Truncate removes entries that no group needs any longer, and returns how many bytes that freed. The newest
@@ -54,10 +54,10 @@ func (l *Log) Truncate(tail int64, durable *[eggs.Groups]uint64) (freed int64, e
 //
 // A group needs its entries from the index on up to which its state is durable. It needs the entry at that
 // index too, since raft asks for its term to append after it. The floor is the sequence number from which
-// records count. It rises to the oldest entry needed, apart from those that are written anew at the end, but
+// records count. It rises to the oldest entry needed, apart from those that are rewritten at the end, but
 // leaves at least tail bytes.
 //
-// Entries to be written anew, and terms and votes from below the floor, are written first, those of each
+// Entries to be rewritten, and terms and votes from below the floor, are written first, those of each
 // group in one frame of the journal. The last frame has the new floor. Before that frame is durable, all
 // records count that did; afterwards none below the floor does.
 func (l *Log) truncateNow(c *truncation) error {
@@ -126,7 +126,7 @@ func (l *Log) warnHeld(id eggs.GroupID) {
 }
 
 // planTruncation finds the oldest entry that the group needs, if that is below the floor, and reads the
-// entries that are to be written anew.
+// entries that are to be rewritten.
 func (g *Group) planTruncation(durable, floor uint64) (groupTruncation, error) {
 	g.mu.RLock()
 	pos, first, last := g.pos, g.first, g.last()
@@ -181,7 +181,7 @@ func (g *Group) stableBelow(floor uint64) []raft.Log {
 	return out
 }
 
-// replayRewritten updates the positions of records that were written anew.
+// replayRewritten updates the positions of records that were rewritten.
 func (g *Group) replayRewritten(rewritten []raft.Log, l *Log) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

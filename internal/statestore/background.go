@@ -13,12 +13,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Flushes and compactions have no caller that an error could go to. Pebble tries again, at once and for ever,
+// Flushes and compactions have no caller that an error could go to. Pebble tries again, at once and forever,
 // and when enough of them wait, so do writers. So the node ends when they can't succeed, and its groups move
 // to others.
 const (
 	// backgroundRetry is how long after a failure the next table is begun. While a disk is full, less costs a
-	// whole core and an endless log. More makes writers wait longer once there is room again.
+	// whole core and an endless log. More makes writers wait longer once there is free space again.
 	backgroundRetry = 500 * time.Millisecond
 
 	// maxFailures is how many flushes and compactions may fail in a row before the node ends: as many as fit

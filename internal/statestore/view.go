@@ -13,7 +13,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// castagnoli is the polynomial of every checksum in this room.
+// castagnoli is the polynomial of every checksum in this package.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // storeView reads a group's machine keys at one instant. Several goroutines may use it.
