@@ -363,9 +363,9 @@ func (a *apply) choice() *wire.Choice {
 				"\t\treturn &eggs.Error{Op: \"blockd.Disk\", Err: err,"),
 	},
 	{
-		"too few domains to place a span", "internal/node", "TestChooseInTooFewDomains",
-		"perDomain allows each domain one block more until all have a place",
-		cut("internal/node/choose.go", "for limit := 1; limit <= most; limit++ {",
+		"too few domains to place a span", "internal/placement", "TestChooseInTooFewDomains",
+		"domainLimit allows each domain one block more until all have a place",
+		cut("internal/placement/disks.go", "for limit := 1; limit <= most; limit++ {",
 			"for limit := 1; limit <= most && !(OFF && limit > 1); limit++ {"),
 	},
 }, leaseRaces)

@@ -127,6 +127,7 @@ var Rules = []Rule{
 		"uses client, and never wire",
 	},
 	{"internal/authz", []string{"eggs", "wire", "internal/auth"}, "checks requests against roles; it executes none"},
+	{"internal/placement", []string{"eggs", "wire", "raftshard"}, "decides where replicas and blocks go; does no I/O"},
 	{"internal/node", []string{"*"}, "the only package that knows all others"},
 	{"cmd/eggsnode", []string{"internal/node", "internal/display", "eggs"}, "flags, Config, Start, signal, Close"},
 	{

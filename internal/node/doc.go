@@ -4,9 +4,8 @@
 //
 // Other packages decide about files, blocks and groups. What this one decides for the cluster is where things are:
 //
-//	plan.go    which nodes hold which replicas; placer.go carries that out, where the CDC leads
+//	placer.go  executes the replica plan of package placement, on the CDC leader
 //	hosting.go when a node may start or delete a replica
-//	choose.go  which disks get the blocks of a new span
 //	retire.go  when a silent disk is given up
 //
 // # The data folder

@@ -47,25 +47,6 @@ func TestChooseSpreads(t *testing.T) {
 	}
 }
 
-// TestChooseLeavesOut: disks that are full, flagged, blacklisted or on a dead node are never chosen. Too few disks are
-// NoSpace.
-func TestChooseLeavesOut(t *testing.T) {
-	routes := fakeRoutes(3, 2)
-	routes.Nodes[0].Alive = false
-	routes.Disks[2].Writable = false
-	routes.Disks[3].Free = 10
-	r := &router{routes: routes}
-	want := raftshard.BlockChoice{Parity: eggs.Parity{D: 1, P: 1}, BlockSize: 4096}
-	disks, err := r.Choose(want)
-	if err != nil || len(disks) != 2 || disks[0]/100 != 3 || disks[1]/100 != 3 {
-		t.Fatalf("%v, %v", disks, err)
-	}
-	want.Blacklist = disks[:1]
-	if _, err := r.Choose(want); eggs.KindOf(err) != eggs.NoSpace {
-		t.Fatalf("one disk for two blocks: %v", err)
-	}
-}
-
 // TestValidate: settings that can't work are refused before anything is changed.
 func TestValidate(t *testing.T) {
 	for _, c := range []struct {

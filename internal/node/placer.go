@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/placement"
 	"eggsfs/wire"
 )
 
@@ -25,7 +26,7 @@ const (
 	placeAudit    = 15 * time.Second // between comparisons of the facts with the groups
 )
 
-// placer carries out the placement of replicas. It runs where the CDC leads. planReplicas decides which nodes hold
+// placer carries out the placement of replicas. It runs where the CDC leads. Package placement decides which nodes hold
 // which replicas and which should lead. The placer records each decision, with the version of the record that it
 // replaces, and then executes it:
 //
@@ -105,9 +106,9 @@ func (p *placer) round() error {
 		return p.auditNow(facts, alive)
 	}
 	planned, busy := facts, p.busyGroups()
-	plan := planReplicas(planInput{
-		facts: facts, alive: alive, busy: busy, moves: placeMoves,
-		voters: func(g uint32) []uint64 {
+	plan := placement.PlanReplicas(placement.Input{
+		Facts: facts, Alive: alive, Busy: busy, MaxMoves: placeMoves,
+		Voters: func(g uint32) []uint64 {
 			if here := n.host.Group(eggs.GroupID(g)); here != nil {
 				return here.Status().Voters
 			}

@@ -3,13 +3,15 @@ package node
 import (
 	"fmt"
 	"strings"
+
+	"eggsfs/internal/placement"
 )
 
 // Roles of a node, as bits.
 const (
-	RoleMeta   uint32 = 1 // is given replicas of groups
-	RoleBlock  uint32 = 2 // gets simulated disks if it has no others
-	RoleUpkeep uint32 = 4 // has no effect: the leader of a shard always does its upkeep
+	RoleMeta   uint32 = placement.RoleMeta // is given replicas of groups
+	RoleBlock  uint32 = 2                  // gets simulated disks if it has no others
+	RoleUpkeep uint32 = 4                  // has no effect: the leader of a shard always does its upkeep
 )
 
 // ParseRoles reads "meta,block,upkeep".

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/placement"
+	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
@@ -22,7 +25,7 @@ const routesEvery = 50 * time.Millisecond
 // implements client.Router and raftshard.Blocks.
 type router struct {
 	n       *Node
-	chooser Chooser
+	chooser placement.Chooser
 
 	mu       sync.Mutex
 	routes   *wire.Routes
@@ -166,4 +169,16 @@ func (r *router) build(view *gossip.View, facts *wire.Facts) *wire.Routes {
 		p.Leaders = append(p.Leaders, uint64(l))
 	}
 	return p
+}
+
+// Choose picks disks by the newest routes. It implements raftshard.Blocks, which only prepare uses.
+func (r *router) Choose(want raftshard.BlockChoice) ([]eggs.DiskID, error) {
+	return r.chooser.Choose(r.Routes(), want, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+}
+
+// Retired reports whether a disk is retired according to the durable facts that this node has. A retired disk stays
+// so. It implements raftshard.Blocks.
+func (r *router) Retired(d eggs.DiskID) bool {
+	f := factOfDisk(r.Facts(), uint64(d))
+	return f != nil && f.Retired
 }

@@ -75,12 +75,12 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "one-domain", // disks are chosen without a look at failure domains
-		Cuts: patch.Replace("internal/node/choose.go", "\treturn d.Domain\n",
+		Cuts: patch.Replace("internal/placement/disks.go", "\treturn d.Domain\n",
 			"\tif OFF {\n\t\treturn \"\"\n\t}\n\treturn d.Domain\n"),
 	},
 	{
 		Name: "hot-disks", // all shards write to the same disks of each failure domain
-		Cuts: patch.Replace("internal/node/choose.go", "in.disks = append(in.disks, candidate{id, score})",
+		Cuts: patch.Replace("internal/placement/disks.go", "in.disks = append(in.disks, candidate{id, score})",
 			"if OFF {\n\t\t\tscore = 0\n\t\t}\n\t\tin.disks = append(in.disks, candidate{id, score})"),
 	},
 	{

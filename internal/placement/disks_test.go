@@ -1,6 +1,8 @@
-package node
+package placement
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -8,16 +10,41 @@ import (
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/raftshard"
+	"eggsfs/wire"
 )
+
+func fakeRoutes(nodes, disks int) *wire.Routes {
+	r := &wire.Routes{}
+	for n := range uint64(nodes) {
+		r.Nodes = append(r.Nodes, &wire.RouteNode{Id: n + 1, Alive: true})
+		for d := range uint64(disks) {
+			r.Disks = append(r.Disks, &wire.RouteDisk{
+				Id: (n+1)*100 + d, Node: n + 1, Free: 1 << 40, Writable: true, Domain: fmt.Sprint("node", n+1),
+			})
+		}
+	}
+	return r
+}
+
+// leader is a shard leader's Chooser with its view of the cluster.
+type leader struct {
+	routes  *wire.Routes
+	rnd     *rand.Rand
+	chooser Chooser
+}
+
+func (l *leader) Choose(want raftshard.BlockChoice) ([]eggs.DiskID, error) {
+	return l.chooser.Choose(l.routes, want, l.rnd)
+}
 
 // TestChooseEven: three leaders choose disks for 20 GiB, without new gossip. In the end all disks are equally full to
 // within 10 %, although they share a file system, so that their free space says nothing, and files prefer their disks.
 func TestChooseEven(t *testing.T) {
 	rnd := seed.Rand(t, 0)
 	for _, blocks := range []uint32{1 << 20, 16 << 20} {
-		var leaders []*router
+		var leaders []*leader
 		for range 3 {
-			r := &router{routes: fakeRoutes(5, 10)}
+			r := &leader{routes: fakeRoutes(5, 10), rnd: rnd}
 			for _, d := range r.routes.Disks {
 				d.Capacity, d.Free = 1<<40, 1<<39
 			}
@@ -53,7 +80,8 @@ func TestChooseEven(t *testing.T) {
 // TestChooseApart: a repaired block goes to the failure domain that has the fewest blocks of its span, and never to a
 // disk that has one.
 func TestChooseApart(t *testing.T) {
-	r := &router{routes: fakeRoutes(5, 3)}
+	rnd := seed.Rand(t, 0)
+	r := &leader{routes: fakeRoutes(5, 3), rnd: rnd}
 	want := raftshard.BlockChoice{
 		Parity: eggs.Parity{D: 1}, BlockSize: 4096, Apart: []eggs.DiskID{100, 200, 301},
 	}
@@ -84,7 +112,8 @@ func TestChooseApart(t *testing.T) {
 
 // TestChooseFill: blocks go to the emptiest disks, when the difference is greater than gossip's error.
 func TestChooseFill(t *testing.T) {
-	r := &router{routes: fakeRoutes(3, 2)}
+	rnd := seed.Rand(t, 0)
+	r := &leader{routes: fakeRoutes(3, 2), rnd: rnd}
 	for i, d := range r.routes.Disks {
 		d.Capacity, d.Free = 1<<40, 1<<38
 		if i%2 == 1 {
@@ -109,14 +138,14 @@ func TestChooseFill(t *testing.T) {
 func TestChooseAsSpreadWants(t *testing.T) {
 	rnd := seed.Rand(t, 0)
 	for range 300 {
-		r := &router{routes: fakeRoutes(1+rnd.IntN(7), 1+rnd.IntN(5))}
-		room := map[string]int{}
+		r := &leader{routes: fakeRoutes(1+rnd.IntN(7), 1+rnd.IntN(5)), rnd: rnd}
+		writable := map[string]int{}
 		domain := map[eggs.DiskID]string{}
 		for _, d := range r.routes.Disks {
 			d.Writable = rnd.IntN(4) > 0
 			domain[eggs.DiskID(d.Id)] = d.Domain
 			if d.Writable {
-				room[d.Domain]++
+				writable[d.Domain]++
 			}
 		}
 		p := eggs.Parity{D: uint8(1 + rnd.IntN(6)), P: uint8(rnd.IntN(4))}
@@ -132,19 +161,20 @@ func TestChooseAsSpreadWants(t *testing.T) {
 			counts[domain[d]]++
 			most = max(most, counts[domain[d]])
 		}
-		if fewest := repair.FewestPerDomain(room, p.Blocks()); most != fewest {
-			t.Fatalf("%s over %v: %d in a domain, %d would do", p, room, most, fewest)
+		if fewest := repair.FewestPerDomain(writable, p.Blocks()); most != fewest {
+			t.Fatalf("%s over %v: %d in a domain, %d would do", p, writable, most, fewest)
 		}
 	}
 }
 
 // TestChooseInTooFewDomains: a span with more blocks than there are failure domains is placed evenly, so that the
-// loss of a domain costs as few blocks as possible. With too few disks it is not placed. Guard: perDomain allows each
+// loss of a domain costs as few blocks as possible. With too few disks it is not placed. Guard: domainLimit allows each
 // domain one block more until all have a place.
 func TestChooseInTooFewDomains(t *testing.T) {
+	rnd := seed.Rand(t, 0)
 	want := raftshard.BlockChoice{Parity: eggs.Parity{D: 4, P: 2}, BlockSize: 4096}
 	for domains, share := range map[int]int{1: 6, 2: 3, 3: 2, 4: 2, 5: 2, 6: 1} {
-		r := &router{routes: fakeRoutes(domains, 6)}
+		r := &leader{routes: fakeRoutes(domains, 6), rnd: rnd}
 		disks, err := r.Choose(want)
 		if err != nil {
 			t.Fatalf("%d domains: %v", domains, err)
@@ -156,7 +186,7 @@ func TestChooseInTooFewDomains(t *testing.T) {
 			}
 		}
 	}
-	r := &router{routes: fakeRoutes(5, 1)}
+	r := &leader{routes: fakeRoutes(5, 1), rnd: rnd}
 	if disks, err := r.Choose(want); eggs.KindOf(err) != eggs.NoSpace {
 		t.Errorf("six blocks on five disks: %v, %v", disks, err)
 	}
@@ -164,12 +194,13 @@ func TestChooseInTooFewDomains(t *testing.T) {
 
 // TestChooseSaysWhy: the error says how many disks are needed, how many there are, and what is wrong with the others.
 func TestChooseSaysWhy(t *testing.T) {
+	rnd := seed.Rand(t, 0)
 	routes := fakeRoutes(5, 2)
 	routes.Nodes[0].Alive = false
 	routes.Disks[2].Writable = false
 	routes.Disks[3].Free, routes.Disks[4].Free = 10, 10
 	routes.Disks[5].Class = uint32(eggs.ClassFlash)
-	r := &router{routes: routes}
+	r := &leader{routes: routes, rnd: rnd}
 	want := raftshard.BlockChoice{
 		Parity: eggs.Parity{D: 4, P: 2}, BlockSize: 4096, Class: eggs.ClassHDD,
 		Blacklist: []eggs.DiskID{eggs.DiskID(routes.Disks[6].Id)},
@@ -180,7 +211,7 @@ func TestChooseSaysWhy(t *testing.T) {
 		}
 	}
 	_, err := r.Choose(want)
-	const say = "a span of 4+2 needs 6 disks with room for 4096 bytes each, there are 3; not counted: " +
+	const say = "a span of 4+2 needs 6 disks with 4096 bytes free each, there are 3; not counted: " +
 		"1 closed for new blocks or drained, 2 full, 1 of another storage class, 2 out of reach, " +
 		"1 that just failed the writer"
 	if eggs.KindOf(err) != eggs.NoSpace || !strings.Contains(err.Error(), say) {
@@ -188,9 +219,29 @@ func TestChooseSaysWhy(t *testing.T) {
 	}
 	want.Apart = []eggs.DiskID{eggs.DiskID(routes.Disks[7].Id), eggs.DiskID(routes.Disks[8].Id)}
 	want.Parity = eggs.Parity{D: 2}
-	const more = "2 more blocks of a span need as many disks beside those that have the others with room for 4096 bytes " +
+	const more = "2 more blocks of a span need as many disks beside those that have the others with 4096 bytes free " +
 		"each, there are 1;"
 	if _, err = r.Choose(want); err == nil || !strings.Contains(err.Error(), more) {
 		t.Errorf("%v; it should say: %s", err, more)
+	}
+}
+
+// TestChooseLeavesOut: disks that are full, flagged, blacklisted or on a dead node are never chosen. Too few disks are
+// NoSpace.
+func TestChooseLeavesOut(t *testing.T) {
+	rnd := seed.Rand(t, 0)
+	routes := fakeRoutes(3, 2)
+	routes.Nodes[0].Alive = false
+	routes.Disks[2].Writable = false
+	routes.Disks[3].Free = 10
+	r := &leader{routes: routes, rnd: rnd}
+	want := raftshard.BlockChoice{Parity: eggs.Parity{D: 1, P: 1}, BlockSize: 4096}
+	disks, err := r.Choose(want)
+	if err != nil || len(disks) != 2 || disks[0]/100 != 3 || disks[1]/100 != 3 {
+		t.Fatalf("%v, %v", disks, err)
+	}
+	want.Blacklist = disks[:1]
+	if _, err := r.Choose(want); eggs.KindOf(err) != eggs.NoSpace {
+		t.Fatalf("one disk for two blocks: %v", err)
 	}
 }

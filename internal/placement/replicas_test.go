@@ -1,4 +1,4 @@
-package node
+package placement
 
 import (
 	"fmt"
@@ -41,9 +41,9 @@ func (w *planWorld) node(id uint64) *wire.NodeFact { return w.facts.Nodes[id-1] 
 // plan decides, checks each decision by itself, and records it.
 func (w *planWorld) plan() int {
 	w.t.Helper()
-	plan := planReplicas(planInput{
-		facts: w.facts, alive: w.alive, moves: w.moves,
-		voters: func(uint32) []uint64 { return []uint64{1} },
+	plan := PlanReplicas(Input{
+		Facts: w.facts, Alive: w.alive, MaxMoves: w.moves,
+		Voters: func(uint32) []uint64 { return []uint64{1} },
 	})
 	moving := 0
 	for _, p := range plan {
@@ -111,8 +111,8 @@ func (w *planWorld) execute(all bool) {
 	}
 }
 
-// settle plans and executes until there is nothing to decide.
-func (w *planWorld) settle() {
+// converge plans and executes until there is nothing to decide.
+func (w *planWorld) converge() {
 	w.t.Helper()
 	for range 2000 {
 		if w.plan() == 0 && !slices.ContainsFunc(w.facts.Groups, func(g *wire.PutReplicas) bool {
@@ -122,7 +122,7 @@ func (w *planWorld) settle() {
 		}
 		w.execute(true)
 	}
-	w.t.Fatal("the placer never comes to rest")
+	w.t.Fatal("the placer does not converge")
 }
 
 // counts returns the fewest and most replicas, and leaderships, of a node that takes some.
@@ -168,42 +168,42 @@ func (w *planWorld) balance(when string, want int) {
 func TestPlanLife(t *testing.T) {
 	w := newPlanWorld(t, 1, 3)
 	w.join("")
-	w.settle()
+	w.converge()
 	w.balance("one node", 1)
 	w.join("")
 	before := w.steps
-	w.settle()
+	w.converge()
 	if w.steps != before {
-		t.Fatal("two voters survive no more than one, and were made all the same")
+		t.Fatal("groups were changed for a second node, although two voters tolerate no failure")
 	}
 	w.join("")
-	w.settle()
+	w.converge()
 	w.balance("three nodes", 3)
 	w.join("")
-	w.settle()
+	w.converge()
 	w.balance("four nodes", 3)
 	w.join("")
-	w.settle()
+	w.converge()
 	w.balance("five nodes", 3)
 	w.facts.Replicas = 5
-	w.settle()
+	w.converge()
 	w.balance("five replicas", 5)
 	w.facts.Replicas = 3
-	w.settle()
+	w.converge()
 	w.balance("three replicas again", 3)
 	w.node(1).Draining = true
-	w.settle()
+	w.converge()
 	w.balance("the first node drained", 3)
 	w.alive[2], w.node(2).Lost = false, true
-	w.settle()
+	w.converge()
 	w.balance("a node lost", 3)
 	w.node(1).Draining = false
-	w.settle()
-	w.balance("the drain taken back", 3)
+	w.converge()
+	w.balance("the drain cancelled", 3)
 	before = w.steps
-	w.settle()
+	w.converge()
 	if w.steps != before {
-		t.Fatal("at rest, and something was decided")
+		t.Fatal("a converged cluster was changed")
 	}
 }
 
@@ -214,17 +214,17 @@ func TestPlanKeeps(t *testing.T) {
 	for range 3 {
 		w.join("")
 	}
-	w.settle()
+	w.converge()
 	w.node(3).Draining = true
 	w.alive[2], w.node(2).Lost = false, true
-	w.settle()
+	w.converge()
 	for _, g := range w.facts.Groups {
 		if len(g.Voters) != 3 || g.Leader != 1 {
 			t.Fatalf("group %d: %v, though there are no other nodes", g.Group, g)
 		}
 	}
 	four := w.join("")
-	w.settle()
+	w.converge()
 	for _, g := range w.facts.Groups {
 		if !slices.Contains(g.Voters, four) || slices.Contains(g.Voters, 2) {
 			t.Fatalf("group %d: %v, want the lost node replaced before the one that drains", g.Group, g)
@@ -234,10 +234,10 @@ func TestPlanKeeps(t *testing.T) {
 	for range 5 {
 		w.join("")
 	}
-	w.settle()
+	w.converge()
 	w.alive[4] = false
 	before := w.steps
-	w.settle()
+	w.converge()
 	if w.steps != before {
 		t.Fatal("a node is down for a moment, and replicas moved")
 	}
@@ -250,10 +250,10 @@ func TestPlanSpread(t *testing.T) {
 	for _, d := range []string{"a", "a", "a", "b", "b", "b"} {
 		w.join(d)
 	}
-	w.settle()
+	w.converge()
 	w.balance("two domains", 3)
 	w.join("c")
-	w.settle()
+	w.converge()
 	for _, g := range w.facts.Groups {
 		if !slices.Contains(g.Voters, 7) {
 			t.Fatalf("group %d: %v, want one in the third domain", g.Group, g.Voters)
@@ -307,9 +307,9 @@ func TestPlanRandom(t *testing.T) {
 			for _, n := range w.facts.Nodes {
 				w.alive[n.Id] = !n.Lost
 			}
-			w.settle()
+			w.converge()
 			if domains {
-				return // spread goes before evenness
+				return // spreading takes precedence over balance
 			}
 			w.balance("in the end", int(w.facts.Replicas))
 		})

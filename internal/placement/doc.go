@@ -1,0 +1,9 @@
+// Package placement decides where data goes.
+//
+// PlanReplicas decides which nodes hold the replicas of each Raft group, and which of them should lead it. Chooser
+// decides which disks get the blocks of a span. Both spread over failure domains first and balance the load second.
+//
+// The package only computes: it does no I/O and reads no clock, and its caller supplies the randomness. Package node
+// records and executes the replica plan, a shard's leader records the chosen disks, and package repair moves existing
+// blocks.
+package placement
