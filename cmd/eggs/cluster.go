@@ -71,7 +71,7 @@ func parseCluster(list []string) (*wire.PutCluster, error) {
 		case "replicas":
 			n, err := strconv.Atoi(value)
 			if err != nil || n < 1 || n > 7 || n%2 == 0 {
-				return nil, usageError{fmt.Errorf("%s: must be 1, 3, 5 or 7, since an even number survives no more", s)}
+				return nil, usageError{fmt.Errorf("%s: must be 1, 3, 5 or 7; an even number adds no redundancy", s)}
 			}
 			put.Replicas = uint32(n)
 		case "retire-after":
@@ -81,7 +81,7 @@ func parseCluster(list []string) (*wire.PutCluster, error) {
 			}
 			d, ok := eggs.ParseDuration(value)
 			if !ok || d < time.Second {
-				return nil, usageError{fmt.Errorf("%s: must be a time of a second or more, as 1h, or never", s)}
+				return nil, usageError{fmt.Errorf("%s: must be a duration of at least 1s, such as 1h, or never", s)}
 			}
 			put.RetireAfterNs = int64(d)
 		default:

@@ -275,7 +275,7 @@ func (d *devCluster) advise() {
 	d.o.say("  status        %s --key-file %s%s status", filepath.Join(d.bin, "eggs"), d.key(), flags)
 	d.o.say("  status page   http://127.0.0.1:%d/", d.web)
 	if d.nodes >= 3 {
-		d.o.say("  break it      kill -9 %d    (a node; go on working)", d.procs[d.nodes-1].PID())
+		d.o.say("  break it      kill -9 %d    (kills a node; the cluster keeps working)", d.procs[d.nodes-1].PID())
 	}
 	d.o.say("")
 	if d.temp {
@@ -305,7 +305,7 @@ func (d *devCluster) watch(ctx context.Context) error {
 			d.o.say("the S3 gateway ended (%v). Its log: %s", d.gateway.Err(), filepath.Join(d.data, "s3.log"))
 		case i := <-ended:
 			left--
-			d.o.say("node %d ended (%v); the others go on. Its log: %s", i+1, d.procs[i].Err(), d.log(i))
+			d.o.say("node %d exited (%v); the others keep running. Its log: %s", i+1, d.procs[i].Err(), d.log(i))
 		}
 	}
 	return errors.New("all nodes ended")

@@ -98,16 +98,16 @@ func checkHearing(nodes []*wire.NodeStatus, now time.Time) (all findings) {
 				continue
 			}
 			if pairs++; pairs <= 5 {
-				all.add(fails, "let TCP and UDP through between the two, in both directions",
-					"%s does not hear %s, which answers here", nodeName(n), nodeName(m))
+				all.add(fails, "allow TCP and UDP between the two, in both directions",
+					"%s gets no gossip from %s, which is reachable from here", nodeName(n), nodeName(m))
 			}
 		}
 	}
 	if pairs > 5 {
-		all.add(fails, "", "and so it is with %s more", count(pairs-5, "pair"))
+		all.add(fails, "", "the same applies to %s more", count(pairs-5, "pair"))
 	}
 	if pairs == 0 && !noUDP && len(nodes) > 1 {
-		all.add(fine, "", "all nodes hear each other")
+		all.add(fine, "", "all nodes can reach each other")
 	}
 	return all
 }

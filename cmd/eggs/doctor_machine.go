@@ -38,7 +38,7 @@ func checkLimits(proc string) (all findings) {
 		limit := openFilesLimit(limits)
 		open, _ := os.ReadDir(dir + "/fd") // none if it is another user's
 		node := "eggsnode (process " + filepath.Base(dir) + ")"
-		do := "give it more: LimitNOFILE=65536 in its systemd unit, or 'ulimit -n 65536' before its start"
+		do := "raise the limit: LimitNOFILE=65536 in its systemd unit, or 'ulimit -n 65536' before its start"
 		switch {
 		case limit == 0:
 		case len(open) > limit*3/4:
@@ -74,7 +74,7 @@ func checkFuse(device, conf string) (all findings) {
 		all.add(warns, "chmod 666 "+device+", as distributions have it", "this user can't mount: %s: %v", device, err)
 	case missing != nil:
 		all.add(warns, "install fuse3: apt install fuse3, or dnf install fuse3",
-			"mounts can't be made or ended by users: there is no fusermount3")
+			"users can't mount or unmount: there is no fusermount3")
 	case os.Getuid() != 0 && !allowsOther(conf):
 		all.add(fine, "for eggsfuse --allow-other, add the line user_allow_other to "+conf,
 			"this user can mount, but without --allow-other")

@@ -72,7 +72,7 @@ func (o *options) checkConnection(ctx context.Context, addr string, key bool) (a
 	step, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if _, err := net.DefaultResolver.LookupHost(step, host); err != nil {
-		all.add(fails, "correct the name, or have it in DNS or in /etc/hosts of this machine",
+		all.add(fails, "correct the name, or add it to DNS or to /etc/hosts on this machine",
 			"the name %s leads to no address: %s", host, innermost(err))
 		return all, nil
 	}
@@ -83,7 +83,7 @@ func (o *options) checkConnection(ctx context.Context, addr string, key bool) (a
 			"nothing listens at %s: connection refused", addr)
 		return all, nil
 	case err != nil:
-		all.add(fails, "see whether the machine is on, and let TCP and UDP through to port "+port,
+		all.add(fails, "check that the machine is up, and allow TCP and UDP to port "+port,
 			"no connection to %s: %s", addr, innermost(err))
 		return all, nil
 	}

@@ -126,10 +126,14 @@ func TestDoctorOfNodes(t *testing.T) {
 		},
 		{
 			"hearing", doctored(checkHearing([]*wire.NodeStatus{a, b}, now)),
-			"fail node 00000002 at 127.0.0.1:3447 does not hear node 00000001 at 10.0.0.1:3447, which answers here\n",
+			"fail node 00000002 at 127.0.0.1:3447 gets no gossip from node 00000001 at 10.0.0.1:3447, which is " +
+				"reachable from here\n",
 		},
 		{"hearing by TCP only", doctored(checkHearing([]*wire.NodeStatus{tcp}, now)), ""},
-		{"a new node", doctored(checkHearing([]*wire.NodeStatus{a, young}, now)), "ok all nodes hear each other\n"},
+		{
+			"a new node", doctored(checkHearing([]*wire.NodeStatus{a, young}, now)),
+			"ok all nodes can reach each other\n",
+		},
 		{
 			"room", doctored(checkSpace([]*wire.NodeStatus{a})),
 			"warn 1 of 2 disks of node 00000001 at 10.0.0.1:3447 are more than 90 % full\n",

@@ -56,7 +56,7 @@ func TestErrorsInWords(t *testing.T) {
 		},
 		{
 			undelete("/releases", client.Restore{At: at, Recursive: true, Replace: true}),
-			"/releases: exists already: another directory had the name before; bring that one back with --as NAME",
+			"/releases: exists already: another directory had the name before; restore that one with --as NAME",
 		},
 		{undelete("/notes", client.Restore{}), "/notes: it is there under another name: /old"},
 		{undelete("/a/b", client.Restore{}), "/a/b: it is there under another name: /releases/b"},

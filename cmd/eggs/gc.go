@@ -125,7 +125,7 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 		o.say("nothing that was deleted there is kept")
 		return sum, nil
 	}
-	o.say("%s can't be brought back after this", l)
+	o.say("%s can't be restored after this", l)
 	if !yes {
 		if err := confirm(ctx); err != nil {
 			return sum, err

@@ -106,8 +106,8 @@ func TestUndeleteOfWhatIsThere(t *testing.T) {
 	err = (&options{}).undelete(t.Context(), c, []string{"/releases", "/releases/notes"}, client.Restore{})
 	os.Stderr = stderr
 	got, _ := os.ReadFile(said.Name())
-	want := "/releases is there already; -r brings back what is gone from it\n/releases/notes is there already\n" +
-		"0 came back, 0 not\n"
+	want := "/releases is there already; -r restores its deleted entries\n/releases/notes is there already\n" +
+		"0 restored, 0 not\n"
 	if err != nil || string(got) != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

@@ -110,7 +110,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		case err == nil && back == before && !r.Recursive:
 			o.explainNothingRestored(ctx, c, p)
 		case bare:
-			o.say("%s came back empty: -r brings back what was in it", quoted(p))
+			o.say("%s was restored empty: -r restores its contents", quoted(p))
 		}
 	}
 	if o.json() {
@@ -118,9 +118,9 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 			return err
 		}
 	}
-	word := "came back"
+	word := "restored"
 	if r.DryRun {
-		word = "would come back"
+		word = "would be restored"
 	}
 	o.say("%d %s, %d not", back, word, len(failed))
 	return allOf(back+len(failed), failed)
@@ -130,7 +130,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 func (o *options) explainNothingRestored(ctx context.Context, c *client.Client, p string) {
 	more := ""
 	if a, err := c.Walk(ctx, p); err == nil && a.ID.IsDir() {
-		more = "; -r brings back what is gone from it"
+		more = "; -r restores its deleted entries"
 	}
 	o.say("%s is there already%s", quoted(p), more)
 }
@@ -145,7 +145,7 @@ func nameTakenAdvice(p string, wanted eggs.InodeID, r client.Restore, err error)
 	case !errors.Is(err, eggs.Exist):
 		return err
 	case wanted == 0:
-		return withAdvice(err, "another directory had the name before; bring that one back with --as NAME")
+		return withAdvice(err, "another directory had the name before; restore that one with --as NAME")
 	case r.As != "":
 		return withAdvice(errorAt(path.Join(path.Dir(p), r.As), err), "give another NAME to --as")
 	case wanted.IsDir():
