@@ -58,7 +58,7 @@ type late struct {
 	w     *writer      // that makes the file; nil: none
 	set   *lateAttr    // the attributes that it changes, if it does nothing else
 	own   *ownChange
-	run   func(ctx context.Context) error
+	run   func(context.Context, *late) error
 	name  string       // that leads to "to" when it is done
 	to    eggs.InodeID // 0: the name does not lead to gone
 	gone  eggs.InodeID
@@ -117,14 +117,6 @@ func (b *behind) mayAsk(dir eggs.InodeID) bool {
 	}
 	b.remember(dir, time.Now())
 	return true
-}
-
-// lateKey is the key of a context's value: the change that is being sent. What that needs waits for nothing behind.
-type lateKey struct{}
-
-func sending(ctx context.Context) *late {
-	l, _ := ctx.Value(lateKey{}).(*late)
-	return l
 }
 
 // admit waits until there is room for another change. It reports false when there will be none soon, or when the group
@@ -286,7 +278,7 @@ func (b *behind) flush(list []*late) {
 
 // settle waits for what is behind in some directories and of some files, before something else is done with them.
 func (c *Client) settle(ctx context.Context, ids []uint64) error {
-	if c.behind == nil || len(ids) == 0 || sending(ctx) != nil {
+	if c.behind == nil || len(ids) == 0 {
 		return nil
 	}
 	return c.behind.wait(ctx, c.behind.about(ids))

@@ -103,15 +103,15 @@ func (w *writer) leave(replaces eggs.InodeID) Attr {
 }
 
 // arrive links the file.
-func (w *writer) arrive(ctx context.Context) error {
+func (w *writer) arrive(ctx context.Context, l *late) error {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
-	_, err := w.request(ctx, w.linkVerbs)
+	_, err := w.requestFor(ctx, l, w.linkVerbs)
 	if err != nil {
 		w.setError(err)
 		w.end(aborted)
 		if r := w.reservation(); r != nil && r.dir == w.dir { // the next Reserve in the directory waits for this
-			w.c.sendRelease(ctx, w.sess, r.reservedName)
+			w.c.sendRelease(ctx, l, w.sess, r.reservedName)
 		}
 		return err
 	}
@@ -147,9 +147,9 @@ func (b *behind) unlink(ctx context.Context, dir eggs.InodeID, name string, targ
 }
 
 // verb returns what sends one verb.
-func (b *behind) verb(to eggs.InodeID, v *wire.Verb) func(context.Context) error {
-	return func(ctx context.Context) error {
-		_, err := b.c.shardIn(ctx, to.Shard(), nil, v)
+func (b *behind) verb(to eggs.InodeID, v *wire.Verb) func(context.Context, *late) error {
+	return func(ctx context.Context, l *late) error {
+		_, err := b.c.shardFor(ctx, l, to.Shard(), nil, v)
 		return err
 	}
 }
@@ -225,10 +225,10 @@ func (b *behind) setAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (a Att
 	}
 	defer b.mu.Unlock()
 	l := &late{what: "set attributes", dir: eggs.InodeID(own.In()), file: id, own: own, set: &lateAttr{s, now}}
-	l.run = func(ctx context.Context) error {
+	l.run = func(ctx context.Context, l *late) error {
 		v := setAttrOf(id, l.set.SetAttr)
 		v.Ctime = int64(l.set.at)
-		return b.verb(id, &wire.Verb{Verb: &wire.Verb_SetAttr{SetAttr: v}})(ctx)
+		return b.verb(id, &wire.Verb{Verb: &wire.Verb_SetAttr{SetAttr: v}})(ctx, l)
 	}
 	b.add(l, lease.Touch{Inode: uint64(id)})
 	return a, true, nil

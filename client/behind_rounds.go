@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
+	"eggsfs/wire"
 )
 
 const (
@@ -104,9 +105,8 @@ func (b *behind) send(round []*late) {
 			b.mu.Lock()
 			l.sent, l.after = true, nil
 			b.mu.Unlock()
-			ctx := context.WithValue(b.c.ctx, lateKey{}, l)
-			err := l.run(ctx)
-			if err != nil && b.isDone(ctx, l) {
+			err := l.run(b.c.ctx, l)
+			if err != nil && b.isDone(b.c.ctx, l) {
 				err = nil
 			}
 			b.land(l, err)
@@ -121,11 +121,15 @@ func (b *behind) isDone(ctx context.Context, l *late) bool {
 	if l.name == "" {
 		return false
 	}
-	e, err := b.c.lookupName(ctx, l.dir, l.name)
+	ans, err := b.c.queryCommitted(ctx, &wire.ShardQuery{
+		Shard: uint32(l.dir.Shard()),
+		Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: uint64(l.dir), Name: l.name}},
+	})
+	target := eggs.InodeID(ans.GetLookup().GetTarget()) // 0: the name does not exist
 	if l.to != 0 {
-		return err == nil && e.Target == l.to
+		return err == nil && target == l.to
 	}
-	return eggs.KindOf(err) == eggs.NotExist || err == nil && e.Target != l.gone
+	return eggs.KindOf(err) == eggs.NotExist || err == nil && target != l.gone
 }
 
 // land notes the outcome of a change.

@@ -236,9 +236,6 @@ func (c *Client) spawn(f func()) bool { return c.rpc.Go(f) }
 
 // limit bounds a call by the client's own time-out.
 func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	if sending(ctx) != nil { // it has been answered: it is sent as long as the client lives
-		return context.WithCancel(ctx)
-	}
 	return context.WithTimeout(ctx, c.o.Timeout)
 }
 

@@ -346,10 +346,11 @@ func (c *Client) beginChange(touched []lease.Touch) *ownChange {
 	return &ownChange{l, l.cache.Change(touched)}
 }
 
-// ownChange is beginChange, unless the change that is being sent was begun when it was shown.
-func (c *Client) ownChange(ctx context.Context, touched []lease.Touch) *ownChange {
-	if l := sending(ctx); l != nil && len(touched) > 0 && l.told.CompareAndSwap(false, true) {
-		return l.own
+// ownChange is beginChange, except for the first request of a write-behind change: that change began when the cache
+// applied it. pending may be nil.
+func (c *Client) ownChange(pending *late, touched []lease.Touch) *ownChange {
+	if pending != nil && len(touched) > 0 && pending.told.CompareAndSwap(false, true) {
+		return pending.own
 	}
 	return c.beginChange(touched)
 }

@@ -155,12 +155,13 @@ func (c *Client) release(ctx context.Context, r *reservation) {
 	defer func() { <-r.requesting }()
 	defer c.reserved.remove(r)
 	if s := c.reserved.session(r); s != nil {
-		c.sendRelease(ctx, s, r.reservedName)
+		c.sendRelease(ctx, nil, s, r.reservedName)
 	}
 }
 
-func (c *Client) sendRelease(ctx context.Context, s *rpc.Session, n reservedName) {
-	if _, err := c.shardIn(ctx, n.dir.Shard(), s, n.releaseVerb()); err != nil {
+// sendRelease releases a name at the shard. pending is as for shardFor.
+func (c *Client) sendRelease(ctx context.Context, pending *late, s *rpc.Session, n reservedName) {
+	if _, err := c.shardFor(ctx, pending, n.dir.Shard(), s, n.releaseVerb()); err != nil {
 		c.log.Warn("a name stays reserved until its session expires", "dir", n.dir, "name", n.name, "err", err)
 	}
 }

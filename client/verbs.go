@@ -43,12 +43,22 @@ func (c *Client) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.V
 func (c *Client) shardIn(ctx context.Context, shard eggs.ShardID, s *rpc.Session,
 	verbs ...*wire.Verb,
 ) (*wire.ShardReply, error) {
+	return c.shardFor(ctx, nil, shard, s, verbs...)
+}
+
+// shardFor is shardIn on behalf of a pending write-behind change, or of a waiting caller if pending is nil. The request
+// of a pending change does not wait for other pending changes and has no timeout, since it was already acknowledged.
+func (c *Client) shardFor(ctx context.Context, pending *late, shard eggs.ShardID, s *rpc.Session,
+	verbs ...*wire.Verb,
+) (*wire.ShardReply, error) {
 	touched := lease.Touched(verbs)
-	if err := c.settle(ctx, lease.Inodes(touched)); err != nil {
-		return nil, err
+	writeBehind := pending != nil
+	if !writeBehind {
+		if err := c.settle(ctx, lease.Inodes(touched)); err != nil {
+			return nil, err
+		}
 	}
-	own := c.ownChange(ctx, touched)
-	writeBehind := sending(ctx) != nil
+	own := c.ownChange(pending, touched)
 	msg, err := c.rpc.Do(ctx, &rpc.Change{
 		Group: shard.Group(), Method: wire.MethodShard, Session: s, WriteBehind: writeBehind,
 		Build: func(session, sequence, lowest uint64) wire.Message {
@@ -89,17 +99,21 @@ func asked(q *wire.ShardQuery) []uint64 {
 
 // Query asks a shard. A refusal is the error, and in the answer.
 func (c *Client) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
-	g := eggs.GroupID(q.Shard)
-	if g >= eggs.CDCGroup {
+	if eggs.GroupID(q.Shard) >= eggs.CDCGroup {
 		return nil, eggs.E("client.Query", eggs.Invalid, "there is no such shard")
 	}
 	if err := c.settle(ctx, asked(q)); err != nil {
 		return nil, err
 	}
+	return c.queryCommitted(ctx, q)
+}
+
+// queryCommitted is Query without waiting for pending write-behind changes.
+func (c *Client) queryCommitted(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
 	if l := c.leases.Load(); l != nil {
 		q = &wire.ShardQuery{Shard: q.Shard, Query: q.Query, Holder: l.holder}
 	}
-	msg, err := c.rpc.Query(ctx, g, wire.MethodShardQuery, q, newShardAnswer, queryRefusal)
+	msg, err := c.rpc.Query(ctx, eggs.GroupID(q.Shard), wire.MethodShardQuery, q, newShardAnswer, queryRefusal)
 	ans, _ := msg.(*wire.ShardAnswer)
 	return ans, err
 }
@@ -120,7 +134,7 @@ func (c *Client) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, e
 		own = c.beginChange(touched)
 	}
 	msg, err := c.rpc.Do(ctx, &rpc.Change{
-		Group: eggs.CDCGroup, Method: wire.MethodCdc, WriteBehind: sending(ctx) != nil,
+		Group: eggs.CDCGroup, Method: wire.MethodCdc,
 		Build: func(session, sequence, lowest uint64) wire.Message {
 			return &wire.CdcRequest{
 				Session: session, Sequence: sequence, Lowest: lowest, Op: r.Op, IfVersion: r.IfVersion,

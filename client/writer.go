@@ -205,18 +205,24 @@ func (w *writer) nextSession(ctx context.Context) (*rpc.Session, error) {
 // request sends verbs in the file's session. If the session ended before they were sent, it takes another one, and
 // another id for a file that has only a leased one. It calls verbs anew then.
 func (w *writer) request(ctx context.Context, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
+	return w.requestFor(ctx, nil, verbs)
+}
+
+// requestFor is request on behalf of a pending write-behind change, if that is not nil. Such a file cannot move to
+// another session, because programs already know its id.
+func (w *writer) requestFor(ctx context.Context, pending *late, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
 	for try := 0; ; try++ {
 		w.mu.Lock()
 		s := w.sess
 		v := verbs()
 		w.mu.Unlock()
-		reply, err := w.c.shardIn(ctx, w.shard, s, v...)
+		reply, err := w.c.shardFor(ctx, pending, w.shard, s, v...)
 		if err != nil && !notDone(reply, err) {
 			w.mu.Lock()
 			w.idMaybeUsed = true
 			w.mu.Unlock()
 		}
-		if eggs.KindOf(err) != eggs.BadSession || try == 2 || sending(ctx) != nil { // programs know the file by its id
+		if eggs.KindOf(err) != eggs.BadSession || try == 2 || pending != nil {
 			return reply, err
 		}
 		if err := w.renew(ctx); err != nil {
