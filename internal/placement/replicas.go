@@ -302,7 +302,7 @@ func (p *planner) spread() {
 			from := p.node(id)
 			to := p.candidate(g, id)
 			if to != nil && from.eligible && from.alive &&
-p.sameDomain(to, g.members, id) < p.sameDomain(from, g.members, id) {
+				p.sameDomain(to, g.members, id) < p.sameDomain(from, g.members, id) {
 				p.move(g, from, to)
 				break
 			}
