@@ -14,7 +14,10 @@ import (
 
 // Limits for healing a fault, on a busy machine and while there are other faults.
 const (
-	memberLimit = 2 * time.Minute        // a node joins, is drained, or is replaced
+	// memberLimit is for a node that joins, is drained, or is replaced. 'node remove --lost' has to wait until other
+	// faults let it count the files. The new node gets its replicas meanwhile, so a replacement can take two rounds of
+	// placement, of a minute each.
+	memberLimit = 4 * time.Minute
 	drainLimit  = time.Minute            // of memberLimit
 	readyLimit  = 20 * time.Second       // a node starts
 	pollEvery   = 200 * time.Millisecond // between two listings of the members
