@@ -14,15 +14,13 @@ func (c *Client) pathsIn(ctx context.Context, dir eggs.InodeID) (map[eggs.InodeI
 		return nil, err
 	}
 	paths := map[eggs.InodeID]string{}
-	for after := uint64(0); ; {
-		entries, _, end, err := c.ReadDir(ctx, dir, after, versionsMost, false)
-		for _, e := range entries {
-			after, paths[e.Target] = e.Cursor, at+"/"+e.Name
-		}
-		if end || err != nil {
+	for e, err := range Entries(ctx, c, dir) {
+		if err != nil {
 			return paths, err
 		}
+		paths[e.Target] = at + "/" + e.Name
 	}
+	return paths, nil
 }
 
 // pathOf finds the path of a directory, that of the root being "". Kind NotExist when it, or one above it, is removed.

@@ -353,11 +353,11 @@ func (r *restorer) restoreBelow(ctx context.Context, dir eggs.InodeID, at string
 			}
 		}
 	}
-	for after, end := uint64(0), !live; !end && err == nil; {
-		var entries []Entry
-		entries, _, end, err = r.c.ReadDir(ctx, dir, after, versionsMost, false)
-		for _, e := range entries {
-			after = e.Cursor
+	if live && err == nil {
+		for e, err := range Entries(ctx, r.c, dir) {
+			if err != nil {
+				return err
+			}
 			if e.Target.IsDir() {
 				subs = append(subs, sub{e.Target, path.Join(at, e.Name), true})
 			}
