@@ -2,7 +2,8 @@
 
 GO        ?= go
 BIN       := bin
-TESTFLAGS ?= -count=1 -timeout=600s
+# The timeout is for all tests of a package, and only a hang may reach it: ./jepsen takes 9 minutes on two slow cores.
+TESTFLAGS ?= -count=1 -timeout=30m
 # What takes longest starts first.
 PKG       ?= ./jepsen ./...
 TOOL      := $(GO) run -modfile=$(CURDIR)/tools/go.mod

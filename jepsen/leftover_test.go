@@ -1,15 +1,20 @@
 package jepsen
 
 import (
+	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"eggsfs/eggs"
+	"eggsfs/internal/auth"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/wire"
 )
 
 // blockFiles counts the files under a node's block folders that hold blocks.
@@ -35,7 +40,34 @@ func isBlock(path string) bool {
 	return len(name) == 16 && strings.Trim(name, "0123456789abcdef") == ""
 }
 
-// nothingIsLeft checks invariant 41: when everything is removed and collected, there is no inode but the root, no file
+// transientFile is a line of `eggs transient-files`.
+type transientFile struct {
+	ID, Name string
+	Deadline time.Time
+	Expired  bool
+}
+
+// expireScratchFiles expires the scratch files that a killed repairer has left, instead of waiting five minutes for
+// their deadline. One with a later deadline stays, and fails the test.
+func expireScratchFiles(t *testing.T, c *cluster.Cluster, files []transientFile) {
+	t.Helper()
+	for _, f := range files {
+		if !strings.HasPrefix(f.Name, "repair of ") || f.Expired || time.Until(f.Deadline) > 5*time.Minute {
+			continue
+		}
+		key, err := auth.LoadKey(c.Key())
+		must(t, err)
+		number, err := strconv.ParseUint(f.ID, 16, 64)
+		must(t, err)
+		id := eggs.InodeID(number)
+		scrap := &wire.Scrap{File: number, Cookie: key.Cookie(id)}
+		// This fails if the repairer is alive and has finished meanwhile.
+		_, err = library(t, c).Shard(t.Context(), id.Shard(), &wire.Verb{Verb: &wire.Verb_Scrap{Scrap: scrap}})
+		t.Logf("expiring the scratch file %v: %v", id, err)
+	}
+}
+
+// nothingIsLeft checks that when everything is removed and collected, there is no inode but the root, no file
 // without a name, and no block.
 func nothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
 	t.Helper()
@@ -45,21 +77,22 @@ func nothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
 	sh(t, `cd %s; find . -type f -print0 | shuf -z | xargs -0 -r -P 16 -n 64 rm -f
 		rm -rf ./* ./.[!.]* 2>/dev/null; test -z "$(ls -A .)"`, mnt)
 	removed := time.Now()
-	// Scratch files of a killed repairer are collected five minutes later.
-	deadline := time.Now().Add(7 * time.Minute)
+	deadline := time.Now().Add(7 * time.Minute) // `make e2e` leaves whole trees to collect
 	for {
 		run(t, c, "gc")
-		left := strings.TrimSpace(run(t, c, "-o", "json", "transient-files"))
+		var left []transientFile
+		must(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "transient-files")), &left))
 		blocks := 0
 		for _, n := range c.Nodes() {
 			blocks += blockFiles(t, n)
 		}
-		if left == "[]" && blocks == 0 {
+		if len(left) == 0 && blocks == 0 {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("left after everything was removed and collected: %d blocks, transient files %s", blocks, left)
+			t.Fatalf("left after everything was removed and collected: %d blocks, transient files %+v", blocks, left)
 		}
+		expireScratchFiles(t, c, left)
 		time.Sleep(time.Second)
 	}
 	run(t, c, "check")
