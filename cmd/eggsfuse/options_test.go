@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -161,6 +162,9 @@ func ends(t *testing.T, c *exec.Cmd) {
 
 // Ctrl-C ends eggsfuse while it waits for the cluster, and the process in the background with it.
 func TestSignalWhileConnecting(t *testing.T) {
+	// A shell starts background jobs with SIGINT ignored, which children inherit unless it has a handler.
+	_, stop := signal.NotifyContext(t.Context(), os.Interrupt)
+	defer stop()
 	for _, mode := range [][]string{{"--foreground"}, nil} {
 		dir := t.TempDir()
 		c, r := started(t, "connecting", "connecting", append(mode, "host", dir)...)
