@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,6 +25,8 @@ type Mount struct {
 	args []string
 	mu   sync.Mutex
 	cmd  *exec.Cmd // nil: it does not run
+
+	stopEnd atomic.Int64 // Unix ns at which the last Close ended; the maximum during a Close
 }
 
 // Mount mounts the cluster at a new folder. flags go before the address.
@@ -118,6 +122,8 @@ func (m *Mount) Close() {
 	if m.cmd == nil {
 		return
 	}
+	m.stopEnd.Store(math.MaxInt64)
+	defer func() { m.stopEnd.Store(time.Now().UnixNano()) }()
 	_ = m.cmd.Process.Signal(syscall.SIGTERM)
 	timer := time.AfterFunc(stopLimit, func() { _ = m.cmd.Process.Kill() })
 	_ = m.cmd.Wait()
@@ -125,3 +131,6 @@ func (m *Mount) Close() {
 	m.cmd = nil
 	_ = syscall.Unmount(m.Dir, syscall.MNT_DETACH)
 }
+
+// StoppedSince reports whether Close was in progress at any time since t. Kill does not count.
+func (m *Mount) StoppedSince(t time.Time) bool { return m.stopEnd.Load() >= t.UnixNano() }

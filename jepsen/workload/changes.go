@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -235,6 +236,7 @@ func (s *session) edit(f *place) {
 	}
 	f.on[s.mount].Lock()
 	defer f.on[s.mount].Unlock()
+	opened := time.Now()
 	if err := s.open(f.key, os.O_RDWR|os.O_CREATE); err != nil {
 		s.refused(f.key, err)
 		return
@@ -254,11 +256,14 @@ func (s *session) edit(f *place) {
 		ev := s.event("change", f.key)
 		ev.Size, ev.Sum = int64(len(plain)), crc64.Checksum(plain, table)
 		err := s.e.record(ev, func(_ context.Context, ev *history.Event) error {
-			if _, err := s.ask(q); err != nil {
-				ev.Flag = !mountDied(err)
-				return err
+			_, err := s.ask(q)
+			ev.Flag = err != nil && !mountDied(err)
+			if err == nil {
+				err = s.publish(i == rounds-1)
 			}
-			return s.publish(i == rounds-1)
+			// A mount that shuts down publishes its open files, with as much of the edit as has reached it.
+			ev.Flag = ev.Flag || err != nil && s.e.StoppedSince(s.mount, opened)
+			return err
 		})
 		if err != nil {
 			s.close()
@@ -270,7 +275,7 @@ func (s *session) edit(f *place) {
 	}
 }
 
-// mountDied reports whether a mount's end made an operation fail. Then nothing of it was published.
+// mountDied reports whether an operation failed because the mount's daemon is gone. A killed one publishes nothing.
 func mountDied(err error) bool {
 	return errors.Is(err, syscall.ENOTCONN) || errors.Is(err, syscall.ECONNABORTED)
 }

@@ -42,6 +42,8 @@ type Env struct {
 	// Set sets a policy of a path, as eggs policy set does.
 	Set  func(ctx context.Context, path, policy string) error
 	Pace time.Duration
+	// StoppedSince reports whether one of Mounts has been shut down by SIGTERM since t.
+	StoppedSince func(mount int, t time.Time) bool
 
 	WriteBehind bool // a file is safe after fsync(2), or when another mount has seen it
 	token       atomic.Uint64
