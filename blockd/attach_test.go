@@ -7,14 +7,15 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // TestAttach: a disk that is attached to a running server accepts blocks, until it is withdrawn.
 func TestAttach(t *testing.T) {
 	r := newRig(t, 1)
 	id, err := r.server.Attach(DiskConfig{Path: filepath.Join(t.TempDir(), "new")})
-	must(t, err)
-	must(t, r.dial().put(id, 1, pattern(1, pageSize)))
+	require.NoError(t, err)
+	require.NoError(t, r.dial().put(id, 1, pattern(1, pageSize)))
 	r.server.Withdraw(id, errors.New("a copy"))
 	if err := r.dial().put(id, 2, pattern(2, pageSize)); !errors.Is(err, eggs.BadDisk) {
 		t.Errorf("put to a withdrawn disk: %v", err)
@@ -26,7 +27,7 @@ func TestKnownPathWinsOverCopy(t *testing.T) {
 	r := newRig(t, 1)
 	original := DiskConfig{Path: r.config.Disks[0].Path, Want: r.disk(0).id}
 	r.stop()
-	must(t, os.CopyFS(original.Path+".copy", os.DirFS(original.Path)))
+	require.NoError(t, os.CopyFS(original.Path+".copy", os.DirFS(original.Path)))
 	r.config.Disks = []DiskConfig{{Path: original.Path + ".copy"}, original}
 	r.start()
 	if copied, known := r.status(0), r.status(1); copied.Writable || copied.Id != 0 || !known.Writable {

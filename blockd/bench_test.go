@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -79,7 +80,7 @@ func BenchmarkGet(b *testing.B) {
 			const blocks = 32
 			data := pattern(1, benchBlock)
 			for n := range uint64(blocks) {
-				must(b, r.dial().put(d, eggs.MakeBlockID(1, n+1), data))
+				require.NoError(b, r.dial().put(d, eggs.MakeBlockID(1, n+1), data))
 			}
 			stream(b, r, benchBlock, func(p *peer, n uint64) error {
 				id := eggs.MakeBlockID(1, n%blocks+1)
@@ -101,7 +102,7 @@ func BenchmarkGet(b *testing.B) {
 func BenchmarkGetPage(b *testing.B) {
 	r := newRig(b, 1)
 	d := r.disk(0).id
-	must(b, r.dial().put(d, 1, pattern(1, benchBlock)))
+	require.NoError(b, r.dial().put(d, 1, pattern(1, benchBlock)))
 	stream(b, r, pageSize, func(p *peer, n uint64) error {
 		return p.drainGet(d, 1, benchBlock, uint32(n*7919%2048)*pageSize, pageSize)
 	})

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -31,7 +32,7 @@ func TestLifeOfABlock(t *testing.T) {
 	id := eggs.MakeBlockID(7, 1000)
 	data := pattern(id, 300*pageSize)
 	size := uint32(len(data))
-	must(t, p.put(d, id, data))
+	require.NoError(t, p.put(d, id, data))
 	for _, c := range []struct{ off, n, first, bytes uint32 }{
 		{0, size, 0, size},
 		{0, 1, 0, pageSize},
@@ -41,27 +42,27 @@ func TestLifeOfABlock(t *testing.T) {
 		{100*pageSize + 5, 150 * pageSize, 100 * pageSize, 151 * pageSize},
 	} {
 		got, first, err := p.get(d, id, size, c.off, c.n)
-		must(t, err)
+		require.NoError(t, err)
 		if first != c.first || !bytes.Equal(got, data[c.first:c.first+c.bytes]) {
 			t.Errorf("[%d,+%d): %d bytes from %d on", c.off, c.n, len(got), first)
 		}
 	}
-	must(t, p.check(d, id, size, crc32.Checksum(data, castagnoli)))
+	require.NoError(t, p.check(d, id, size, crc32.Checksum(data, castagnoli)))
 	if st := r.status(1); st.Blocks != 1 || !st.Writable || st.Error != "" || r.status(0).Blocks != 0 {
 		t.Fatal(st)
 	}
 	infos, err := r.secure().list(d, 0)
-	must(t, err)
+	require.NoError(t, err)
 	if len(infos) != 1 || infos[0].Id != uint64(id) || infos[0].Size != size ||
 		time.Since(time.Unix(0, infos[0].Written)) > time.Minute {
 		t.Fatal(infos)
 	}
-	must(t, p.put(d, id, data)) // the reply was lost, say
+	require.NoError(t, p.put(d, id, data)) // the reply was lost, say
 	if r.status(1).Blocks != 1 {
 		t.Fatal("a repeated put is counted twice")
 	}
-	must(t, p.erase(d, id, 0))
-	must(t, p.erase(d, id, 0))
+	require.NoError(t, p.erase(d, id, 0))
+	require.NoError(t, p.erase(d, id, 0))
 	_, _, err = p.get(d, id, size, 0, 1)
 	wantKind(t, err, eggs.NotExist)
 	wantKind(t, p.check(d, id, size, 0), eggs.NotExist)
@@ -75,9 +76,9 @@ func TestBlockFileIsFrozen(t *testing.T) {
 	r := newRig(t, 1)
 	id := eggs.MakeBlockID(3, 0xabcdef)
 	data := pattern(id, 2*pageSize)
-	must(t, r.dial().put(r.disk(0).id, id, data))
+	require.NoError(t, r.dial().put(r.disk(0).id, id, data))
 	b, err := os.ReadFile(filepath.Join(r.config.Disks[0].Path, "blocks", "03", "00000000abcdef03"))
-	must(t, err)
+	require.NoError(t, err)
 	le := binary.LittleEndian
 	want := append([]byte(nil), data...)
 	want = append(want, "EGGSBLK\x01"...)
@@ -94,7 +95,7 @@ func TestBlockFileIsFrozen(t *testing.T) {
 		t.Fatalf("file of %d bytes, want %d; tail %x, want %x", len(b), len(want), b[8192:], want[8192:])
 	}
 	h, err := parseHeader(b[8192:8256])
-	must(t, err)
+	require.NoError(t, err)
 	if age := time.Since(h.written.Std()); age < 0 || age > time.Minute {
 		t.Fatal(age)
 	}
@@ -200,7 +201,7 @@ func TestGarbage(t *testing.T) {
 			t.Fatal("the connection is still open")
 		}
 	}
-	must(t, r.dial().put(r.disk(0).id, 1, pattern(1, pageSize)))
+	require.NoError(t, r.dial().put(r.disk(0).id, 1, pattern(1, pageSize)))
 }
 
 // A page that was changed on its way is refused before anything is stored,
@@ -225,7 +226,7 @@ func TestDamageOnTheWay(t *testing.T) {
 	if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 || r.status(0).Blocks != 0 {
 		t.Fatal("something was kept", names)
 	}
-	must(t, p.put(d, 9, data))
+	require.NoError(t, p.put(d, 9, data))
 }
 
 // A flipped bit anywhere in a block's file must be found: by the reader in what it
@@ -236,14 +237,14 @@ func TestBitFlips(t *testing.T) {
 	d := r.disk(0).id
 	data := pattern(5, 3*pageSize)
 	size := uint32(len(data))
-	must(t, p.put(d, 5, data))
+	require.NoError(t, p.put(d, 5, data))
 	path := r.file(0, 5)
 	whole, err := os.ReadFile(path)
-	must(t, err)
+	require.NoError(t, err)
 	flip := func(at int) {
 		b := bytes.Clone(whole)
 		b[at] ^= 1
-		must(t, os.WriteFile(path, b, 0o644))
+		require.NoError(t, os.WriteFile(path, b, 0o644))
 	}
 	for at := len(data); at < len(whole); at++ { // all of the trailer
 		flip(at)
@@ -263,22 +264,22 @@ func TestBitFlips(t *testing.T) {
 	}
 	flip(0)
 	got, _, err := p.get(d, 5, size, pageSize, pageSize)
-	must(t, err) // what is not read is not verified
+	require.NoError(t, err) // what is not read is not verified
 	if !bytes.Equal(got, data[pageSize:2*pageSize]) {
 		t.Fatal("wrong bytes")
 	}
 	for _, n := range []int{0, 100, len(data), len(whole) - 1} {
-		must(t, os.WriteFile(path, whole[:n], 0o644))
+		require.NoError(t, os.WriteFile(path, whole[:n], 0o644))
 		wantKind(t, p.check(d, 5, size, 0), eggs.Corrupt)
 	}
-	must(t, os.WriteFile(path, whole, 0o644))
-	must(t, p.check(d, 5, size, crc32.Checksum(data, castagnoli)))
+	require.NoError(t, os.WriteFile(path, whole, 0o644))
+	require.NoError(t, p.check(d, 5, size, crc32.Checksum(data, castagnoli)))
 	wantKind(t, p.check(d, 5, size, 1), eggs.Corrupt)          // not the block the caller knows
 	wantKind(t, p.check(d, 5, size-pageSize, 0), eggs.Corrupt) // not its size
-	must(t, os.Rename(path, r.file(0, 5+256)))                 // a file in another's place
+	require.NoError(t, os.Rename(path, r.file(0, 5+256)))      // a file in another's place
 	wantKind(t, p.check(d, 5+256, size, 0), eggs.Corrupt)
-	must(t, p.put(d, 5+256, pattern(5+256, 3*pageSize))) // writing it anew heals it
-	must(t, p.check(d, 5+256, size, 0))
+	require.NoError(t, p.put(d, 5+256, pattern(5+256, 3*pageSize))) // writing it anew heals it
+	require.NoError(t, p.check(d, 5+256, size, 0))
 }
 
 func itoa(n int) string { return string(appendInt(nil, n)) }
@@ -298,17 +299,17 @@ func TestList(t *testing.T) {
 	want := map[uint64]bool{}
 	for i := range uint64(60) {
 		id := eggs.MakeBlockID(eggs.ShardID(i*37), 1+i/3)
-		must(t, p.put(d, id, pattern(id, pageSize)))
+		require.NoError(t, p.put(d, id, pattern(id, pageSize)))
 		want[uint64(id)] = true
 	}
-	must(t, os.WriteFile(r.file(0, eggs.MakeBlockID(0, 1))+".bak", nil, 0o644))
+	require.NoError(t, os.WriteFile(r.file(0, eggs.MakeBlockID(0, 1))+".bak", nil, 0o644))
 	_, err := p.list(d, 0)
 	wantKind(t, err, eggs.Permission) // ids are for those who have the key
-	must(t, p.put(d, eggs.MakeBlockID(0, 1), pattern(eggs.MakeBlockID(0, 1), pageSize)))
+	require.NoError(t, p.put(d, eggs.MakeBlockID(0, 1), pattern(eggs.MakeBlockID(0, 1), pageSize)))
 	p = r.secure()
 	for _, limit := range []uint32{1, 7, 60, 0} {
 		infos, err := p.list(d, limit)
-		must(t, err)
+		require.NoError(t, err)
 		seen := map[uint64]bool{}
 		for _, b := range infos {
 			if seen[b.Id] || !want[b.Id] {
@@ -331,9 +332,9 @@ func TestTLS(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.secure()
 	data := pattern(3, 3*transferBytes+pageSize)
-	must(t, p.put(r.disk(0).id, 3, data))
+	require.NoError(t, p.put(r.disk(0).id, 3, data))
 	got, _, err := p.get(r.disk(0).id, 3, uint32(len(data)), 0, uint32(len(data)))
-	must(t, err)
+	require.NoError(t, err)
 	if !bytes.Equal(got, data) {
 		t.Fatal("other bytes")
 	}

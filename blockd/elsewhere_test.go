@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // TestDiskElsewhere: a disk is taken out of its node and put into another. It is the same disk there, with its
@@ -17,26 +18,26 @@ func TestDiskElsewhere(t *testing.T) {
 	d := r.disk(0).id
 	kept, gone := eggs.MakeBlockID(3, 10), eggs.MakeBlockID(3, 11)
 	data := pattern(kept, 3*pageSize)
-	must(t, p.put(d, kept, data))
-	must(t, p.put(d, gone, data))
-	must(t, p.erase(d, gone, uint64(eggs.MakeBlockID(3, 5))))
+	require.NoError(t, p.put(d, kept, data))
+	require.NoError(t, p.put(d, gone, data))
+	require.NoError(t, p.erase(d, gone, uint64(eggs.MakeBlockID(3, 5))))
 	r.stop()
 
 	old := r.config.Disks[0].Path
 	r.config.Node = 2
 	r.config.Disks[0] = DiskConfig{Path: old + "-moved", Want: d}
-	must(t, os.Rename(old, old+"-moved"))
+	require.NoError(t, os.Rename(old, old+"-moved"))
 	r.start()
 	if st := r.status(0); st.Id != uint64(d) || st.Node != 2 || !st.Writable || st.Error != "" {
 		t.Fatal(st)
 	}
 	p = r.dial()
 	got, _, err := p.get(d, kept, uint32(len(data)), 0, uint32(len(data)))
-	must(t, err)
+	require.NoError(t, err)
 	if !bytes.Equal(got, data) {
 		t.Fatal("other bytes")
 	}
 	wantKind(t, p.put(d, gone, data), eggs.Stale)
 	wantKind(t, p.put(d, eggs.MakeBlockID(3, 4), data), eggs.Stale) // below the mark
-	must(t, p.put(d, eggs.MakeBlockID(3, 12), data))
+	require.NoError(t, p.put(d, eggs.MakeBlockID(3, 12), data))
 }

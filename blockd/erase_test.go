@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 )
@@ -24,22 +25,22 @@ func TestLateWritesAreRefused(t *testing.T) {
 	d := r.disk(0).id
 	block := func(n uint64) eggs.BlockID { return eggs.MakeBlockID(4, n) }
 	put := func(id eggs.BlockID) error { return p.put(d, id, pattern(id, pageSize)) }
-	must(t, put(block(10)))
-	must(t, p.erase(d, block(10), uint64(block(8))))
-	must(t, p.erase(d, block(12), uint64(block(8)))) // never had
+	require.NoError(t, put(block(10)))
+	require.NoError(t, p.erase(d, block(10), uint64(block(8))))
+	require.NoError(t, p.erase(d, block(12), uint64(block(8)))) // never had
 	for range 2 {
 		wantKind(t, put(block(10)), eggs.Stale)
 		wantKind(t, put(block(12)), eggs.Stale)
 		wantKind(t, put(block(7)), eggs.Stale) // below the mark
-		must(t, put(block(8)))
-		must(t, put(block(11)))
-		must(t, put(eggs.MakeBlockID(5, 7))) // another shard's
+		require.NoError(t, put(block(8)))
+		require.NoError(t, put(block(11)))
+		require.NoError(t, put(eggs.MakeBlockID(5, 7))) // another shard's
 		r.restart()
 		p = r.dial()
 	}
-	must(t, p.erase(d, block(9), uint64(block(5)))) // a mark never falls
+	require.NoError(t, p.erase(d, block(9), uint64(block(5)))) // a mark never falls
 	wantKind(t, put(block(7)), eggs.Stale)
-	must(t, p.erase(d, block(8), uint64(block(100))))
+	require.NoError(t, p.erase(d, block(8), uint64(block(100))))
 	for _, n := range []uint64{8, 10, 11, 12, 99} {
 		wantKind(t, put(block(n)), eggs.Stale)
 	}
@@ -48,7 +49,7 @@ func TestLateWritesAreRefused(t *testing.T) {
 		t.Fatalf("%d tombstones below the mark are kept", m.count)
 	}
 	_, _, err := p.get(d, block(11), pageSize, 0, 1)
-	must(t, err) // what was certified stays, whatever the mark
+	require.NoError(t, err) // what was certified stays, whatever the mark
 }
 
 // The erase comes while the put is under way: the client is half through with
@@ -69,12 +70,12 @@ func TestEraseDuringPut(t *testing.T) {
 			id := c.id
 			data := pattern(id, 100*pageSize)
 			cert := certFor(d, id, data)
-			must(t, p.send(putRequest(onWire(cert, r.keys.WriteMAC(cert))), sumsOf(data), data[:50*pageSize]))
+			require.NoError(t, p.send(putRequest(onWire(cert, r.keys.WriteMAC(cert))), sumsOf(data), data[:50*pageSize]))
 			wait.Until(t, "the put has begun", func() bool {
 				names, _ := r.disk(0).folder.Names("tmp")
 				return len(names) == 1
 			})
-			must(t, r.dial().erase(d, c.erase, uint64(c.mark)))
+			require.NoError(t, r.dial().erase(d, c.erase, uint64(c.mark)))
 			if _, err := p.nc.Write(data[50*pageSize:]); err != nil {
 				t.Fatal(err)
 			}
@@ -127,11 +128,11 @@ func TestUnlinkIsRepeated(t *testing.T) {
 	p := r.dial()
 	d := r.disk(0).id
 	id := eggs.MakeBlockID(2, 3)
-	must(t, p.put(d, id, pattern(id, pageSize)))
+	require.NoError(t, p.put(d, id, pattern(id, pageSize)))
 	whole, err := os.ReadFile(r.file(0, id))
-	must(t, err)
-	must(t, p.erase(d, id, uint64(eggs.MakeBlockID(2, 100)))) // not even a tombstone is needed for it
-	must(t, os.WriteFile(r.file(0, id), whole, 0o644))
+	require.NoError(t, err)
+	require.NoError(t, p.erase(d, id, uint64(eggs.MakeBlockID(2, 100)))) // not even a tombstone is needed for it
+	require.NoError(t, os.WriteFile(r.file(0, id), whole, 0o644))
 	r.restart()
 	_, _, err = r.dial().get(d, id, pageSize, 0, 1)
 	wantKind(t, err, eggs.NotExist)
@@ -150,10 +151,10 @@ func TestTornJournal(t *testing.T) {
 	id := func(n uint64) eggs.BlockID { return eggs.MakeBlockID(0, n) }
 	p := r.dial()
 	for n := uint64(1); n <= 3; n++ {
-		must(t, p.erase(d, id(n), 0))
+		require.NoError(t, p.erase(d, id(n), 0))
 	}
 	whole, err := os.ReadFile(r.journalPath())
-	must(t, err)
+	require.NoError(t, err)
 	torn := record{kind: kindErased, id: id(50)}.append(nil, 3)
 	torn = record{kind: kindErased, id: id(51)}.append(torn, 3)
 	for cut := 0; cut < len(torn); cut += 5 {
@@ -163,7 +164,7 @@ func TestTornJournal(t *testing.T) {
 			tail = append(tail, torn[cut:]...)
 			tail[3] ^= 0xff
 		}
-		must(t, os.WriteFile(r.journalPath(), append(bytes.Clone(whole), tail...), 0o644))
+		require.NoError(t, os.WriteFile(r.journalPath(), append(bytes.Clone(whole), tail...), 0o644))
 		r.start()
 		if st := r.status(0); !st.Writable || st.Error != "" {
 			t.Fatalf("cut at %d: %s", cut, st.Error)
@@ -172,8 +173,8 @@ func TestTornJournal(t *testing.T) {
 		for n := uint64(1); n <= 3; n++ {
 			wantKind(t, p.put(d, id(n), pattern(1, pageSize)), eggs.Stale)
 		}
-		must(t, p.put(d, id(50), pattern(1, pageSize)))
-		must(t, p.erase(d, id(60), 0))
+		require.NoError(t, p.put(d, id(50), pattern(1, pageSize)))
+		require.NoError(t, p.erase(d, id(60), 0))
 		r.restart()
 		p = r.dial()
 		wantKind(t, p.put(d, id(60), pattern(1, pageSize)), eggs.Stale)
@@ -197,17 +198,17 @@ func TestDamagedJournal(t *testing.T) {
 			r := newRig(t, 2)
 			p := r.dial()
 			d := r.disk(0).id
-			must(t, p.put(d, 1, pattern(1, pageSize)))
+			require.NoError(t, p.put(d, 1, pattern(1, pageSize)))
 			for n := range uint64(4) {
-				must(t, p.erase(d, eggs.MakeBlockID(0, 100+n), 0))
+				require.NoError(t, p.erase(d, eggs.MakeBlockID(0, 100+n), 0))
 			}
 			r.stop()
 			if c.do == nil {
-				must(t, os.Remove(r.journalPath()))
+				require.NoError(t, os.Remove(r.journalPath()))
 			} else {
 				b, err := os.ReadFile(r.journalPath())
-				must(t, err)
-				must(t, os.WriteFile(r.journalPath(), c.do(b), 0o644))
+				require.NoError(t, err)
+				require.NoError(t, os.WriteFile(r.journalPath(), c.do(b), 0o644))
 			}
 			r.start()
 			p = r.dial()
@@ -217,8 +218,8 @@ func TestDamagedJournal(t *testing.T) {
 			wantKind(t, p.put(d, 2, pattern(2, pageSize)), eggs.BadDisk)
 			wantKind(t, p.erase(d, 1, 0), eggs.BadDisk)
 			_, _, err := p.get(d, 1, pageSize, 0, 1)
-			must(t, err)
-			must(t, p.put(r.disk(1).id, 2, pattern(2, pageSize)))
+			require.NoError(t, err)
+			require.NoError(t, p.put(r.disk(1).id, 2, pattern(2, pageSize)))
 		})
 	}
 }
@@ -256,7 +257,7 @@ func TestJournalIsRewritten(t *testing.T) {
 		for _, n := range []uint64{1, 1000, 9000, 900 + compactRecords} {
 			wantKind(t, p.put(s.id, eggs.MakeBlockID(1, n), pattern(1, pageSize)), eggs.Stale)
 		}
-		must(t, p.put(s.id, eggs.MakeBlockID(1, 20000), pattern(1, pageSize)))
+		require.NoError(t, p.put(s.id, eggs.MakeBlockID(1, 20000), pattern(1, pageSize)))
 		r.restart()
 	}
 }
@@ -266,13 +267,13 @@ func TestTombstonesAreBounded(t *testing.T) {
 	var m marks
 	const limit = 100
 	for n := range uint64(limit) {
-		must(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(3, n+1)}, limit))
+		require.NoError(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(3, n+1)}, limit))
 	}
 	wantKind(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(4, 1)}, limit), eggs.Busy)
-	must(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(3, 1)}, limit)) // known already
-	must(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(3, 1), mark: uint64(eggs.MakeBlockID(3, 500))}, limit))
-	must(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(3, 501)}, limit))
-	must(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(4, 1)}, limit))
+	require.NoError(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(3, 1)}, limit)) // known already
+	require.NoError(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(3, 1), mark: uint64(eggs.MakeBlockID(3, 500))}, limit))
+	require.NoError(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(3, 501)}, limit))
+	require.NoError(t, m.note(record{kind: kindErased, id: eggs.MakeBlockID(4, 1)}, limit))
 }
 
 // A model of one disk under random puts, erases and restarts: what was proved
@@ -298,9 +299,7 @@ func TestDiskModel(t *testing.T) {
 				there[n] = there[n] || err == nil
 			case "erase":
 				h := rapid.Uint64Range(0, 6).Draw(t, "h")
-				if err := p.erase(d, id(n), uint64(id(h))); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, p.erase(d, id(n), uint64(id(h))))
 				delete(there, n)
 				erased[n], mark = true, max(mark, h)
 			case "restart":

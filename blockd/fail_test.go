@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -63,7 +64,7 @@ func TestIOErrors(t *testing.T) {
 			p := r.dial()
 			bad, good := r.disk(0).id, r.disk(1).id
 			data := pattern(1, 20*pageSize)
-			must(t, p.put(bad, 1, data))
+			require.NoError(t, p.put(bad, 1, data))
 			f.set(c.op, c.in, unix.EIO)
 			err := p.put(bad, 2, data)
 			wantKind(t, err, eggs.BadDisk)
@@ -77,14 +78,14 @@ func TestIOErrors(t *testing.T) {
 			if st.Writable || !strings.Contains(st.Error, "input/output error") || events.Load() == 0 {
 				t.Fatal(st)
 			}
-			must(t, p.put(good, 2, data))
+			require.NoError(t, p.put(good, 2, data))
 			got, _, err := p.get(bad, 1, uint32(len(data)), 0, uint32(len(data)))
-			must(t, err)
+			require.NoError(t, err)
 			if !bytes.Equal(got, data) {
 				t.Fatal("other bytes")
 			}
 			r.restart()
-			must(t, r.dial().put(bad, 2, data))
+			require.NoError(t, r.dial().put(bad, 2, data))
 		})
 	}
 }
@@ -103,12 +104,12 @@ func TestJournalErrors(t *testing.T) {
 		wantKind(t, p.erase(d, 5, 0), eggs.BadDisk)
 		wantKind(t, p.put(d, 6, pattern(6, pageSize)), eggs.BadDisk)
 		r.restart()
-		must(t, r.dial().erase(d, 5, 0))
+		require.NoError(t, r.dial().erase(d, 5, 0))
 
 		f.set("write", journalName, unix.ENOSPC) // full is not broken
 		wantKind(t, r.dial().erase(d, 7, 0), eggs.NoSpace)
 		f.set("", "", nil)
-		must(t, r.dial().erase(d, 7, 0))
+		require.NoError(t, r.dial().erase(d, 7, 0))
 		if st := r.status(0); !st.Writable {
 			t.Fatal(st)
 		}
@@ -146,7 +147,7 @@ func TestReadErrors(t *testing.T) {
 	r := newRig(t, 1, func(c *Config) { c.Disks[0].fault = f.check })
 	p := r.dial()
 	d := r.disk(0).id
-	must(t, p.put(d, 1, pattern(1, pageSize)))
+	require.NoError(t, p.put(d, 1, pattern(1, pageSize)))
 	f.set("open", "blocks/", unix.EMFILE)
 	_, _, err := p.get(d, 1, pageSize, 0, 1)
 	wantKind(t, err, eggs.Busy)
@@ -179,8 +180,8 @@ func TestDiskVanishes(t *testing.T) {
 				})
 				p := r.dial()
 				d, dir := r.disk(0).id, r.config.Disks[0].Path
-				must(t, p.put(d, 1, pattern(1, pageSize)))
-				must(t, c.do(dir))
+				require.NoError(t, p.put(d, 1, pattern(1, pageSize)))
+				require.NoError(t, c.do(dir))
 				if use && c.name == "emptied" {
 					_, _, err := p.get(d, 1, pageSize, 0, 1)
 					wantKind(t, err, eggs.BadDisk)
@@ -189,7 +190,7 @@ func TestDiskVanishes(t *testing.T) {
 				}
 				wait.Until(t, "noticed", func() bool { return r.status(0).Error != "" })
 				wantKind(t, p.put(d, 2, pattern(2, pageSize)), eggs.BadDisk)
-				must(t, p.put(r.disk(1).id, 2, pattern(2, pageSize)))
+				require.NoError(t, p.put(r.disk(1).id, 2, pattern(2, pageSize)))
 				if names, _ := os.ReadDir(dir); len(names) != 0 {
 					t.Fatal("something was written", names)
 				}
@@ -198,7 +199,7 @@ func TestDiskVanishes(t *testing.T) {
 				if st.Error == "" || st.Writable || st.Id != uint64(d) || st.Free != 0 {
 					t.Fatal(st)
 				}
-				must(t, r.dial().put(r.disk(1).id, 3, pattern(3, pageSize)))
+				require.NoError(t, r.dial().put(r.disk(1).id, 3, pattern(3, pageSize)))
 			})
 		}
 	}
@@ -228,21 +229,21 @@ func TestDiskHangs(t *testing.T) {
 	defer close(hang)
 	bad, good := r.disk(0).id, r.disk(1).id
 	data := pattern(1, pageSize)
-	must(t, r.dial().put(bad, 1, data))
+	require.NoError(t, r.dial().put(bad, 1, data))
 	// A request replies before it releases its slot, which must not be counted as one of the two below.
 	wait.Until(t, "the first put is over", func() bool { return r.server.Stats()[0].Busy == 0 })
 	blocked.Store(true)
 	for range 2 { // half of the slots
 		p := r.dial()
 		c := certFor(bad, 2, data)
-		must(t, p.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data), data))
+		require.NoError(t, p.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data), data))
 	}
 	wait.Until(t, "both hang", func() bool { return r.server.Stats()[0].Busy == 2 })
 	p := r.dial()
 	if err := p.put(bad, 3, data); !errors.Is(err, eggs.Busy) && !errors.Is(err, eggs.Unavailable) {
 		t.Fatalf("a third put: %v", err) // TestHungDiskIsNotBusy checks which of the two
 	}
-	must(t, p.put(good, 3, data))
+	require.NoError(t, p.put(good, 3, data))
 	wait.Until(t, "shown", func() bool {
 		st := r.status(0)
 		return !st.Writable && strings.Contains(st.Error, "not answered")
@@ -274,7 +275,7 @@ func TestQuietDiskIsNotWritten(t *testing.T) {
 	})
 	defer close(hang)
 	data := pattern(1, pageSize)
-	must(t, r.dial().put(r.disk(0).id, 1, data))
+	require.NoError(t, r.dial().put(r.disk(0).id, 1, data))
 	if st := r.status(0); !st.Writable {
 		t.Fatal(st)
 	}
@@ -290,7 +291,7 @@ func TestCopiedDisk(t *testing.T) {
 	r := newRig(t, 1)
 	r.stop()
 	dir := r.config.Disks[0].Path
-	must(t, os.CopyFS(dir+".copy", os.DirFS(dir)))
+	require.NoError(t, os.CopyFS(dir+".copy", os.DirFS(dir)))
 	r.config.Disks = append(r.config.Disks, DiskConfig{Path: dir + ".copy"})
 	r.start()
 	a, b := r.status(0), r.status(1)
@@ -334,14 +335,14 @@ func TestDiskFull(t *testing.T) {
 		t.Fatalf("full after %d MiB of 8", n)
 	}
 	space, err := r.disk(0).folder.Space()
-	must(t, err)
+	require.NoError(t, err)
 	if space.Free < reserve {
 		t.Fatalf("%d bytes are left", space.Free)
 	}
 	// Whoever else lives on the file system may eat the reserve: erasing must work even then.
-	must(t, os.WriteFile(filepath.Join(dir, "log"), make([]byte, space.Free-pageSize), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "log"), make([]byte, space.Free-pageSize), 0o644))
 	hog, err := os.OpenFile(filepath.Join(dir, "log"), os.O_APPEND|os.O_WRONLY, 0)
-	must(t, err)
+	require.NoError(t, err)
 	for err == nil {
 		_, err = hog.Write(make([]byte, pageSize))
 	}
@@ -352,14 +353,14 @@ func TestDiskFull(t *testing.T) {
 		}
 	}
 	_, _, err = p.get(d, 1, 1<<20, 0, 1<<20)
-	must(t, err)
-	must(t, p.erase(d, 1, 0))
-	must(t, p.erase(d, 3, 0))
-	must(t, os.Remove(filepath.Join(dir, "log")))
-	must(t, p.put(d, 101, data))
+	require.NoError(t, err)
+	require.NoError(t, p.erase(d, 1, 0))
+	require.NoError(t, p.erase(d, 3, 0))
+	require.NoError(t, os.Remove(filepath.Join(dir, "log")))
+	require.NoError(t, p.put(d, 101, data))
 	r.restart()
 	_, _, err = r.dial().get(d, 101, 1<<20, 0, 1<<20)
-	must(t, err)
+	require.NoError(t, err)
 }
 
 // The file system itself says it is full in the middle of a put, as it may when others fill it: NoSpace,
@@ -375,7 +376,7 @@ func TestFullInTheMiddle(t *testing.T) {
 		wantKind(t, p.put(d, 1, data), eggs.NoSpace)
 	}
 	f.set("", "", nil)
-	must(t, p.put(d, 1, data))
+	require.NoError(t, p.put(d, 1, data))
 	if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 {
 		t.Fatal(names)
 	}
@@ -406,7 +407,7 @@ func TestSharedSpace(t *testing.T) {
 	}
 	check()
 	space, err := r.disk(0).folder.Space()
-	must(t, err)
+	require.NoError(t, err)
 	if capacity, _ := sum(0, 2); capacity > space.Capacity || capacity < space.Capacity-2 {
 		t.Fatal(capacity, space.Capacity)
 	}
@@ -464,19 +465,19 @@ func TestKill(t *testing.T) {
 	}
 	dir := t.TempDir()
 	exe, err := os.Executable()
-	must(t, err)
+	require.NoError(t, err)
 	for round := range 4 {
 		cmd := exec.Command(exe, "-test.run=^TestKill$")
 		cmd.Env = append(os.Environ(), "BLOCKD_CHILD="+dir, "TMPDIR="+t.TempDir())
 		out, err := cmd.StdoutPipe()
-		must(t, err)
-		must(t, cmd.Start())
+		require.NoError(t, err)
+		require.NoError(t, cmd.Start())
 		var proved bytes.Buffer
 		lines := bufio.NewScanner(out)
 		for n := 0; lines.Scan(); n++ {
 			proved.WriteString(lines.Text() + "\n")
 			if n == 15+7*round {
-				must(t, cmd.Process.Kill()) // what it printed before that comes yet
+				require.NoError(t, cmd.Process.Kill()) // what it printed before that comes yet
 			}
 		}
 		cmd.Wait()
@@ -509,9 +510,9 @@ func TestKill(t *testing.T) {
 			}
 		}
 		infos, err := r.secure().list(r.disk(0).id, 0)
-		must(t, err)
+		require.NoError(t, err)
 		for _, b := range infos {
-			must(t, p.check(r.disk(0).id, eggs.BlockID(b.Id), b.Size, 0))
+			require.NoError(t, p.check(r.disk(0).id, eggs.BlockID(b.Id), b.Size, 0))
 		}
 		if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 {
 			t.Fatal(names)

@@ -18,6 +18,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -57,7 +58,7 @@ func newPipeRig(t testing.TB, disks int, change ...func(*Config)) *rig {
 	r := configureRig(t, disks, change)
 	var err error
 	r.server, err = Open(r.config)
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(r.server.Close)
 	return r
 }
@@ -78,13 +79,9 @@ func configureRig(t testing.TB, disks int, change []func(*Config)) *rig {
 func (r *rig) start() {
 	r.t.Helper()
 	s, err := Open(r.config)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	r.server, r.listen = s, l
 	go func() {
 		for {
@@ -131,9 +128,7 @@ type peer struct {
 func (r *rig) dial() *peer {
 	r.t.Helper()
 	nc, err := net.Dial("tcp", r.listen.Addr().String())
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	r.t.Cleanup(func() { nc.Close() })
 	return &peer{r.t, nc, r.keys}
 }
@@ -151,11 +146,11 @@ func (r *rig) pipe() *peer {
 func (r *rig) secure() *peer {
 	r.t.Helper()
 	server, err := testKey().ServerTLS(auth.Identity{Node: 1}, wire.ALPNBlock)
-	must(r.t, err)
+	require.NoError(r.t, err)
 	client, err := testKey().ClientTLS(auth.Identity{}, wire.ALPNBlock)
-	must(r.t, err)
+	require.NoError(r.t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(r.t, err)
+	require.NoError(r.t, err)
 	defer l.Close()
 	go func() {
 		if nc, err := l.Accept(); err == nil {
@@ -163,7 +158,7 @@ func (r *rig) secure() *peer {
 		}
 	}()
 	nc, err := tls.Dial("tcp", l.Addr().String(), client)
-	must(r.t, err)
+	require.NoError(r.t, err)
 	r.t.Cleanup(func() { nc.Close() })
 	return &peer{r.t, nc, r.keys}
 }
@@ -298,13 +293,6 @@ func (p *peer) list(d eggs.DiskID, limit uint32) ([]*wire.BlockInfo, error) {
 			return all, nil
 		}
 		after = all[len(all)-1].Id
-	}
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -26,7 +27,7 @@ func TestSlowDiskIsSeen(t *testing.T) {
 		before := r.server.Stats()
 		p := r.pipe()
 		for i := range 2 {
-			must(t, p.put(r.disk(i).id, 0x100, pattern(1, pageSize)))
+			require.NoError(t, p.put(r.disk(i).id, 0x100, pattern(1, pageSize)))
 		}
 		after := r.server.Stats()
 		for i := range 2 {
@@ -51,7 +52,7 @@ func TestRequestsAreCounted(t *testing.T) {
 		}
 	})
 	p, d := r.dial(), r.disk(0).id
-	must(t, p.put(d, 0x100, pattern(1, pageSize)))
+	require.NoError(t, p.put(d, 0x100, pattern(1, pageSize)))
 	_, _, err := p.get(d, 0x200, pageSize, 0, pageSize)
 	wantKind(t, err, eggs.NotExist)
 	broken.Store(true)

@@ -8,19 +8,20 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // startPut sends a put without its data, so that it stays in progress. The function that it returns completes it.
 func startPut(r *rig, disk int, id eggs.BlockID) (finish func()) {
 	p, data := r.pipe(), pattern(id, pageSize)
 	c := certFor(r.disk(disk).id, id, data)
-	must(r.t, p.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data)))
+	require.NoError(r.t, p.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data)))
 	synctest.Wait()
 	return func() {
 		_, err := p.nc.Write(data)
-		must(r.t, err)
+		require.NoError(r.t, err)
 		_, err = p.receive()
-		must(r.t, err)
+		require.NoError(r.t, err)
 		synctest.Wait()
 	}
 }
@@ -54,14 +55,14 @@ func TestLongestIdleConnectionIsEvicted(t *testing.T) {
 		finish := startPut(r, 0, 1)
 		unused, older, newer := r.pipe(), r.pipe(), r.pipe()
 		for _, p := range []*peer{older, newer, older} {
-			must(t, p.probeDisk(d))
+			require.NoError(t, p.probeDisk(d))
 		}
-		must(t, r.pipe().probeDisk(d))
+		require.NoError(t, r.pipe().probeDisk(d))
 		if after := newer.closedAfter(); after != 0 {
 			t.Errorf("the longest idle connection was closed after %v", after)
 		}
-		must(t, older.probeDisk(d))
-		must(t, unused.probeDisk(d))
+		require.NoError(t, older.probeDisk(d))
+		require.NoError(t, unused.probeDisk(d))
 		finish()
 	})
 }
@@ -118,9 +119,9 @@ func TestHungDiskIsNotBusy(t *testing.T) {
 			wantKind(t, p.probeDisk(d), eggs.Busy)
 		}
 		wantKind(t, p.probeDisk(d), eggs.Unavailable)
-		must(t, p.probeDisk(r.disk(1).id))
+		require.NoError(t, p.probeDisk(r.disk(1).id))
 		finish()
-		must(t, p.probeDisk(d))
+		require.NoError(t, p.probeDisk(d))
 	})
 }
 
@@ -131,7 +132,7 @@ func TestConnectionTimeouts(t *testing.T) {
 		data := pattern(1, 8*pageSize)
 		c := certFor(r.disk(0).id, 1, data)
 		slow := r.pipe()
-		must(t, slow.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data), data[:5000]))
+		require.NoError(t, slow.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data), data[:5000]))
 		if after := slow.closedAfter(); after != DefaultStall {
 			t.Errorf("a slow peer was disconnected after %v", after)
 		}
@@ -142,7 +143,7 @@ func TestConnectionTimeouts(t *testing.T) {
 			t.Errorf("a silent peer was disconnected after %v", after)
 		}
 		known := r.pipe()
-		must(t, known.put(c.Disk, 1, data))
+		require.NoError(t, known.put(c.Disk, 1, data))
 		if after := known.closedAfter(); after != DefaultIdle {
 			t.Errorf("an idle client was disconnected after %v", after)
 		}

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // The usual damage of a disk is a sector that it can never read again, while all others are good. Such a disk was
@@ -41,14 +42,14 @@ func TestUnreadableBlock(t *testing.T) {
 				p = r.secure()
 			}
 			const bad, good = 7 << 8, 8 << 8
-			must(t, p.put(d, bad, pattern(bad, int(c.size))))
-			must(t, p.put(d, good, pattern(good, int(c.size))))
+			require.NoError(t, p.put(d, bad, pattern(bad, int(c.size))))
+			require.NoError(t, p.put(d, good, pattern(good, int(c.size))))
 			f.set(c.op, nameOf(bad), c.err)
 			for range 2 {
 				wantKind(t, c.do(p, d, bad, c.size), eggs.Corrupt)
 			}
-			must(t, c.do(p, d, good, c.size)) // the connection is still good
-			must(t, p.put(d, 9<<8, pattern(9<<8, pageSize)))
+			require.NoError(t, c.do(p, d, good, c.size)) // the connection is still good
+			require.NoError(t, p.put(d, 9<<8, pattern(9<<8, pageSize)))
 			if st, n := r.status(0), r.server.Stats()[0]; !st.Writable || n.Unreadable != 1 || n.Corrupt != 2 {
 				t.Fatal(st, n)
 			}
@@ -62,9 +63,9 @@ func TestDyingDisk(t *testing.T) {
 	r := newRig(t, 1, func(c *Config) { c.Disks[0].fault = f.check })
 	p, d := r.dial(), r.disk(0).id
 	const good = 1 << 20
-	must(t, p.put(d, good, pattern(good, pageSize)))
+	require.NoError(t, p.put(d, good, pattern(good, pageSize)))
 	for id := eggs.BlockID(1); id <= maxUnreadable; id++ {
-		must(t, p.put(d, id<<8, pattern(id, pageSize)))
+		require.NoError(t, p.put(d, id<<8, pattern(id, pageSize)))
 	}
 	f.set("read", dirOf(0)+"/000000000000", unix.EIO)
 	for id := eggs.BlockID(1); id <= maxUnreadable; id++ {
@@ -79,7 +80,7 @@ func TestDyingDisk(t *testing.T) {
 	}
 	wantKind(t, p.put(d, 1000, pattern(1000, pageSize)), eggs.BadDisk)
 	f.set("", "", nil)
-	must(t, p.check(d, good, pageSize, 0))
+	require.NoError(t, p.check(d, good, pageSize, 0))
 }
 
 // A block that was just written or read is in the page cache, and verifying that copy says nothing about the disk.
@@ -93,8 +94,8 @@ func TestCheckAsksTheDisk(t *testing.T) {
 	}
 	r := newRig(t, 1, func(c *Config) { c.Disks[0].fault = f })
 	p, d := r.dial(), r.disk(0).id
-	must(t, p.put(d, 1, pattern(1, pageSize)))
-	must(t, p.check(d, 1, pageSize, 0))
+	require.NoError(t, p.put(d, 1, pattern(1, pageSize)))
+	require.NoError(t, p.check(d, 1, pageSize, 0))
 	if got := strings.Join(ops, " "); got != "open uncache read read" {
 		t.Fatal(got)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -25,21 +26,21 @@ func TestBlockOfZeros(t *testing.T) {
 	data := make([]byte, 4<<20)
 	id, size := eggs.MakeBlockID(3, 1), uint32(len(data))
 	cert := certFor(d, id, data)
-	must(t, p.zeros(cert))
+	require.NoError(t, p.zeros(cert))
 	hole, err := os.ReadFile(r.file(0, id))
-	must(t, err)
+	require.NoError(t, err)
 	var st syscall.Stat_t
-	must(t, syscall.Stat(r.file(0, id), &st))
+	require.NoError(t, syscall.Stat(r.file(0, id), &st))
 	if st.Blocks*512 > int64(size)/64 {
 		t.Errorf("%d bytes of zeros take %d", size, st.Blocks*512)
 	}
-	must(t, p.check(d, id, size, cert.CRC))
+	require.NoError(t, p.check(d, id, size, cert.CRC))
 	if got, _, err := p.get(d, id, size, 0, size); err != nil || !bytes.Equal(got, data) {
 		t.Errorf("it reads as other bytes, %v", err)
 	}
-	must(t, p.put(d, id, data))
+	require.NoError(t, p.put(d, id, data))
 	sent, err := os.ReadFile(r.file(0, id))
-	must(t, err)
+	require.NoError(t, err)
 	written := int(size) + 24 // 8 bytes of time, and the header's checksum
 	for _, b := range [][]byte{hole, sent} {
 		clear(b[written:][:8])
@@ -48,7 +49,7 @@ func TestBlockOfZeros(t *testing.T) {
 	if !bytes.Equal(hole, sent) {
 		t.Error("its file differs from one that was sent")
 	}
-	must(t, p.erase(d, id, 0))
+	require.NoError(t, p.erase(d, id, 0))
 	wantKind(t, p.zeros(cert), eggs.Stale)
 	wantKind(t, p.zeros(certFor(d, id+1<<8, pattern(id, pageSize))), eggs.Corrupt)
 }

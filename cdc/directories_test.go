@@ -2,6 +2,7 @@ package cdc
 
 import (
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -99,9 +100,7 @@ var directoryScenarios = []scenario{
 		_, d := trees(w)
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
 		w.settle()
-		if err := w.collect(d); err != nil {
-			w.t.Fatal(err)
-		}
+		require.NoError(w.t, w.collect(d))
 		return resurrect(d, root, "d")
 	}, eggs.NotExist, 1, false},
 	{"resurrect what never was", func(w *testCluster) *wire.CdcRequest {

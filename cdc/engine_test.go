@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -389,9 +390,7 @@ func TestQueries(t *testing.T) {
 		d := w.mkdir(root, "d")
 		ask := func(q *wire.CdcQuery) *wire.CdcAnswer {
 			a, err := w.group.at().cdc.Query(context.Background(), q)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			return a
 		}
 		parent := func(dir uint64) uint64 {

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -44,9 +45,7 @@ var testKey = sync.OnceValues(auth.NewKey)
 
 func newRealShards(t *testing.T) shardSet {
 	key, err := testKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &realShards{key: key, shards: map[eggs.ShardID]*realShard{}}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -39,9 +40,7 @@ func TestScript(t *testing.T) {
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			old, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			var now string
 			synctest.Test(t, func(t *testing.T) { now = runScript(t, string(old)) })
 			if now == string(old) {
@@ -50,9 +49,7 @@ func TestScript(t *testing.T) {
 			if !*update {
 				t.Fatalf("%s is another now; -update rewrites it:\n%s", file, now)
 			}
-			if err := os.WriteFile(file, []byte(now), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(file, []byte(now), 0o644))
 		})
 	}
 }

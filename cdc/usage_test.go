@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -61,12 +62,8 @@ func (w *testCluster) checkUsage() {
 			w.t.Fatalf("%d directories are reported for ever", len(list))
 		}
 		for _, d := range list {
-			if err := s.tell(d); err != nil {
-				w.t.Fatal(err)
-			}
-			if err := s.told(d); err != nil {
-				w.t.Fatal(err)
-			}
+			require.NoError(w.t, s.tell(d))
+			require.NoError(w.t, s.told(d))
 		}
 	}
 	now := w.contents()
@@ -152,9 +149,7 @@ func TestReportFromFormerLife(t *testing.T) {
 		w.want(w.do(rmdir(root, "a", a)), eggs.Other)
 		w.settle()
 		w.want(w.do(resurrect(a, root, "a")), eggs.Other)
-		if err := s.tell(late[0]); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.tell(late[0]))
 		w.checkInvariants()
 	})
 }

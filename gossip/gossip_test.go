@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -35,9 +36,7 @@ func newCluster(t testing.TB) cluster {
 func newKey(t testing.TB) *auth.Key {
 	t.Helper()
 	key, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return key
 }
 
@@ -94,13 +93,9 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 	t.Helper()
 	p := &peer{t: t, id: id, disks: []DiskInfo{{ID: eggs.DiskID(id) << 8, Capacity: 1000, Free: 500}}}
 	server, err := c.key.ServerTLS(auth.Identity{Node: id}, wire.ALPNGossip)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	client, err := c.key.ClientTLS(auth.Identity{Node: id}, wire.ALPNGossip)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var udp net.PacketConn
 	for try := 0; udp == nil; try++ {
 		if p.l, err = wire.Listen(c.net, "127.0.0.1:0", server, false, nil); err != nil {
@@ -141,9 +136,7 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 			}
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	go func() {
 		for {
 			c, err := accept.Accept()
@@ -321,9 +314,7 @@ func TestStrangersDoNotEnter(t *testing.T) {
 			t.Errorf("another key joined: %d, %v", n, err)
 		}
 		u, err := ours.net.ListenPacket("127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		label := "\xf4\x15eggs 0000000000000007"
 		for _, junk := range []string{"", "\x00", "hello", label, label + "\x01garbage", label + string(make([]byte, 1300))} {
 			u.WriteTo([]byte(junk), a.l.Addr())

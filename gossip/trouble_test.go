@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -78,9 +79,7 @@ func TestRestartWithClockBehind(t *testing.T) {
 // What a node says of itself beyond the limits, or a config that cannot work, is refused in words.
 func TestBadConfigs(t *testing.T) {
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer udp.Close()
 	good := Config{
 		Node: 1, Cluster: 2, Advertise: "127.0.0.1:1", Keys: [][]byte{make([]byte, 32)}, UDP: udp,
@@ -247,9 +246,7 @@ func TestMissedRecordIsFetched(t *testing.T) {
 func TestNoPacketsBeforeSelf(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		udp, err := newCluster(t).net.ListenPacket("127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		tr := newTransport(&Config{Node: 1, UDP: udp}, "label")
 		defer tr.Shutdown()
 		if _, err := udp.WriteTo([]byte("\xf4\x05label."), udp.LocalAddr()); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -23,9 +24,7 @@ type bench struct {
 
 func newBench(tb testing.TB) *bench {
 	key, err := auth.NewKey()
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	b := &bench{shard: eggs.Root.Shard()}
 	b.g = newSoloGroup(NewMachine(b.shard, key))
 	tb.Cleanup(b.g.mem.Close)

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -20,9 +21,7 @@ func (g *lateGroup) OnLead(f func(context.Context)) { g.onLead = f }
 // TestQueryBeforeFirstEntry: a cluster that had just become ready answered that its root does not exist.
 func TestQueryBeforeFirstEntry(t *testing.T) {
 	key, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	shard := eggs.Root.Shard()
 	g := &lateGroup{soloGroup: newSoloGroup(NewMachine(shard, key))}
 	t.Cleanup(g.mem.Close)

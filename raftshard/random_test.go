@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -22,9 +23,7 @@ import (
 // and files must have what was written. In the end a replay of the log must give the same state.
 func TestRandom(t *testing.T) {
 	key, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	seed.Check(t, func(rt *rapid.T) {
 		w := newRandomShard(rt, key)
 		defer w.g.mem.Close()
@@ -171,9 +170,7 @@ func (w *randomShard) twice(req *wire.ShardRequest) *wire.ShardReply {
 
 func (w *randomShard) send(req *wire.ShardRequest) *wire.ShardReply {
 	r, err := w.s.Do(context.Background(), req)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, err)
 	if e := r.Error; e != nil {
 		switch eggs.Kind(e.Kind) {
 		case eggs.Corrupt, eggs.Stale, eggs.Busy, eggs.Other:

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -73,16 +74,12 @@ func TestReviveEndsSessions(t *testing.T) {
 	open := &wire.Verb{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{}}}
 	ask := func(r *wire.ShardRequest) (*wire.ShardReply, error) {
 		a, err := b.s.Do(context.Background(), r)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return a, a.Error.AsError()
 	}
 	opened := func() uint64 {
 		a, err := ask(&wire.ShardRequest{Shard: uint32(b.shard), Verbs: []*wire.Verb{open}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return a.Results[0].GetSessionOpened().Session
 	}
 	file := b.create(t, "x", []byte("x")) // leases ids

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/safety"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -32,9 +33,7 @@ func (s *script) run(input []string) string {
 		return s.reply(signReply(s.key, reply), s.last, nil)
 	case "clock":
 		d, err := time.ParseDuration(strings.TrimPrefix(a.word(1), "+"))
-		if err != nil {
-			s.t.Fatal(err)
-		}
+		require.NoError(s.t, err)
 		s.clock += eggs.Time(d)
 		return "ok"
 	case "version":
@@ -44,9 +43,7 @@ func (s *script) run(input []string) string {
 		s.gone = nil
 		for _, w := range a.words[1:] {
 			d, err := strconv.ParseUint(w, 10, 64)
-			if err != nil {
-				s.t.Fatal(err)
-			}
+			require.NoError(s.t, err)
 			s.gone = append(s.gone, eggs.DiskID(d))
 		}
 		return "ok"

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -38,9 +39,7 @@ func TestScripts(t *testing.T) {
 
 func runScript(t *testing.T, file string) {
 	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := newScript(t)
 	defer s.group.mem.Close()
 	var out bytes.Buffer
@@ -71,9 +70,7 @@ func runScript(t *testing.T, file string) {
 		out.WriteString(strings.Join(input, "\n") + "\n----\n" + got + "\n")
 	}
 	if *update {
-		if err := os.WriteFile(file, out.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, out.Bytes(), 0o644))
 	}
 	s.verify(file)
 }
@@ -109,9 +106,7 @@ const scriptT0 = eggs.Time(1_800_000_000_000_000_000)
 
 func newScript(t *testing.T) *script {
 	key, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	s := &script{
 		t: t, shard: eggs.Root.Shard(), key: key, clock: scriptT0,
 		ids: map[string]uint64{}, names: map[uint64]string{}, auto: map[byte]int{},

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -169,9 +170,7 @@ func TestBusyByNumber(t *testing.T) {
 func TestGenesis(t *testing.T) {
 	for _, shard := range []eggs.ShardID{eggs.Root.Shard(), eggs.Root.Shard() + 1} {
 		key, err := auth.NewKey()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		g := newSoloGroup(NewMachine(shard, key))
 		s := New(Config{Shard: shard, Group: g, Machine: g.machine})
 		for range 3 {

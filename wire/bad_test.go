@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -24,13 +25,9 @@ import (
 func (r *rig) raw(alpn string) net.Conn {
 	r.t.Helper()
 	tc, err := r.key.ClientTLS(auth.Identity{}, alpn)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	conn, err := DialTLS(context.Background(), Machine, r.l.Addr().String(), tc)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	r.t.Cleanup(func() { conn.Close() })
 	return conn
 }
@@ -47,9 +44,7 @@ func frame(n uint32, kind byte, body string) []byte {
 // Whatever breaks the rules is told so in words, and the connection is closed.
 func TestBadInputIsRefusedInWords(t *testing.T) {
 	hello, err := appendFrame(nil, header{kind: frameHello}, nil, NewHello(testCluster, 0, "bad"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	rows := []struct {
 		name  string
 		hello bool
@@ -187,9 +182,7 @@ func TestHelloRefusals(t *testing.T) {
 	d := r.config()
 	d.Hello.Cluster = 0 // does not know yet: how a node joins
 	c, err := Dial(context.Background(), d)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c.Close()
 }
 
@@ -199,9 +192,7 @@ func TestDialNobody(t *testing.T) {
 		r := newRigOn(t, inMemory(), ServerConfig{})
 		d := r.config()
 		l, err := r.net.Listen("127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		d.Addr = l.Addr().String()
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		defer cancel()
@@ -235,18 +226,12 @@ func (l *logLines) String() string {
 func port(t *testing.T, network Network, plain bool) (*Listener, *auth.Key, *logLines) {
 	t.Helper()
 	key, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tc, err := key.ServerTLS(auth.Identity{Node: testNode}, ALPNRPC, ALPNBlock, ALPNRaft)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	lines := &logLines{}
 	l, err := Listen(network, "127.0.0.1:0", tc, plain, slog.New(slog.NewTextHandler(lines, nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l, key, lines
 }
@@ -267,9 +252,7 @@ func TestStrangersAtThePort(t *testing.T) {
 	l, _, lines := port(t, Machine, false)
 	for _, s := range []string{"GET / HTTP/1.1\r\n\r\n", "\x00\x01\x02", "EGGS", "EGGSBLK2", PlainBlockMagic} {
 		conn, err := net.Dial("tcp", l.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		conn.Write([]byte(s))
 		conn.(*net.TCPConn).CloseWrite()
 		if got := hangUp(t, conn); s != "EGGS" && got != wrongPort {
@@ -289,18 +272,14 @@ func TestBlockConnections(t *testing.T) {
 	l, key, _ := port(t, Machine, true)
 	accept := l.ALPN(ALPNBlock)
 	plain, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer plain.Close()
 	for _, part := range []string{"EGG", "SBLK1", "hello"} { // however it is cut
 		plain.Write([]byte(part))
 		time.Sleep(10 * time.Millisecond)
 	}
 	got, err := accept.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer got.Close()
 	b := make([]byte, 5)
 	io.ReadFull(got, b)
@@ -309,9 +288,7 @@ func TestBlockConnections(t *testing.T) {
 	}
 	tc, _ := key.ClientTLS(auth.Identity{Node: 0xB1}, ALPNBlock)
 	conn, err := DialTLS(context.Background(), Machine, l.Addr().String(), tc)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	if got, err = accept.Accept(); err != nil {
 		t.Fatal(err)
@@ -364,9 +341,7 @@ func TestSlowStrangersGiveWay(t *testing.T) {
 		var slow []net.Conn
 		for range 20 {
 			conn, err := network.Dial(t.Context(), l.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			defer conn.Close()
 			slow = append(slow, conn)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // overTheWire is what the other side makes of an error.
@@ -26,9 +27,7 @@ func overTheWire(t *testing.T, err error) error {
 		t.Fatal(err)
 	}
 	got := &Error{}
-	if err := got.UnmarshalVT(b); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, got.UnmarshalVT(b))
 	return got.AsError()
 }
 
@@ -137,9 +136,7 @@ func TestConversions(t *testing.T) {
 func TestBlockFrames(t *testing.T) {
 	var b bytes.Buffer
 	req := &BlockRequest{Op: &BlockRequest_Get{Get: &GetBlock{Offset: 4096, Length: 77}}}
-	if err := WriteBlockFrame(&b, req); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, WriteBlockFrame(&b, req))
 	whole := bytes.Clone(b.Bytes())
 	b.WriteString("raw bytes")
 	got := &BlockRequest{}

@@ -15,6 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"eggsfs/internal/testing/require"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files; then read the diff: "+
@@ -198,9 +200,7 @@ func TestGoldenMessages(t *testing.T) {
 			checkGolden(t, base+": "+s.name, old[s.name], s.m)
 		}
 		if *update {
-			if err := os.WriteFile(path, b.Bytes(), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(path, b.Bytes(), 0o644))
 			continue
 		}
 		for name := range old {
@@ -263,9 +263,7 @@ func TestGoldenSeesAChangedNumber(t *testing.T) {
 	fill(today.ProtoReflect(), "", 0)
 	moved := bytes.Replace(marshal(t, today), []byte{0x11}, []byte{0x21}, 1) // field 2 as field 4
 	m := &Block{}
-	if err := m.UnmarshalVT(moved); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.UnmarshalVT(moved))
 	if err := frozen(m.ProtoReflect(), today.ProtoReflect(), "Block"); err == nil {
 		t.Error("a field that moved from number 2 to 4 goes unseen")
 	}
@@ -277,9 +275,7 @@ func TestGoldenFrames(t *testing.T) {
 	hello.MinVersion, hello.MaxVersion = 1, 1
 	var b bytes.Buffer
 	add := func(name string, f []byte, err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		fmt.Fprintf(&b, "%s %x\n", name, f)
 	}
 	f, err := appendFrame(nil, header{kind: frameHello}, nil, hello)
@@ -296,9 +292,7 @@ func TestGoldenFrames(t *testing.T) {
 	add("plain-block-magic", []byte(PlainBlockMagic), nil)
 	path := filepath.Join("testdata", "frames.golden")
 	if *update {
-		if err := os.WriteFile(path, b.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, b.Bytes(), 0o644))
 	}
 	want, err := os.ReadFile(path)
 	if err != nil || !bytes.Equal(want, b.Bytes()) {

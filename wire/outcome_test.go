@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/require"
 )
 
 // puppet is a peer under the test's hand: it speaks frames and nothing else.
@@ -35,9 +36,7 @@ func dialPuppet(t *testing.T, ping time.Duration) (*Conn, *puppet) {
 		Addr: "puppet", Hello: NewHello(testCluster, 0, "client"), Ping: ping,
 		Dial: func(context.Context, string) (net.Conn, error) { return here, nil },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { c.Close(); there.Close() })
 	return c, p
 }
@@ -50,17 +49,13 @@ func (p *puppet) next() header {
 	if err == nil {
 		err = p.r.skip(h.size)
 	}
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	return h
 }
 
 func (p *puppet) send(h header, m Message) {
 	b, err := appendFrame(nil, h, nil, m)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	p.conn.Write(b)
 }
 

@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
 )
 
 const (
@@ -39,14 +40,10 @@ func newRig(t testing.TB, cfg ServerConfig) *rig {
 func newRigOn(t testing.TB, network Network, cfg ServerConfig) *rig {
 	t.Helper()
 	key, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r := &rig{t: t, net: network, key: key}
 	tc, err := key.ServerTLS(auth.Identity{Node: testNode}, ALPNRPC, ALPNBlock)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if r.l, err = Listen(network, "127.0.0.1:0", tc, true, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -72,9 +69,7 @@ func (r *rig) config() DialConfig {
 
 func (r *rig) dialWith(key *auth.Key) func(context.Context, string) (net.Conn, error) {
 	tc, err := key.ClientTLS(auth.Identity{}, ALPNRPC)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		return DialTLS(ctx, r.net, addr, tc)
 	}
@@ -83,9 +78,7 @@ func (r *rig) dialWith(key *auth.Key) func(context.Context, string) (net.Conn, e
 func (r *rig) dial() *Conn {
 	r.t.Helper()
 	c, err := Dial(context.Background(), r.config())
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	require.NoError(r.t, err)
 	r.t.Cleanup(c.Close)
 	return c
 }

@@ -7,25 +7,20 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
 // TestWake: a reader sleeps while little has come, and never for bytes that nobody will send.
 func TestWake(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer l.Close()
 	reader, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer reader.Close()
 	writer, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer writer.Close()
 	const piece = 4 << 10
 	sent := 0
@@ -60,9 +55,7 @@ func TestWake(t *testing.T) {
 func pollSocket(t *testing.T, c net.Conn) (queued int, wakes bool) {
 	t.Helper()
 	raw, err := c.(*net.TCPConn).SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var ready int
 	var ioctlErr, pollErr error
 	err = raw.Control(func(fd uintptr) {
@@ -71,8 +64,6 @@ func pollSocket(t *testing.T, c net.Conn) (queued int, wakes bool) {
 			ready, pollErr = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 		}
 	})
-	if err := errors.Join(err, ioctlErr, pollErr); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(err, ioctlErr, pollErr))
 	return queued, ready > 0
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // The test binary is eggsfs when asked to be.
@@ -19,9 +21,7 @@ func TestMain(m *testing.M) {
 // What mount(8) says reaches eggsfuse, and without that program the mount fails in words.
 func TestPassesOn(t *testing.T) {
 	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	dir := t.TempDir()
 	run := func() (int, string) {
 		c := exec.Command(exe, "host:1", "/mnt/a b", "-o", "ro,dev,suid")
@@ -33,9 +33,7 @@ func TestPassesOn(t *testing.T) {
 		t.Errorf("without eggsfuse: %d %q", code, out)
 	}
 	script := "#!/bin/sh\nprintf '<%s>' \"$@\"\nexit 7\n"
-	if err := os.WriteFile(filepath.Join(dir, "eggsfuse"), []byte(script), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "eggsfuse"), []byte(script), 0o755))
 	if code, out := run(); code != 7 || out != "<host:1></mnt/a b><-o><ro,dev,suid>" {
 		t.Errorf("%d %q", code, out)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/require"
 )
 
 var update = flag.Bool("update", false, "rewrite packaging/eggsnode.yaml")
@@ -72,9 +73,7 @@ func TestGoldenExample(t *testing.T) {
 	addFlags(f)
 	want := exampleOf(t, f)
 	if *update {
-		if err := os.WriteFile(exampleFile, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(exampleFile, []byte(want), 0o644))
 	}
 	if got, _ := os.ReadFile(exampleFile); string(got) != want {
 		t.Error("packaging/eggsnode.yaml is out of date: make golden")
@@ -102,9 +101,7 @@ func TestGoldenExample(t *testing.T) {
 // unless that has no use.
 func TestUnit(t *testing.T) {
 	unit, err := os.ReadFile(unitFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, want := range []string{
 		fmt.Sprintf("\nTimerSlackNSec=%dus\n", timerSlack.Microseconds()),
 		fmt.Sprintf("\nRestartPreventExitStatus=%d %d\n", exitUsage, exitRemoved),

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 )
 
 // asNode is the variable that makes the test binary run as eggsnode.
@@ -33,20 +34,14 @@ func TestTimerSlack(t *testing.T) {
 		t.Skip("reading the timer slack of another process needs root")
 	}
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer taken.Close()
 	cmd := exec.Command(os.Args[0], "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--http", taken.Addr().String())
 	cmd.Env = append(os.Environ(), asNode+"=1")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
 	defer func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		if err := cmd.Wait(); err != nil {
@@ -59,9 +54,7 @@ func TestTimerSlack(t *testing.T) {
 	for lines.Scan() && !strings.Contains(lines.Text(), "ready") {
 	}
 	got, err := os.ReadFile(fmt.Sprintf("/proc/%d/timerslack_ns", cmd.Process.Pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if want := fmt.Sprintln(timerSlack.Nanoseconds()); string(got) != want {
 		t.Fatalf("a node has timer slack %s, want %s", got, want)
 	}
@@ -71,31 +64,23 @@ func TestTimerSlack(t *testing.T) {
 // reader, and stops when it is asked to.
 func TestWaitingNode(t *testing.T) {
 	seed, err := net.Listen("tcp", "127.0.0.1:0") // it answers nobody
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer seed.Close()
 	dir := t.TempDir()
 	if _, err := auth.CreateKey(dir + "/key"); err != nil {
 		t.Fatal(err)
 	}
 	notify, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: dir + "/notify", Net: "unixgram"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer notify.Close()
 	logged, log, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	logged.Close() // nobody reads
 	cmd := exec.Command(os.Args[0], "--data", dir+"/data", "--listen", "127.0.0.1:0", "--http", "off",
 		"--join", seed.Addr().String(), "--key-file", dir+"/key")
 	cmd.Env = append(os.Environ(), asNode+"=1", "NOTIFY_SOCKET="+dir+"/notify")
 	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Start())
 	late := time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() })
 	defer late.Stop()
 	_ = notify.SetReadDeadline(time.Now().Add(time.Minute))
@@ -105,9 +90,7 @@ func TestWaitingNode(t *testing.T) {
 	}
 	for range 2 { // before the second attempt the node logs that the first failed
 		conn, err := seed.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		conn.Close()
 	}
 	_ = cmd.Process.Signal(syscall.SIGTERM)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/require"
 )
 
 // In the image a node gives up root only if it can then use its files: volumes of earlier images belong to root.
@@ -13,9 +14,7 @@ func TestForeignPath(t *testing.T) {
 	me := uint32(os.Geteuid())
 	fresh, used := t.TempDir(), t.TempDir()
 	identity := filepath.Join(used, "node.json")
-	if err := os.WriteFile(identity, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(identity, nil, 0o600))
 	for _, c := range []struct {
 		what string
 		cfg  node.Config

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/require"
 )
 
 // given reads the settings as a start does, from the file's text, the environment and the command line.
@@ -23,9 +24,7 @@ func given(t *testing.T, yaml string, environ, args []string) (node.Config, *set
 	args = append([]string{"--data", filepath.Join(t.TempDir(), "data")}, args...)
 	if yaml != "" {
 		path := filepath.Join(t.TempDir(), "n.yaml")
-		if err := os.WriteFile(path, []byte(yaml), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(yaml), 0o600))
 		args = append(args, "--config", path)
 	}
 	if err := f.Parse(args); err != nil {
@@ -197,9 +196,7 @@ func TestEmptyListOfSeeds(t *testing.T) {
 		t.Error("the first node:", err)
 	}
 	key := filepath.Join(t.TempDir(), "cluster.key")
-	if err := os.WriteFile(key, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(key, nil, 0o600))
 	if _, _, err := given(t, "join: []", nil, []string{"--key-file", key}); err == nil {
 		t.Error("a second cluster would have the first one's key")
 	}
@@ -210,9 +207,7 @@ func TestEmptyListOfSeeds(t *testing.T) {
 func TestKnownFolder(t *testing.T) {
 	for _, text := range []string{`{"format": 1, "node": "00000000000000a0"}`, `{"form`} {
 		data := t.TempDir()
-		if err := os.WriteFile(filepath.Join(data, "node.json"), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(data, "node.json"), []byte(text), 0o600))
 		if _, _, err := given(t, "join:", nil, []string{"--data", data}); err != nil {
 			t.Errorf("%s: %v", text, err)
 		}
@@ -224,9 +219,7 @@ func TestKnownFolder(t *testing.T) {
 func TestReplicasOnLaterStart(t *testing.T) {
 	data := t.TempDir()
 	identity := `{"format": 1, "node": "00000000000000a0", "replicas": 3}`
-	if err := os.WriteFile(filepath.Join(data, "node.json"), []byte(identity), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(data, "node.json"), []byte(identity), 0o600))
 	for text, warns := range map[string]bool{"replicas: 3": false, "replicas: 5": true} {
 		_, s, err := given(t, text, nil, []string{"--data", data})
 		if err != nil {
@@ -255,9 +248,7 @@ func TestIgnoredSettings(t *testing.T) {
 		"--restore file --block-services 4 --http off ": "",
 	} {
 		cfg, s, err := given(t, "", nil, strings.Fields(line))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		got := s.ignored(&cfg)
 		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.HasPrefix(got[0], want)) {
 			t.Errorf("%s: warnings %q, want one about %q", line, got, want)
@@ -281,13 +272,9 @@ func TestOthersVariables(t *testing.T) {
 // TestCheck: --check prints each value as it was understood, and where it was given.
 func TestCheck(t *testing.T) {
 	cfg, s, err := given(t, "http: off\njoin: a", []string{"EGGS_GC_INTERVAL=2 minutes"}, []string{"--listen", "10.0.0.1"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var out bytes.Buffer
-	if err := check(&out, &cfg, s); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, check(&out, &cfg, s))
 	said := map[string][]string{}
 	for line := range strings.Lines(out.String()) {
 		if f := strings.Fields(line); len(f) > 0 {

@@ -17,15 +17,14 @@ import (
 	"unicode/utf16"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
 func newKey(t testing.TB) *Key {
 	t.Helper()
 	k, err := NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return k
 }
 
@@ -33,9 +32,7 @@ func newKey(t testing.TB) *Key {
 func fixed(t testing.TB, b byte) *Key {
 	t.Helper()
 	s, err := secretOf([secretBytes]byte(bytes.Repeat([]byte{b}, secretBytes)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return keyOf([]*secret{s}, nil, nil)
 }
 
@@ -71,9 +68,7 @@ func TestGoldenDerivation(t *testing.T) {
 func TestKeyFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cluster.key")
 	k, err := CreateKey(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if st, err := os.Stat(path); err != nil || st.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", st.Mode(), err)
 	}
@@ -142,9 +137,7 @@ func TestBadKeyFiles(t *testing.T) {
 	}
 	for _, row := range rows {
 		path := filepath.Join(t.TempDir(), "key")
-		if err := os.WriteFile(path, []byte(row.text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(row.text), 0o600))
 		os.Chmod(path, row.mode)
 		got, err := LoadKey(path)
 		if row.kind == eggs.Other {
@@ -284,13 +277,9 @@ func shake(t testing.TB, client *Key, who Identity, server *Key, node eggs.NodeI
 ) {
 	t.Helper()
 	sc, err := server.ServerTLS(Identity{Node: node}, "x/1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cc, err := client.ClientTLS(who, "x/1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return shakeWith(t, cc, sc)
 }
 
@@ -298,9 +287,7 @@ func shakeWith(t testing.TB, cc, sc *tls.Config) (
 	atServer, atClient tls.ConnectionState, clientErr, serverErr error,
 ) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer l.Close()
 	done := make(chan struct{})
 	go func() {
@@ -321,9 +308,7 @@ func shakeWith(t testing.TB, cc, sc *tls.Config) (
 	ctx, cancel := context.WithTimeout(context.Background(), wait.Limit)
 	defer cancel()
 	raw, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	conn := tls.Client(raw, cc)
 	if clientErr = conn.HandshakeContext(ctx); clientErr == nil {
 		atClient = conn.ConnectionState()
@@ -400,9 +385,7 @@ func TestWithoutX25519(t *testing.T) {
 		cc, _ := k.ClientTLS(Identity{Node: 9}, "x/1")
 		[]*tls.Config{sc, cc}[i].CurvePreferences = []tls.CurveID{tls.CurveP256}
 		l, err := tls.Listen("tcp", "127.0.0.1:0", sc)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		go func() {
 			if c, err := l.Accept(); err == nil {
 				_ = c.(*tls.Conn).Handshake()
@@ -424,9 +407,7 @@ func TestResumption(t *testing.T) {
 	sc, _ := k.ServerTLS(Identity{Node: 1}, "x/1")
 	cc, _ := k.ClientTLS(Identity{Node: 9}, "x/1")
 	l, err := tls.Listen("tcp", "127.0.0.1:0", sc)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer l.Close()
 	go func() {
 		for {
@@ -440,9 +421,7 @@ func TestResumption(t *testing.T) {
 	}()
 	for i := range 3 {
 		c, err := tls.Dial("tcp", l.Addr().String(), cc)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		c.Read(make([]byte, 1)) // the ticket comes before it
 		cs := c.ConnectionState()
 		if id, err := PeerOf(cs); err != nil || id.Node != 1 || cs.DidResume != (i > 0) {

@@ -8,19 +8,16 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // limitedKey makes a key as `eggs key make` does, and reads it back from its file.
 func limitedKey(t *testing.T, k *Key, role Role, name string) *Key {
 	t.Helper()
 	made, err := k.Issue(role, name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), name)
-	if err := made.Create(path); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, made.Create(path))
 	got, err := LoadKey(path)
 	if err != nil || got.Holder() != made.Holder() {
 		t.Fatalf("read back: %v", err)
@@ -96,9 +93,7 @@ func TestRenew(t *testing.T) {
 		t.Fatal(who, err)
 	}
 	next, err := ci.Renewed(cert, authority)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, _, err, err2 := shake(t, next, Identity{}, all[3], 1); err != nil || err2 != nil || next.Holder() != who {
 		t.Errorf("after the old key has gone: %v, %v", err, err2)
 	}

@@ -11,15 +11,14 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // rings are what nodes have while a key is replaced: before, in each phase, and afterwards.
 func rings(t *testing.T, k *Key) []*Key {
 	t.Helper()
 	first, err := k.Rotate()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return []*Key{k, first, first.In(Signing), first.In(Alone)}
 }
 
@@ -27,13 +26,9 @@ func rings(t *testing.T, k *Key) []*Key {
 func fromBefore(t *testing.T, client, server *Key) error {
 	t.Helper()
 	sc, err := server.ServerTLS(Identity{Node: 1}, "x/1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cc, err := client.ClientTLS(Identity{}, "x/1")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cc.NextProtos = cc.NextProtos[:1]
 	_, _, err, err2 := shakeWith(t, cc, sc)
 	return errors.Join(err, err2)
@@ -85,9 +80,7 @@ func TestReplace(t *testing.T) {
 	blocks := k.Blocks()
 	cookie, proof, read := k.Cookie(5), blocks.WriteProof(c), blocks.ReadMAC(c)
 	old, err := ParseKey(k.Text())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	sc, _ := k.ServerTLS(Identity{Node: 1}, "x/1")
 	dial := func(from *Key) (err error) {
 		cc, _ := from.ClientTLS(Identity{}, "x/1")
@@ -153,16 +146,10 @@ func TestSave(t *testing.T) {
 	dir := t.TempDir()
 	file, link := filepath.Join(dir, "key"), filepath.Join(t.TempDir(), "link")
 	k, err := CreateKey(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(os.Chmod(file, 0o640), os.Symlink(file, link)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(os.Chmod(file, 0o640), os.Symlink(file, link)))
 	next := rings(t, k)[1]
-	if err := next.Save(link); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, next.Save(link))
 	got, err := LoadKey(file)
 	if err != nil || !bytes.Equal(got.Text(), next.Text()) {
 		t.Errorf("read back: %v", err)
@@ -185,25 +172,17 @@ func TestSave(t *testing.T) {
 // A node's user may write its key in /etc/eggsfs, and not the folder.
 func TestSaveInFolderOfOthers(t *testing.T) {
 	dir, err := os.MkdirTemp("/var/tmp", "eggs-key-") // t.TempDir is below a folder that others can't enter
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "key")
 	old := fixed(t, 1)
 	next, err := old.Rotate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(old.Create(path), os.Chmod(dir, 0o555)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
+	require.NoError(t, errors.Join(old.Create(path), os.Chmod(dir, 0o555)))
 	defer os.Chmod(dir, 0o755)
 	if os.Geteuid() == 0 { // who may write everywhere: be another user for a while
 		const user = 65534
-		if err := os.Chown(path, user, user); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Chown(path, user, user))
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		become := func(user uintptr) { syscall.RawSyscall(syscall.SYS_SETFSUID, user, 0, 0) } // this thread only
@@ -211,9 +190,7 @@ func TestSaveInFolderOfOthers(t *testing.T) {
 		defer become(0)
 	}
 	for _, k := range []*Key{next, next.In(Signing), next.In(Alone), old} {
-		if err := k.Save(path); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, k.Save(path))
 		got, err := LoadKey(path)
 		if err != nil || !bytes.Equal(got.Text(), k.Text()) {
 			t.Errorf("read back: %v", err)

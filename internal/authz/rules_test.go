@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -105,9 +106,7 @@ func TestRulesAreEnforced(t *testing.T) {
 		checkFields := func(x proto.Message, rules map[protowire.Number]*rule, check func([]byte) error) {
 			for name, req := range deniedMessages(role, x.ProtoReflect().Type(), rules) {
 				body, err := proto.Marshal(req.Interface())
-				if err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, err)
 				wantDenied(name, check(body))
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // TestAdopt: a disk belongs to exactly one cluster, also when its adoption is declined or interrupted.
@@ -20,9 +21,7 @@ func TestAdopt(t *testing.T) {
 		return f.Identity(), f.Close()
 	}
 	before, err := open(Options{Cluster: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	agree := func(Identity) (bool, error) { return true, nil }
 	failAt := func(at string) func(op, name string) error {
 		return func(op, _ string) error {

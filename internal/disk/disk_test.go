@@ -14,15 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
 func open(t *testing.T, o Options) *Folder {
 	t.Helper()
 	f, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { f.Close() })
 	return f
 }
@@ -37,9 +36,7 @@ func TestIdentityStays(t *testing.T) {
 	}
 	f.Close()
 	moved := filepath.Join(filepath.Dir(dir), "moved")
-	if err := os.Rename(dir, moved); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Rename(dir, moved))
 	f = open(t, Options{Path: moved, Want: id.Disk, Cluster: 7})
 	again := f.Identity()
 	if !again.Made.Equal(id.Made) {
@@ -49,9 +46,7 @@ func TestIdentityStays(t *testing.T) {
 	if again != id {
 		t.Fatalf("%+v became %+v", id, f.Identity())
 	}
-	if err := f.Check(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.Check())
 }
 
 // Whatever stands where a disk should be is refused with its own words: taking
@@ -60,14 +55,10 @@ func TestOpenRefusals(t *testing.T) {
 	top := t.TempDir()
 	path := func(name string) string { return filepath.Join(top, name) }
 	for _, name := range []string{"empty", "foreign", "damaged", "newer"} {
-		if err := os.Mkdir(path(name), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Mkdir(path(name), 0o755))
 	}
 	write := func(name, text string) {
-		if err := os.WriteFile(path(name), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path(name), []byte(text), 0o644))
 	}
 	write("foreign/letter", "dear")
 	write("newer/identity", "eggsfs-disk 2\nwhatever\n")
@@ -109,22 +100,16 @@ func TestOpenRefusals(t *testing.T) {
 	if names, _ := os.ReadDir(path("empty")); len(names) != 0 {
 		t.Fatal("the refused empty folder was written to")
 	}
-	if err := locked.Check(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, locked.Check())
 }
 
 // A crash while formatting, and a fresh ext4's lost+found, must not need a person.
 func TestFormatAfterCrash(t *testing.T) {
 	dir := t.TempDir()
 	for _, d := range []string{"lost+found", "tmp"} {
-		if err := os.Mkdir(filepath.Join(dir, d), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Mkdir(filepath.Join(dir, d), 0o755))
 	}
-	if err := os.WriteFile(filepath.Join(dir, "tmp", "1"), []byte("eggsfs-di"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "tmp", "1"), []byte("eggsfs-di"), 0o644))
 	f := open(t, Options{Path: dir})
 	if names, err := f.Names("tmp"); err != nil || len(names) != 0 {
 		t.Fatal(names, err)
@@ -136,9 +121,7 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	f := open(t, Options{Path: dir})
 	tmp, err := f.Temp()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := tmp.Write([]byte("half")); err != nil {
 		t.Fatal(err)
 	}
@@ -160,9 +143,7 @@ func TestWriteFile(t *testing.T) {
 		}
 		return nil
 	}})
-	if err := f.WriteFile("x", []byte("one")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.WriteFile("x", []byte("one")))
 	for _, op := range []string{"write", "sync", "rename"} {
 		fail.Store(op)
 		err := f.WriteFile("x", []byte("two"))
@@ -177,18 +158,14 @@ func TestWriteFile(t *testing.T) {
 	if names, _ := f.Names("tmp"); len(names) != 0 {
 		t.Error("left over:", names)
 	}
-	if err := f.WriteFile("x", []byte("two")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.WriteFile("x", []byte("two")))
 	if b, _ := f.ReadFile("x", 3); string(b) != "two" {
 		t.Fatalf("%q", b)
 	}
 	if _, err := f.ReadFile("x", 2); !errors.Is(err, eggs.TooLarge) {
 		t.Fatal(err)
 	}
-	if err := f.Remove("x"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.Remove("x"))
 	if err := f.Remove("x"); !errors.Is(err, eggs.NotExist) {
 		t.Fatal(err)
 	}
@@ -199,9 +176,7 @@ func TestRenameTellsReplaced(t *testing.T) {
 	f := open(t, Options{Path: t.TempDir()})
 	for i, want := range []bool{false, true} {
 		tmp, err := f.Temp()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if replaced, err := tmp.Rename("n"); err != nil || replaced != want {
 			t.Fatalf("%d: replaced %v, %v", i, replaced, err)
 		}
@@ -236,12 +211,8 @@ func TestCheckSeesSwaps(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "disk")
 			f := open(t, Options{Path: dir})
-			if err := f.Check(); err != nil {
-				t.Fatal(err)
-			}
-			if err := c.do(dir); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, f.Check())
+			require.NoError(t, c.do(dir))
 			if err := f.Check(); err == nil {
 				t.Fatal("not noticed")
 			}
@@ -267,9 +238,7 @@ func TestSyncDirShares(t *testing.T) {
 		}
 		return nil
 	}})
-	if err := f.Mkdir("d"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.Mkdir("d"))
 	var wg sync.WaitGroup
 	ask := func() {
 		wg.Go(func() {
@@ -311,16 +280,12 @@ func TestSpace(t *testing.T) {
 		t.Fatal(e)
 	}
 	tmp, err := f.Temp()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer tmp.Discard()
 	if err := tmp.Reserve(1 << 60); err == nil {
 		t.Fatal("an exabyte was reserved")
 	}
-	if err := tmp.Reserve(1 << 20); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tmp.Reserve(1<<20))
 }
 
 // Writing past the page cache is a matter of speed only: what a file system does not take that
@@ -328,9 +293,7 @@ func TestSpace(t *testing.T) {
 func TestDirect(t *testing.T) {
 	f := open(t, Options{Path: t.TempDir()})
 	tmp, err := f.Temp()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	tmp.Direct(true)
 	data := []byte(strings.Repeat("0123456789abcdef", 512))
 	for _, part := range [][]byte{data, data[:100], data} { // the second is no whole page
@@ -338,9 +301,7 @@ func TestDirect(t *testing.T) {
 			t.Fatal(n, err)
 		}
 	}
-	if err := tmp.Sync(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, tmp.Sync())
 	if _, err := tmp.Rename("x"); err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // powerless is a folder whose power can be lost: a name that was not there at the
@@ -37,9 +38,7 @@ func (p *powerless) fault(op, name string) error {
 		return nil
 	}
 	entries, err := os.ReadDir(name)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	for _, e := range entries {
 		p.durable[filepath.Join(name, e.Name())] = true
 	}
@@ -49,15 +48,11 @@ func (p *powerless) fault(op, name string) error {
 // lose is a loss of power.
 func (p *powerless) lose(dir string) {
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	require.NoError(p.t, err)
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
 		if !p.durable[path] {
-			if err := os.RemoveAll(path); err != nil {
-				p.t.Fatal(err)
-			}
+			require.NoError(p.t, os.RemoveAll(path))
 		} else if e.IsDir() {
 			p.lose(path)
 		}
@@ -70,17 +65,11 @@ func TestNewDiskSurvivesPowerLoss(t *testing.T) {
 	top := t.TempDir()
 	p := &powerless{t: t, folder: filepath.Join(top, "data/blocks/00"), durable: map[string]bool{}, left: -1}
 	f, err := Open(Options{Path: p.folder, Fault: p.fault})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, d := range []string{"blocks", "blocks/00"} {
-		if err := f.Mkdir(d); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, f.Mkdir(d))
 	}
-	if err := f.WriteFile("blocks/00/x", []byte("kept")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.WriteFile("blocks/00/x", []byte("kept")))
 	id := f.Identity().Disk
 	f.Close()
 	p.lose(top)
@@ -130,16 +119,12 @@ func TestMakingDiskIsCutShort(t *testing.T) {
 func TestMkdirAll(t *testing.T) {
 	top := t.TempDir()
 	for range 2 {
-		if err := MkdirAll(filepath.Join(top, "a/b"), 0o700); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, MkdirAll(filepath.Join(top, "a/b"), 0o700))
 	}
 	if st, err := os.Stat(filepath.Join(top, "a")); err != nil || st.Mode().Perm() != 0o700 {
 		t.Fatal(st, err)
 	}
-	if err := os.WriteFile(filepath.Join(top, "file"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(top, "file"), nil, 0o600))
 	for _, path := range []string{"file", "file/x"} {
 		err := MkdirAll(filepath.Join(top, path), 0o700)
 		if eggs.KindOf(err) != eggs.IO || !errors.Is(err, unix.ENOTDIR) {

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -31,18 +32,14 @@ func join(cells [][]byte) []byte { return bytes.Join(cells, nil) }
 func mustPlan(t testing.TB, size int64, p eggs.Parity, cell uint32) Layout {
 	t.Helper()
 	l, err := Plan(size, p, cell)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return l
 }
 
 func mustEncode(t testing.TB, l Layout, data []byte) *Encoded {
 	t.Helper()
 	e, err := Encode(l, data)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return e
 }
 
@@ -74,9 +71,7 @@ func TestPlan(t *testing.T) {
 			if l.Stripes != c.stripes || l.CellSize != c.want {
 				t.Fatalf("%d stripes of %d, want %d of %d", l.Stripes, l.CellSize, c.stripes, c.want)
 			}
-			if err := l.Check(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, l.Check())
 		})
 	}
 }
@@ -178,9 +173,7 @@ func TestEncodeAnyShape(t *testing.T) {
 		cell := rapid.SampledFrom([]uint32{1, 4096, 8192, 20000, 65536, 1 << 20}).Draw(t, "cell")
 		roomy := rapid.Bool().Draw(t, "roomy")
 		l, err := Plan(int64(size), p, cell)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		data := random(uint64(size), size)
 		if roomy {
 			data = append(make([]byte, 0, l.Padded()), data...)
@@ -189,9 +182,7 @@ func TestEncodeAnyShape(t *testing.T) {
 			}
 		}
 		e, err := Encode(l, data)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer e.Release()
 		checkEncoded(t, e, data, roomy)
 
@@ -209,9 +200,7 @@ func TestEncodeAnyShape(t *testing.T) {
 		for _, b := range lost {
 			part[b] = nil
 		}
-		if err := Rebuild(l, part, lost); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, Rebuild(l, part, lost))
 		for _, b := range lost {
 			if !bytes.Equal(part[b], blocks[b][from:]) {
 				t.Fatalf("block %d came back different", b)
@@ -271,14 +260,10 @@ func TestLocate(t *testing.T) {
 		p := eggs.Parity{D: uint8(rapid.IntRange(1, 5).Draw(t, "D"))}
 		size := rapid.IntRange(1, 100_000).Draw(t, "size")
 		l, err := Plan(int64(size), p, 8192)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		data := random(7, size)
 		e, err := Encode(l, data)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		off := rapid.IntRange(0, size-1).Draw(t, "off")
 		n := rapid.IntRange(0, size+10).Draw(t, "n")
 		var got []byte
@@ -311,9 +296,7 @@ func TestRebuildEveryLossOf4And2(t *testing.T) {
 				}
 				blocks[i], blocks[j] = nil, make([]byte, 0, l.BlockSize())
 				place := blocks[j][:1]
-				if err := Rebuild(l, blocks, want); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, Rebuild(l, blocks, want))
 				for _, b := range want {
 					if !bytes.Equal(blocks[b], join(e.Blocks[b])) {
 						t.Fatalf("lost %d and %d: block %d differs", i, j, b)
@@ -341,9 +324,7 @@ func TestMirrors(t *testing.T) {
 		}
 	}
 	blocks := [][]byte{nil, data, make([]byte, 0, len(data))}
-	if err := Rebuild(l, blocks, []int{0, 2}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, Rebuild(l, blocks, []int{0, 2}))
 	if &blocks[0][0] != &data[0] || &blocks[2][0] == &data[0] || !bytes.Equal(blocks[2], data) {
 		t.Fatal("a nil mirror aliases, one with memory is filled")
 	}
@@ -452,9 +433,7 @@ func BenchmarkRebuild(b *testing.B) {
 	b.SetBytes(int64(l.BlockSize()))
 	for b.Loop() {
 		blocks[1], blocks[3] = blocks[1][:0], nil
-		if err := Rebuild(l, blocks, []int{1}); err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, Rebuild(l, blocks, []int{1}))
 	}
 }
 

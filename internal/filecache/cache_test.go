@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -238,9 +239,7 @@ func TestRestart(t *testing.T) {
 		c.folder.name(3) + sumsSuffix: os.Remove,
 		c.folder.name(4) + newSuffix:  func(path string) error { return os.WriteFile(path, nil, 0o600) },
 	} {
-		if err := bad(name); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, bad(name))
 	}
 	c = o.cache(100 * mib)
 	for _, name := range []string{c.folder.name(3), c.folder.name(4) + newSuffix} {
@@ -278,9 +277,7 @@ func TestDamageWhileRunning(t *testing.T) {
 	c := o.cache(100 * mib)
 	o.make(1, mib)
 	o.warm(c, 1)
-	if err := os.WriteFile(c.folder.name(1), make([]byte, mib), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(c.folder.name(1), make([]byte, mib), 0o600))
 	f := c.Open(1)
 	if f.Trusted() != nil {
 		t.Error("a damaged copy is trusted")
@@ -290,9 +287,7 @@ func TestDamageWhileRunning(t *testing.T) {
 	if !o.cached(c, 1) {
 		t.Error("it was not fetched again")
 	}
-	if err := os.Remove(c.folder.name(1)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(c.folder.name(1)))
 	o.reads(c, 1)
 }
 
@@ -377,9 +372,7 @@ func TestFullDisk(t *testing.T) {
 		t.Skip("needs root to mount a small disk")
 	}
 	o := newOriginals(t)
-	if err := syscall.Mount("none", o.dir, "tmpfs", 0, "size=4m"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, syscall.Mount("none", o.dir, "tmpfs", 0, "size=4m"))
 	defer syscall.Unmount(o.dir, syscall.MNT_DETACH)
 	c := o.cache(100 * mib)
 	defer c.Close()
@@ -401,9 +394,7 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("%d lines about the full disk:\n%s", n, &o.log)
 	}
 	o.make(7, mib)
-	if err := errors.Join(os.RemoveAll(c.folder.part(7)), os.WriteFile(c.folder.part(7), nil, 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.RemoveAll(c.folder.part(7)), os.WriteFile(c.folder.part(7), nil, 0o600)))
 	for range 3 {
 		o.reads(c, 7)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -23,9 +24,7 @@ func TestForgottenDisk(t *testing.T) {
 		for _, p := range paths {
 			n.cfg.Disks = append(n.cfg.Disks, Disk{Path: p})
 		}
-		if err := n.rememberDisks(id); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.rememberDisks(id))
 		var a, b []string
 		var served []*wire.DiskStatus
 		for i := range id.Disks {
@@ -66,16 +65,12 @@ func TestSimulatedDisksStay(t *testing.T) {
 	data := t.TempDir()
 	n := &Node{cfg: Config{Data: data, BlockServices: 2}, events: newEvents(slog.New(slog.DiscardHandler))}
 	id := &identity{Roles: RoleBlock}
-	if err := n.rememberDisks(id); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.rememberDisks(id))
 	id.Disks[0].ID, id.Disks[1].ID = "00000000000000a0", "00000000000000a1"
 	n.cfg.BlockServices, n.cfg.Disks = 0, []Disk{{Path: "/d1"}}
 	want := []string{"/d1", filepath.Join(data, "blocks", "00"), filepath.Join(data, "blocks", "01")}
 	for range 2 {
-		if err := n.rememberDisks(id); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.rememberDisks(id))
 		var got []string
 		for _, d := range id.Disks {
 			got = append(got, d.Path)

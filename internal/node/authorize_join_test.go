@@ -10,6 +10,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -51,9 +52,7 @@ func TestClientKeyJoinsManyParts(t *testing.T) {
 	_, key := keyFor(t, n, auth.Client, "gateway")
 	c := open(t, n, key)
 	dir, err := c.Mkdir(ctx, eggs.Root, "upload", client.CreateOptions{Mode: 0o755})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	parts := make([]client.Part, count)
 	var writers errgroup.Group
 	for i := range parts {
@@ -69,18 +68,14 @@ func TestClientKeyJoinsManyParts(t *testing.T) {
 			return errors.Join(written, closed)
 		})
 	}
-	if err := errors.Join(writers.Wait(), c.Sync(ctx)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(writers.Wait(), c.Sync(ctx)))
 	if _, err := c.Join(ctx, dir.ID, "object", parts, client.JoinOptions{}); !errors.Is(err, eggs.Permission) {
 		t.Fatalf("Join under the inherited policy: %v", err)
 	}
 	if _, err := c.Lookup(ctx, dir.ID, parts[0].Name); err != nil {
 		t.Fatalf("the first part after the refusal: %v", err)
 	}
-	if err := c.SetPolicy(ctx, dir.ID, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.SetPolicy(ctx, dir.ID, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
 	if a, err := c.Join(ctx, dir.ID, "object", parts, client.JoinOptions{}); err != nil || a.Size != count {
 		t.Fatalf("Join: %d bytes, %v", a.Size, err)
 	}

@@ -19,6 +19,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/authz"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -28,9 +29,7 @@ func startNode(t *testing.T, cfg Config) *Node {
 	t.Helper()
 	cfg.Data, cfg.Listen, cfg.HTTP, cfg.Reserve = t.TempDir(), "127.0.0.1:0", "off", 1<<20
 	n, err := Start(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(n.Close)
 	select {
 	case <-n.Ready():
@@ -54,9 +53,7 @@ func keyFor(t *testing.T, n *Node, role auth.Role, name string) (*auth.Key, stri
 		t.Fatal(err)
 	}
 	k, err := auth.LoadKey(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return k, path
 }
 
@@ -114,9 +111,7 @@ func deniedRequests(t *testing.T, req proto.Message, check func([]byte) error) m
 				m.Set(f, protoreflect.ValueOfUint64(uint64(eggs.Root)))
 			}
 			body, err := proto.Marshal(req)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if err := check(body); err != nil {
 				_, what, _ := strings.Cut(err.Error(), "may not do this: ")
 				denied[what] = proto.Clone(req).(wire.Message)
@@ -148,9 +143,7 @@ func askForbidden(t *testing.T, n *Node, k *auth.Key) {
 		t.Errorf("%s says that it is a node: %v", who, err)
 	}
 	conn, err := dial(0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer conn.Close()
 	ask := func(m wire.Method, what string, req wire.Message) {
 		asked++
@@ -185,13 +178,9 @@ func askForbiddenBlocks(t *testing.T, n *Node, k *auth.Key) {
 	}
 	for name, req := range denied {
 		conf, err := k.ClientTLS(auth.Identity{}, wire.ALPNBlock)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		conn, err := wire.DialTLS(t.Context(), wire.Machine, n.Addr(), conf)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		reply := &wire.BlockReply{}
 		if err = wire.WriteBlockFrame(conn, req); err == nil {
 			err = wire.ReadBlockFrame(conn, reply)
@@ -210,9 +199,7 @@ func open(t *testing.T, n *Node, path string) *client.Client {
 	c, err := client.Open(t.Context(), client.Config{
 		Addrs: []string{n.Addr()}, KeyFile: path, BlockTLS: "on", Timeout: 20 * time.Second, WriteBehind: true,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -278,9 +265,7 @@ func workWithRoles(t *testing.T, n *Node) {
 // revokeInUse revokes the key ci, with which r is connected.
 func revokeInUse(t *testing.T, n *Node, r *client.Client, file string) {
 	const says = "the key ci was revoked"
-	if err := n.client.RevokeKey(t.Context(), "ci"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.client.RevokeKey(t.Context(), "ci"))
 	var err error
 	wait.Until(t, "the revoked key is refused", func() bool {
 		_, err = r.Stat(t.Context(), eggs.Root)

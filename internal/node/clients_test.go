@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -16,9 +17,7 @@ import (
 func checkClientList(t *testing.T, n *Node) {
 	_, file := keyFor(t, n, auth.Client, "listed")
 	mount, err := client.Open(t.Context(), client.Config{Addrs: []string{n.Addr()}, KeyFile: file, MountPoint: "/mnt"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer mount.Close()
 	if _, _, err := mount.ConnectedClients(t.Context()); !errors.Is(err, eggs.Permission) {
 		t.Errorf("a client key lists the clients: %v", err)

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -39,7 +40,7 @@ func newClones(t *testing.T) *clones {
 	cfg.BlockServices = 1
 	id := usedFolder(t, cfg)
 	id.Peers, id.Epoch = []string{eggs.NodeID(3).String() + "=" + peerHost + nodePort}, 100
-	noError(t, errors.Join(id.save(cfg.Data), os.CopyFS(c.config(cloneHost).Data, os.DirFS(cfg.Data))))
+	require.NoError(t, errors.Join(id.save(cfg.Data), os.CopyFS(c.config(cloneHost).Data, os.DirFS(cfg.Data))))
 	c.original, c.clone = c.take(cfg), c.take(c.config(cloneHost))
 	return c
 }
@@ -50,16 +51,16 @@ func (c *clones) config(host string) Config {
 
 func (c *clones) take(cfg Config) *Node {
 	n, err := takeFolder(c.t, cfg)
-	noError(c.t, err)
+	require.NoError(c.t, err)
 	return n
 }
 
 // answer serves hellos, and a status, at a host.
 func (c *clones) answer(host string, config wire.ServerConfig, st *wire.NodeStatus) {
 	conf, err := c.original.key.ServerTLS(auth.Identity{Node: eggs.NodeID(config.Hello().Node)}, wire.ALPNRPC)
-	noError(c.t, err)
+	require.NoError(c.t, err)
 	l, err := wire.Listen(c.net.Host(host), host+nodePort, conf, false, nil)
-	noError(c.t, err)
+	require.NoError(c.t, err)
 	s := wire.NewServer(config)
 	unary(s, wire.MethodNodeStatus, func(context.Context, *wire.GetNodeStatus) (wire.Message, error) { return st, nil })
 	rpc := l.ALPN(wire.ALPNRPC)
@@ -75,7 +76,7 @@ func (c *clones) answer(host string, config wire.ServerConfig, st *wire.NodeStat
 }
 
 func (c *clones) run(n *Node) {
-	noError(c.t, n.beginEpoch())
+	require.NoError(c.t, n.beginEpoch())
 	host, _, _ := net.SplitHostPort(n.Addr())
 	c.answer(host, wire.ServerConfig{Hello: n.hello, Admit: n.admit}, nil)
 }
@@ -121,7 +122,7 @@ func TestCloneIsRefusedAtStart(t *testing.T) {
 		},
 		"the original is stalled": func(t *testing.T, c *clones) {
 			l, err := c.net.Host(originalHost).Listen(originalHost + nodePort)
-			noError(t, err)
+			require.NoError(t, err)
 			defer l.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), 5*seedLimit+seedLimit/2) // during the sixth probe
 			defer cancel()
@@ -132,12 +133,12 @@ func TestCloneIsRefusedAtStart(t *testing.T) {
 		},
 		"a stopped node has moved": func(t *testing.T, c *clones) {
 			c.runPeer(c.knows(originalHost+nodePort, 100))
-			noError(t, c.clone.refuseClone())
+			require.NoError(t, c.clone.refuseClone())
 		},
 		"a released binary has dropped the epoch": func(t *testing.T, c *clones) {
 			asReleased(t, c.clone.cfg.Data)
 			c.runPeer(c.knows(originalHost+nodePort, 100))
-			noError(t, c.take(c.config(cloneHost)).refuseClone())
+			require.NoError(t, c.take(c.config(cloneHost)).refuseClone())
 		},
 	} {
 		t.Run(name, func(t *testing.T) { bubble.Run(t, func(t *testing.T) { test(t, newClones(t)) }) })
@@ -152,7 +153,7 @@ func TestLaterCloneEnds(t *testing.T) {
 			c := newClones(t)
 			c.run(c.original)
 			c.net.Set(cloneHost, originalHost, memnet.Path{Cut: true})
-			noError(t, c.clone.refuseClone())
+			require.NoError(t, c.clone.refuseClone())
 			c.run(c.clone)
 			c.net.Heal()
 			if byGossip {
@@ -183,7 +184,7 @@ func TestOwnClientIsNoClone(t *testing.T) {
 			Addr: n.Addr(), Hello: wire.NewHello(n.identity.cluster(), n.id, "test"),
 			Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNRPC) },
 		})
-		noError(t, err)
+		require.NoError(t, err)
 		conn.Close()
 		if n.probeClone(t.Context(), n.Addr()) || len(n.failed) > 0 {
 			t.Fatal("the node takes itself for a clone")
@@ -194,10 +195,10 @@ func TestOwnClientIsNoClone(t *testing.T) {
 // TestEpochIgnoresSlowClock: a copy starts at a later epoch than its original did, also if its clock is behind.
 func TestEpochIgnoresSlowClock(t *testing.T) {
 	n, err := takeFolder(t, Config{Data: t.TempDir(), BlockServices: -1})
-	noError(t, err)
+	require.NoError(t, err)
 	ahead := time.Now().Add(time.Hour).UnixNano()
 	n.identity.Epoch = ahead
-	noError(t, n.beginEpoch())
+	require.NoError(t, n.beginEpoch())
 	if saved, err := loadIdentity(n.cfg.Data); err != nil || n.start <= ahead || saved.Epoch != n.start {
 		t.Errorf("start %d after epoch %d; saved %+v, %v", n.start, ahead, saved, err)
 	}
@@ -254,13 +255,13 @@ func checkCopiedDisk(t *testing.T, remedy string) {
 		},
 		Disks: []*wire.DiskStatus{{Id: uint64(disk), Path: "/mnt/d1"}},
 	})
-	noError(t, errors.Join(n.refuseClone(), n.findDisks()))
+	require.NoError(t, errors.Join(n.refuseClone(), n.findDisks()))
 
 	if remedy == "empty" {
-		noError(t, errors.Join(os.RemoveAll(path), os.Mkdir(path, 0o755)))
+		require.NoError(t, errors.Join(os.RemoveAll(path), os.Mkdir(path, 0o755)))
 	}
 	n = withDisks(t, cfg) // it hears from no peer
-	noError(t, n.openLateDisks())
+	require.NoError(t, n.openLateDisks())
 	served := servedIDs(n)[1]
 	if remedy == "empty" {
 		if served == "" || served == copied {
@@ -272,7 +273,7 @@ func checkCopiedDisk(t *testing.T, remedy string) {
 		t.Fatal("the copy is served")
 	}
 	_, err := n.attachDisk(diskIdentity{Path: path, Added: true})
-	noError(t, err)
+	require.NoError(t, err)
 	if d := n.identity.Disks[1]; servedIDs(n)[1] != copied || d != (diskIdentity{Path: path, ID: copied}) {
 		t.Errorf("after it was added: %v, %+v", n.blocks.Disks()[1], d)
 	}

@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/raftgroup"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -56,7 +57,7 @@ func TestNewDiskPaths(t *testing.T) {
 		}
 	}
 	p, err := Check(Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/d1"}, {Path: dir + "/d2"}}})
-	noError(t, err)
+	require.NoError(t, err)
 	if text := strings.Join(p.Warnings, "\n"); !strings.Contains(text, "share device") ||
 		!strings.Contains(text, "/d2 is a new folder") {
 		t.Errorf("warnings: %q", text)
@@ -73,18 +74,18 @@ func TestNewDiskPaths(t *testing.T) {
 func withDisks(t *testing.T, cfg Config) *Node {
 	t.Helper()
 	n, err := takeFolder(t, cfg)
-	noError(t, err)
+	require.NoError(t, err)
 	n.host, n.router = &raftgroup.Host{}, newRouter(n)
-	noError(t, errors.Join(n.findDisks(), n.openDisks(), n.rememberIDs()))
+	require.NoError(t, errors.Join(n.findDisks(), n.openDisks(), n.rememberIDs()))
 	t.Cleanup(n.blocks.Close)
 	udp, err := n.cfg.Network.ListenPacket(n.Addr())
-	noError(t, err)
+	require.NoError(t, err)
 	n.udp = udp
 	n.gossip, err = gossip.Open(gossip.Config{
 		Node: n.id, Cluster: n.identity.cluster(), Advertise: n.Addr(), Keys: n.key.GossipKeys(), UDP: udp,
 		Dial: n.cfg.Network.Dial, Self: n.nodeInfo,
 	})
-	noError(t, err)
+	require.NoError(t, err)
 	t.Cleanup(n.gossip.Close)
 	return n
 }
@@ -103,22 +104,22 @@ func servedIDs(n *Node) (ids []string) {
 // served when they appear, also at each other's path.
 func TestDisksAppearLater(t *testing.T) {
 	dir := t.TempDir()
-	noError(t, os.Mkdir(dir+"/mnt", 0o755))
+	require.NoError(t, os.Mkdir(dir+"/mnt", 0o755))
 	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/mnt/a"}, {Path: dir + "/mnt/b"}}}
 	known := usedFolder(t, cfg).Disks
-	noError(t, os.Rename(dir+"/mnt", dir+"/away"))
+	require.NoError(t, os.Rename(dir+"/mnt", dir+"/away"))
 	n := withDisks(t, cfg)
-	noError(t, n.openLateDisks())
+	require.NoError(t, n.openLateDisks())
 	if got := servedIDs(n); !slices.Equal(got, []string{"", ""}) || !isMissing(dir+"/mnt") {
 		t.Fatalf("served %q", got)
 	}
-	noError(t, errors.Join(os.MkdirAll(dir+"/mnt/a", 0o755), os.Rename(dir+"/away/a", dir+"/mnt/b")))
-	noError(t, n.openLateDisks())
+	require.NoError(t, errors.Join(os.MkdirAll(dir+"/mnt/a", 0o755), os.Rename(dir+"/away/a", dir+"/mnt/b")))
+	require.NoError(t, n.openLateDisks())
 	if got := servedIDs(n); !slices.Equal(got, []string{"", known[0].ID}) || !isMissing(dir+"/mnt/a/identity") {
 		t.Fatalf("served %q; the empty mount point must stay empty", got)
 	}
-	noError(t, errors.Join(os.Remove(dir+"/mnt/a"), os.Rename(dir+"/away/b", dir+"/mnt/a")))
-	noError(t, n.openLateDisks())
+	require.NoError(t, errors.Join(os.Remove(dir+"/mnt/a"), os.Rename(dir+"/away/b", dir+"/mnt/a")))
+	require.NoError(t, n.openLateDisks())
 	if got := servedIDs(n); !slices.Equal(got, []string{known[1].ID, known[0].ID}) {
 		t.Fatalf("served %q", got)
 	}
@@ -132,7 +133,7 @@ func TestAddedDiskIsRemembered(t *testing.T) {
 	usedFolder(t, cfg)
 	n := withDisks(t, cfg)
 	formatDisk(t, dir+"/foreign", 42)
-	noError(t, os.CopyFS(dir+"/copy", os.DirFS(dir+"/a")))
+	require.NoError(t, os.CopyFS(dir+"/copy", os.DirFS(dir+"/a")))
 	for path, want := range map[string]eggs.Kind{
 		"/a": eggs.Exist, "/foreign": eggs.WrongCluster, "/copy": eggs.Conflict, "/typo/b": eggs.Invalid,
 		"/data": eggs.Conflict,
@@ -142,7 +143,7 @@ func TestAddedDiskIsRemembered(t *testing.T) {
 		}
 	}
 	added, err := n.attachDisk(diskIdentity{Path: dir + "/b", Added: true})
-	noError(t, err)
+	require.NoError(t, err)
 	before := servedIDs(n)
 	if len(before) != 2 || before[1] != added.String() {
 		t.Fatalf("served %q after adding %s", before, added)
@@ -160,7 +161,7 @@ func TestLaterCopyOfDiskIsWithdrawn(t *testing.T) {
 	n.yieldDisks(&wire.NodeStatus{Id: 1, Address: "other:1", Disks: []*wire.DiskStatus{
 		{Id: mine[0].Id, Opened: mine[0].Opened + 1}, {Id: mine[1].Id, Opened: mine[1].Opened - 1},
 	}}, map[uint64]bool{})
-	noError(t, n.openLateDisks())
+	require.NoError(t, n.openLateDisks())
 	now := n.blocks.Disks()
 	if now[0].Error != "" || now[1].Id != 0 || !strings.Contains(now[1].Error, "other:1") {
 		t.Errorf("disks: %v", now)

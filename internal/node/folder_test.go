@@ -14,14 +14,8 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
 )
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // unstarted returns a node on which single steps of a start can be run.
 func unstarted(t *testing.T, cfg Config) *Node {
@@ -29,7 +23,7 @@ func unstarted(t *testing.T, cfg Config) *Node {
 	if cfg.Network == nil {
 		cfg.Network = memnet.New(1).Host("127.0.0.1")
 	}
-	noError(t, cfg.Validate())
+	require.NoError(t, cfg.Validate())
 	log := slog.New(slog.DiscardHandler)
 	return &Node{cfg: cfg, log: log, events: newEvents(log), ctx: t.Context(), failed: make(chan error, 1)}
 }
@@ -49,7 +43,7 @@ func takeFolder(t *testing.T, cfg Config) (*Node, error) {
 func formatDisk(t *testing.T, path string, cluster eggs.ClusterID) string {
 	t.Helper()
 	f, err := disk.Open(disk.Options{Path: path, Cluster: cluster})
-	noError(t, err)
+	require.NoError(t, err)
 	defer f.Close()
 	return f.Identity().Disk.String()
 }
@@ -58,13 +52,13 @@ func formatDisk(t *testing.T, path string, cluster eggs.ClusterID) string {
 func usedFolder(t *testing.T, cfg Config) *identity {
 	t.Helper()
 	n, err := takeFolder(t, cfg)
-	noError(t, err)
+	require.NoError(t, err)
 	id := n.identity
 	for i := range id.Disks {
 		id.Disks[i].ID = formatDisk(t, id.Disks[i].Path, id.cluster())
 	}
 	id.LogExists = true
-	noError(t, id.save(cfg.Data))
+	require.NoError(t, id.save(cfg.Data))
 	return id
 }
 
@@ -120,15 +114,15 @@ func TestFirstSeedFounds(t *testing.T) {
 			Data: t.TempDir(), Listen: c.listen, Join: []string{first, second}, Network: network.Host("10.0.0.1"),
 		}
 		if c.key {
-			noError(t, os.WriteFile(filepath.Join(cfg.Data, "cluster.key"), nil, 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(cfg.Data, "cluster.key"), nil, 0o600))
 		}
 		if c.answer {
 			l, err := network.Host("10.0.0.2").Listen(second)
-			noError(t, err)
+			require.NoError(t, err)
 			defer l.Close()
 		}
 		id, err := unstarted(t, cfg).prepareIdentity()
-		noError(t, err)
+		require.NoError(t, err)
 		if id.First != c.founds || (id.Cluster != "") != c.founds || (len(id.Groups) > 0) != c.founds {
 			t.Errorf("%s: first %v, cluster %q, %d groups", c.name, id.First, id.Cluster, len(id.Groups))
 		}
@@ -139,15 +133,15 @@ func TestFirstSeedFounds(t *testing.T) {
 func asReleased(t *testing.T, data string) {
 	t.Helper()
 	b, err := os.ReadFile(identityPath(data))
-	noError(t, err)
+	require.NoError(t, err)
 	var fields map[string]json.RawMessage
-	noError(t, json.Unmarshal(b, &fields))
+	require.NoError(t, json.Unmarshal(b, &fields))
 	for _, name := range []string{"data", "epoch", "recorded", "reserve", "repair_rate", "scrub_rate"} {
 		delete(fields, name)
 	}
 	b, err = json.Marshal(fields)
-	noError(t, err)
-	noError(t, os.WriteFile(identityPath(data), b, 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(identityPath(data), b, 0o600))
 }
 
 // TestMovedDataFolder: a data folder that was copied or moved went on using the blocks and the key at its old path.
@@ -167,15 +161,15 @@ func TestMovedDataFolder(t *testing.T) {
 				asReleased(t, from)
 			}
 			if copied {
-				noError(t, errors.Join(os.CopyFS(to, os.DirFS(from)), os.Chmod(to+"/cluster.key", 0o600)))
+				require.NoError(t, errors.Join(os.CopyFS(to, os.DirFS(from)), os.Chmod(to+"/cluster.key", 0o600)))
 			} else {
-				noError(t, os.Rename(from, to))
+				require.NoError(t, os.Rename(from, to))
 			}
 			_, err := takeFolder(t, Config{Data: to})
-			noError(t, err)
+			require.NoError(t, err)
 			b, err := os.ReadFile(identityPath(to))
 			var saved identity
-			noError(t, errors.Join(err, json.Unmarshal(b, &saved)))
+			require.NoError(t, errors.Join(err, json.Unmarshal(b, &saved)))
 			if saved.Format != 1 || saved.KeyFile != to+"/cluster.key" || !slices.Equal(saved.diskPaths(), want) {
 				t.Errorf("node.json:\n%s", b)
 			}
@@ -188,14 +182,14 @@ func TestMovedDataFolder(t *testing.T) {
 func TestOutsidePathsStay(t *testing.T) {
 	dir := t.TempDir()
 	usedFolder(t, Config{Data: dir + "/other", BlockServices: -1})
-	noError(t, os.MkdirAll(dir+"/other/blocks", 0o755))
+	require.NoError(t, os.MkdirAll(dir+"/other/blocks", 0o755))
 	cfg := Config{Data: dir + "/data", KeyFile: dir + "/other/cluster.key", Disks: []Disk{{Path: dir + "/other/blocks/00"}}}
 	usedFolder(t, cfg)
 	formatDisk(t, cfg.Data+"/blocks/00", 42)
-	noError(t, os.WriteFile(cfg.Data+"/cluster.key", nil, 0o600))
+	require.NoError(t, os.WriteFile(cfg.Data+"/cluster.key", nil, 0o600))
 	asReleased(t, cfg.Data)
 	id, err := loadIdentity(cfg.Data)
-	noError(t, err)
+	require.NoError(t, err)
 	if id.KeyFile != cfg.KeyFile || id.Disks[0].Path != cfg.Disks[0].Path {
 		t.Errorf("key %s, disks %v", id.KeyFile, id.diskPaths())
 	}
@@ -208,12 +202,12 @@ func TestRememberedSettings(t *testing.T) {
 		Data: data, BlockServices: -1, Listen: "10.0.0.1:1", Advertise: "a:1", Reserve: 5, RepairRate: -1, ScrubRate: 7,
 	})
 	n, err := takeFolder(t, Config{Data: data, Listen: "10.0.0.1:1", ScrubRate: 8})
-	noError(t, err)
+	require.NoError(t, err)
 	if c := n.cfg; c.Reserve != 5 || c.RepairRate != -1 || c.ScrubRate != 8 || n.identity.advertised() != "a:1" {
 		t.Errorf("reserve %d, rates %d and %d, address %s", c.Reserve, c.RepairRate, c.ScrubRate, n.Addr())
 	}
 	n, err = takeFolder(t, Config{Data: data, Listen: "10.0.0.2:1"})
-	noError(t, err)
+	require.NoError(t, err)
 	if n.Addr() != "10.0.0.2:1" || !strings.Contains(warningsOf(n), "a:1") {
 		t.Errorf("address %s, warnings %q", n.Addr(), warningsOf(n))
 	}
@@ -231,12 +225,12 @@ func TestRootOnAnotherUsersFolder(t *testing.T) {
 	cfg := Config{Data: t.TempDir(), BlockServices: -1}
 	if os.Geteuid() != 0 { // other users are never refused, and can't give files away
 		usedFolder(t, cfg)
-		noError(t, checkOwner(cfg.Data))
+		require.NoError(t, checkOwner(cfg.Data))
 		return
 	}
-	noError(t, os.Chown(cfg.Data, uid, uid))
+	require.NoError(t, os.Chown(cfg.Data, uid, uid))
 	usedFolder(t, cfg) // as in a container on a user's volume
-	noError(t, os.Chown(identityPath(cfg.Data), uid, uid))
+	require.NoError(t, os.Chown(identityPath(cfg.Data), uid, uid))
 	if _, err := takeFolder(t, cfg); !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), "sudo -u") {
 		t.Fatal(err)
 	}

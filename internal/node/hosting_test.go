@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -36,9 +37,7 @@ func TestDropAsksLeader(t *testing.T) {
 		}}},
 		{Op: &wire.CdcRequest_PutReplicas{PutReplicas: &wire.PutReplicas{Group: group, Voters: []uint64{absent}}}},
 	} {
-		if err := n.record(t.Context(), r); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.record(t.Context(), r))
 	}
 	drop := &wire.HostGroup{Groups: []uint32{group}, Drop: true, Version: n.cdcState.Facts().Version}
 	err := n.hostGroups(t.Context(), drop)

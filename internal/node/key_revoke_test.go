@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/internal/testing/whole"
 )
@@ -34,13 +35,9 @@ func TestRevokeUnderLoad(t *testing.T) {
 	const nodes = 4 // a group has three replicas
 	dir := t.TempDir()
 	c, err := whole.NewCluster(nodes, 1, dir, t.TempDir(), t.Logf)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close()
-	if err := c.Begin(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Begin())
 	var logged refusalLog
 	open := func(key string, node int) (*client.Client, error) {
 		return client.Open(t.Context(), client.Config{
@@ -48,28 +45,22 @@ func TestRevokeUnderLoad(t *testing.T) {
 			Network: c.Net.Host("10.0.3.1"), Timeout: time.Minute, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
 		})
 	}
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	operator, err := open("cluster.key", 1)
-	must(err)
+	require.NoError(t, err)
 	defer operator.Close()
 	for name, role := range map[string]string{"mount": "client", "ci": "reader"} {
 		_, err := operator.MakeKey(t.Context(), role, name, filepath.Join(dir, name))
-		must(err)
+		require.NoError(t, err)
 	}
 	var readers []*client.Client
 	for i := range nodes {
 		r, err := open("ci", i+1)
-		must(err)
+		require.NoError(t, err)
 		defer r.Close()
 		readers = append(readers, r)
 	}
 	mount, err := open("mount", 2)
-	must(err)
+	require.NoError(t, err)
 	defer mount.Close()
 	stop, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
@@ -95,7 +86,7 @@ func TestRevokeUnderLoad(t *testing.T) {
 			}
 		}
 	})
-	must(operator.RevokeKey(t.Context(), "ci"))
+	require.NoError(t, operator.RevokeKey(t.Context(), "ci"))
 	refused := func(err error) bool {
 		return errors.Is(err, eggs.Permission) && strings.Contains(err.Error(), "the key ci was revoked")
 	}

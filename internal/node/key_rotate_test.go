@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/internal/testing/whole"
 )
@@ -27,9 +28,7 @@ func copyFile(t *testing.T, from, to string) {
 	if err == nil {
 		err = errors.Join(os.WriteFile(to+".new", b, 0o600), os.Rename(to+".new", to))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 // putFile writes a file, and reads it.
@@ -69,17 +68,9 @@ func checkFile(ctx context.Context, c *client.Client, name string, data []byte) 
 func TestRotateUnderLoad(t *testing.T) {
 	dir := t.TempDir()
 	c, err := whole.NewCluster(4, 1, dir, t.TempDir(), t.Logf)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	must(c.Begin())
+	require.NoError(t, c.Begin())
 	own, old, mine := filepath.Join(dir, "cluster.key"), filepath.Join(dir, "old.key"), filepath.Join(dir, "mount.key")
 	copyFile(t, own, old)
 	copyFile(t, own, mine)
@@ -90,23 +81,23 @@ func TestRotateUnderLoad(t *testing.T) {
 		})
 	}
 	operator, err := open(own)
-	must(err)
+	require.NoError(t, err)
 	defer operator.Close()
 	mount, err := open(mine)
-	must(err)
+	require.NoError(t, err)
 	defer mount.Close()
 
 	web := filepath.Join(dir, "web.key")
 	_, err = operator.MakeKey(t.Context(), "client", "web", web)
-	must(err)
+	require.NoError(t, err)
 	_, err = operator.MakeKey(t.Context(), "reader", "idle", filepath.Join(dir, "idle.key"))
-	must(err)
+	require.NoError(t, err)
 
 	small, large := []byte("small"), bytes.Repeat([]byte("large "), 300_000)
 	long, err := mount.Create(t.Context(), eggs.Root, "long", client.CreateOptions{Mode: 0o644})
-	must(err)
+	require.NoError(t, err)
 	_, err = long.Write(large)
-	must(err)
+	require.NoError(t, err)
 	stop, cancel := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	defer load.Wait()
@@ -126,38 +117,38 @@ func TestRotateUnderLoad(t *testing.T) {
 	restart := make(chan error)
 	go func() { restart <- errors.Join(c.Stop(c.Servers[2:3]), c.Ready()) }()
 	r, err := operator.RotateKey(t.Context(), false)
-	must(errors.Join(err, <-restart))
+	require.NoError(t, errors.Join(err, <-restart))
 	again, err := operator.RotateKey(t.Context(), false)
-	must(err)
+	require.NoError(t, err)
 	if again != r || r.Old == r.New || r.Nodes != 4 || r.Finished {
 		t.Errorf("rotated: %+v, and then %+v", r, again)
 	}
-	must(putFile(t.Context(), mount, "between", large)) // with the old key
+	require.NoError(t, putFile(t.Context(), mount, "between", large)) // with the old key
 	copyFile(t, own, mine)
 	other, err := open(web) // has its key renewed
-	must(err)
+	require.NoError(t, err)
 	other.Close()
 	awaitKeyStates(t, operator, client.KeyValid, client.KeyExpiring)
 	_, err = operator.RotateKey(t.Context(), true)
-	must(err)
+	require.NoError(t, err)
 	awaitKeyStates(t, operator, client.KeyValid, client.KeyExpired)
 	before := done.Load()
 	wait.Until(t, "ten files are written with the new key", func() bool { return done.Load() >= before+10 || t.Failed() })
 	cancel()
 	load.Wait()
 	_, err = long.Write(large)
-	must(err)
+	require.NoError(t, err)
 	_, err = long.Close(t.Context())
-	must(err)
-	must(checkFile(t.Context(), mount, "long", append(bytes.Clone(large), large...)))
+	require.NoError(t, err)
+	require.NoError(t, checkFile(t.Context(), mount, "long", append(bytes.Clone(large), large...)))
 	if _, err := open(old); !errors.Is(err, eggs.Permission) {
 		t.Errorf("the old key: %v", err)
 	}
-	must(errors.Join(c.Stop(c.Servers[:1]), c.Ready()))
+	require.NoError(t, errors.Join(c.Stop(c.Servers[:1]), c.Ready()))
 	other, err = open(web)
-	must(err)
+	require.NoError(t, err)
 	defer other.Close()
-	must(checkFile(t.Context(), other, "between", large))
+	require.NoError(t, checkFile(t.Context(), other, "between", large))
 	rotateFromCopy(t, open, mine, own)
 }
 
@@ -184,9 +175,7 @@ func rotateFromCopy(t *testing.T, open func(string) (*client.Client, error), sta
 	leaked := current + ".leaked"
 	copyFile(t, current, leaked)
 	c, err := open(stale)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close()
 	awaitKeyStates(t, c, client.KeyValid, client.KeyExpired)
 	for _, finish := range []bool{false, true} {

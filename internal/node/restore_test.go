@@ -17,6 +17,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -74,9 +75,7 @@ func TestRestoreBesideStalledNode(t *testing.T) {
 			t.Errorf("after the node has ended: %v", err)
 		}
 		stalled, err := n.cfg.Network.Listen(addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer stalled.Close()
 		if err := check(); !errors.Is(err, eggs.InUse) || !strings.Contains(err.Error(), addr) {
 			t.Errorf("beside a stalled process: %v", err)
@@ -195,9 +194,7 @@ func TestRememberBackups(t *testing.T) {
 		t.Errorf("a number without a folder: %v", err)
 	}
 	for _, cfg := range []Config{{BackupDir: "/safe"}, {BackupKeep: 3}, {}} {
-		if err := id.rememberBackups(&cfg); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, id.rememberBackups(&cfg))
 	}
 	if want := (backup.Schedule{Dir: "/safe", Interval: time.Hour, Keep: 3}); *id.Backup != want {
 		t.Errorf("got %+v, want %+v", id.Backup, want)

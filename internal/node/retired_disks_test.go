@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -17,13 +18,9 @@ func TestReplacedRetiredDisks(t *testing.T) {
 	n := &Node{cfg: Config{Data: data}, identity: &identity{}, events: newEvents(slog.New(slog.DiscardHandler))}
 	facts := &wire.Facts{}
 	add := func(path string, id uint64, retired bool, file string) {
-		if err := os.MkdirAll(path, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(path, 0o755))
 		if file != "" {
-			if err := os.WriteFile(filepath.Join(path, file), nil, 0o644); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(filepath.Join(path, file), nil, 0o644))
 		}
 		n.identity.Disks = append(n.identity.Disks, diskIdentity{Path: path, Class: 2, ID: eggs.DiskID(id).String()})
 		facts.Disks = append(facts.Disks, &wire.DiskFact{Id: id, Retired: retired})

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -18,9 +19,7 @@ func TestLeaderDoesUpkeep(t *testing.T) {
 	}
 	wait.Until(t, "the scrubber runs", func() bool { return n.scrubber.Load() != nil })
 	dir, err := n.client.Mkdir(t.Context(), eggs.Root, "d", client.CreateOptions{Mode: 0o755})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := n.client.Mkdir(t.Context(), dir.ID, "e", client.CreateOptions{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
@@ -57,9 +58,7 @@ func TestChooseEven(t *testing.T) {
 			disks, err := leaders[f%3].Choose(raftshard.BlockChoice{
 				Parity: eggs.Parity{D: 4, P: 2}, BlockSize: blocks, Prefer: prefer[f],
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			prefer[f] = disks
 			for _, d := range disks {
 				used[d] += uint64(blocks)
@@ -122,9 +121,7 @@ func TestChooseFill(t *testing.T) {
 	}
 	for range 50 {
 		disks, err := r.Choose(raftshard.BlockChoice{Parity: eggs.Parity{D: 2, P: 1}, BlockSize: 1 << 20})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, d := range disks {
 			if d%100 != 1 {
 				t.Fatalf("%v: a fuller disk was taken", disks)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 // node starts a shell script in place of eggsnode.
@@ -16,9 +18,7 @@ func node(t *testing.T, script string) *Process {
 	p, err := Start(Command{
 		Name: "node 1", Path: "/bin/sh", Args: []string{"-c", script}, Log: filepath.Join(t.TempDir(), "log"),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { p.Stop(0) })
 	return p
 }
@@ -55,20 +55,14 @@ func TestNotReady(t *testing.T) {
 func TestLongLine(t *testing.T) {
 	key := filepath.Join(t.TempDir(), "key")
 	p := node(t, "echo ready; head -c 1000000 /dev/zero; echo; touch "+key+"; exec sleep 60")
-	if err := p.WaitReady(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.WaitKey(t.Context(), key, time.Minute); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, p.WaitReady(t.Context()))
+	require.NoError(t, p.WaitKey(t.Context(), key, time.Minute))
 }
 
 // TestStop: a node that takes too long to stop is killed, and whoever stopped it is told so.
 func TestStop(t *testing.T) {
 	deaf := node(t, "trap '' TERM; echo ready; while :; do sleep 0.01; done")
-	if err := deaf.WaitReady(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, deaf.WaitReady(t.Context()))
 	if deaf.Stop(50*time.Millisecond) || deaf.Running() {
 		t.Error("a node that ignores SIGTERM stopped by itself, or runs")
 	}

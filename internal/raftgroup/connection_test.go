@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -33,9 +34,7 @@ func TestGarbageClosesTheConnectionAndNothingElse(t *testing.T) {
 		good := greeting{version: uint16(wire.MaxVersion), cluster: testClusterID, from: 77, to: target.id}
 		for name, bytes := range garbage(good) {
 			conn, err := c.net.of(good.from).Dial(t.Context(), target.ln.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			_, _ = conn.Write(bytes)
 			_ = conn.(interface{ CloseWrite() error }).CloseWrite()
 			_ = conn.SetReadDeadline(time.Now().Add(30 * time.Second))
@@ -47,9 +46,7 @@ func TestGarbageClosesTheConnectionAndNothingElse(t *testing.T) {
 		for i := range 200 {
 			r := rand.New(rand.NewPCG(1, uint64(i)))
 			conn, err := c.net.of(good.from).Dial(t.Context(), target.ln.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			out := appendFrame(nil, frameHello, 0, 0, good.append)
 			for range r.IntN(20) {
 				body := make([]byte, r.IntN(200))
@@ -169,9 +166,7 @@ func TestGreetingMustAgreeWithTLS(t *testing.T) {
 		go func() { _, _ = a.Write(appendFrame(nil, frameHello, 0, 0, g.append)) }()
 		_ = a.SetDeadline(time.Now().Add(30 * time.Second))
 		f, err := readFrame(bufio.NewReader(a), maxHello)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		w, err := parseGreeting(f.body)
 		if err != nil || !strings.Contains(w.refusal, "says that it is") {
 			t.Errorf("welcome %+v, %v", w, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // earlyTest is a pipeline to a peer that answers when the test says so.
@@ -25,9 +26,7 @@ func newEarlyTest(t *testing.T) *earlyTest {
 	h.peers[2] = p
 	g := &Group{host: h, done: make(chan struct{})}
 	pipe, err := (&transport{host: h, group: g}).AppendEntriesPipeline(serverID(2), "")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return &earlyTest{t, g, p.link, pipe.(*pipeline)}
 }
 
@@ -44,9 +43,7 @@ func appendOf(first, last uint64) *raft.AppendEntriesRequest {
 func (t *earlyTest) ask(first, last uint64) raft.AppendFuture {
 	t.Helper()
 	f, err := t.l.AppendEntries(appendOf(first, last), &raft.AppendEntriesResponse{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return f
 }
 

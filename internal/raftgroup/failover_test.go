@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -54,9 +55,7 @@ func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 		c.writable()
 		const g = eggs.GroupID(4)
 		old := c.leader(g)
-		if err := c.put(g, "k=old", wait.Limit); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.put(g, "k=old", wait.Limit))
 		// A reader that never stops asking the old leader, through the cut and after.
 		var stale sync.Map
 		newer := make(chan struct{})
@@ -97,9 +96,7 @@ func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 		t.Logf("unavailable after %v", time.Since(start))
 		survivors.writable()
 		t.Logf("all writable after %v", time.Since(start))
-		if err := survivors.put(g, "k=new", wait.Limit); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, survivors.put(g, "k=new", wait.Limit))
 		close(newer)
 		time.Sleep(300 * time.Millisecond)
 		c.net.isolate(old.id, false)
@@ -141,9 +138,7 @@ func TestTwoThatLostEachOtherLiveOn(t *testing.T) {
 		deadline := time.Now().Add(3 * time.Second)
 		for time.Now().Before(deadline) {
 			for _, g := range c.groups {
-				if err := c.put(g, "x=1", wait.Limit); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, c.put(g, "x=1", wait.Limit))
 			}
 			time.Sleep(250 * time.Millisecond)
 		}
@@ -342,9 +337,7 @@ func TestDeposedLeaderOfReaders(t *testing.T) {
 		c.begin()
 		c.writable()
 		const g = eggs.GroupID(1)
-		if err := c.put(g, "k=v", wait.Limit); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.put(g, "k=v", wait.Limit))
 		old := c.leader(g)
 		group := old.host.Group(g)
 		term := group.raft.CurrentTerm()

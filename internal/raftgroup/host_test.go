@@ -18,6 +18,7 @@ import (
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -163,9 +164,7 @@ func (x *testNode) start(groups []eggs.GroupID) {
 	t := x.c.tb
 	t.Helper()
 	ln, err := x.c.net.of(x.id).Listen(ipOf(x.id) + ":0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	cfg := Config{
 		Dir: x.dir, Node: x.id, Cluster: testClusterID,
 		Dial: func(ctx context.Context, to eggs.NodeID) (net.Conn, error) {
@@ -183,16 +182,12 @@ func (x *testNode) start(groups []eggs.GroupID) {
 		x.c.tune(&cfg)
 	}
 	x.host, err = Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ms := map[eggs.GroupID]statestore.Machine{}
 	for _, g := range groups {
 		ms[g] = kvMachine{&x.held}
 	}
-	if err := x.host.AddAll(ms); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, x.host.AddAll(ms))
 	x.ln = ln
 	x.c.net.mu.Lock()
 	x.c.net.addrs[x.id] = ln.Addr().String()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -105,12 +106,8 @@ func TestMembershipRules(t *testing.T) {
 		if n == l {
 			t.Fatal("the leader that leaves still leads")
 		}
-		if err := n.host.Group(0).Remove(ctx, l.id); err != nil {
-			t.Fatal(err)
-		}
-		if err := l.host.Drop(0); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.host.Group(0).Remove(ctx, l.id))
+		require.NoError(t, l.host.Drop(0))
 		if s := n.host.Group(0).Status(); len(s.Voters) != 2 || s.State != "leader" {
 			t.Errorf("status %v", s)
 		}
@@ -118,12 +115,8 @@ func TestMembershipRules(t *testing.T) {
 		if _, err := l.host.Add(0, kvMachine{&l.held}); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.host.Group(0).AddLearner(ctx, l.id); err != nil {
-			t.Fatal(err)
-		}
-		if err := n.host.Group(0).Promote(ctx, l.id); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, n.host.Group(0).AddLearner(ctx, l.id))
+		require.NoError(t, n.host.Group(0).Promote(ctx, l.id))
 		wait.Until(t, "equal state", func() bool {
 			return l.host.Group(0).Hash() == n.host.Group(0).Hash()
 		})
@@ -176,15 +169,9 @@ func TestSnapshotReachesAnEmptyNode(t *testing.T) {
 		defer cancel()
 		for _, g := range c.groups {
 			l := c.leader(g).host.Group(g)
-			if err := l.AddLearner(ctx, late.id); err != nil {
-				t.Fatal(err)
-			}
-			if err := l.Promote(ctx, late.id); err != nil {
-				t.Fatal(err)
-			}
-			if err := c.put(g, "last=1", 5*time.Second); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, l.AddLearner(ctx, late.id))
+			require.NoError(t, l.Promote(ctx, late.id))
+			require.NoError(t, c.put(g, "last=1", 5*time.Second))
 		}
 		c.sameState()
 		if n := late.host.Stats().SnapshotsIn; n < uint64(len(c.groups)) {
@@ -228,13 +215,9 @@ func TestPromoteNeedsReplica(t *testing.T) {
 		leader := c.leader(0)
 		g, former := leader.host.Group(0), c.nodes[int(leader.id)%len(c.nodes)]
 		wait.Until(t, "the follower has the log", func() bool { return g.Lag(former.id) == 0 })
-		if err := errors.Join(g.Remove(t.Context(), former.id), former.host.Drop(0)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(g.Remove(t.Context(), former.id), former.host.Drop(0)))
 		for _, node := range []eggs.NodeID{former.id, 99} {
-			if err := g.AddLearner(t.Context(), node); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, g.AddLearner(t.Context(), node))
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			err := g.Promote(ctx, node)
 			cancel()

@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 )
 
 // concatenator appends each entry to one value.
@@ -26,9 +27,7 @@ func (concatenator) Apply(tx statestore.Tx, e statestore.Entry) any {
 func TestOfflineReplay(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	command := func(index, term uint64, data string) *raft.Log {
 		return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: []byte(data)}

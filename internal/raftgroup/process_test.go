@@ -22,6 +22,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -274,9 +275,7 @@ func newProcesses(t *testing.T, n, groups int) *processes {
 			ID: eggs.NodeID(i + 1), Raft: addrs, Ctl: free(), Groups: groups,
 			Dir: filepath.Join(dir, strconv.Itoa(i+1)),
 		}
-		if err := os.Mkdir(c.Dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.Mkdir(c.Dir, 0o700))
 		ps.nodes = append(ps.nodes, &child{conf: c})
 	}
 	t.Cleanup(func() {
@@ -297,9 +296,7 @@ func (ps *processes) start(cs ...*child) {
 		if _, err := c.cmd.StdinPipe(); err != nil {
 			ps.t.Fatal(err)
 		}
-		if err := c.cmd.Start(); err != nil {
-			ps.t.Fatal(err)
-		}
+		require.NoError(ps.t, c.cmd.Start())
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 )
 
 // Raft goes back to the index of a snapshot that is older than the state, and panics at the next commit when the
@@ -37,9 +38,7 @@ func TestOlderSnapshotIsPassedOver(t *testing.T) {
 				t.Fatalf("term %d: %+v, %v", term, x, err)
 			}
 		}
-		if err := c.put(0, "k=v", time.Minute); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.put(0, "k=v", time.Minute))
 	})
 }
 
@@ -59,9 +58,7 @@ func TestDeposedLeaderSendsNoSnapshot(t *testing.T) {
 			t.Fatal(list, err)
 		}
 		_, r, err := g.Open(list[0].ID)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		a := &raft.InstallSnapshotRequest{Term: x.term}
 		if err := beginSnapshot(r.(*statestore.DeferredSnapshot), a); err != x.want {
 			t.Errorf("term %d: %v, want %v", x.term, err, x.want)

@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -81,9 +82,7 @@ func TestNodeThatCannotApplyIsLeft(t *testing.T) {
 		wait.Until(t, "the others lead", leads(0))
 		c.writable()
 		full.Store(false)
-		if err := <-flushed; err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, <-flushed)
 
 		wait.Until(t, "node 1 leads again", leads(1))
 		i := slices.IndexFunc(one.host.Groups(), (*Group).Leads)
@@ -106,9 +105,7 @@ func TestContactIsLookedAtAgain(t *testing.T) {
 		c.begin()
 		c.writable()
 		c.leader(0).host.Group(0).noQuorum.Store(true)
-		if err := c.put(0, "k=v", time.Minute); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.put(0, "k=v", time.Minute))
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 )
 
 // countMachine writes what depends on an entry's data and index, and counts entries, so that one applied twice shows.
@@ -56,9 +57,7 @@ func openLog(t *testing.T, path string, mustExist bool) *raftlog.Log {
 	l, err := raftlog.Open(path, raftlog.Options{
 		NoSync: true, MustExist: mustExist, Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return l
 }
 
@@ -66,18 +65,14 @@ func openState(t *testing.T, o statestore.Options) *statestore.Store {
 	t.Helper()
 	o.InMemory = o.FS == nil
 	s, err := statestore.Open("state", o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
 func openGroupState(t *testing.T, s *statestore.Store, id eggs.GroupID) *statestore.Group {
 	t.Helper()
 	g, err := s.Group(id, countMachine{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return g
 }
 
@@ -90,18 +85,12 @@ func TestStoresAreSmall(t *testing.T) {
 	l := openLog(t, filepath.Join(dir, "raft.log"), false)
 	defer l.Close()
 	s, err := statestore.Open(filepath.Join(dir, "state"), statestore.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Close()
 	for i := range eggs.GroupID(eggs.Groups) {
 		g := openGroupState(t, s, i)
-		if err := l.Group(i).StoreLogs(entries(1, 3)); err != nil {
-			t.Fatal(err)
-		}
-		if err := g.Attach(l.Group(i)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, l.Group(i).StoreLogs(entries(1, 3)))
+		require.NoError(t, g.Attach(l.Group(i)))
 		replay(t, i, l.Group(i), g)
 	}
 	runtime.GC()

@@ -17,15 +17,14 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
 // replay does what raft does at a start: it applies what the log has behind the state.
 func replay(t *testing.T, id eggs.GroupID, gl *raftlog.Group, gs *statestore.Group) {
 	t.Helper()
-	if err := gs.Attach(gl); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, gs.Attach(gl))
 	last, _ := gl.LastIndex()
 	for i := gs.AppliedIndex() + 1; i <= last; i++ {
 		var l raft.Log
@@ -69,9 +68,7 @@ func TestTruncateLosesNothing(t *testing.T) {
 					continue // one group idles from the start, one is written to rarely
 				}
 				logs := entries(next[i]+1, next[i]+4)
-				if err := l.Group(eggs.GroupID(i)).StoreLogs(logs); err != nil {
-					t.Fatal(err)
-				}
+				require.NoError(t, l.Group(eggs.GroupID(i)).StoreLogs(logs))
 				next[i] += 4
 				want[i].ApplyBatch(logs)
 				if round%2 == 0 || i != 2 { // one applies late
@@ -80,9 +77,7 @@ func TestTruncateLosesNothing(t *testing.T) {
 			}
 		}
 		n, err := cutter.run()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		freed += n
 		if round%3 == 1 {
 			l.Close()
@@ -119,9 +114,7 @@ func TestStateBehindLog(t *testing.T) {
 	s := openState(t, statestore.Options{})
 	defer s.Close()
 	g := openGroupState(t, s, 3)
-	if err := l.Group(3).StoreLogs(entries(10, 20)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.Group(3).StoreLogs(entries(10, 20)))
 	if err := g.Attach(l.Group(3)); eggs.KindOf(err) != eggs.Corrupt {
 		t.Error(err)
 	}
@@ -155,9 +148,7 @@ func (n *raftNode) start(t *testing.T) {
 		}
 	}})
 	n.group = openGroupState(t, n.state, 9)
-	if err := n.group.Attach(n.log.Group(9)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.group.Attach(n.log.Group(9)))
 	_, n.trans = raft.NewInmemTransportWithTimeout(raft.ServerAddress(n.name), 200*time.Millisecond)
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.name)
@@ -169,9 +160,7 @@ func (n *raftNode) start(t *testing.T) {
 	var err error
 	gl := n.log.Group(9)
 	n.raft, err = raft.NewRaft(c, n.group, gl, gl, n.group, n.trans)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n.up = true
 }
 
@@ -187,9 +176,7 @@ func (n *raftNode) stop(t *testing.T) {
 		return
 	}
 	n.up = false
-	if err := n.raft.Shutdown().Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.raft.Shutdown().Error())
 	n.log.Close()
 	n.state.Close()
 }
@@ -207,9 +194,7 @@ func newRaftTrio(t *testing.T) raftTrio {
 		trio = append(trio, n)
 	}
 	trio.connect(trio...)
-	if err := trio[0].raft.BootstrapCluster(conf).Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, trio[0].raft.BootstrapCluster(conf).Error())
 	return trio
 }
 
@@ -244,9 +229,7 @@ func propose(t *testing.T, n *raftNode, count int) {
 	for i := range count {
 		last = n.raft.Apply(binary.BigEndian.AppendUint32(nil, uint32(i*7919)), time.Second)
 	}
-	if err := last.Error(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, last.Error())
 }
 
 func (trio raftTrio) agree(t *testing.T, nodes ...*raftNode) {
@@ -366,9 +349,7 @@ func TestTruncateSparesReceivers(t *testing.T) {
 	defer s.Close()
 	gl, gs := l.Group(5), openGroupState(t, s, 5)
 	logs := entries(1, 1000)
-	if err := gl.StoreLogs(logs); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, gl.StoreLogs(logs))
 	gs.ApplyBatch(logs)
 	var needed *[eggs.Groups]uint64
 	cutter := newTruncator(&store{log: l, state: s}, TruncateLimits{Limit: 1, Tail: 1}, slog.New(slog.DiscardHandler))

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // Why: this is what every acknowledged change waits for. 256 groups append at once.
@@ -49,9 +50,7 @@ func BenchmarkLogLifeOf64MiB(b *testing.B) {
 			for k := range uint64(64) {
 				logs = append(logs, &raft.Log{Index: i + k, Data: make([]byte, 300), AppendedAt: time.Now()})
 			}
-			if err := l.Group(eggs.GroupID(i / 64 % 257)).StoreLogs(logs); err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, l.Group(eggs.GroupID(i/64%257)).StoreLogs(logs))
 		}
 		l.Close()
 		start := time.Now()
@@ -72,9 +71,7 @@ func BenchmarkLogLifeOf64MiB(b *testing.B) {
 		var worst time.Duration
 		for n := 0; ; n++ {
 			one := time.Now()
-			if err := l.Group(0).SetUint64([]byte(keyTerm), uint64(n+1)); err != nil {
-				b.Fatal(err)
-			}
+			require.NoError(b, l.Group(0).SetUint64([]byte(keyTerm), uint64(n+1)))
 			worst = max(worst, time.Since(one))
 			l.pending.mu.Lock()
 			done := l.removed >= l.fileFirst

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -38,16 +39,12 @@ func smallLog(t *testing.T, path string) ([]*modelGroup, []byte) {
 	if big.Index%5 == 0 {
 		big.Extensions = []byte("x")
 	}
-	if err := l.Group(0).StoreLog(big); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, l.Group(0).StoreLog(big))
 	ms[0].last, ms[0].data[big.Index] = big.Index, string(big.Data)
 	l.moveEverything()
 	l.Close()
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	used := 0
 	for _, meta := range []int{0, os.Getpagesize()} {
 		used = max(used, int(binary.LittleEndian.Uint64(b[meta+16+40:]))*os.Getpagesize())
@@ -72,9 +69,7 @@ func TestLogAnyByteDamaged(t *testing.T) {
 			at = at/page*page + r.IntN(64)
 		}
 		bad[at] ^= byte(1 + r.IntN(255))
-		if err := os.WriteFile(path, bad, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, bad, 0o600))
 		l, err := Open(path, Options{NoSync: true, Fatal: func(err error) { t.Error(err) }})
 		if err != nil {
 			found++
@@ -102,9 +97,7 @@ func TestLogCutShort(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.log")
 	_, good := smallLog(t, path)
 	for pages := range len(good) / os.Getpagesize() {
-		if err := os.WriteFile(path, good[:pages*os.Getpagesize()+100], 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, good[:pages*os.Getpagesize()+100], 0o600))
 		if _, err := Open(path, Options{}); !errors.Is(err, eggs.Corrupt) {
 			t.Fatalf("%d pages of %d: %v", pages, len(good)/os.Getpagesize(), err)
 		}
@@ -120,23 +113,17 @@ func TestLogDamagedWhileOpen(t *testing.T) {
 		l := openTestLog(t, path, Options{NoSync: true, Fatal: func(err error) { fatal = err }})
 		g := l.Group(17)
 		for i := range uint64(200) {
-			if err := g.StoreLog(&raft.Log{Index: i + 1, Data: []byte("some bytes to be found")}); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, g.StoreLog(&raft.Log{Index: i + 1, Data: []byte("some bytes to be found")}))
 		}
 		l.moveEverything()
 		g.mu.Lock()
 		g.recent = nil
 		g.mu.Unlock()
 		if how == "cut" {
-			if err := os.Truncate(path, int64(2*os.Getpagesize())); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.Truncate(path, int64(2*os.Getpagesize())))
 		} else {
 			b, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if err := os.WriteFile(path, []byte(strings.ReplaceAll(string(b), "to be found", "to be f0und")),
 				0o600); err != nil {
 				t.Fatal(err)
@@ -167,9 +154,7 @@ func TestLogPowerFailsDuringMove(t *testing.T) {
 	page := os.Getpagesize()
 	read := func() []byte {
 		b, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		used := int(max(binary.LittleEndian.Uint64(b[16+40:]), binary.LittleEndian.Uint64(b[page+16+40:])))
 		return b[:used*page]
 	}
@@ -202,9 +187,7 @@ func TestLogPowerFailsDuringMove(t *testing.T) {
 			}
 		}
 		for _, b := range [][]byte{whole, after} {
-			if err := os.WriteFile(torn, b, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(torn, b, 0o600))
 			copyJournal(torn+".kept", torn+".journal")
 			c := openTestLog(t, torn, Options{NoSync: true})
 			m.check(t, c.Group(2), 1)

@@ -18,6 +18,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -64,9 +65,7 @@ func TestJournalPowerFailsAnywhere(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "raft.log")
 	mem := vfs.NewCrashableMem()
-	if err := mem.MkdirAll(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, mem.MkdirAll(dir, 0o700))
 	syncTo(t, mem, dir)
 	r, chance := seed.Rand(t, 0), seed.Rand(t, 1)
 	var acked atomic.Uint64
@@ -90,22 +89,16 @@ func TestJournalPowerFailsAnywhere(t *testing.T) {
 	o.move = func(f func() error) error { mu.Lock(); defer mu.Unlock(); return f() }
 	l := openTestLog(t, path, o)
 	for n := range uint64(60) {
-		if err := storeNumbered(l, n+1, 1+r.IntN(9000)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, storeNumbered(l, n+1, 1+r.IntN(9000)))
 		acked.Store(n + 1)
 	}
 	l.Close()
 	moves := l.Stats().Moves
 	for i, m := range images {
-		if err := os.WriteFile(path, m.bolt, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, m.bolt, 0o600))
 		c := openTestLog(t, path, Options{NoSync: true, segment: 24 << 10, fs: m.mem, MustExist: true})
 		last := checkNumbered(t, c, m.acked, m.acked+1)
-		if err := storeNumbered(c, last+1, 5000); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, storeNumbered(c, last+1, 5000))
 		again := m.mem.CrashClone(vfs.CrashCloneCfg{})
 		c.Close()
 		c = openTestLog(t, path, Options{NoSync: true, segment: 24 << 10, fs: again, MustExist: true})
@@ -128,9 +121,7 @@ func syncTo(t *testing.T, fs vfs.FS, dir string) {
 		if err == nil {
 			err = errors.Join(d.Sync(), d.Close())
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if dir == "/" {
 			return
 		}
@@ -196,9 +187,7 @@ func filledJournal(t *testing.T, path string) (segment string, from, to int64) {
 	l := openTestLog(t, path, Options{NoSync: true, segment: 32 << 10})
 	for n := range uint64(40) {
 		from = l.journal.pos
-		if err := storeNumbered(l, n+1, int(n%5)*3000); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, storeNumbered(l, n+1, int(n%5)*3000))
 	}
 	segment, to = l.journal.last().path, l.journal.pos
 	if from >= to {
@@ -218,9 +207,7 @@ func TestJournalAnyByteDamaged(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.log")
 	segment, from, to := filledJournal(t, path)
 	names, err := filepath.Glob(path + ".journal/*")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	files := map[string][]byte{}
 	for _, name := range names {
 		if files[name], err = os.ReadFile(name); err != nil {
@@ -242,13 +229,9 @@ func TestJournalAnyByteDamaged(t *testing.T) {
 			if other == name {
 				b = bad
 			}
-			if err := os.WriteFile(other, b, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(other, b, 0o600))
 		}
-		if err := os.WriteFile(path, bolt, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, bolt, 0o600))
 		l, err := Open(path, Options{NoSync: true, segment: 32 << 10, MustExist: true})
 		if err != nil {
 			found++
@@ -283,18 +266,14 @@ func TestJournalSegmentLost(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "raft.log")
 		filledJournal(t, path)
 		names, err := filepath.Glob(path + ".journal/*")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		l := openTestLog(t, path, Options{NoSync: true, segment: 32 << 10})
 		gone := path + ".journal"
 		if lost < 4 {
 			gone = l.journal.chain[lost*(len(l.journal.chain)-1)/3].path
 		}
 		l.Close()
-		if err := os.RemoveAll(gone); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.RemoveAll(gone))
 		if _, err := Open(path, Options{MustExist: true}); !errors.Is(err, eggs.Corrupt) {
 			t.Errorf("without %s of %v: %v", gone, names, err)
 		}
@@ -330,9 +309,7 @@ func TestJournalIsBounded(t *testing.T) {
 		})
 		most := int64(0)
 		for n := range uint64(300) {
-			if err := storeNumbered(l, n+1, 10_000); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, storeNumbered(l, n+1, 10_000))
 			most = max(most, l.Stats().Journal)
 		}
 		if most > limit+5*segment || l.Stats().Moves == 0 {
@@ -357,9 +334,7 @@ func TestMoverFails(t *testing.T) {
 			NoSync: true, moveStart: 1, Fatal: func(err error) { fatal <- err },
 			move: func(func() error) error { return fmt.Errorf("disk full: %w", eggs.NoSpace) },
 		})
-		if err := storeNumbered(l, 1, 10); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, storeNumbered(l, 1, 10))
 		if err := <-fatal; !errors.Is(err, eggs.NoSpace) {
 			t.Fatal(err)
 		}
@@ -391,7 +366,5 @@ func (f *interrupted) SyncData() error {
 
 // A failed sync ends the node. One that a signal ended has not failed.
 func TestInterruptedSync(t *testing.T) {
-	if err := new(journal).sync(&segment{file: &interrupted{times: 2}}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, new(journal).sync(&segment{file: &interrupted{times: 2}}))
 }

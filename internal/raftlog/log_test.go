@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -25,9 +26,7 @@ func openTestLog(t testing.TB, path string, o Options) *Log {
 		o.Fatal = func(err error) { t.Errorf("fatal: %v", err) }
 	}
 	l, err := Open(path, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return l
 }
 
@@ -90,38 +89,31 @@ func (m *modelGroup) append(t *testing.T, r *rand.Rand, g *Group, from uint64) {
 		m.last, m.data[l.Index] = l.Index, string(data)
 		logs = append(logs, l)
 	}
-	if err := g.StoreLogs(logs); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, g.StoreLogs(logs))
 }
 
 func (m *modelGroup) step(t *testing.T, r *rand.Rand, g *Group) {
 	t.Helper()
-	must := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	span := m.last - m.first
 	switch k := r.IntN(40); {
 	case k == 0 && span > 5: // conflict
 		from := m.first + 1 + r.Uint64N(span)
-		must(g.DeleteRange(from, m.last))
+		require.NoError(t, g.DeleteRange(from, m.last))
 		m.last = from - 1
 	case k == 1 && span > 50: // a snapshot was installed
 		to := m.last - r.Uint64N(40)
-		must(g.DeleteRange(m.first, to))
+		require.NoError(t, g.DeleteRange(m.first, to))
 		m.first = to + 1
 		if to == m.last {
 			m.first, m.last, m.data = 0, 0, map[uint64]string{}
 		}
 	case k == 2:
 		m.term += 1 + r.Uint64N(2)
-		must(g.SetUint64([]byte(keyTerm), m.term))
+		require.NoError(t, g.SetUint64([]byte(keyTerm), m.term))
 	case k == 3:
 		m.voteTerm, m.vote = m.voteTerm+1, fmt.Sprint("node", r.IntN(5))
-		must(g.SetUint64([]byte(keyVoteTerm), m.voteTerm))
-		must(g.Set([]byte(keyVoteFor), []byte(m.vote)))
+		require.NoError(t, g.SetUint64([]byte(keyVoteTerm), m.voteTerm))
+		require.NoError(t, g.Set([]byte(keyVoteFor), []byte(m.vote)))
 	case k == 4 && span > 5: // overwrite
 		m.append(t, r, g, m.first+r.Uint64N(span))
 	case k == 5 && m.last > 0: // a gap, after an installed snapshot
@@ -178,9 +170,7 @@ func TestLogAgainstModel(t *testing.T) {
 			for i, m := range ms {
 				m.check(t, l.Group(eggs.GroupID(i)), 3)
 			}
-			if err := l.Close(); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, l.Close())
 			l = openTestLog(t, path, o)
 			for i, m := range ms {
 				m.check(t, l.Group(eggs.GroupID(i)), 1)
@@ -228,9 +218,7 @@ func TestLogMissing(t *testing.T) {
 	}
 	openTestLog(t, path, Options{}).Close()
 	openTestLog(t, path, Options{MustExist: true}).Close()
-	if err := os.Truncate(path, 0); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Truncate(path, 0))
 	for _, must := range []bool{true, false} {
 		if _, err := Open(path, Options{MustExist: must}); !errors.Is(err, eggs.Corrupt) {
 			t.Fatalf("an emptied file: %v", err)
@@ -279,15 +267,11 @@ func TestLogVoteIsOnePair(t *testing.T) {
 	}})
 	g := l.Group(4)
 	vote := func(term uint64, who string) {
-		if err := g.SetUint64([]byte(keyVoteTerm), term); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.SetUint64([]byte(keyVoteTerm), term))
 		if v, _ := g.GetUint64([]byte(keyVoteTerm)); v == term {
 			t.Fatal("half a vote is visible")
 		}
-		if err := g.Set([]byte(keyVoteFor), []byte(who)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.Set([]byte(keyVoteFor), []byte(who)))
 	}
 	expect := func(want string) {
 		t.Helper()
@@ -315,20 +299,14 @@ func TestLogVoteIsOnePair(t *testing.T) {
 func copyFile(t testing.TB, from, to string) {
 	t.Helper()
 	in, err := os.Open(from)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer in.Close()
 	out, err := os.Create(to)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := io.Copy(out, in); err != nil {
 		t.Fatal(err)
 	}
-	if err := out.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, out.Close())
 }
 
 // Why: a leader whose disk stalls goes on sending heartbeats, so the node must end; and whoever
@@ -400,9 +378,7 @@ func TestLogStateIndex(t *testing.T) {
 	g := l.Group(1)
 	types := []raft.LogType{raft.LogCommand, raft.LogNoop, raft.LogConfiguration, raft.LogBarrier, raft.LogNoop}
 	for i, typ := range types {
-		if err := g.StoreLog(&raft.Log{Index: uint64(i + 11), Type: typ}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, g.StoreLog(&raft.Log{Index: uint64(i + 11), Type: typ}))
 	}
 	for limit, want := range map[uint64]uint64{9: 9, 10: 10, 11: 11, 12: 11, 13: 13, 14: 13, 15: 13, 99: 13} {
 		if got := g.StateIndex(limit); got != want {
@@ -416,16 +392,12 @@ func TestDropForgetsWhatWasSettled(t *testing.T) {
 	l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{NoSync: true})
 	defer l.Close()
 	g := l.Group(5)
-	if err := g.Settle(10, 3); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, g.Settle(10, 3))
 	var e raft.Log
 	if err := g.GetLog(10, &e); err != nil || e.Term != 3 {
 		t.Fatal(err, e.Term)
 	}
-	if err := g.Drop(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, g.Drop())
 	if err := g.GetLog(10, &e); err != raft.ErrLogNotFound {
 		t.Fatal(err)
 	}

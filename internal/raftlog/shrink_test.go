@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -19,9 +20,7 @@ func TestLogFileShrinks(t *testing.T) {
 	l := openTestLog(t, path, o)
 	const entries, left = 400, 10
 	for n := range uint64(entries) {
-		if err := storeNumbered(l, n+1, 8000); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, storeNumbered(l, n+1, 8000))
 	}
 	wait.Until(t, "all is in the file", func() bool { return size(t, path) > entries*8000 })
 	var durable [eggs.Groups]uint64
@@ -38,9 +37,7 @@ func TestLogFileShrinks(t *testing.T) {
 	if now := size(t, path); now < before {
 		t.Fatalf("a file that is not large was written anew: %d bytes, %d before", now, before)
 	}
-	if err := os.WriteFile(path+".small", []byte("of a start that was killed"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path+".small", []byte("of a start that was killed"), 0o600))
 	for range 2 {
 		o.shrinkFrom = 1
 		l = openTestLog(t, path, o)
@@ -60,8 +57,6 @@ func TestLogFileShrinks(t *testing.T) {
 func size(t *testing.T, path string) int64 {
 	t.Helper()
 	i, err := os.Stat(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return i.Size()
 }

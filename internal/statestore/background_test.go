@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // A table that no entry reads is damaged, and a compaction meets it. The store tried again for ever, and some
@@ -28,16 +29,12 @@ func TestCompactionMeetsDamage(t *testing.T) {
 			}
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Close()
 	g := openTestGroup(t, s, 3)
 	flush := func() {
 		t.Helper()
-		if err := s.Flush(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Flush())
 	}
 	g.ApplyBatch(putLogs(1, 4000))
 	flush()
@@ -47,17 +44,13 @@ func TestCompactionMeetsDamage(t *testing.T) {
 		t.Fatal(tables)
 	}
 	good, err := os.ReadFile(tables[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	b := bytes.Clone(good)
 	for at := len(b) / 8; at < len(b)/2; at += 500 {
 		b[at] ^= 0x55
 	}
 	table, err := os.OpenFile(tables[0], os.O_WRONLY, 0) // not truncated: Pebble reads new tables in the background
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer table.Close()
 	if _, err := table.WriteAt(b, 0); err != nil {
 		t.Fatal(err)
@@ -110,9 +103,7 @@ func TestFailedFlushHoldsNobodyUp(t *testing.T) {
 	next := time.Now().Add(50 * time.Millisecond)
 	s.work.after.Store(next.UnixNano())
 	f, err := delayedFS{s.fs, &s.work}.Create("1.sst", vfs.WriteCategoryUnspecified)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	f.Close()
 	if time.Now().Before(next) {
 		t.Fatal("the next table was begun at once")

@@ -9,6 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"eggsfs/internal/testing/require"
 )
 
 // slowTables is a file system on which no new table is written while it is held.
@@ -30,29 +32,21 @@ func (s *slowTables) Create(name string, c vfs.DiskWriteCategory) (vfs.File, err
 func TestCacheUnderLoad(t *testing.T) {
 	fs := &slowTables{FS: vfs.NewMem()}
 	s, err := Open("state", Options{FS: fs})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer s.Close()
 	var random [1024]byte
 	chance := rand.NewChaCha8([32]byte{})
 	write := func(from, n uint64) {
 		for i := from; i < from+n; i++ {
 			chance.Read(random[:])
-			if err := s.db.Set(binary.BigEndian.AppendUint64(nil, i), random[:], pebble.NoSync); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, s.db.Set(binary.BigEndian.AppendUint64(nil, i), random[:], pebble.NoSync))
 		}
 	}
 	const keys = 4 << 10 // 4 MiB
 	write(0, keys)
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Flush())
 	write(1<<32, 4*memTableBytes/1024) // memtables have their full size now
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Flush())
 	fs.held.Lock()
 	defer fs.held.Unlock()
 	write(1<<33, memTableBytes/1024) // one is full and waits for the disk, the next one fills
@@ -60,9 +54,7 @@ func TestCacheUnderLoad(t *testing.T) {
 		before := s.db.Metrics().BlockCache.Misses
 		for i := range uint64(keys) {
 			_, closer, err := s.db.Get(binary.BigEndian.AppendUint64(nil, i))
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			closer.Close()
 		}
 		return s.db.Metrics().BlockCache.Misses - before

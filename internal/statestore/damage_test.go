@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -16,17 +17,13 @@ import (
 func TestStateDamaged(t *testing.T) {
 	dir := t.TempDir()
 	s, err := Open(dir, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	g := openTestGroup(t, s, 3)
 	for i := uint64(1); i < 8000; i += 1000 {
 		g.ApplyBatch(putLogs(i, i+999))
 	}
 	want := g.Hash()
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Close())
 	tables, err := filepath.Glob(filepath.Join(dir, "*.sst"))
 	if err != nil || len(tables) == 0 {
 		t.Fatal(tables, err)
@@ -34,15 +31,11 @@ func TestStateDamaged(t *testing.T) {
 	r := seed.Rand(t, 0)
 	for _, table := range tables {
 		b, err := os.ReadFile(table)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for range 40 {
 			b[r.IntN(len(b)/2)] ^= 0x55
 		}
-		if err := os.WriteFile(table, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(table, b, 0o600))
 	}
 	fatal := make(chan error, 8)
 	var s2 *Store
@@ -84,9 +77,7 @@ func TestStateMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, err := Open(dir, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := Open(dir, Options{}); !errors.Is(err, eggs.InUse) {
 		t.Errorf("opened twice: %v", err)
 	}
@@ -95,9 +86,7 @@ func TestStateMissing(t *testing.T) {
 	if err != nil || len(manifests) != 1 {
 		t.Fatal(manifests, err)
 	}
-	if err := os.Remove(manifests[0]); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Remove(manifests[0]))
 	_, err = Open(dir, Options{})
 	if !errors.Is(err, eggs.Corrupt) || !strings.Contains(err.Error(), dir) {
 		t.Errorf("no manifest: %v", err)

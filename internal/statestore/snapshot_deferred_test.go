@@ -2,6 +2,8 @@ package statestore
 
 import (
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // A snapshot was of the moment at which raft opened it, and then waited, for the peer and for a place. When it had
@@ -13,15 +15,11 @@ func TestSnapshotIsOfWhenItLeaves(t *testing.T) {
 	g.DeferSnapshots()
 	g.ApplyBatch(putLogs(1, 200))
 	meta, r, err := g.Open(snapshotLive)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer r.Close()
 	g.ApplyBatch(putLogs(201, 300))
 	got, err := r.(*DeferredSnapshot).Begin()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got.Index != 300 || meta.Index != 300 || got.Term != 4 || got.Size != meta.Size || got.Size == 0 {
 		t.Fatalf("%+v, %+v", got, meta)
 	}

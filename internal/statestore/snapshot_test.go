@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -68,18 +69,14 @@ func openTestStore(t testing.TB, o Options) *Store {
 		o.InMemory = true
 	}
 	s, err := Open("state", o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return s
 }
 
 func openTestGroup(t testing.TB, s *Store, id eggs.GroupID) *Group {
 	t.Helper()
 	g, err := s.Group(id, &putMachine{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return g
 }
 
@@ -91,15 +88,11 @@ func send(t testing.TB, from, to *Group) error {
 		t.Fatal(list, err)
 	}
 	meta, r, err := from.Open(list[0].ID)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer r.Close()
 	sink, err := to.Create(meta.Version, meta.Index, meta.Term, meta.Configuration,
 		meta.ConfigurationIndex, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	n, err := io.Copy(sink, r)
 	if err != nil || n != meta.Size {
 		t.Fatalf("streamed %d bytes, announced %d: %v", n, meta.Size, err)
@@ -108,9 +101,7 @@ func send(t testing.TB, from, to *Group) error {
 		return err
 	}
 	got, file, err := to.Open(sink.ID())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if got.Size != meta.Size || got.Index != meta.Index {
 		t.Fatalf("received %+v, sent %+v", got, meta)
 	}
@@ -128,9 +119,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	before := to.View()
 	defer before.Close()
 	had := hashKeys(before)
-	if err := send(t, from, to); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, send(t, from, to))
 	if from.Hash() != to.Hash() || to.AppliedIndex() != 4000 {
 		t.Fatalf("hash %08x at %d, want %08x", to.Hash(), to.AppliedIndex(), from.Hash())
 	}
@@ -166,13 +155,9 @@ func TestSnapshotDamaged(t *testing.T) {
 	from, to := openTestGroup(t, a, 5), openTestGroup(t, b, 5)
 	from.ApplyBatch(putLogs(1, 300))
 	meta, r, err := from.Open(snapshotLive)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	whole, err := io.ReadAll(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	r.Close()
 	try := func(name string, stream []byte) {
 		sink, _ := to.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, 1, nil)
@@ -214,9 +199,7 @@ func TestSnapshotCrashAtEachArrow(t *testing.T) {
 	to, other := openTestGroup(t, s, 5), openTestGroup(t, s, 6)
 	to.ApplyBatch(putLogs(1, 500))
 	other.ApplyBatch(putLogs(1, 100))
-	if err := s.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Flush())
 	old, otherHash := to.Hash(), other.Hash()
 	type crash struct {
 		arrow string
@@ -235,9 +218,7 @@ func TestSnapshotCrashAtEachArrow(t *testing.T) {
 			crashes = append(crashes, crash{arrow, mem.CrashClone(vfs.CrashCloneCfg{})})
 		}
 	}
-	if err := send(t, from, to); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, send(t, from, to))
 	s.step = nil
 	s.Close()
 	crashes = append(crashes, crash{"removed", mem}) // a removal that was synced, too
@@ -277,9 +258,7 @@ func TestSnapshotMarkWithoutFile(t *testing.T) {
 	s := openTestStore(t, Options{FS: mem})
 	openTestGroup(t, s, 5).ApplyBatch(putLogs(1, 50))
 	mark := makePrefix(5, spaceInstall)
-	if err := s.db.Set(mark[:], []byte{1}, pebble.NoSync); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.db.Set(mark[:], []byte{1}, pebble.NoSync))
 	if n, err := s.ReplayFrom(5); n != 0 || err != nil {
 		t.Errorf("truncation would go up to %d: %v", n, err)
 	}
@@ -300,9 +279,7 @@ func TestSnapshotAdvancesOverBarriers(t *testing.T) {
 	g.ApplyBatch(putLogs(1, 50))
 	snap, _ := g.Snapshot()
 	sink, _ := g.Create(1, 53, 9, testConfiguration("a"), 1, nil)
-	if err := snap.Persist(sink); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, snap.Persist(sink))
 	hash := g.Hash()
 	s2 := openTestStore(t, Options{FS: mem.CrashClone(vfs.CrashCloneCfg{})})
 	g2 := openTestGroup(t, s2, 5)
@@ -325,9 +302,7 @@ func TestStateDrop(t *testing.T) {
 	if _, err := s.Group(5, &putMachine{}); !errors.Is(err, eggs.Exist) {
 		t.Errorf("one group opened twice: %v", err)
 	}
-	if err := b.Drop(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, b.Drop())
 	if a.Hash() != c.Hash() || a.AppliedIndex() != 60 {
 		t.Error("a neighbour was touched")
 	}
@@ -353,9 +328,7 @@ func TestStateFlushesAreShared(t *testing.T) {
 		before := s.db.Metrics().Flush.Count
 		s.flushAll()
 		for range 200 {
-			if err := <-done; err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, <-done)
 		}
 		if n := s.db.Metrics().Flush.Count - before; n != 1 {
 			t.Errorf("%d flushes", n)

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -189,9 +190,7 @@ func TestMachineStops(t *testing.T) {
 		return nil
 	}}
 	g, err := s.Group(3, m)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	log := func(i uint64, data string) *raft.Log { return &raft.Log{Index: i, Term: 1, Data: []byte(data)} }
 	g.ApplyBatch([]*raft.Log{log(1, "known")})
 	ended := make(chan struct{})

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestTree: figures can be compared only if everybody copies the same files.
@@ -25,9 +27,7 @@ func TestTree(t *testing.T) {
 	cmd := exec.Command("tar", "tv")
 	cmd.Stdin = &first
 	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	files, dirs, empty := 0, 0, 0
 	for line := range strings.Lines(string(out)) {
 		switch fields := strings.Fields(line); {
@@ -50,13 +50,9 @@ func TestTree(t *testing.T) {
 func TestJobs(t *testing.T) {
 	e := &env{rep: &Report{}, dir: t.TempDir(), short: true, trials: 2, begin: time.Now()}
 	r, err := e.plain(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer r.end()
-	if err := e.jobs(t.Context(), "p", r); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, e.jobs(t.Context(), "p", r))
 	var got []string
 	for _, row := range e.rep.Rows {
 		if row.Failed != "" || row.Values[0] <= 0 || strings.HasSuffix(row.Key, "again") != (len(row.Values) == 2) {
@@ -81,9 +77,7 @@ func TestJobs(t *testing.T) {
 		case "status":
 			err = os.WriteFile(filepath.Join(s.dir, "repo", "d3", "s3", "f3.txt"), []byte("other"), 0o644)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		e.task(t.Context(), "p", s, task, 1)
 	}
 	for key, want := range map[string]string{

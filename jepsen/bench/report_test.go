@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden file")
@@ -48,28 +50,20 @@ func TestReport(t *testing.T) {
 	r.judge(sampleTargets)
 	var table, text bytes.Buffer
 	r.markdown(&table)
-	if err := r.json(&text); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.json(&text))
 	table.WriteString("\n")
 	table.Write(text.Bytes())
 	const golden = "testdata/report.golden"
 	if *update {
-		if err := os.WriteFile(golden, table.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(golden, table.Bytes(), 0o644))
 	}
 	want, err := os.ReadFile(golden)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if !bytes.Equal(table.Bytes(), want) {
 		t.Errorf("the report is\n%s\nwant\n%s", table.Bytes(), want)
 	}
 	var back Report
-	if err := json.Unmarshal(text.Bytes(), &back); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.Unmarshal(text.Bytes(), &back))
 	if row := back.find("mount.create"); row == nil || row.Value != 1000 || row.Verdict == "" {
 		t.Errorf("from JSON: %+v", row)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/internal/procs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -29,9 +30,7 @@ exec sleep 60
 // namespaces, so that a fault does what its name says.
 func TestCluster(t *testing.T) {
 	bin := t.TempDir()
-	if err := os.WriteFile(filepath.Join(bin, "eggsnode"), []byte(fake), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "eggsnode"), []byte(fake), 0o755))
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for _, network := range []bool{false, true} {
@@ -39,13 +38,9 @@ func TestCluster(t *testing.T) {
 			t.Skip("a network of its own needs root")
 		}
 		c, err := New(Config{Bin: bin, Dir: t.TempDir(), Nodes: 3, Network: network})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer c.Close()
-		if err := c.Start(ctx); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Start(ctx))
 		if network != (c.Network() != nil) {
 			t.Fatal("a network is there, or is not, against what was asked")
 		}
@@ -89,18 +84,12 @@ func TestCluster(t *testing.T) {
 func TestStoppedBeforeReady(t *testing.T) {
 	bin := t.TempDir()
 	slow := "#!/bin/sh\ntrap 'exit 0' TERM\necho here >&2\nsleep 9 >/dev/null 2>&1 & wait\n"
-	if err := os.WriteFile(filepath.Join(bin, "eggsnode"), []byte(slow), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "eggsnode"), []byte(slow), 0o755))
 	c, err := New(Config{Bin: bin, Dir: t.TempDir(), Nodes: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close()
 	n := c.Node(0)
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Start())
 	wait.Until(t, "the node has set its trap", func() bool { return strings.Contains(n.LogTail(), "here") })
 	go func() { _ = n.Stop() }()
 	if err := n.WaitReady(t.Context()); !errors.Is(err, procs.ErrStopped) {
@@ -112,8 +101,6 @@ func TestStoppedBeforeReady(t *testing.T) {
 func processState(t *testing.T, pid int) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(b)[strings.LastIndex(string(b), ")")+2:][:1]
 }

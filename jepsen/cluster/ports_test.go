@@ -4,6 +4,8 @@ import (
 	"net"
 	"strconv"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestFreeAddr: a node's port must not be one that Linux gives to outgoing connections, or another process
@@ -12,13 +14,9 @@ func TestFreeAddr(t *testing.T) {
 	seen := map[string]bool{}
 	for range 200 {
 		addr, err := FreeAddr()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		_, port, err := net.SplitHostPort(addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if n, err := strconv.Atoi(port); err != nil || n < 1024 || n >= 32_768 {
 			t.Errorf("%s is where outgoing connections are", addr)
 		}

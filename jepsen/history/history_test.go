@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestReadWhatWasWritten: a history is judged again from its file, so nothing may
@@ -14,9 +16,7 @@ import (
 func TestReadWhatWasWritten(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	r, err := NewRecorder(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var wg sync.WaitGroup
 	for p := range 8 {
 		wg.Go(func() {
@@ -35,18 +35,12 @@ func TestReadWhatWasWritten(t *testing.T) {
 		t.Fatalf("%d under way", r.InFlight())
 	}
 	r.Add(Event{Workload: "bank", Op: "final", Outcome: Unknown, Err: "no answer"})
-	if err := r.Close(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.Close())
 	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.Close()
 	events, err := Read(f)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if d := cmp.Diff(r.Events(), events); d != "" {
 		t.Fatal(d)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -24,9 +25,7 @@ func mount(t *testing.T) (*FS, string) {
 	}
 	base := t.TempDir()
 	m, err := Mount(filepath.Join(base, "mnt"), filepath.Join(base, "store"), fmt.Sprintf("eggsj-%d", os.Getpid()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		if err := m.Close(); err != nil {
 			t.Error(err)
@@ -35,38 +34,31 @@ func mount(t *testing.T) (*FS, string) {
 	return m, m.dir
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // put writes a file, synced or not.
 func put(t *testing.T, path, content string, sync bool) {
 	t.Helper()
 	f, err := os.Create(path)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = f.WriteString(content)
-	must(t, err)
+	require.NoError(t, err)
 	if sync {
-		must(t, f.Sync())
+		require.NoError(t, f.Sync())
 	}
-	must(t, f.Close())
+	require.NoError(t, f.Close())
 }
 
 func syncDir(t *testing.T, dir string) {
 	t.Helper()
 	d, err := os.Open(dir)
-	must(t, err)
-	must(t, d.Sync())
-	must(t, d.Close())
+	require.NoError(t, err)
+	require.NoError(t, d.Sync())
+	require.NoError(t, d.Close())
 }
 
 func lose(t *testing.T, m *FS, chance float64) int {
 	t.Helper()
 	k, err := m.PowerLoss(chance, 1)
-	must(t, err)
+	require.NoError(t, err)
 	return k
 }
 
@@ -77,7 +69,7 @@ func content(t *testing.T, path string) string {
 	if errors.Is(err, os.ErrNotExist) {
 		return "-"
 	}
-	must(t, err)
+	require.NoError(t, err)
 	return string(b)
 }
 
@@ -105,78 +97,78 @@ func TestPowerLoss(t *testing.T) {
 			put(t, d+"/a", "one two", true)
 			syncDir(t, d)
 			f, err := os.OpenFile(d+"/a", os.O_RDWR, 0)
-			must(t, err)
+			require.NoError(t, err)
 			_, err = f.WriteAt([]byte("ONE TWO THREE"), 0)
-			must(t, err)
-			must(t, f.Close())
+			require.NoError(t, err)
+			require.NoError(t, f.Close())
 		}, map[string]string{"a": "one two"}},
 		{"truncation not synced", func(t *testing.T, d string) {
 			put(t, d+"/a", "one two", true)
 			syncDir(t, d)
-			must(t, os.Truncate(d+"/a", 2))
+			require.NoError(t, os.Truncate(d+"/a", 2))
 			put(t, d+"/b", "", false)
 		}, map[string]string{"a": "one two", "b": "-"}},
 		{"written with O_DSYNC", func(t *testing.T, d string) {
 			put(t, d+"/a", "", true)
 			syncDir(t, d)
 			f, err := os.OpenFile(d+"/a", os.O_WRONLY|syscall.O_DSYNC, 0)
-			must(t, err)
+			require.NoError(t, err)
 			_, err = f.WriteString("at once")
-			must(t, err)
-			must(t, f.Close())
+			require.NoError(t, err)
+			require.NoError(t, f.Close())
 		}, map[string]string{"a": "at once"}},
 		{"rename over, directory not synced", func(t *testing.T, d string) {
 			put(t, d+"/a", "old", true)
 			syncDir(t, d)
 			put(t, d+"/b", "new", true)
-			must(t, os.Rename(d+"/b", d+"/a"))
+			require.NoError(t, os.Rename(d+"/b", d+"/a"))
 		}, map[string]string{"a": "old", "b": "-"}},
 		{"rename over, directory synced", func(t *testing.T, d string) {
 			put(t, d+"/a", "old", true)
 			put(t, d+"/b", "new", true)
-			must(t, os.Rename(d+"/b", d+"/a"))
+			require.NoError(t, os.Rename(d+"/b", d+"/a"))
 			syncDir(t, d)
 		}, map[string]string{"a": "new", "b": "-"}},
 		{"unlink not synced", func(t *testing.T, d string) {
 			put(t, d+"/a", "one", true)
 			syncDir(t, d)
-			must(t, os.Remove(d+"/a"))
+			require.NoError(t, os.Remove(d+"/a"))
 		}, map[string]string{"a": "one"}},
 		{"unlink and make again, not synced", func(t *testing.T, d string) {
 			put(t, d+"/a", "one", true)
 			syncDir(t, d)
-			must(t, os.Remove(d+"/a"))
+			require.NoError(t, os.Remove(d+"/a"))
 			put(t, d+"/a", "two", true)
-			must(t, os.Remove(d+"/a"))
+			require.NoError(t, os.Remove(d+"/a"))
 		}, map[string]string{"a": "one"}},
 		{"folder synced, its own name not", func(t *testing.T, d string) {
-			must(t, os.Mkdir(d+"/x", 0o755))
+			require.NoError(t, os.Mkdir(d+"/x", 0o755))
 			put(t, d+"/x/a", "one", true)
 			syncDir(t, d+"/x")
 		}, map[string]string{"x/a": "-", "x": "-"}},
 		{"rename between folders, one synced", func(t *testing.T, d string) {
-			must(t, os.Mkdir(d+"/x", 0o755))
+			require.NoError(t, os.Mkdir(d+"/x", 0o755))
 			put(t, d+"/a", "one", true)
 			syncDir(t, d)
-			must(t, os.Rename(d+"/a", d+"/x/b"))
+			require.NoError(t, os.Rename(d+"/a", d+"/x/b"))
 			syncDir(t, d+"/x")
 		}, map[string]string{"a": "-", "x/b": "one"}},
 		{"rename between folders, none synced", func(t *testing.T, d string) {
-			must(t, os.Mkdir(d+"/x", 0o755))
+			require.NoError(t, os.Mkdir(d+"/x", 0o755))
 			put(t, d+"/a", "one", true)
 			syncDir(t, d)
-			must(t, os.Rename(d+"/a", d+"/x/b"))
+			require.NoError(t, os.Rename(d+"/a", d+"/x/b"))
 		}, map[string]string{"a": "one", "x/b": "-"}},
 		{"hard link not synced", func(t *testing.T, d string) {
 			put(t, d+"/a", "one", true)
 			syncDir(t, d)
-			must(t, os.Link(d+"/a", d+"/b"))
+			require.NoError(t, os.Link(d+"/a", d+"/b"))
 		}, map[string]string{"a": "one", "b": "-"}},
 	}
 	m, dir := mount(t)
 	for k, c := range cases {
 		d := fmt.Sprintf("%s/%d", dir, k)
-		must(t, os.Mkdir(d, 0o755))
+		require.NoError(t, os.Mkdir(d, 0o755))
 		syncDir(t, dir)
 		c.do(t, d)
 	}
@@ -205,15 +197,15 @@ func TestRandomWrites(t *testing.T) {
 	var now, disk []byte
 	for round := range 6 {
 		f, err := os.OpenFile(path, os.O_RDWR, 0)
-		must(t, err)
+		require.NoError(t, err)
 		for range 60 {
 			switch rng.IntN(8) {
 			case 0:
-				must(t, f.Sync())
+				require.NoError(t, f.Sync())
 				disk = bytes.Clone(now)
 			case 1:
 				size := rng.IntN(40000)
-				must(t, f.Truncate(int64(size)))
+				require.NoError(t, f.Truncate(int64(size)))
 				now = append(now, make([]byte, max(0, size-len(now)))...)[:size]
 			default:
 				off, p := rng.IntN(30000), make([]byte, 1+rng.IntN(9000))
@@ -221,12 +213,12 @@ func TestRandomWrites(t *testing.T) {
 					p[i] = byte(rng.Uint32())
 				}
 				_, err := f.WriteAt(p, int64(off))
-				must(t, err)
+				require.NoError(t, err)
 				now = append(now, make([]byte, max(0, off+len(p)-len(now)))...)
 				copy(now[off:], p)
 			}
 		}
-		must(t, f.Close())
+		require.NoError(t, f.Close())
 		if got := content(t, path); got != string(now) {
 			t.Fatalf("round %d: reads %d bytes that are not the %d written", round, len(got), len(now))
 		}
@@ -247,10 +239,10 @@ func TestTorn(t *testing.T) {
 	put(t, dir+"/safe", string(old), true)
 	syncDir(t, dir)
 	f, err := os.OpenFile(dir+"/f", os.O_RDWR, 0)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = f.WriteAt(fresh, 0)
-	must(t, err)
-	must(t, f.Close())
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
 	lose(t, m, 0.5)
 	got := content(t, dir+"/f")
 	sectors := map[byte]int{}
@@ -277,7 +269,7 @@ func TestFaults(t *testing.T) {
 	put(t, dir+"/other", "one", true)
 	write := func(name string) error {
 		f, err := os.OpenFile(dir+"/"+name, os.O_RDWR, 0)
-		must(t, err)
+		require.NoError(t, err)
 		defer f.Close()
 		if _, err := f.WriteString("two"); err != nil {
 			return err
@@ -288,7 +280,7 @@ func TestFaults(t *testing.T) {
 	if err := write("log"); !errors.Is(err, syscall.EIO) {
 		t.Fatalf("fsync with EIO: %v", err)
 	}
-	must(t, write("other"))
+	require.NoError(t, write("other"))
 	if m.Hits() != 1 {
 		t.Fatalf("met %d calls", m.Hits())
 	}
@@ -297,30 +289,30 @@ func TestFaults(t *testing.T) {
 		t.Fatalf("write to a full disk: %v", err)
 	}
 	var st syscall.Statfs_t
-	must(t, syscall.Statfs(dir, &st))
+	require.NoError(t, syscall.Statfs(dir, &st))
 	if st.Bavail != 0 {
 		t.Fatal("a full disk shows room")
 	}
-	must(t, os.Remove(dir+"/other"))
+	require.NoError(t, os.Remove(dir+"/other"))
 	m.SetFault(nil)
 	f, err := os.Create(dir + "/ahead")
-	must(t, err)
+	require.NoError(t, err)
 	defer f.Close()
-	must(t, syscall.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, 3))
+	require.NoError(t, syscall.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, 3))
 	m.SetFault(&Fault{Calls: All, Full: true, Grow: true})
-	must(t, write("log"))
+	require.NoError(t, write("log"))
 	_, err = f.WriteString("two")
-	must(t, err)
+	require.NoError(t, err)
 	if _, err := f.WriteString("x"); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("more than was allocated: %v", err)
 	}
-	must(t, os.WriteFile(dir+"/empty", nil, 0o600))
+	require.NoError(t, os.WriteFile(dir+"/empty", nil, 0o600))
 	if err := os.WriteFile(dir+"/more", []byte("x"), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("a file grows on a full disk: %v", err)
 	}
 	m.SetFault(&Fault{Calls: Write, Delay: 50 * time.Millisecond})
 	begin := time.Now()
-	must(t, write("log"))
+	require.NoError(t, write("log"))
 	if d := time.Since(begin); d < 50*time.Millisecond {
 		t.Fatalf("a slow write took %v", d)
 	}
@@ -333,13 +325,13 @@ func TestFaults(t *testing.T) {
 	case <-time.After(100 * time.Millisecond):
 	}
 	m.SetFault(nil)
-	must(t, <-done)
+	require.NoError(t, <-done)
 }
 
 // TestRot shows that a flipped bit is seen by a reader who had the file in the cache.
 func TestRot(t *testing.T) {
 	m, dir := mount(t)
-	must(t, os.Mkdir(dir+"/x", 0o755))
+	require.NoError(t, os.Mkdir(dir+"/x", 0o755))
 	put(t, dir+"/x/f", "aaaa", true)
 	if content(t, dir+"/x/f") != "aaaa" {
 		t.Fatal("not as written")
@@ -347,7 +339,7 @@ func TestRot(t *testing.T) {
 	if f := m.Files("x"); len(f) != 1 || f[0] != "x/f" || m.Size(f[0]) != 4 || m.Size("x/g") != 0 {
 		t.Fatalf("lists %v", f)
 	}
-	must(t, m.FlipBit("x/f", 17))
+	require.NoError(t, m.FlipBit("x/f", 17))
 	if got := content(t, dir+"/x/f"); got != "aaca" {
 		t.Fatalf("after the rot %q", got)
 	}
@@ -356,10 +348,10 @@ func TestRot(t *testing.T) {
 	}
 
 	put(t, dir+"/x/g", strings.Repeat("b", 3*page), true)
-	must(t, m.LosePage("x/g", page+7))
+	require.NoError(t, m.LosePage("x/g", page+7))
 	m.SetFault(nil) // it is for ever
 	f, err := os.Open(dir + "/x/g")
-	must(t, err)
+	require.NoError(t, err)
 	defer f.Close()
 	for i, want := range []error{nil, syscall.EIO, nil} {
 		if _, err := f.ReadAt(make([]byte, page), int64(i)*page); !errors.Is(err, want) {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestSchedule: a seed is all that it takes to do the same again; every kind has
@@ -31,9 +33,7 @@ func TestSchedule(t *testing.T) {
 	for seed := range uint64(200) {
 		total := 60 * time.Second
 		steps, err := Schedule(kinds[:5], total, seed)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		again, _ := Schedule(kinds[:5], total, seed)
 		if d := cmp.Diff(steps, again); d != "" {
 			t.Fatal(d)
@@ -91,12 +91,8 @@ func TestBlocks(t *testing.T) {
 		t.Fatal(p, err)
 	}
 	for _, name := range []string{"blocks/00/ab/0123456789abcdef", "blocks/00/disk.json", "blocks/00/tmp/7"} {
-		if err := os.MkdirAll(filepath.Dir(filepath.Join(data, name)), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(filepath.Join(data, name), []byte("x"), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(data, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(data, name), []byte("x"), 0o644))
 	}
 	p, err := Blocks(data, nil)
 	if err != nil || len(p) != 1 || filepath.Base(p[0]) != "0123456789abcdef" {

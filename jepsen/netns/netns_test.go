@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -21,9 +22,7 @@ func network(t *testing.T, n int) *Network {
 	if errors.Is(err, ErrNoNamespaces) {
 		t.Skip(err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(net.Close)
 	for range n {
 		if _, _, err := net.Add(); err != nil {
@@ -71,9 +70,7 @@ func ask(t *testing.T, n *Network, from, to, count int) (answers int, first time
 		return c, err
 	}
 	c, err := dial()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer c.Close()
 	begin := time.Now()
 	for i := range count {
@@ -103,18 +100,14 @@ func TestCuts(t *testing.T) {
 	if !talk(0, 1) || !talk(Host, 2) {
 		t.Fatal("nodes do not hear each other before any cut")
 	}
-	if err := n.Cut([]Pair{{0, 1}}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Cut([]Pair{{0, 1}}))
 	if talk(0, 1) || talk(1, 0) {
 		t.Fatal("questions and answers pass a one-way cut")
 	}
 	if !talk(0, 2) || !talk(Host, 1) {
 		t.Fatal("the cut takes more than its direction")
 	}
-	if err := n.Cut([]Pair{{Host, 2}}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Cut([]Pair{{Host, 2}}))
 	if talk(Host, 2) {
 		t.Fatal("a client is heard through a cut")
 	}
@@ -122,34 +115,24 @@ func TestCuts(t *testing.T) {
 		t.Fatalf("%d packets counted", n.Dropped())
 	}
 	c, err := n.AddClient()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if talk(c, 2) || !talk(c, 1) {
 		t.Fatal("a cut between all clients and a node is not one for this client")
 	}
-	if err := n.Cut(Between([]int{c}, []int{1})); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.Cut(Between([]int{c}, []int{1})))
 	if talk(c, 1) || !talk(Host, 1) {
 		t.Fatal("one client is cut off, and another one is")
 	}
-	if err := n.MendAll(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.MendAll())
 	if !talk(0, 1) || !talk(1, 0) || !talk(Host, 2) {
 		t.Fatal("a mended network does not carry")
 	}
-	if err := n.BlockUDP(0, true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.BlockUDP(0, true))
 	if talk(1, 0) || !talk(1, 2) {
 		t.Fatal("UDP gets to a node that it is blocked to, or not to another one")
 	}
 	stream(t, n, 1<<10)
-	if err := n.MendAll(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, n.MendAll())
 	if !talk(1, 0) {
 		t.Fatal("UDP stays blocked")
 	}
@@ -164,9 +147,7 @@ func TestCable(t *testing.T) {
 	n := network(t, 2)
 	echo(t, n, 0)
 	c, err := n.Impair(0, Impairment{Delay: 30 * time.Millisecond}, 1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if a, first := ask(t, n, 1, 0, 5); a != 5 || first < 60*time.Millisecond {
 		t.Fatalf("%d answers, the first after %v", a, first)
 	}
@@ -241,35 +222,25 @@ func stream(t *testing.T, n *Network, size int64) {
 func TestSweep(t *testing.T) {
 	n := network(t, 1)
 	old := exec.Command("true")
-	if err := old.Run(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, old.Run())
 	ns := fmt.Sprintf("ej%da-0", old.Process.Pid)
 	if _, err := run("", "ip", "netns", "add", ns); err != nil {
 		t.Fatal(err)
 	}
 	link := fmt.Sprintf("ej%dab", old.Process.Pid)
-	if err := batch("link add " + link + " type bridge"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, batch("link add "+link+" type bridge"))
 	left := exec.Command("ip", "netns", "exec", ns, "sleep", "60")
-	if err := left.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, left.Start())
 	wait.Until(t, "the process is in the namespace", func() bool {
 		out, _ := run("", "ip", "netns", "pids", ns)
 		return out != ""
 	})
-	if err := Sweep(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, Sweep())
 	if err := left.Wait(); err == nil || !strings.Contains(err.Error(), "killed") {
 		t.Fatalf("the left process: %v", err)
 	}
 	list, err := run("", "ip", "netns", "list")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if strings.Contains(list, ns) || !strings.Contains(list, n.namespace(0)) {
 		t.Fatalf("after the sweep: %s", list)
 	}

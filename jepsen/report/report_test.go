@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
 	"eggsfs/jepsen/nemesis"
@@ -41,13 +42,9 @@ func TestReport(t *testing.T) {
 		t.Fatalf("%+v", l)
 	}
 	dir := t.TempDir()
-	if err := r.Write(dir, events); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, r.Write(dir, events))
 	b, err := os.ReadFile(filepath.Join(dir, "report.html"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	html := string(b)
 	for _, want := range []string{
 		"failed</span>: 1 of 2", "not linearizable", "lookup a", "eggsjepsen run --seed 77", "n&lt;2&gt;", "<svg", "20 s</text>",
@@ -60,9 +57,7 @@ func TestReport(t *testing.T) {
 		t.Error("the page lacks the fault or the rates")
 	}
 	b, err = os.ReadFile(filepath.Join(dir, "report.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var again Report
 	if err := json.Unmarshal(b, &again); err != nil || again.Seed != 77 || len(again.Failures()) != 1 {
 		t.Fatal(err, again)

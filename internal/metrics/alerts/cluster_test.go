@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/promtool"
 )
@@ -30,9 +31,7 @@ func startCluster(t *testing.T) *cluster {
 	}
 	for _, name := range []string{"a", "b", "c"} {
 		n, err := node.Start(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(n.Close)
 		select {
 		case <-n.Ready():
@@ -106,9 +105,7 @@ func TestRealNodes(t *testing.T) {
 	stories := []story{{"all is well", c.stays(), nil}}
 
 	disk := filepath.Join(c.data, "blocks", "00")
-	if err := os.Rename(disk, disk+".gone"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Rename(disk, disk+".gone"))
 	c.await(metrics.DiskFailed, 1)
 	stories = append(stories, story{"a disk is gone", c.stays(), []string{"EggsDiskFailed"}})
 

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 var update = flag.Bool("update", false, "write packaging/prometheus")
@@ -14,15 +16,11 @@ const root = "../../../"
 // What is shipped is made of the list of metrics as it is now.
 func TestGolden(t *testing.T) {
 	dashboard, err := Dashboard()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name, want := range map[string]string{"eggsfs.rules.yml": Rules(), "eggsfs-dashboard.json": string(dashboard)} {
 		file := root + "packaging/prometheus/" + name
 		if *update {
-			if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
 		}
 		if got, err := os.ReadFile(file); err != nil || string(got) != want {
 			t.Errorf("%s is out of date: make golden (%v)", file, err)
@@ -33,9 +31,7 @@ func TestGolden(t *testing.T) {
 // An alert at night leads to a page that says what to do, and that page is in the runbook's table.
 func TestPages(t *testing.T) {
 	table, err := os.ReadFile(root + "docs/runbook/README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, a := range All() {
 		page, err := os.ReadFile(root + "docs/runbook/" + a.Page + ".md")
 		if err != nil || !strings.Contains(string(page), "**You type**") {

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // TestMemory runs the contract on Memory: what other tests show with it is worth nothing otherwise.
@@ -31,9 +32,7 @@ func TestHook(t *testing.T) {
 		t.Fatal(err)
 	}
 	w, err := m.Create(ctx, eggs.Root, "f", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := w.Close(ctx); !errors.Is(err, eggs.Indeterminate) {
 		t.Fatal(err)
 	}

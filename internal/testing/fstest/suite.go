@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // Fixture is what a contract works with: a directory of its own, and a second user of the same file system.
@@ -37,9 +38,7 @@ func Suite(t *testing.T, a, b client.API) {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 			defer cancel()
 			d, err := a.Mkdir(ctx, eggs.Root, fmt.Sprintf("suite-%d-%d", stamp, i), client.CreateOptions{Mode: 0o755})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			c.Test(t, &Fixture{a, b, d.ID, ctx})
 		})
 	}

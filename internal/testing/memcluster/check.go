@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -18,7 +19,7 @@ func Count(t testing.TB, c client.Operator) *wire.ShardStatAnswer {
 			Shard: s,
 			Query: &wire.ShardQuery_ShardStat{ShardStat: &wire.ShardStat{}},
 		})
-		must(t, err)
+		require.NoError(t, err)
 		st := ans.GetShardStat()
 		sum.Directories += st.Directories
 		sum.Files += st.Files
@@ -41,7 +42,7 @@ func Check(t testing.TB, c client.Operator) {
 			Shard: s,
 			Query: &wire.ShardQuery_CheckShard{CheckShard: &wire.CheckShard{}},
 		})
-		must(t, err)
+		require.NoError(t, err)
 		for _, f := range ans.GetCheckShard().GetFaults() {
 			t.Errorf("shard %d: invariant %d: %s", s, f.Invariant, f.Text)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -28,7 +29,7 @@ func NewWithPolicy(t testing.TB, cfg Config, p *wire.Policies) (*World, *client.
 	t.Helper()
 	w := New(t, cfg)
 	c := w.Client()
-	must(t, c.SetPolicy(context.Background(), eggs.Root, p, 0))
+	require.NoError(t, c.SetPolicy(context.Background(), eggs.Root, p, 0))
 	return w, c
 }
 
@@ -36,11 +37,11 @@ func NewWithPolicy(t testing.TB, cfg Config, p *wire.Policies) (*World, *client.
 func Put(t testing.TB, c client.API, dir eggs.InodeID, name string, size int) eggs.InodeID {
 	t.Helper()
 	w, err := c.Create(context.Background(), dir, name, client.CreateOptions{Mode: 0o644})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = w.Write(make([]byte, size))
-	must(t, err)
+	require.NoError(t, err)
 	_, err = w.Close(context.Background())
-	must(t, err)
+	require.NoError(t, err)
 	return w.ID()
 }
 
@@ -50,9 +51,7 @@ func Apart(t testing.TB, c client.API, dir eggs.InodeID) {
 	t.Helper()
 	for other := dir; other.Shard() == dir.Shard(); {
 		other = Mkdir(t, c, eggs.Root, "apart")
-		if err := c.Rmdir(context.Background(), eggs.Root, "apart"); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Rmdir(context.Background(), eggs.Root, "apart"))
 	}
 }
 
@@ -60,7 +59,7 @@ func Apart(t testing.TB, c client.API, dir eggs.InodeID) {
 func Mkdir(t testing.TB, c client.API, dir eggs.InodeID, name string) eggs.InodeID {
 	t.Helper()
 	a, err := c.Mkdir(context.Background(), dir, name, client.CreateOptions{Mode: 0o755})
-	must(t, err)
+	require.NoError(t, err)
 	return a.ID
 }
 
@@ -70,25 +69,18 @@ func Empty(t testing.TB, c client.API, dir eggs.InodeID) {
 	ctx := context.Background()
 	for after := uint64(0); ; {
 		entries, _, end, err := c.ReadDir(ctx, dir, after, 100, false)
-		must(t, err)
+		require.NoError(t, err)
 		for _, e := range entries {
 			after = e.Cursor
 			if e.Target.IsDir() {
 				Empty(t, c, e.Target)
-				must(t, c.Rmdir(ctx, dir, e.Name))
+				require.NoError(t, c.Rmdir(ctx, dir, e.Name))
 				continue
 			}
-			must(t, c.Unlink(ctx, dir, e.Name, 0))
+			require.NoError(t, c.Unlink(ctx, dir, e.Name, 0))
 		}
 		if end {
 			return
 		}
-	}
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

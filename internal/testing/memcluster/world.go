@@ -17,6 +17,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/lease"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -80,9 +81,7 @@ func New(tb testing.TB, cfg Config) *World {
 		}
 	}
 	state, err := statestore.Open("", statestore.Options{InMemory: true})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	require.NoError(tb, err)
 	w := &World{
 		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state,
 		changed: make(chan struct{}), calm: make(chan struct{}),

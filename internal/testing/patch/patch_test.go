@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // program is a module that prints what its patches make of it.
@@ -16,9 +18,7 @@ func program(t *testing.T) string {
 		"go.mod":  "module x\n\ngo 1.24\n",
 		"main.go": "package main\n\nfunc main() {\n\tprintln(\"first\")\n\tprintln(\"second\")\n}\n",
 	} {
-		if err := os.WriteFile(filepath.Join(top, name), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(top, name), []byte(text), 0o644))
 	}
 	return top
 }
@@ -30,9 +30,7 @@ func TestOverlay(t *testing.T) {
 	first := Skip("main.go", `println("first")`)
 	second := Replace("main.go", `println("second")`, "if OFF {\n\t\tprintln(2)\n\t} else {\n\t\tprintln(`second`)\n\t}")
 	overlay, err := Overlay(top, t.TempDir(), []Patch{{"one", first}, {"two", second}, {"both", append(first, second...)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	build := exec.Command("go", "build", "-overlay="+overlay, "-o", "x", ".")
 	build.Dir = top
 	if out, err := build.CombinedOutput(); err != nil {

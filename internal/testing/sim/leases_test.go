@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -36,9 +37,7 @@ func testLeases(t *testing.T, f func(x *leaseTest)) {
 			Shard: uint32(eggs.Root.Shard()),
 			Verbs: []*wire.Verb{{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{Client: 1}}}},
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		x.session = reply.Results[0].GetSessionOpened().Session
 		f(x)
 	})
@@ -335,9 +334,7 @@ func TestStepsBesideStoppedHolder(t *testing.T) {
 				}}}),
 			},
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if took := time.Since(began); took > 50*time.Millisecond || reply.Steps[1].Error != nil ||
 			eggs.Kind(reply.Steps[0].Error.GetKind()) != eggs.Busy {
 			t.Errorf("after %v: %v", took, reply)

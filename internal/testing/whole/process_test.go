@@ -15,6 +15,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 // runOne does one run, in a process of its own. It exits within the bubble, which would otherwise wait for leaked
@@ -53,9 +55,7 @@ func leaks() string {
 // startProcess does one run in a new process.
 func startProcess(t *testing.T, seed uint64) {
 	data, err := os.MkdirTemp(memoryFolder(), "eggs-whole-")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer os.RemoveAll(data)
 	out, err := filepath.Abs(filepath.Join("../../../run/whole", fmt.Sprint(seed)))
 	if err == nil {
@@ -64,9 +64,7 @@ func startProcess(t *testing.T, seed uint64) {
 	if err == nil {
 		err = os.MkdirAll(out, 0o755)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), runLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestWhole$", "-test.v")
@@ -75,9 +73,7 @@ func startProcess(t *testing.T, seed uint64) {
 	cmd.WaitDelay = 5 * time.Second
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Start())
 	go endHung(ctx, cancel, cmd.Process.Pid)
 	err = cmd.Wait()
 	text := output.Bytes()

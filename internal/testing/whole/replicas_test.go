@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -28,12 +29,12 @@ import (
 func TestLateDropKeepsVoters(t *testing.T) {
 	runScenario(t, func(s *scenario) {
 		flapping := s.Servers[2]
-		s.must(s.Servers[0].Start())
+		require.NoError(s.t, s.Servers[0].Start())
 		s.exists = true
 		s.connect()
-		s.must(inParallel(s.Servers[1:], (*Server).Start))
+		require.NoError(s.t, inParallel(s.Servers[1:], (*Server).Start))
 		wait.Until(s.t, "the node hosts its learners", func() bool { return len(s.hosted(flapping)) == eggs.Groups })
-		s.must(s.Kill([]*Server{flapping}))
+		require.NoError(s.t, s.Kill([]*Server{flapping}))
 		id := s.id(flapping)
 		cancelled := s.settle()
 		drop := &wire.HostGroup{Drop: true, Version: cancelled.Version}
@@ -45,7 +46,7 @@ func TestLateDropKeepsVoters(t *testing.T) {
 		if len(drop.Groups) == 0 {
 			s.t.Fatal("the placer cancelled no learner")
 		}
-		s.must(s.Ready())
+		require.NoError(s.t, s.Ready())
 		s.awaitHealthy()
 		// The second drop is newer than any request to host. A released placer sends such drops: it does not ask a
 		// node to host a replica again, and its audit does not consult the group.
@@ -54,7 +55,7 @@ func TestLateDropKeepsVoters(t *testing.T) {
 			reply := &wire.HostGroupReply{}
 			_, err := s.client.CallNode(s.t.Context(), eggs.NodeID(id), wire.MethodHostGroup, drop,
 				func() wire.Message { return reply })
-			s.must(err)
+			require.NoError(s.t, err)
 			if held := len(s.hosted(flapping)); held != eggs.Groups || reply.Error == nil {
 				s.t.Fatalf("after a drop of version %d the voter has %d of %d replicas; reply: %v",
 					version, held, eggs.Groups, reply.Error)
@@ -69,43 +70,43 @@ func TestMissingReplicasAreRestored(t *testing.T) {
 	const half, minority, majority = 0, 7, 9 // groups, by the share of their voters without a replica
 	runScenario(t, func(s *scenario) {
 		ctx := s.t.Context()
-		s.must(s.Begin())
+		require.NoError(s.t, s.Begin())
 		s.connect()
 		s.settle()
 		ids := []uint64{s.id(s.Servers[0]), s.id(s.Servers[1]), s.id(s.Servers[2])}
 		drain := func(on bool) {
-			s.must(retryCDC(ctx, s.client, putNode(&wire.NodeFact{Id: ids[2], Draining: on}, maskDraining)))
+			require.NoError(s.t, retryCDC(ctx, s.client, putNode(&wire.NodeFact{Id: ids[2], Draining: on}, maskDraining)))
 		}
 		drain(true) // keeps the placer from adding the third voter again
-		s.must(retryCDC(ctx, s.client, &wire.CdcRequest{Op: &wire.CdcRequest_PutReplicas{
+		require.NoError(s.t, retryCDC(ctx, s.client, &wire.CdcRequest{Op: &wire.CdcRequest_PutReplicas{
 			PutReplicas: &wire.PutReplicas{Group: half, Voters: ids[:2], Leaving: ids[2:]},
 		}}))
 		wait.Until(s.t, "the removed voter drops its replica", func() bool {
 			return !slices.Contains(s.hosted(s.Servers[2]), half)
 		})
 		_, err := s.client.Mkdir(ctx, eggs.Root, "kept", client.CreateOptions{Mode: 0o755}) // in group half
-		s.must(err)
+		require.NoError(s.t, err)
 
-		s.must(s.Kill(s.Servers))
+		require.NoError(s.t, s.Kill(s.Servers))
 		s.deleteReplicas(s.Servers[1], half, minority, majority)
 		s.deleteReplicas(s.Servers[2], majority)
-		s.must(inParallel(s.Servers, (*Server).Start))
+		require.NoError(s.t, inParallel(s.Servers, (*Server).Start))
 		drain(false)
 		s.awaitStatus(client.Unavailable, "2 groups have no majority", "1 group has a voter without a replica")
 
 		s.awaitStatus(client.Unavailable, "1 group has no majority")
 		s.awaitVoters(half, minority)
 		_, err = s.client.Walk(ctx, "/kept")
-		s.must(err)
+		require.NoError(s.t, err)
 		for _, server := range s.Servers[1:] {
 			if slices.Contains(s.hosted(server), majority) {
 				s.t.Fatalf("%s got an empty replica of a group that may have lost committed entries", server)
 			}
 		}
 
-		s.must(s.Stop(s.Servers[1:2]))
+		require.NoError(s.t, s.Stop(s.Servers[1:2]))
 		s.setHosted(s.Servers[1], append(s.hosted(s.Servers[1]), majority))
-		s.must(s.Servers[1].Start())
+		require.NoError(s.t, s.Servers[1].Start())
 		s.awaitVoters(majority)
 		s.awaitHealthy()
 	})
@@ -133,7 +134,7 @@ func runScenario(t *testing.T, steps func(*scenario)) {
 			}()
 			c, err := NewCluster(3, seed.Get(t), dir, dir, t.Logf)
 			s := &scenario{Cluster: c, t: t}
-			s.must(err)
+			require.NoError(s.t, err)
 			steps(s)
 			if !t.Failed() {
 				os.Exit(0)
@@ -142,9 +143,7 @@ func runScenario(t *testing.T, steps func(*scenario)) {
 		return
 	}
 	dir, err := os.MkdirTemp(memoryFolder(), "eggs-whole-")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer os.RemoveAll(dir)
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v",
 		"-test.timeout="+runLimit.String())
@@ -154,17 +153,10 @@ func runScenario(t *testing.T, steps func(*scenario)) {
 	}
 }
 
-func (s *scenario) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
 func (s *scenario) connect() {
 	var err error
 	s.client, _, err = s.Client(s.t.Context(), time.Minute)
-	s.must(err)
+	require.NoError(s.t, err)
 }
 
 // settle waits until no group changes its members, and returns the facts.
@@ -245,21 +237,21 @@ type nodeFile map[string]json.RawMessage
 
 func (s *scenario) readNodeFile(server *Server) (file nodeFile) {
 	b, err := os.ReadFile(filepath.Join(server.data, "node.json"))
-	s.must(errors.Join(err, json.Unmarshal(b, &file)))
+	require.NoError(s.t, errors.Join(err, json.Unmarshal(b, &file)))
 	return file
 }
 
 func (s *scenario) id(server *Server) uint64 {
 	var text string
-	s.must(json.Unmarshal(s.readNodeFile(server)["node"], &text))
+	require.NoError(s.t, json.Unmarshal(s.readNodeFile(server)["node"], &text))
 	id, err := eggs.ParseNodeID(text)
-	s.must(err)
+	require.NoError(s.t, err)
 	return uint64(id)
 }
 
 // hosted returns the groups of which a node has a replica.
 func (s *scenario) hosted(server *Server) (groups []int) {
-	s.must(json.Unmarshal(s.readNodeFile(server)["groups"], &groups))
+	require.NoError(s.t, json.Unmarshal(s.readNodeFile(server)["groups"], &groups))
 	return groups
 }
 
@@ -267,25 +259,25 @@ func (s *scenario) hosted(server *Server) (groups []int) {
 func (s *scenario) setHosted(server *Server, groups []int) {
 	file := s.readNodeFile(server)
 	list, err := json.Marshal(groups)
-	s.must(err)
+	require.NoError(s.t, err)
 	file["groups"] = list
 	b, err := json.Marshal(file)
-	s.must(errors.Join(err, os.WriteFile(filepath.Join(server.data, "node.json"), b, 0o600)))
+	require.NoError(s.t, errors.Join(err, os.WriteFile(filepath.Join(server.data, "node.json"), b, 0o600)))
 }
 
 // deleteReplicas deletes replicas of a stopped node, as a drop without a guard did.
 func (s *scenario) deleteReplicas(server *Server, groups ...int) {
 	quiet := slog.New(slog.DiscardHandler)
 	log, err := raftlog.Open(filepath.Join(server.data, "raft.log"), raftlog.Options{MustExist: true, Logger: quiet})
-	s.must(err)
+	require.NoError(s.t, err)
 	store, err := statestore.Open(filepath.Join(server.data, "state"), statestore.Options{MustExist: true, Logger: quiet})
-	s.must(err)
+	require.NoError(s.t, err)
 	for _, g := range groups {
 		state, err := store.Group(eggs.GroupID(g), idleMachine{})
-		s.must(err)
-		s.must(errors.Join(log.Group(eggs.GroupID(g)).Drop(), state.Drop()))
+		require.NoError(s.t, err)
+		require.NoError(s.t, errors.Join(log.Group(eggs.GroupID(g)).Drop(), state.Drop()))
 	}
-	s.must(errors.Join(store.Close(), log.Close()))
+	require.NoError(s.t, errors.Join(store.Close(), log.Close()))
 	s.setHosted(server, slices.DeleteFunc(s.hosted(server), func(g int) bool { return slices.Contains(groups, g) }))
 }
 

@@ -16,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -27,13 +28,13 @@ func TestHealthyMeansSafe(t *testing.T) {
 	runScenario(t, func(s *scenario) {
 		w := &safetyRun{scenario: s, rng: seed.Rand(s.t, 33), files: map[string]*safeFile{}, removed: map[uint64]*removal{}}
 		s.Servers[0].disks, s.Servers[1].disks, s.Servers[2].disks = 1, 3+w.rng.IntN(3), 1+w.rng.IntN(3)
-		s.must(s.Servers[0].Start())
+		require.NoError(s.t, s.Servers[0].Start())
 		s.exists = true
 		s.connect()
-		s.must(s.client.SetPolicy(s.t.Context(), eggs.Root, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
+		require.NoError(s.t, s.client.SetPolicy(s.t.Context(), eggs.Root, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
 		w.untilHealthy()
 		w.write()
-		s.must(s.Ready())
+		require.NoError(s.t, s.Ready())
 		w.untilHealthy()
 		steps := []func(){w.write, w.outage, w.hiddenDamage, w.scrubbedDamage, w.loss, w.lossAndRestart}
 		for _, i := range w.rng.Perm(len(steps)) {
@@ -72,22 +73,22 @@ func (w *safetyRun) write() {
 		w.written++
 		name := fmt.Sprint("f", w.written)
 		f, err := w.client.Create(w.t.Context(), eggs.Root, name, client.CreateOptions{Mode: 0o644})
-		w.must(err)
+		require.NoError(w.t, err)
 		_, err = f.Write(data)
-		w.must(err)
+		require.NoError(w.t, err)
 		_, err = f.Close(w.t.Context())
-		w.must(err)
+		require.NoError(w.t, err)
 		w.files[name] = &safeFile{f.ID(), data}
 	}
 }
 
 // outage writes while a node is down, which gives narrow or crowded spans.
 func (w *safetyRun) outage() {
-	w.must(w.Kill([]*Server{w.Servers[w.rng.IntN(len(w.Servers))]}))
+	require.NoError(w.t, w.Kill([]*Server{w.Servers[w.rng.IntN(len(w.Servers))]}))
 	w.observe()
 	w.write()
 	w.observe()
-	w.must(w.Ready())
+	require.NoError(w.t, w.Ready())
 }
 
 func (w *safetyRun) hiddenDamage() { w.damage(func(eggs.Parity) int { return 1 }) }
@@ -95,10 +96,10 @@ func (w *safetyRun) hiddenDamage() { w.damage(func(eggs.Parity) int { return 1 }
 func (w *safetyRun) scrubbedDamage() {
 	w.hiddenDamage()
 	scrubber := repair.NewScrubber(repair.ScrubberConfig{Client: w.client, Rate: -1, Bad: func(b *wire.BadBlock) {
-		w.must(client.ReportBad(w.t.Context(), w.client, b))
+		require.NoError(w.t, client.ReportBad(w.t.Context(), w.client, b))
 		w.removed[b.Block].met = true
 	}})
-	w.must(scrubber.All(w.t.Context()))
+	require.NoError(w.t, scrubber.All(w.t.Context()))
 }
 
 // loss destroys a file, which a reader notices. The cluster is not healthy until the file is deleted.
@@ -107,19 +108,19 @@ func (w *safetyRun) loss() { w.lose(func() {}) }
 // lossAndRestart is loss with a restart of all nodes, which forget what they have only in memory.
 func (w *safetyRun) lossAndRestart() {
 	w.lose(func() {
-		w.must(w.Kill(w.Servers))
-		w.must(w.Ready())
+		require.NoError(w.t, w.Kill(w.Servers))
+		require.NoError(w.t, w.Ready())
 	})
 }
 
 func (w *safetyRun) lose(then func()) {
 	name, blocks := w.damage(func(p eggs.Parity) int { return int(p.P) + 1 })
 	reader, _, err := w.Client(w.t.Context(), time.Minute)
-	w.must(err)
+	require.NoError(w.t, err)
 	if err := w.read(reader, w.files[name]); eggs.KindOf(err) != eggs.IO {
 		w.t.Fatalf("reading %s, which is lost: %v", name, err)
 	}
-	w.must(reader.Close())
+	require.NoError(w.t, reader.Close())
 	for _, b := range blocks {
 		w.removed[b].met = true
 	}
@@ -134,7 +135,7 @@ func (w *safetyRun) lose(then func()) {
 	then()
 	w.observe()
 	w.await("the file is still counted as lost", counted)
-	w.must(w.client.Unlink(w.t.Context(), eggs.Root, name, 0))
+	require.NoError(w.t, w.client.Unlink(w.t.Context(), eggs.Root, name, 0))
 	delete(w.files, name)
 	w.write()
 }
@@ -154,7 +155,7 @@ func (w *safetyRun) damage(count func(eggs.Parity) int) (name string, blocks []u
 	span := w.spanOf(w.files[name])
 	for _, i := range w.rng.Perm(len(span.Blocks))[:count(span.Parity)] {
 		server, path := w.find(span.Blocks[i].Block)
-		w.must(os.Remove(path))
+		require.NoError(w.t, os.Remove(path))
 		w.removed[span.Blocks[i].Block] = &removal{from: server}
 		blocks = append(blocks, span.Blocks[i].Block)
 	}
@@ -163,7 +164,7 @@ func (w *safetyRun) damage(count func(eggs.Parity) int) (name string, blocks []u
 
 func (w *safetyRun) spanOf(f *safeFile) *client.BlockSpan {
 	spans, _, err := w.client.BlockSpans(w.t.Context(), f.id, 0)
-	w.must(err)
+	require.NoError(w.t, err)
 	return spans[0]
 }
 
@@ -171,7 +172,7 @@ func (w *safetyRun) spanOf(f *safeFile) *client.BlockSpan {
 func (w *safetyRun) find(block uint64) (*Server, string) {
 	for _, s := range w.Servers {
 		found, err := filepath.Glob(filepath.Join(s.data, "blocks/*/blocks/*", eggs.BlockID(block).String()))
-		w.must(err)
+		require.NoError(w.t, err)
 		if len(found) > 0 && s.running() != nil {
 			return s, found[0]
 		}
