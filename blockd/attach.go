@@ -35,10 +35,10 @@ func (s *Server) admit(d *service) {
 		})
 		return
 	}
-	v := s.volumes[d.folder.Device()]
+	v := s.volumes[d.diskDir.Device()]
 	if v == nil {
 		v = &volume{reserve: s.config.Reserve}
-		s.volumes[d.folder.Device()] = v
+		s.volumes[d.diskDir.Device()] = v
 	}
 	v.join()
 	d.volume = v
@@ -46,11 +46,11 @@ func (s *Server) admit(d *service) {
 	s.work.Go(func() { d.count(s.stop) })
 }
 
-// Unopened returns the paths of the disks whose folders could not be opened. Attach can try them again. A disk that
+// Unopened returns the paths of the disks whose directories could not be opened. Attach can try them again. A disk that
 // failed after it was opened is not among them.
 func (s *Server) Unopened() (paths []string) {
 	for _, d := range s.all() {
-		if d.folder == nil {
+		if d.diskDir == nil {
 			paths = append(paths, d.config.Path)
 		}
 	}
@@ -64,13 +64,13 @@ func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
 	defer s.attaching.Unlock()
 	services := slices.Clone(s.all())
 	i := slices.IndexFunc(services, func(d *service) bool { return d.config.Path == dc.Path })
-	if i >= 0 && services[i].folder != nil {
+	if i >= 0 && services[i].diskDir != nil {
 		return 0, &eggs.Error{Op: "blockd.Attach", Name: dc.Path, Kind: eggs.Exist, Err: errors.New(
 			"the node has already opened a disk at this path; restart the node to open it again")}
 	}
 	// A failure to open is reported by the caller, or was reported at the first attempt.
 	d := openService(s.config, dc, func(level, text string) {})
-	d.say = s.say
+	d.report = s.report
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -99,7 +99,7 @@ func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
 	return d.id, nil
 }
 
-// Withdraw stops serving a disk whose identity another node serves too. Its folder stays locked until Close.
+// Withdraw stops serving a disk whose identity another node serves too. Its directory stays locked until Close.
 func (s *Server) Withdraw(id eggs.DiskID, why error) {
 	if d := s.find(id); d != nil {
 		d.duplicate.Store(true)

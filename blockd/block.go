@@ -21,7 +21,7 @@ const (
 	pageSize    = eggs.PageSize
 	blocksName  = "blocks"
 	maxTable    = eggs.MaxBlock / pageSize * crcBytes
-	// aheadBytes is the size of a read from which the kernel is told at once what will be read piece by piece.
+	// aheadBytes is the size of a read from which on the kernel is asked for readahead.
 	aheadBytes = 128 << 10
 )
 
@@ -87,7 +87,7 @@ func idOf(name string) (eggs.BlockID, bool) {
 // openBlock opens a block's file and reads its header and the checksums of
 // pages [first, end) into table.
 func openBlock(
-	f *disk.Folder, id eggs.BlockID, size uint32, first, end uint32, table []byte,
+	f *disk.Dir, id eggs.BlockID, size uint32, first, end uint32, table []byte,
 ) (*os.File, header, error) {
 	file, err := f.OpenFile(nameOf(id), os.O_RDONLY)
 	if err != nil {
@@ -105,7 +105,7 @@ func openBlock(
 }
 
 func readHeader(
-	f *disk.Folder, file *os.File, id eggs.BlockID, size, first, end uint32, table []byte,
+	f *disk.Dir, file *os.File, id eggs.BlockID, size, first, end uint32, table []byte,
 ) (header, error) {
 	d := f.Identity().Disk
 	// One read where the header and the checksums lie close together, as in any block of 8 MiB: the
@@ -137,7 +137,7 @@ func readHeader(
 }
 
 // readAt reads all of b; a file that ends before is Corrupt.
-func readAt(f *disk.Folder, file *os.File, b []byte, off int64) error {
+func readAt(f *disk.Dir, file *os.File, b []byte, off int64) error {
 	_, err := f.ReadAt(file, b, off)
 	if errors.Is(err, io.EOF) {
 		return &eggs.Error{Kind: eggs.Corrupt, Err: fmt.Errorf("the file ends before offset %d",
@@ -171,7 +171,7 @@ func badPage(d eggs.DiskID, id eggs.BlockID, off int64, want, found uint32) erro
 }
 
 // A checksum is a linear function of the bits it covers, so moving it over a
-// page of zeros is a table look-up for each of its bytes, and the checksum of
+// page of zeros is a table lookup for each of its bytes, and the checksum of
 // a block follows from those of its pages without reading them again.
 var overPage = func() (t [4][256]uint32) {
 	zeros := make([]byte, pageSize)

@@ -204,9 +204,9 @@ func TestGarbage(t *testing.T) {
 	require.NoError(t, r.dial().put(r.disk(0).id, 1, pattern(1, pageSize)))
 }
 
-// A page that was changed on its way is refused before anything is stored,
+// A page that was corrupted in transit is refused before anything is stored,
 // wherever in the block it is. The connection stays open.
-func TestDamageOnTheWay(t *testing.T) {
+func TestDamageInTransit(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.dial()
 	d := r.disk(0).id
@@ -223,7 +223,7 @@ func TestDamageOnTheWay(t *testing.T) {
 			}
 		}
 	}
-	if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 || r.status(0).Blocks != 0 {
+	if names, _ := r.disk(0).diskDir.Names("tmp"); len(names) != 0 || r.status(0).Blocks != 0 {
 		t.Fatal("something was kept", names)
 	}
 	require.NoError(t, p.put(d, 9, data))
@@ -278,7 +278,7 @@ func TestBitFlips(t *testing.T) {
 	wantKind(t, p.check(d, 5, size-pageSize, 0), eggs.Corrupt) // not its size
 	require.NoError(t, os.Rename(path, r.file(0, 5+256)))      // a file in another's place
 	wantKind(t, p.check(d, 5+256, size, 0), eggs.Corrupt)
-	require.NoError(t, p.put(d, 5+256, pattern(5+256, 3*pageSize))) // writing it anew heals it
+	require.NoError(t, p.put(d, 5+256, pattern(5+256, 3*pageSize))) // rewriting repairs it
 	require.NoError(t, p.check(d, 5+256, size, 0))
 }
 
@@ -304,7 +304,7 @@ func TestList(t *testing.T) {
 	}
 	require.NoError(t, os.WriteFile(r.file(0, eggs.MakeBlockID(0, 1))+".bak", nil, 0o644))
 	_, err := p.list(d, 0)
-	wantKind(t, err, eggs.Permission) // ids are for those who have the key
+	wantKind(t, err, eggs.Permission) // listing requires the key
 	require.NoError(t, p.put(d, eggs.MakeBlockID(0, 1), pattern(eggs.MakeBlockID(0, 1), pageSize)))
 	p = r.secure()
 	for _, limit := range []uint32{1, 7, 60, 0} {

@@ -16,8 +16,8 @@ import (
 type service struct {
 	config  DiskConfig
 	node    eggs.NodeID
-	say     func(level, text string)
-	folder  *disk.Folder // nil when it could not be opened
+	report  func(level, text string)
+	diskDir *disk.Dir // nil when it could not be opened
 	id      eggs.DiskID
 	volume  *volume
 	journal *journal // nil when it is damaged
@@ -28,8 +28,8 @@ type service struct {
 	probe   probe
 	opened  time.Time
 
-	// duplicate means that the disk's id is served from another folder. The status then has no id, so that the other
-	// folder is not taken for failed.
+	// duplicate means that the disk's id is served from another directory. The status then has no id, so that the other
+	// directory is not considered failed.
 	duplicate atomic.Bool
 
 	// One lock for each shard: renames and unlinks of its blocks.
@@ -48,9 +48,9 @@ type service struct {
 }
 
 // openService opens a disk. A disk that cannot be opened is one that is gone.
-func openService(c Config, dc DiskConfig, say func(level, text string)) *service {
+func openService(c Config, dc DiskConfig, report func(level, text string)) *service {
 	s := &service{
-		config: dc, node: c.Node, say: say, id: dc.Want,
+		config: dc, node: c.Node, report: report, id: dc.Want,
 		unlinking: map[eggs.BlockID]int{}, unlinked: map[eggs.ShardID]bool{},
 		lost:  map[eggs.BlockID]bool{},
 		slots: newSlots(max(c.MaxRequests/2, 1)), // a disk that hangs must leave slots to the others
@@ -66,7 +66,7 @@ func openService(c Config, dc DiskConfig, say func(level, text string)) *service
 		s.setGone(err)
 		return s
 	}
-	s.folder, s.id, s.opened = f, f.Identity().Disk, time.Now()
+	s.diskDir, s.id, s.opened = f, f.Identity().Disk, time.Now()
 	if err := s.load(); err != nil {
 		f.Close()
 		s.setGone(err)
@@ -76,23 +76,23 @@ func openService(c Config, dc DiskConfig, say func(level, text string)) *service
 
 // load reads the journal and the directories.
 func (s *service) load() error {
-	_, err := s.folder.Stat(journalName)
+	_, err := s.diskDir.Stat(journalName)
 	if errors.Is(err, eggs.NotExist) {
-		if _, err := s.folder.Stat(blocksName); errors.Is(err, eggs.NotExist) {
-			if err := createJournal(s.folder); err != nil {
+		if _, err := s.diskDir.Stat(blocksName); errors.Is(err, eggs.NotExist) {
+			if err := createJournal(s.diskDir); err != nil {
 				return err
 			}
 		}
 	}
-	if err := s.folder.Mkdir(blocksName); err != nil {
+	if err := s.diskDir.Mkdir(blocksName); err != nil {
 		return err
 	}
-	names, err := s.folder.Names(blocksName)
+	names, err := s.diskDir.Names(blocksName)
 	if err != nil {
 		return err
 	}
 	if len(names) > 0 { // a kill may have left the last ones unsynced
-		if err := s.folder.SyncDir(blocksName); err != nil {
+		if err := s.diskDir.SyncDir(blocksName); err != nil {
 			return err
 		}
 	}
@@ -105,7 +105,7 @@ func (s *service) load() error {
 		}
 	}
 	var erased []eggs.BlockID
-	s.journal, err = openJournal(s.folder, func(r record) {
+	s.journal, err = openJournal(s.diskDir, func(r record) {
 		if r.kind == kindErased {
 			erased = append(erased, r.id)
 		}
@@ -145,10 +145,10 @@ func (s *service) count(stop <-chan struct{}) {
 		l := &s.shards[i]
 		l.Lock()
 		if !l.counted {
-			names, err := s.folder.Names(dirOf(eggs.ShardID(i)))
+			names, err := s.diskDir.Names(dirOf(eggs.ShardID(i)))
 			if err != nil {
 				l.Unlock()
-				s.trouble(err)
+				s.noteError(err)
 				return
 			}
 			for _, n := range names {
@@ -184,7 +184,7 @@ func (s *service) setGone(err error) {
 	}
 	s.mu.Unlock()
 	if first {
-		s.say("error", "disk "+s.name()+" is not served: "+err.Error())
+		s.report("error", "disk "+s.name()+" is not served: "+err.Error())
 		if s.volume != nil {
 			s.volume.leave()
 		}
@@ -199,7 +199,7 @@ func (s *service) setReadOnly(err error) {
 	}
 	s.mu.Unlock()
 	if first {
-		s.say("error", "disk "+s.name()+" takes no more writes: "+err.Error())
+		s.report("error", "disk "+s.name()+" takes no more writes: "+err.Error())
 	}
 }
 
@@ -210,9 +210,9 @@ func (s *service) name() string {
 	return s.id.String() + " at " + s.config.Path
 }
 
-// trouble notes an error that a healthy disk would not give, and returns the
+// noteError records an error that a healthy disk would not give, and returns the
 // error for the client. A full disk is healthy.
-func (s *service) trouble(err error) error {
+func (s *service) noteError(err error) error {
 	switch eggs.KindOf(err) {
 	case eggs.NoSpace:
 		return &eggs.Error{Op: "blockd.Disk", Err: err, Disks: []eggs.DiskID{s.id}}
@@ -221,14 +221,14 @@ func (s *service) trouble(err error) error {
 	case eggs.IO:
 		s.setReadOnly(err)
 	}
-	if gone := s.folder.Check(); gone != nil {
+	if gone := s.diskDir.Check(); gone != nil {
 		s.setGone(gone)
 	}
 	return &eggs.Error{Op: "blockd.Disk", Kind: eggs.BadDisk, Err: err, Disks: []eggs.DiskID{s.id}}
 }
 
-// quiet is how long a disk may be silent before it gets no new blocks.
-const quiet = 2 * time.Second
+// maxSilence is how long a disk may be silent before it gets no new blocks.
+const maxSilence = 2 * time.Second
 
 // status returns the disk's state. It returns in time even when the disk hangs.
 func (s *service) status(stall time.Duration) *wire.DiskStatus {
@@ -242,7 +242,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	var space disk.Space
 	var silent time.Duration
 	if s.serving(false) == nil {
-		space, silent = s.look(lookTime)
+		space, silent = s.probeDisk(probeTimeout)
 	}
 	s.mu.Lock()
 	err := s.gone
@@ -257,7 +257,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		err = fmt.Errorf("the disk has not answered for %s", silent.Truncate(time.Second))
 	}
 	// A disk that is slow to answer can still be read; new blocks go elsewhere long before it is given up.
-	st.Writable = err == nil && silent < quiet
+	st.Writable = err == nil && silent < maxSilence
 	if err != nil {
 		st.Error = err.Error()
 	}
@@ -268,7 +268,7 @@ func (s *service) close() {
 	if s.journal != nil {
 		s.journal.close()
 	}
-	if s.folder != nil {
-		s.folder.Close()
+	if s.diskDir != nil {
+		s.diskDir.Close()
 	}
 }

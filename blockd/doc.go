@@ -25,7 +25,7 @@
 //
 // The limit is on work, not on clients. A request with a valid certificate takes a slot of its disk and one of the node
 // (Config.MaxRequests). If none is free it waits, in order of arrival, and after queueTime it is answered with Kind
-// Busy: the block and the disk are fine, and the client is to ask again. If no slot has been released for hungAfter,
+// Busy: the block and the disk are fine, and the client should retry. If no slot has been released for hungAfter,
 // the answer is Unavailable, so that clients turn to other disks.
 //
 // Idle connections take no slot. Beyond Config.MaxConns, a new connection replaces the one that has been idle longest.
@@ -37,7 +37,7 @@
 //	pages received, verified, written to a temporary file → data synced →
 //	marks again, rename (under the shard's lock) → directory synced → proof
 //
-// Large blocks are written past the page cache (O_DIRECT), out of large pages of memory (transfer.go), into space that
+// Large blocks are written with direct I/O, out of huge pages of memory (transfer.go), into space that
 // was allocated at once; small ones through it.
 //
 // A repeated put of a block that exists rewrites it: the bytes are the same, and the proof is about bytes that
@@ -52,11 +52,11 @@
 //	the greatest H of each shard: a put below it is refused (Kind Stale)
 //	a tombstone of each erased id ≥ H, also of blocks it never had
 //
-// An erase notes mark and tombstone in memory, appends them to the journal, syncs it, unlinks. A put looks again before
-// its rename, under the lock of the id's shard that the unlink takes too: so it comes before the unlink and is
+// An erase notes mark and tombstone in memory, appends them to the journal, syncs it, unlinks. A put checks again
+// before its rename, under the lock of the id's shard that the unlink takes too: so it comes before the unlink and is
 // unlinked, or after the tombstone and is refused.
 //
-// # Files of a disk folder
+// # Files of a disk directory
 //
 //	identity tmp/   of package internal/disk
 //	erased          the journal of marks and tombstones
@@ -64,7 +64,7 @@
 //
 // # Block file, version 1
 //
-// Numbers are little end first. The data comes first, so that it is page aligned and goes out by sendfile; checksums
+// Numbers are little-endian. The data comes first, so that it is page aligned and goes out by sendfile; checksums
 // lie apart from it.
 //
 //	0          size bytes of data, a multiple of 4096
@@ -89,7 +89,7 @@
 //	        8 8 how many records were durable when this one was written
 //	        16 8 block id (mark: its shard only)   24 8 mark of its shard
 //
-// A damaged record that no later one calls durable was being written when the power went, and is cut off with all that
+// A damaged record that no later one marks as durable is a torn write, and is truncated with all that
 // follows. Any other damage means that tombstones may be lost: the disk takes no more writes. The same when the journal
 // is missing. An erase is proved by the journal alone; unlinking is repeated for every record at start, and directories
 // are synced before a rewrite of the journal (when most of it is below the marks) forgets records.
@@ -98,8 +98,8 @@
 //
 // A disk that is pulled, unmounted, emptied or swapped is not served any more. A disk with an input/output error while
 // writing, or a damaged journal, takes no writes and serves what can still be read. A block that the disk can't read is
-// bad, as one with a wrong checksum is, and the disk goes on; with the 64th such block it takes no more writes. Disks
-// says so in words; a restart checks again. A full disk is no failure: puts are refused (Kind NoSpace) at the reserve
+// bad, as one with a wrong checksum is, and the disk continues; with the 64th such block it takes no more writes. Disks
+// reports the reason; a restart checks again. A full disk is no failure: puts are refused (Kind NoSpace) at the reserve
 // already.
 //
 // # Invariants
@@ -108,6 +108,6 @@
 //	B2  no block is renamed into place below its shard's mark, or with a tombstone
 //	B3  a proof of erasure is given after the journal holds it and the name is gone
 //	B4  nothing is sent that has another id, disk or size than was asked for
-//	B5  memory is bounded: Config.MaxRequests × (transferBytes + table), maxHuge large pages, and the
+//	B5  memory is bounded: Config.MaxRequests × (transferBytes + table), maxHuge huge pages, and the
 //	    buffers of Config.MaxConns connections
 package blockd

@@ -49,7 +49,7 @@ func (s *service) erase(r record) error {
 	}
 	s.mu.Unlock()
 	if err != nil {
-		return s.trouble(err)
+		return s.noteError(err)
 	}
 	return nil
 }
@@ -60,7 +60,7 @@ func (s *service) unlink(id eggs.BlockID) error {
 	l := &s.shards[id.Shard()]
 	l.Lock()
 	defer l.Unlock()
-	err := s.folder.Remove(nameOf(id))
+	err := s.diskDir.Remove(nameOf(id))
 	if errors.Is(err, eggs.NotExist) {
 		return nil
 	}
@@ -88,7 +88,7 @@ func (s *service) live() ([]record, error) {
 	s.unlinked = map[eggs.ShardID]bool{}
 	s.mu.Unlock()
 	for shard := range dirs {
-		if err := s.folder.SyncDir(dirOf(shard)); err != nil {
+		if err := s.diskDir.SyncDir(dirOf(shard)); err != nil {
 			return nil, err
 		}
 	}

@@ -53,7 +53,7 @@ func TestLateWritesAreRefused(t *testing.T) {
 }
 
 // The erase comes while the put is under way: the client is half through with
-// sending when the proof of erasure is given. Guard: marks.unlessRefused looks at tombstones and marks again, under
+// sending when the proof of erasure is given. Guard: marks.unlessRefused checks tombstones and marks again, under
 // the lock in which the block gets its name.
 func TestEraseDuringPut(t *testing.T) {
 	r := newRig(t, 1)
@@ -72,7 +72,7 @@ func TestEraseDuringPut(t *testing.T) {
 			cert := certFor(d, id, data)
 			require.NoError(t, p.send(putRequest(onWire(cert, r.keys.WriteMAC(cert))), sumsOf(data), data[:50*pageSize]))
 			wait.Until(t, "the put has begun", func() bool {
-				names, _ := r.disk(0).folder.Names("tmp")
+				names, _ := r.disk(0).diskDir.Names("tmp")
 				return len(names) == 1
 			})
 			require.NoError(t, r.dial().erase(d, c.erase, uint64(c.mark)))
@@ -84,7 +84,7 @@ func TestEraseDuringPut(t *testing.T) {
 			if _, err := os.Stat(r.file(0, id)); !os.IsNotExist(err) {
 				t.Fatal("the block is there", err)
 			}
-			if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 {
+			if names, _ := r.disk(0).diskDir.Names("tmp"); len(names) != 0 {
 				t.Fatal("left over", names)
 			}
 		})
@@ -121,7 +121,7 @@ func TestEraseRacesPut(t *testing.T) {
 	}
 }
 
-// The power may go after the journal is on the disk and before the unlink is: a
+// The power may fail after the journal is on the disk and before the unlink is: a
 // start unlinks what the journal says. Without it the block would be back, and leaked.
 func TestUnlinkIsRepeated(t *testing.T) {
 	r := newRig(t, 1)
@@ -143,7 +143,7 @@ func (r *rig) journalPath() string {
 	return filepath.Join(r.config.Disks[0].Path, journalName)
 }
 
-// The power may go while the journal is being written: what follows the last
+// The power may fail while the journal is being written: what follows the last
 // durable record is cut off at whatever byte, and appending goes on behind it.
 func TestTornJournal(t *testing.T) {
 	r := newRig(t, 1)
@@ -182,7 +182,7 @@ func TestTornJournal(t *testing.T) {
 }
 
 // A journal that lost durable records lets late writes through, so the disk takes
-// none any more; but what is on it is still read. It says so in words.
+// none any more; but what is on it is still read. It reports the reason.
 func TestDamagedJournal(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -224,7 +224,7 @@ func TestDamagedJournal(t *testing.T) {
 	}
 }
 
-// The journal grows with every erase and must not grow for ever, while what is still needed
+// The journal grows with every erase and must not grow forever, while what is still needed
 // of it survives its rewriting and a restart.
 func TestJournalIsRewritten(t *testing.T) {
 	r := newRig(t, 1)
@@ -262,7 +262,7 @@ func TestJournalIsRewritten(t *testing.T) {
 	}
 }
 
-// Tombstones are bounded: more erases are refused, and a rising mark makes room.
+// Tombstones are bounded: more erases are refused, and a rising mark frees capacity.
 func TestTombstonesAreBounded(t *testing.T) {
 	var m marks
 	const limit = 100

@@ -44,8 +44,8 @@ func (f *faults) check(op, name string) error {
 	return nil
 }
 
-// A disk with an input/output error takes no more writes, says so in words, and what
-// can be read of it is read; the others serve; a restart looks anew.
+// A disk with an input/output error takes no more writes, reports the reason, and what
+// can be read of it is read; the others serve; a restart checks it again.
 func TestIOErrors(t *testing.T) {
 	for _, c := range []struct{ name, op, in string }{
 		{"writing data", "write", "tmp"},
@@ -174,8 +174,8 @@ func TestDiskVanishes(t *testing.T) {
 		for _, use := range []bool{false, true} {
 			t.Run(c.name, func(t *testing.T) {
 				r := newRig(t, 2, func(cf *Config) {
-					if cf.Look = 5 * time.Millisecond; use {
-						cf.Look = time.Hour
+					if cf.ProbeInterval = 5 * time.Millisecond; use {
+						cf.ProbeInterval = time.Hour
 					}
 				})
 				p := r.dial()
@@ -186,7 +186,7 @@ func TestDiskVanishes(t *testing.T) {
 					_, _, err := p.get(d, 1, pageSize, 0, 1)
 					wantKind(t, err, eggs.BadDisk)
 				} else if use {
-					return // its files are still reached through the open folder
+					return // its files are still reached through the open directory
 				}
 				wait.Until(t, "noticed", func() bool { return r.status(0).Error != "" })
 				wantKind(t, p.put(d, 2, pattern(2, pageSize)), eggs.BadDisk)
@@ -206,7 +206,7 @@ func TestDiskVanishes(t *testing.T) {
 }
 
 // hangs is the fault of a disk that answers nothing while blocked, and fails what it was asked when hang is
-// closed: otherwise it would write while the test's folder is removed.
+// closed: otherwise it would write while the test's directory is removed.
 func hangs(blocked *atomic.Bool, hang <-chan struct{}) func(op, name string) error {
 	return func(string, string) error {
 		if blocked.Load() {
@@ -218,12 +218,12 @@ func hangs(blocked *atomic.Bool, hang <-chan struct{}) func(op, name string) err
 }
 
 // A disk that hangs, neither working nor failing, must be shown, must not hang the others or
-// those who ask, and must not keep the node from stopping.
+// callers, and must not keep the node from stopping.
 func TestDiskHangs(t *testing.T) {
 	hang, blocked := make(chan struct{}), atomic.Bool{}
 	r := newRig(t, 2, func(c *Config) {
 		// The stall is long enough for both writes to arrive before the disk is given up.
-		c.MaxRequests, c.Stall, c.Look = 4, time.Second, 10*time.Millisecond
+		c.MaxRequests, c.Stall, c.ProbeInterval = 4, time.Second, 10*time.Millisecond
 		c.Disks[0].fault = hangs(&blocked, hang)
 	})
 	defer close(hang)
@@ -263,12 +263,12 @@ func TestDiskHangs(t *testing.T) {
 	select {
 	case <-closed:
 	case <-time.After(time.Minute):
-		t.Fatal("it waits for writes that hang for ever")
+		t.Fatal("it waits for writes that hang forever")
 	}
 }
 
 // A disk that hangs is given no blocks after seconds, long before it counts as failed, which takes half a minute.
-func TestQuietDiskIsNotWritten(t *testing.T) {
+func TestSilentDiskIsNotWritten(t *testing.T) {
 	hang, blocked := make(chan struct{}), atomic.Bool{}
 	r := newRig(t, 1, func(c *Config) {
 		c.Disks[0].fault, c.Stall = hangs(&blocked, hang), time.Hour
@@ -286,7 +286,7 @@ func TestQuietDiskIsNotWritten(t *testing.T) {
 	}
 }
 
-// Two folders with one identity: one is a copy, and serving both would lose blocks of either.
+// Two directories with one identity: one is a copy, and serving both would lose blocks of either.
 func TestCopiedDisk(t *testing.T) {
 	r := newRig(t, 1)
 	r.stop()
@@ -334,12 +334,12 @@ func TestDiskFull(t *testing.T) {
 	if n < 6 || n > 9 {
 		t.Fatalf("full after %d MiB of 8", n)
 	}
-	space, err := r.disk(0).folder.Space()
+	space, err := r.disk(0).diskDir.Space()
 	require.NoError(t, err)
 	if space.Free < reserve {
 		t.Fatalf("%d bytes are left", space.Free)
 	}
-	// Whoever else lives on the file system may eat the reserve: erasing must work even then.
+	// Other users of the file system may consume the reserve: erasing must work even then.
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "log"), make([]byte, space.Free-pageSize), 0o644))
 	hog, err := os.OpenFile(filepath.Join(dir, "log"), os.O_APPEND|os.O_WRONLY, 0)
 	require.NoError(t, err)
@@ -364,7 +364,7 @@ func TestDiskFull(t *testing.T) {
 }
 
 // The file system itself says it is full in the middle of a put, as it may when others fill it: NoSpace,
-// nothing kept, and the connection and the disk go on. Guard: service.trouble takes a full disk for a healthy one.
+// nothing kept, and the connection and the disk go on. Guard: service.noteError treats a full disk as healthy.
 func TestFullInTheMiddle(t *testing.T) {
 	var f faults
 	r := newRig(t, 1, func(c *Config) { c.Disks[0].fault = f.check })
@@ -377,12 +377,12 @@ func TestFullInTheMiddle(t *testing.T) {
 	}
 	f.set("", "", nil)
 	require.NoError(t, p.put(d, 1, data))
-	if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 {
+	if names, _ := r.disk(0).diskDir.Names("tmp"); len(names) != 0 {
 		t.Fatal(names)
 	}
 }
 
-// Folders that share a file system share its room: the sum over the disks is
+// Directories that share a file system share its space: the sum over the disks is
 // what there is, or placement and statfs would believe in ten times as much.
 func TestSharedSpace(t *testing.T) {
 	dir := tmpfs(t, "64m")
@@ -406,7 +406,7 @@ func TestSharedSpace(t *testing.T) {
 		}
 	}
 	check()
-	space, err := r.disk(0).folder.Space()
+	space, err := r.disk(0).diskDir.Space()
 	require.NoError(t, err)
 	if capacity, _ := sum(0, 2); capacity > space.Capacity || capacity < space.Capacity-2 {
 		t.Fatal(capacity, space.Capacity)
@@ -514,7 +514,7 @@ func TestKill(t *testing.T) {
 		for _, b := range infos {
 			require.NoError(t, p.check(r.disk(0).id, eggs.BlockID(b.Id), b.Size, 0))
 		}
-		if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 {
+		if names, _ := r.disk(0).diskDir.Names("tmp"); len(names) != 0 {
 			t.Fatal(names)
 		}
 		r.stop()

@@ -49,7 +49,7 @@ func (c *conn) get(req *wire.GetBlock) error {
 	end := (req.Offset + req.Length + pageSize - 1) / pageSize
 	sums := table(int(end-first) * crcBytes)
 	defer tables.Put(sums)
-	file, _, err := openBlock(s.folder, cert.Block, cert.Size, first, end, *sums)
+	file, _, err := openBlock(s.diskDir, cert.Block, cert.Size, first, end, *sums)
 	if err != nil {
 		return c.fail(s.readError(cert.Block, err), 0)
 	}
@@ -66,7 +66,7 @@ func (c *conn) get(req *wire.GetBlock) error {
 	if size <= copyBytes {
 		at := len(*head)
 		*head = slices.Grow(*head, int(size))[:at+int(size)]
-		if err := readAt(s.folder, file, (*head)[at:], off); err != nil {
+		if err := readAt(s.diskDir, file, (*head)[at:], off); err != nil {
 			return c.fail(s.readError(cert.Block, blockError(s.id, cert.Block, err)), 0)
 		}
 		size = 0
@@ -96,7 +96,7 @@ func (c *conn) send(s *service, id eggs.BlockID, file *os.File, off, n int64) er
 	for n > 0 {
 		c.progress()
 		want := min(n, sendBytes)
-		sent, err := s.folder.Send(c.nc, file, want, buf)
+		sent, err := s.diskDir.Send(c.nc, file, want, buf)
 		n -= sent
 		switch {
 		case err == nil && sent == want:
@@ -119,7 +119,7 @@ func (s *service) readError(id eggs.BlockID, err error) error {
 	switch eggs.KindOf(err) {
 	case eggs.NotExist:
 		// The block may be missing, or the whole disk.
-		if gone := s.folder.Check(); gone != nil {
+		if gone := s.diskDir.Check(); gone != nil {
 			s.setGone(gone)
 			return s.serving(false)
 		}
@@ -129,13 +129,13 @@ func (s *service) readError(id eggs.BlockID, err error) error {
 		}
 	case eggs.Corrupt:
 		s.stats.corrupt.Add(1)
-		s.say("error", err.Error())
+		s.report("error", err.Error())
 		return err
 	}
 	if disk.Unreadable(err) {
 		return s.unreadable(id, err)
 	}
-	return s.trouble(err)
+	return s.noteError(err)
 }
 
 // check reads a whole block and verifies data, header and table.
@@ -167,13 +167,13 @@ func (c *conn) check(wc *wire.Certificate) error {
 func (s *service) verify(cert auth.BlockCert, progress func()) error {
 	sums := table(int(tableSize(cert.Size)))
 	defer tables.Put(sums)
-	file, err := s.folder.OpenFile(nameOf(cert.Block), os.O_RDONLY)
+	file, err := s.diskDir.OpenFile(nameOf(cert.Block), os.O_RDONLY)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	s.folder.Uncache(file) // otherwise the page cache would answer, not the disk
-	h, err := readHeader(s.folder, file, cert.Block, cert.Size, 0, cert.Size/pageSize, *sums)
+	s.diskDir.Uncache(file) // otherwise the page cache would answer, not the disk
+	h, err := readHeader(s.diskDir, file, cert.Block, cert.Size, 0, cert.Size/pageSize, *sums)
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (s *service) verify(cert auth.BlockCert, progress func()) error {
 	for off := int64(0); off < size; off += transferBytes {
 		progress()
 		pages := buf[:min(transferBytes, size-off)]
-		if err := readAt(s.folder, file, pages, off); err != nil {
+		if err := readAt(s.diskDir, file, pages, off); err != nil {
 			return blockError(s.id, cert.Block, err)
 		}
 		bad, want, found := checkPages((*sums)[off/pageSize*crcBytes:], pages)

@@ -65,10 +65,9 @@ func journalHead(d eggs.DiskID) []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// journal is the append-only log of marks and tombstones. Those who append at
-// the same time share a sync.
+// journal is the append-only log of marks and tombstones. Concurrent appends share a sync (group commit).
 type journal struct {
-	folder *disk.Folder
+	diskDir *disk.Dir
 
 	mu    sync.Mutex
 	batch *batch // that has not begun to be written, or nil
@@ -91,7 +90,7 @@ type batch struct {
 
 // openJournal reads the journal, giving each record to replay, and cuts off what
 // was being written at a crash. It fails with Kind NotExist or Corrupt.
-func openJournal(f *disk.Folder, replay func(record)) (*journal, error) {
+func openJournal(f *disk.Dir, replay func(record)) (*journal, error) {
 	const op = "blockd.Journal"
 	const maxJournal = 1 << 30 // bytes: 20 times the greatest that rewriting leaves
 	b, err := f.ReadFile(journalName, maxJournal)
@@ -121,9 +120,9 @@ func openJournal(f *disk.Folder, replay func(record)) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{folder: f, file: file, count: good, rewrite: compactRecords}
+	j := &journal{diskDir: f, file: file, count: good, rewrite: compactRecords}
 	if len(b) > recordBytes { // what a kill left unsynced becomes durable or goes
-		if err := j.settle(b); err != nil {
+		if err := j.recoverTail(b); err != nil {
 			file.Close()
 			return nil, err
 		}
@@ -131,14 +130,14 @@ func openJournal(f *disk.Folder, replay func(record)) (*journal, error) {
 	return j, nil
 }
 
-// settleBytes is more than one batch has: a record of each connection.
-const settleBytes = 64 << 10
+// tailBytes is more than one batch has: a record of each connection.
+const tailBytes = 64 << 10
 
-// settle makes what was read from the file durable, and removes what is after it. The end of the file is
-// written again first: after a sync that failed the kernel takes its pages for written, and syncs nothing.
-func (j *journal) settle(b []byte) error {
-	from := max(j.end()-settleBytes, 0)
-	err := j.folder.WriteAt(j.file, b[from:j.end()], from)
+// recoverTail makes what was read from the file durable, and removes what is after it. The end of the file is
+// written again first: after a sync that failed the kernel marks its pages as clean, and syncs nothing.
+func (j *journal) recoverTail(b []byte) error {
+	from := max(j.end()-tailBytes, 0)
+	err := j.diskDir.WriteAt(j.file, b[from:j.end()], from)
 	if err != nil && !errors.Is(err, eggs.NoSpace) { // a file system that writes elsewhere may be full
 		return err
 	}
@@ -146,7 +145,7 @@ func (j *journal) settle(b []byte) error {
 }
 
 // createJournal starts an empty one.
-func createJournal(f *disk.Folder) error {
+func createJournal(f *disk.Dir) error {
 	return f.WriteFile(journalName, journalHead(f.Identity().Disk))
 }
 
@@ -159,7 +158,7 @@ func (j *journal) cut() error {
 	if err != nil {
 		return &eggs.Error{Op: "blockd.Journal", Name: j.file.Name(), Kind: eggs.IO, Err: err}
 	}
-	return j.folder.Datasync(j.file)
+	return j.diskDir.Datasync(j.file)
 }
 
 // append makes a record durable. live returns what must be kept when the
@@ -196,13 +195,13 @@ func (j *journal) write(records []record) error {
 	if j.allocated < j.end()+journalPrealloc/2 && disk.Reserve(j.file, j.end()+journalPrealloc) == nil {
 		j.allocated = j.end() + journalPrealloc
 	}
-	if err := j.folder.WriteAt(j.file, out, j.end()); err != nil {
+	if err := j.diskDir.WriteAt(j.file, out, j.end()); err != nil {
 		if !errors.Is(err, eggs.NoSpace) || j.cut() != nil {
 			j.broken = err
 		}
 		return err
 	}
-	if err := j.folder.Datasync(j.file); err != nil {
+	if err := j.diskDir.Datasync(j.file); err != nil {
 		j.broken = err
 		return err
 	}
@@ -224,17 +223,17 @@ func (j *journal) compact(live func() ([]record, error)) error {
 	if j.count < j.rewrite {
 		return nil
 	}
-	out := journalHead(j.folder.Identity().Disk)
+	out := journalHead(j.diskDir.Identity().Disk)
 	for _, r := range records {
 		out = r.append(out, uint64(len(records))) // they become durable together
 	}
-	err = j.folder.WriteFile(journalName, out)
+	err = j.diskDir.WriteFile(journalName, out)
 	if errors.Is(err, eggs.NoSpace) {
 		return nil // the old one is still there, and good
 	}
 	var file *os.File
 	if err == nil {
-		file, err = j.folder.OpenFile(journalName, os.O_RDWR)
+		file, err = j.diskDir.OpenFile(journalName, os.O_RDWR)
 	}
 	if err != nil {
 		j.broken = err

@@ -26,7 +26,7 @@ func listKey(id eggs.BlockID) uint64 { return uint64(id.Shard())<<56 | uint64(id
 func idAt(key uint64) eggs.BlockID { return eggs.BlockID(key<<8 | key>>56) }
 
 // list answers with blocks whose key is greater than that of after. No certificate is asked
-// for, so it is only for those who have shown by TLS that they have the cluster's key.
+// for, so it is only for peers that have proved by TLS that they have the cluster's key.
 func (c *conn) list(req *wire.ListBlocks) error {
 	if !c.secure {
 		return c.fail(&eggs.Error{
@@ -51,7 +51,7 @@ func (c *conn) list(req *wire.ListBlocks) error {
 	for shard := int(after >> 56); shard < eggs.Shards; shard++ {
 		c.progress()
 		if err := c.listed.read(s, shard); err != nil {
-			return c.fail(s.trouble(err), 0)
+			return c.fail(s.noteError(err), 0)
 		}
 		at, found := slices.BinarySearch(c.listed.keys, after)
 		if found {
@@ -61,12 +61,12 @@ func (c *conn) list(req *wire.ListBlocks) error {
 			if len(reply.Blocks) == limit {
 				return c.reply(reply)
 			}
-			info, err := s.folder.Stat(nameOf(idAt(k)))
+			info, err := s.diskDir.Stat(nameOf(idAt(k)))
 			if errors.Is(err, eggs.NotExist) {
 				continue // erased meanwhile
 			}
 			if err != nil {
-				return c.fail(s.trouble(err), 0)
+				return c.fail(s.noteError(err), 0)
 			}
 			reply.Blocks = append(reply.Blocks, &wire.BlockInfo{
 				Id: uint64(idAt(k)), Size: sizeOf(info.Size), Written: int64(info.Written),
@@ -83,7 +83,7 @@ func (l *listing) read(s *service, shard int) error {
 		return nil
 	}
 	l.shard, l.keys = shard, l.keys[:0]
-	names, err := s.folder.Names(dirOf(eggs.ShardID(shard)))
+	names, err := s.diskDir.Names(dirOf(eggs.ShardID(shard)))
 	if errors.Is(err, eggs.NotExist) {
 		return nil
 	}

@@ -61,7 +61,7 @@ func (m *marks) unlessRefused(id eggs.BlockID, f func() error) error {
 	return f()
 }
 
-// note takes a record in. It fails with Kind Busy when there are too many tombstones.
+// note adds a record. It fails with Kind Busy when there are too many tombstones.
 func (m *marks) note(r record, limit int) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

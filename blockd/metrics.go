@@ -37,7 +37,7 @@ type counters struct {
 func (s *Server) Stats() []DiskStats {
 	var out []DiskStats
 	for _, d := range s.all() {
-		if d.folder == nil {
+		if d.diskDir == nil {
 			continue
 		}
 		c := &d.stats
@@ -45,7 +45,7 @@ func (s *Server) Stats() []DiskStats {
 			Disk: d.id, Puts: c.puts.Load(), Gets: c.gets.Load(), Erases: c.erases.Load(),
 			Checks: c.checks.Load(), BytesIn: c.in.Load(), BytesOut: c.out.Load(),
 			Corrupt: c.corrupt.Load(), Busy: d.slots.inUse(), Unreadable: c.unreadable.Load(),
-			Class: d.config.Class, Calls: d.folder.Calls(),
+			Class: d.config.Class, Calls: d.diskDir.Calls(),
 		})
 	}
 	return out

@@ -109,7 +109,7 @@ func TestRequestsWaitForSlots(t *testing.T) {
 	}
 }
 
-// Clients wait for a busy disk, so one whose requests never finish must not be called busy for ever.
+// Clients wait for a busy disk, so one whose requests never finish must not be called busy forever.
 func TestHungDiskIsNotBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newPipeRig(t, 2, func(c *Config) { c.MaxRequests = 2 })
@@ -136,7 +136,7 @@ func TestConnectionTimeouts(t *testing.T) {
 		if after := slow.closedAfter(); after != DefaultStall {
 			t.Errorf("a slow peer was disconnected after %v", after)
 		}
-		if names, _ := r.disk(0).folder.Names("tmp"); len(names) != 0 {
+		if names, _ := r.disk(0).diskDir.Names("tmp"); len(names) != 0 {
 			t.Errorf("its temporary file remains: %v", names)
 		}
 		if after := r.pipe().closedAfter(); after != DefaultStall {

@@ -7,38 +7,37 @@ import (
 	"eggsfs/internal/disk"
 )
 
-// lookTime is how long someone who asks about a disk waits for it: a healthy one
+// probeTimeout is how long a status request waits for a disk: a healthy one
 // needs microseconds.
-const lookTime = 200 * time.Millisecond
+const probeTimeout = 200 * time.Millisecond
 
-// probe looks at a disk in a goroutine of its own, since a disk may hang for
-// ever, and every system call on it, too.
+// probe checks a disk in a goroutine of its own, since a disk may hang forever, and every system call on it, too.
 type probe struct {
 	mu    sync.Mutex
-	run   *lookRun   // that is going on, or nil
+	run   *probeRun  // that is going on, or nil
 	space disk.Space // of the last one
 	work  sync.WaitGroup
 }
 
-type lookRun struct {
+type probeRun struct {
 	began time.Time
 	done  chan struct{}
 }
 
-// look checks that the disk is still there and asks for its free space, waiting for
-// the answer as long as patience allows. silent is how long the disk has not answered, 0
+// probeDisk checks that the disk is still there and asks for its free space, waiting for
+// the answer until the timeout. silent is how long the disk has not answered, 0
 // when it has.
-func (s *service) look(patience time.Duration) (space disk.Space, silent time.Duration) {
+func (s *service) probeDisk(timeout time.Duration) (space disk.Space, silent time.Duration) {
 	p := &s.probe
 	p.mu.Lock()
 	r := p.run
 	if r == nil {
-		r = &lookRun{began: time.Now(), done: make(chan struct{})}
+		r = &probeRun{began: time.Now(), done: make(chan struct{})}
 		p.run = r
-		p.work.Go(func() { s.lookNow(r) })
+		p.work.Go(func() { s.probeNow(r) })
 	}
 	p.mu.Unlock()
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-r.done:
@@ -50,11 +49,11 @@ func (s *service) look(patience time.Duration) (space disk.Space, silent time.Du
 	return p.space, silent
 }
 
-func (s *service) lookNow(r *lookRun) {
-	err := s.folder.Check()
+func (s *service) probeNow(r *probeRun) {
+	err := s.diskDir.Check()
 	var space disk.Space
 	if err == nil {
-		space, err = s.folder.Space()
+		space, err = s.diskDir.Space()
 	}
 	if err != nil {
 		s.setGone(err)

@@ -12,10 +12,10 @@ import (
 	"eggsfs/wire"
 )
 
-// directBytes is the size from which blocks are written past the page cache.
+// directBytes is the size from which blocks are written with direct I/O.
 // That costs a wait for the disk at each transfer, and saves the kernel the pages:
 // a block is written once and mostly read by others, much later. Measured, it
-// halves the processor time and doubles the rate of a busy machine.
+// halves the CPU time and doubles the rate of a busy machine.
 const directBytes = transferBytes
 
 // put receives a block and answers with a proof. See the package comment for the order.
@@ -40,7 +40,7 @@ func (c *conn) put(wc *wire.Certificate) error {
 	if err := s.marks.refuse(cert.Block); err != nil {
 		return c.fail(err, left)
 	}
-	done, err := s.volume.admit(s.folder, fileSize(cert.Size))
+	done, err := s.volume.admit(s.diskDir, fileSize(cert.Size))
 	if err != nil {
 		return c.fail(s.refused(err), left)
 	}
@@ -55,9 +55,9 @@ func (c *conn) put(wc *wire.Certificate) error {
 	if found := combine(*sums); found != cert.CRC {
 		return c.fail(badPage(cert.Disk, cert.Block, 0, cert.CRC, found), left)
 	}
-	t, err := s.folder.Temp()
+	t, err := s.diskDir.Temp()
 	if err != nil {
-		return c.fail(s.trouble(err), left)
+		return c.fail(s.noteError(err), left)
 	}
 	left, err = c.receive(s, t, cert, *sums)
 	if err == nil {
@@ -88,7 +88,7 @@ func (c *conn) receive(
 	defer c.wake.After(1, 0) // after a failure the rest is read to the last byte, and thrown away
 	left = int64(cert.Size)
 	if err := t.Reserve(fileSize(cert.Size)); err != nil {
-		return left, s.trouble(err)
+		return left, s.noteError(err)
 	}
 	direct := cert.Size >= directBytes && t.Direct(true)
 	for left > 0 {
@@ -114,7 +114,7 @@ func (c *conn) receive(
 		}
 		left -= int64(want)
 		if _, err := t.Write(buf[:want]); err != nil {
-			return left, s.trouble(err)
+			return left, s.noteError(err)
 		}
 	}
 	if direct {
@@ -136,13 +136,13 @@ func (s *service) finish(t *disk.Temp, cert auth.BlockCert, sums []byte) error {
 	}
 	if err != nil {
 		t.Discard()
-		return s.trouble(err)
+		return s.noteError(err)
 	}
 	if err := s.commit(t, cert.Block); err != nil {
 		return err
 	}
-	if err := s.folder.SyncDir(dirOf(cert.Block.Shard())); err != nil {
-		return s.trouble(err)
+	if err := s.diskDir.SyncDir(dirOf(cert.Block.Shard())); err != nil {
+		return s.noteError(err)
 	}
 	return nil
 }
@@ -153,9 +153,9 @@ func (s *service) commit(t *disk.Temp, id eggs.BlockID) error {
 	l.Lock()
 	defer l.Unlock()
 	if !l.made {
-		if err := s.folder.Mkdir(dirOf(id.Shard())); err != nil {
+		if err := s.diskDir.Mkdir(dirOf(id.Shard())); err != nil {
 			t.Discard()
-			return s.trouble(err)
+			return s.noteError(err)
 		}
 		l.made = true
 	}
@@ -177,7 +177,7 @@ func (s *service) commit(t *disk.Temp, id eggs.BlockID) error {
 	case errors.Is(err, eggs.NotExist):
 		l.made = false // somebody removed the directory: the next put makes it again
 	}
-	return s.trouble(err)
+	return s.noteError(err)
 }
 
 // refused returns the error for a client that was not admitted.
@@ -185,5 +185,5 @@ func (s *service) refused(err error) error {
 	if errors.Is(err, eggs.NoSpace) {
 		return &eggs.Error{Op: "blockd.Put", Err: err, Disks: []eggs.DiskID{s.id}}
 	}
-	return s.trouble(err)
+	return s.noteError(err)
 }

@@ -18,7 +18,7 @@ import (
 type Config struct {
 	Auth    *auth.Blocks
 	Node    eggs.NodeID
-	Cluster eggs.ClusterID // disks of another are refused; 0: do not look
+	Cluster eggs.ClusterID // disks of another are refused; 0: no check
 	Disks   []DiskConfig
 	Reserve uint64 // bytes of each file system that puts leave free
 	Logger  *slog.Logger
@@ -30,13 +30,13 @@ type Config struct {
 	MaxRequests int // requests in progress, at most half of them on one disk; more wait, and then get Busy
 	MaxConns    int // open connections; one more replaces the one that has been idle longest
 
-	Stall time.Duration // without progress in the middle of a request
-	Idle  time.Duration // between requests
-	Look  time.Duration // how often the disks are looked at
+	Stall         time.Duration // without progress in the middle of a request
+	Idle          time.Duration // between requests
+	ProbeInterval time.Duration // how often the disks are checked
 }
 
 // DiskConfig is one disk. Want 0 takes whatever disk is there, and formats an
-// empty folder; otherwise only that disk is served.
+// empty directory; otherwise only that disk is served.
 type DiskConfig struct {
 	Path  string
 	Class uint8
@@ -59,8 +59,8 @@ const (
 	DefaultStall = 30 * time.Second
 	// DefaultIdle lets clients keep connections over a pause of their user.
 	DefaultIdle = 10 * time.Minute
-	// DefaultLook is how late a pulled disk that nobody uses is noticed.
-	DefaultLook = 5 * time.Second
+	// DefaultProbeInterval bounds the time until the removal of an idle disk is noticed.
+	DefaultProbeInterval = 5 * time.Second
 )
 
 // Server serves the blocks of a node's disks.
@@ -95,7 +95,7 @@ func Open(c Config) (*Server, error) {
 	setDefault(&c.MaxConns, connLimit())
 	setDefault(&c.Stall, DefaultStall)
 	setDefault(&c.Idle, DefaultIdle)
-	setDefault(&c.Look, DefaultLook)
+	setDefault(&c.ProbeInterval, DefaultProbeInterval)
 	s := &Server{
 		config: c, log: c.Logger, services: make([]*service, len(c.Disks)),
 		byID: map[eggs.DiskID]*service{}, volumes: map[uint64]*volume{}, stop: make(chan struct{}),
@@ -103,7 +103,7 @@ func Open(c Config) (*Server, error) {
 	}
 	var opening sync.WaitGroup
 	for i, dc := range c.Disks {
-		opening.Go(func() { s.services[i] = openService(c, dc, s.say) })
+		opening.Go(func() { s.services[i] = openService(c, dc, s.report) })
 	}
 	opening.Wait()
 	for _, expected := range []bool{true, false} { // of a disk and its copy, the one at the known path is served
@@ -113,7 +113,7 @@ func Open(c Config) (*Server, error) {
 			}
 		}
 	}
-	s.work.Go(s.look)
+	s.work.Go(s.probeLoop)
 	return s, nil
 }
 
@@ -124,8 +124,8 @@ func setDefault[T comparable](v *T, to T) {
 	}
 }
 
-// say reports an event to the operator.
-func (s *Server) say(level, text string) {
+// report sends an event to the operator.
+func (s *Server) report(level, text string) {
 	switch {
 	case s.config.Event != nil:
 		s.config.Event(level, text)
@@ -136,9 +136,9 @@ func (s *Server) say(level, text string) {
 	}
 }
 
-// look checks now and then that the disks are still there.
-func (s *Server) look() {
-	tick := time.NewTicker(s.config.Look)
+// probeLoop checks periodically that the disks are still there.
+func (s *Server) probeLoop() {
+	tick := time.NewTicker(s.config.ProbeInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -148,7 +148,7 @@ func (s *Server) look() {
 		}
 		for _, d := range s.all() {
 			if d.serving(false) == nil {
-				d.look(0)
+				d.probeDisk(0)
 			}
 		}
 	}
@@ -202,7 +202,7 @@ func (s *Server) end(d *service) {
 // must not keep the node from stopping.
 const closeTime = 5 * time.Second
 
-// Close ends all connections and gives the disks up.
+// Close ends all connections and releases the disks.
 func (s *Server) Close() {
 	if !s.conns.close() {
 		return

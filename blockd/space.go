@@ -8,32 +8,32 @@ import (
 	"eggsfs/internal/disk"
 )
 
-// volume is one file system, which several disk folders may share: ten
+// volume is one file system, which several disk directories may share: ten
 // simulated disks on one must not report its space ten times.
 type volume struct {
-	reserve uint64 // bytes left free for whoever else lives there, such as the log and state
+	reserve uint64 // bytes left free for other users of the file system, such as the log and state
 
 	mu      sync.Mutex
-	folders int    // that are served
+	dirs    int    // that are served
 	pending uint64 // bytes of puts that were admitted and are not finished
 }
 
 func (v *volume) join() {
 	v.mu.Lock()
-	v.folders++
+	v.dirs++
 	v.mu.Unlock()
 }
 
 func (v *volume) leave() {
 	v.mu.Lock()
-	v.folders--
+	v.dirs--
 	v.mu.Unlock()
 }
 
-// share returns a folder's part of the space, without the reserve.
+// share returns a directory's part of the space, without the reserve.
 func (v *volume) share(space disk.Space) disk.Space {
 	v.mu.Lock()
-	n := uint64(max(v.folders, 1))
+	n := uint64(max(v.dirs, 1))
 	v.mu.Unlock()
 	return disk.Space{
 		Capacity: space.Capacity / n, Free: (space.Free - min(space.Free, v.reserve)) / n,
@@ -42,7 +42,7 @@ func (v *volume) share(space disk.Space) disk.Space {
 
 // admit lets a put of size bytes begin, or fails with Kind NoSpace. done must
 // be called when the put is over.
-func (v *volume) admit(f *disk.Folder, size int64) (done func(), err error) {
+func (v *volume) admit(f *disk.Dir, size int64) (done func(), err error) {
 	space, err := f.Space()
 	if err != nil {
 		return nil, err

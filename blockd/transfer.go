@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	// hugePage is both the size and the alignment of a processor's large page.
+	// hugePage is both the size and the alignment of a processor's huge page.
 	hugePage = 2 << 20
-	// maxHuge is how many blocks are received through large pages at a time: two for each of a few
+	// maxHuge is how many blocks are received through huge pages at a time: two for each of a few
 	// dozen streams. More are received through small buffers, slower.
 	maxHuge = 32
-	// idleHuge is how many large pages a node keeps for the next blocks.
+	// idleHuge is how many huge pages a node keeps for the next blocks.
 	idleHuge = 8
 )
 
 // hugePages are buffers through which large blocks are received. A disk takes a write from such
 // a page in one piece, while small pages are a list of pieces. Without the page cache (see directBytes)
-// that is nearly twice as fast and costs half the processor time; from small pages nothing is gained
+// that is nearly twice as fast and costs half the CPU time; from small pages nothing is gained
 // over the page cache.
 type hugePages struct {
 	mu   sync.Mutex
@@ -29,7 +29,7 @@ type hugePages struct {
 
 var huge hugePages
 
-// take returns a large page, or nil when there are enough in use or the system has none.
+// take returns a huge page, or nil when there are enough in use or the system has none.
 func (h *hugePages) take() []byte {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -49,7 +49,7 @@ func (h *hugePages) take() []byte {
 	return p
 }
 
-// give returns a large page that nobody uses any more.
+// give returns a huge page that nobody uses any more.
 func (h *hugePages) give(p []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -72,7 +72,7 @@ func transferFor(size uint32) (buf []byte, free func()) {
 	return b[:], func() { transfers.Put(b) }
 }
 
-// mapHuge asks the kernel for an aligned range, which it then fills with one large page if it
+// mapHuge asks the kernel for an aligned range, which it then fills with one huge page if it
 // can. If it cannot, small ones do the same, slower.
 func mapHuge() []byte {
 	const protection, kind = unix.PROT_READ | unix.PROT_WRITE, unix.MAP_ANON | unix.MAP_PRIVATE

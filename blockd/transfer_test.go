@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// TestHugePages: large pages are aligned, whole and each somebody's own, and bounded in number:
+// TestHugePages: huge pages are aligned, whole and never shared, and bounded in number:
 // a block for which there is none is received through a small buffer.
 func TestHugePages(t *testing.T) {
 	var h hugePages

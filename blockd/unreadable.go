@@ -11,11 +11,11 @@ import (
 const maxUnreadable = 64
 
 // unreadable returns what to tell a client whose block the disk can't read. A lost sector fails each read until
-// it is rewritten, and the others are intact. So if the folder is there, the block is bad, as with a wrong
-// checksum: it is rebuilt elsewhere, and the disk goes on taking writes.
+// it is rewritten, and the others are intact. So if the directory is there, the block is bad, as with a wrong
+// checksum: it is rebuilt elsewhere, and the disk continues taking writes.
 func (s *service) unreadable(id eggs.BlockID, err error) error {
-	if s.folder.Check() != nil {
-		return s.trouble(err)
+	if s.diskDir.Check() != nil {
+		return s.noteError(err)
 	}
 	s.mu.Lock()
 	known := s.lost[id]
@@ -36,7 +36,7 @@ func (s *service) unreadable(id eggs.BlockID, err error) error {
 		Op: op, Name: "disk " + s.id.String() + " block " + id.String(),
 		Kind: eggs.Corrupt, Err: fmt.Errorf("unreadable: %w", err), Disks: []eggs.DiskID{s.id},
 	}
-	s.say("error", bad.Error())
+	s.report("error", bad.Error())
 	if n == maxUnreadable {
 		s.setReadOnly(fmt.Errorf("%d blocks or more are unreadable, the last one: %w", n, err))
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 // The usual damage of a disk is a sector that it can never read again, while all others are good. Such a disk was
-// taken for one that fails: it got no writes until the node restarted, and the block was never repaired, since only
-// blocks that their disk calls bad are. Now get and check call the block bad, wherever the sector is.
+// treated as failed: it got no writes until the node restarted, and the block was never repaired, since only blocks
+// that their disk calls bad are. Now get and check call the block bad, wherever the sector is.
 func TestUnreadableBlock(t *testing.T) {
 	const large = 3 << 20 // goes out by sendfile
 	check := func(p *peer, d eggs.DiskID, id eggs.BlockID, size uint32) error { return p.check(d, id, size, 0) }

@@ -40,18 +40,18 @@ func (c *conn) putZeros(wc *wire.Certificate) error {
 	if err := s.marks.refuse(cert.Block); err != nil {
 		return c.fail(err, 0)
 	}
-	done, err := s.volume.admit(s.folder, headerBytes+int64(len(*sums)))
+	done, err := s.volume.admit(s.diskDir, headerBytes+int64(len(*sums)))
 	if err != nil {
 		return c.fail(s.refused(err), 0)
 	}
 	defer done()
-	t, err := s.folder.Temp()
+	t, err := s.diskDir.Temp()
 	if err != nil {
-		return c.fail(s.trouble(err), 0)
+		return c.fail(s.noteError(err), 0)
 	}
 	if err := t.Skip(int64(cert.Size)); err != nil {
 		t.Discard()
-		return c.fail(s.trouble(err), 0)
+		return c.fail(s.noteError(err), 0)
 	}
 	if err := s.finish(t, cert, *sums); err != nil {
 		return c.fail(err, 0)

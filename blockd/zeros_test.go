@@ -19,7 +19,7 @@ func (p *peer) zeros(c auth.BlockCert) error {
 	return err
 }
 
-// A block of zeros that was not sent has the same file as one that was, but for the time in it, and takes no room.
+// A block of zeros that was not sent has the same file as one that was, but for the time in it, and takes no space.
 func TestBlockOfZeros(t *testing.T) {
 	r := newRig(t, 1)
 	p, d := r.dial(), r.disk(0).id

@@ -118,7 +118,7 @@ func (a *applier) begin(r *wire.CdcRequest) applied {
 	return applied{reply: reply}
 }
 
-// expire ends sessions that are due. Machine.due is when the next one is, so that most entries need not look.
+// expire ends sessions that are due. Machine.due is when the next one is, so that most entries need not scan.
 func (a *applier) expire() {
 	if a.m.due > a.now {
 		return
@@ -224,7 +224,7 @@ func unknownDir(r statestore.Reader, req *wire.CdcRequest) uint64 {
 	return 0
 }
 
-// done finishes a transaction: it keeps the answer with the session and settles the parent map. It is no error when the
+// done finishes a transaction: it keeps the answer with the session and updates the parent map. It is no error when the
 // transaction is finished already: two leaders may have reported it.
 func (a *applier) done(d *wire.CdcDone) {
 	t := a.m.get(d.GetTransaction())
@@ -236,7 +236,7 @@ func (a *applier) done(d *wire.CdcDone) {
 		return
 	}
 	r := t.rec.Request
-	a.settleParent(t, d.Reply)
+	a.finishParent(t, d.Reply)
 	if sessions.Awaits(a.tx, r.Session, r.Sequence, a.now) {
 		sessions.Answer(a.tx, r.Session, r.Sequence, encode(d.Reply))
 	}

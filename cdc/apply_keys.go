@@ -8,7 +8,7 @@ import (
 	"eggsfs/wire"
 )
 
-// putKey lists a key with less power than the cluster's, revokes it, or records its new signer.
+// putKey lists a restricted key, revokes it, or records its new signer.
 func (a *applier) putKey(op *wire.PutKey) *wire.Error {
 	const verb = "cdc.PutKey"
 	have := &wire.KeyFact{}
@@ -46,7 +46,7 @@ func (a *applier) putKey(op *wire.PutKey) *wire.Error {
 	store(a.tx, keyKey(have.Id), have)
 	list = insert(list, have)
 	a.m.keys.Store(&list)
-	a.m.publish(a.m.Facts()) // which wakes those who wait for changes
+	a.m.publish(a.m.Facts()) // which wakes the waiters for changes
 	return nil
 }
 
@@ -61,7 +61,7 @@ func compareRevoked(x, y *wire.KeyFact) int {
 	return 1
 }
 
-// readKeys reads the keys with less power.
+// readKeys reads the restricted keys.
 func readKeys(r statestore.Reader) *[]*wire.KeyFact {
 	list := []*wire.KeyFact{}
 	each(r, prefixKey, func(_, v []byte) {

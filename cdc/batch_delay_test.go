@@ -57,7 +57,7 @@ func TestFewCallersShareCommits(t *testing.T) {
 			work.Go(func() {
 				for k := range rounds {
 					w.mkdir(root, fmt.Sprint(i, "-", k))
-					time.Sleep(time.Duration(i) * 20 * time.Microsecond) // the way to the client and back
+					time.Sleep(time.Duration(i) * 20 * time.Microsecond) // the round trip to the client
 				}
 			})
 		}

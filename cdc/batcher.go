@@ -7,7 +7,7 @@ import (
 )
 
 // batcher sends items in batches, so that those that come together share the cost of one commit.
-// Items that come while a batch is on its way wait for the next one. A batch that is not answered
+// Items that come while a batch is in flight wait for the next one. A batch that is not answered
 // after nextBatchAfter no longer holds the next one up.
 //
 // The zero value is ready for use and delays no batch.
@@ -20,7 +20,7 @@ type batcher[T, R any] struct {
 	mu       sync.Mutex
 	waiting  []*request[T, R]
 	expected int  // announced and not submitted yet
-	sending  bool // a caller sends a batch, or has been told to send the next one
+	sending  bool // a caller sends a batch, or has been signalled to send the next one
 }
 
 // setDelay makes batches wait for as long as delay says.

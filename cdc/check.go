@@ -71,7 +71,7 @@ func (c *checker) loops() {
 			path = append(path, at)
 			parent, ok := c.parents[at]
 			if !ok {
-				if len(path) < 2 || !unsettled(unfinished, path[len(path)-2], at) {
+				if len(path) < 2 || !inTransition(unfinished, path[len(path)-2], at) {
 					c.fault(9, "%v lies under %v, which is not there",
 						eggs.InodeID(dir), eggs.InodeID(at))
 				}
@@ -122,10 +122,10 @@ func (c *checker) moves() {
 	}
 }
 
-// unsettled reports whether a directory may be in the map under a parent that is gone. That may be so while a mkdir is
-// unfinished, which is refused when its parent was removed; and while a move or an rmdir is, which the map learns of
+// inTransition reports whether a directory may be in the map under a parent that is gone. That may be so while a mkdir
+// is unfinished, which is refused when its parent was removed; and while a move or an rmdir is, which the map learns of
 // when it is done.
-func unsettled(unfinished []*wire.CdcTransaction, dir, parent uint64) bool {
+func inTransition(unfinished []*wire.CdcTransaction, dir, parent uint64) bool {
 	return slices.ContainsFunc(unfinished, func(rec *wire.CdcTransaction) bool {
 		return rec.Id == dir || rec.GetRequest().GetRenameDirectory().GetTarget() == dir ||
 			mayRemove(rec.Request, dir, parent)

@@ -28,7 +28,7 @@ type testCluster struct {
 	made     []uint64        // the directories that mkdir has created, in order
 }
 
-// tick is how often the tests look again. It is such that no timer of the CDC ends at the same instant, when the order
+// tick is the tests' polling interval. It is such that no timer of the CDC ends at the same instant, when the order
 // would be random.
 const tick = time.Millisecond + 13*time.Nanosecond
 
@@ -94,7 +94,7 @@ func (w *testCluster) number(r *wire.CdcRequest) *wire.CdcRequest {
 	return r
 }
 
-// do sends a request as a client does: until there is an answer, and anew when nothing was begun.
+// do sends a request as a client does: until there is an answer, and as a new request when nothing was begun.
 func (w *testCluster) do(r *wire.CdcRequest) *wire.CdcReply {
 	for range 2000 {
 		if reply := w.until(w.number(r)); kind(reply) != eggs.Busy {
@@ -102,7 +102,7 @@ func (w *testCluster) do(r *wire.CdcRequest) *wire.CdcReply {
 		}
 		time.Sleep(tick)
 	}
-	w.t.Errorf("busy for ever: %v", r)
+	w.t.Errorf("busy forever: %v", r)
 	return &wire.CdcReply{Error: refusal("", eggs.Busy, 0, "", "")}
 }
 
@@ -206,8 +206,8 @@ func (w *testCluster) want(r *wire.CdcReply, k eggs.Kind) *wire.CdcReply {
 	return r
 }
 
-// settle waits until every transaction is finished on every replica.
-func (w *testCluster) settle() {
+// quiesce waits until every transaction is finished on every replica.
+func (w *testCluster) quiesce() {
 	w.t.Helper()
 	for range 10000 {
 		left := 0
@@ -231,11 +231,11 @@ func parents(s *memory) map[uint64]uint64 {
 	return m
 }
 
-// checkInvariants settles. Then it fails unless all invariants hold, all replicas are equal, and requests that are sent
-// again, however late, change nothing.
+// checkInvariants waits for all transactions. Then it fails unless all invariants hold, all replicas are equal, and
+// requests that are sent again, however late, change nothing.
 func (w *testCluster) checkInvariants() {
 	w.t.Helper()
-	w.settle()
+	w.quiesce()
 	state := w.group.at().state
 	now := w.contents()
 	if faults := append(now.check(parents(state)), w.faults()...); len(faults) > 0 {

@@ -40,7 +40,7 @@ var scenarios = slices.Concat(directoryScenarios, []scenario{
 	{"mkdir in a directory that was removed", func(w *testCluster) *wire.CdcRequest {
 		d := w.mkdir(root, "d")
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		return mkdir(d, "a")
 	}, eggs.NotExist, 0, false},
 	{"mkdir with a preallocated inode", func(w *testCluster) *wire.CdcRequest {
@@ -53,7 +53,7 @@ var scenarios = slices.Concat(directoryScenarios, []scenario{
 	{"mkdir in a directory that was removed with a preallocated inode", func(w *testCluster) *wire.CdcRequest {
 		d := w.mkdir(root, "d")
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		return mkdir(d, "a")
 	}, eggs.NotExist, 0, true},
 	{"mkdir in a directory that never was", func(w *testCluster) *wire.CdcRequest {
@@ -145,7 +145,7 @@ type fault struct {
 
 var faults = []fault{
 	{"nothing", func(*testCluster, int) {}},
-	// The request is on its way when the leader is deposed. checkInvariants delivers it at the end, when a late step
+	// The request is in flight when the leader is deposed. checkInvariants delivers it at the end, when a late step
 	// would do harm.
 	{"the leader falls before step", func(w *testCluster, step int) {
 		w.before = func(n int, _ *wire.ShardRequest) error {
@@ -237,7 +237,7 @@ var faults = []fault{
 // run runs a scenario with a fault. It returns the contents of the shards afterwards, and how many steps it took.
 func (sc scenario) run(t *testing.T, w *testCluster, f fault, step int) (dump string, steps int) {
 	r := sc.setup(w)
-	w.settle()
+	w.quiesce()
 	before := uint64(0)
 	if sc.preallocated {
 		before = w.mkdir(root, "before")
@@ -317,7 +317,7 @@ func TestCrash(t *testing.T) {
 }
 
 // TestAnsweredBeforeDone: the answer goes out before the transaction is logged as
-// finished, so the leader may fall in between. The next one must come to the same
+// finished, so the leader may fail in between. The next one must come to the same
 // end, though the client has gone on meanwhile.
 func TestAnsweredBeforeDone(t *testing.T) {
 	onBoth(t, "mkdir, rmdir, mkdir", func(t *testing.T, w *testCluster) {

@@ -70,26 +70,26 @@ var directoryScenarios = []scenario{
 	{"move to a directory that was removed", func(w *testCluster) *wire.CdcRequest {
 		a, d := trees(w)
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		return move(a, root, "a", d, "b")
 	}, eggs.NotExist, 0, false},
 	{"move of a directory that was removed", func(w *testCluster) *wire.CdcRequest {
 		a, d := trees(w)
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		return move(d, root, "d", a, "b")
-	}, eggs.Conflict, 0, false}, // the client looks again: the name may be another's
+	}, eggs.Conflict, 0, false}, // the client repeats its lookup: the name may be another's
 
 	{"resurrect", func(w *testCluster) *wire.CdcRequest {
 		_, d := trees(w)
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		return resurrect(d, root, "d")
 	}, eggs.Other, 4, false},
 	{"resurrect where the name is taken", func(w *testCluster) *wire.CdcRequest {
 		_, d := trees(w)
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		return resurrect(d, root, "a")
 	}, eggs.Exist, 3, false},
 	{"resurrect what is there", func(w *testCluster) *wire.CdcRequest {
@@ -99,7 +99,7 @@ var directoryScenarios = []scenario{
 	{"resurrect what is collected", func(w *testCluster) *wire.CdcRequest {
 		_, d := trees(w)
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		require.NoError(w.t, w.collect(d))
 		return resurrect(d, root, "d")
 	}, eggs.NotExist, 1, false},
@@ -109,7 +109,7 @@ var directoryScenarios = []scenario{
 	{"resurrect in itself", func(w *testCluster) *wire.CdcRequest {
 		_, d := trees(w)
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		return resurrect(d, d, "d")
 	}, eggs.NotExist, 0, false},
 }

@@ -18,7 +18,7 @@
 // has passed the transaction.
 //
 // Only an answer moves a transaction on: a result, or a refusal of a kind that says something about the namespace.
-// After a time-out, a lost reply, a shard without leader, Busy or Stale the step is sent again, for as long as the
+// After a timeout, a lost reply, a shard without leader, Busy or Stale the step is sent again, for as long as the
 // leadership lasts.
 //
 // # Replay
@@ -26,15 +26,15 @@
 // A new leader runs every unfinished transaction again from its first step. It comes to the same end, because:
 //
 //	R1  What a transaction does next depends on its record in the log and on the
-//	    answers to its fenced steps, and on nothing else: not on a clock, not on
-//	    chance, not on a query, not on how often something was tried. (The wait
-//	    for another's lock counts refusals, each under a step number of its own.)
+//	    answers to its fenced steps, and on nothing else: not on a clock, randomness,
+//	    a query or the number of attempts. (The wait for
+//	    another's lock counts refusals, each under a step number of its own.)
 //	R2  The answers are remembered while the transaction is unfinished: oldest is the lowest
 //	    transaction whose done is not applied here, applied is committed, and ids
 //	    grow in the order of the log, so no leader, deposed or not, ever
 //	    sends an oldest above a transaction that is unfinished.
 //	R3  So the second run sends the steps of the first in the same order, gets the same
-//	    answers as far as the first one came, and goes on from there.
+//	    answers as far as the first one came, and continues from there.
 //
 // By R3 a client may be answered as soon as the last deciding step is answered, before done is logged. If the leader
 // fails then, the next one comes to the same answer, and the retried request waits for that run, or finds the answer
@@ -55,7 +55,7 @@
 // log call them spares. The next mkdirs claim one each. A preallocated inode is one of these:
 //
 //	free       no mkdir has it. If none comes, its engine ends it: that engine knows that it did nothing with it. The
-//	           last one stays for a second, so that a program that makes a directory now and then finds one.
+//	           last one stays for a second, so that a program that makes a directory occasionally finds one.
 //	claimed    the apply that began a mkdir gave it the inode. The mkdir's first stage runs under the number of the
 //	           preallocated inode's transaction, the rest under its own, and both transactions end together.
 //	abandoned  no mkdir may claim it any more: the entry that was to begin the mkdir was lost or refused it, or an
@@ -70,8 +70,8 @@
 //
 // A commit costs nearly the same for many changes as for one. So requests that come while an entry is being committed
 // begin together in the next one, which also reports the finished transactions. Steps for one shard are batched
-// likewise: one request, one entry there, each step judged by itself. To that end directories that are made one after
-// the other have their ids in one shard, some thirty at a time.
+// likewise: one request, one entry there, each step validated separately. To that end directories that are made one
+// after the other have their ids in one shard, some thirty at a time.
 //
 // Many callers share their commits by that alone. Few callers would each have a commit of their own. So a batch is
 // delayed while more is expected: requests wait for the transactions that began before them, and for the next requests
@@ -84,9 +84,9 @@
 // inode. Each name and each such inode has a FIFO queue. A transaction joins all its queues at once, in the order of
 // the log, and runs when it is first in all of them. So there is no deadlock and no starvation, and a new leader
 // rebuilds the queues from the log. What is made inside a directory does not queue with that directory's removal: both
-// are judged in its shard, which refuses one of them.
+// are validated in its shard, which refuses one of them.
 //
-// So no transaction ever meets another's lock. If one does all the same, because of a broken invariant or an operator's
+// So no transaction ever meets another's lock. If one does anyway, because of a broken invariant or an operator's
 // repair, it waits for a bounded number of refusals, rolls back and answers Timeout.
 //
 // # Transactions
@@ -107,9 +107,9 @@
 //	                  not a directory → 4 UnlockEdge, answer NotDir
 //	                2 RemoveOwner at the target's shard, if it is empty
 //	                  refused → 4 UnlockEdge, answer the refusal, such as NotEmpty
-//	                3 UnlockEdge(moved) at the parent's shard: the name is history
+//	                3 UnlockEdge(moved) at the parent's shard: the edge becomes a snapshot
 //
-// The target's shard judges whether it is empty, and it also judges links and mkdirs into the target. A removed
+// The target's shard checks whether it is empty, and it also applies links and mkdirs into the target. A removed
 // directory takes no edge, so whichever comes first wins. The locked edge keeps the target's parent and the name until
 // the owner is gone (8, 9). Step 2 can't be undone, and nothing can refuse step 3, as only this transaction may change
 // the edge (12). The edge becomes a snapshot edge that is not owned, as edges to directories never are. Step 2 tells
@@ -134,7 +134,7 @@
 //	                3 UnlockEdge(moved) at the old parent's shard
 //	                6 UnlockEdge at the new parent's shard
 //	over another:   7 LockEdge of what has the new name, at the new parent's shard
-//	                  refused → 4, answer Conflict (the caller looks again) or Quota
+//	                  refused → 4, answer Conflict (the caller repeats its lookup) or Quota
 //	                8 RemoveOwner of it, if it is empty
 //	                  refused → 10 UnlockEdge of 7, 4, answer the refusal, such as NotEmpty
 //	                9 CreateEdge in its place, locked; then from 5 on
@@ -160,7 +160,7 @@
 //	                  to this target; refused → answer Conflict or NotExist
 //	                3 MakeTransient at the file's shard: the collector's from now on
 //
-// The condition is judged in the apply that removes the edge, so an undelete that came first keeps its content. After
+// The condition is checked in the apply that removes the edge, so an undelete that came first keeps its content. After
 // step 1 the file has no edge at all and only this transaction knows it, so step 3 can't be refused.
 //
 // # Usage
@@ -175,10 +175,10 @@
 //
 // # Loops
 //
-// The parent map has the parent of every live directory. A mkdir and a resurrect add to it when they begin, and take
-// that back if they are refused. An rmdir removes from it when it is done. So the map has at least all live
-// directories, and an unknown parent means that there is none, which is an error and no panic. When nothing runs, the
-// map is equal to the owners (10). A request in a directory that the map does not have is answered NotExist at once.
+// The parent map has the parent of every live directory. A mkdir and a resurrect add to it when they begin, and revert
+// that if they are refused. An rmdir removes from it when it is done. So the map has at least all live directories, and
+// an unknown parent means that there is none, which is an error and no panic. When nothing runs, the map is equal to
+// the owners (10). A request in a directory that the map does not have is answered NotExist at once.
 //
 // A directory that moves has two parents in the map from begin to done: the old one and the possible new one. Whatever
 // puts a directory under another checks for a loop when it begins, in apply: it follows every parent, present or
@@ -206,13 +206,13 @@
 // member speaks, and a node that does not speak it is refused. All groups write their entries in it; see
 // wire/version.go.
 //
-// The keys with less power than the cluster's are listed beside the facts, and are no part of them: whoever may use
+// The restricted keys are listed beside the facts, and are no part of them: whoever may use
 // files may see the facts, and not who else has a key. A key that is revoked stays so. When there are too many, the one
 // that was revoked first is forgotten, and refused as one that is not listed.
 //
 // # Formats
 //
-// Keys, numbers high byte first; values are messages of wire unless said otherwise:
+// Keys, numbers big-endian; values are messages of wire unless said otherwise:
 //
 //	01                          CdcState: format version, time, counters
 //	02 transaction(8)           CdcTransaction: an unfinished one, or a preallocated inode

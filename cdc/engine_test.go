@@ -166,13 +166,13 @@ func TestNotTheLeader(t *testing.T) {
 	})
 }
 
-// TestLockedByAnother: the queues keep transactions from meeting each other's locks. If one meets a lock all the
-// same, it waits for its end, with a limit, and a new leader must give up exactly when the old one did.
+// TestLockedByAnother: the queues keep transactions from meeting each other's locks. If one meets a lock anyway,
+// it waits for its end, with a limit, and a new leader must give up exactly when the old one did.
 func TestLockedByAnother(t *testing.T) {
 	type play struct {
 		name  string
 		free  time.Duration // when the lock goes away
-		crash bool          // the leader falls when the client has its answer
+		crash bool          // the leader fails when the client has its answer
 		want  eggs.Kind
 	}
 	for _, p := range []play{
@@ -187,7 +187,7 @@ func TestLockedByAnother(t *testing.T) {
 				w := newWorld(t, m)
 				d := w.mkdir(root, "d")
 				w.file(root, "a")
-				w.settle()
+				w.quiesce()
 				w.forget()
 				lock := func(txn uint64) {
 					m.mu.Lock()
@@ -457,13 +457,13 @@ func BenchmarkMkdir(b *testing.B) {
 	b.ReportMetric(mkdirs(b, 16, b.N), "mkdir/s")
 }
 
-// TestDoneByTheEngineBefore: a leader falls and leads again at once, while a request waits for the end of a pause,
+// TestDoneByPreviousEngine: a leader fails and leads again at once, while a request waits for the end of a pause,
 // because a backup is being made. The engine of the first leadership proposes that request, and reports with it what
 // it had finished. So a transaction is done that the new engine is just replaying.
-func TestDoneByTheEngineBefore(t *testing.T) {
+func TestDoneByPreviousEngine(t *testing.T) {
 	onBoth(t, "done", func(t *testing.T, w *testCluster) {
 		w.mkdir(root, "x")
-		w.settle()
+		w.quiesce()
 		open := make(chan struct{})
 		var again atomic.Bool
 		w.before = func(_ int, r *wire.ShardRequest) error {

@@ -89,11 +89,11 @@ func TestLifeOfNodes(t *testing.T) {
 		{"it leaves", factGroup(&wire.PutReplicas{
 			Group: 3, Voters: []uint64{1, 2}, Leaving: []uint64{2}, Version: 14,
 		}), ok, 16},
-		{"it is on its way out", factRemove(2), eggs.Conflict, 16},
+		{"it is leaving", factRemove(2), eggs.Conflict, 16},
 		{"it has left", factGroup(&wire.PutReplicas{Group: 3, Voters: []uint64{1}, Version: 16}), ok, 17},
 		{"it is removed", factRemove(2), ok, 18},
 		{"once", factRemove(2), ok, 18},
-		{"it is refused for ever", factNode(2, 0, &wire.NodeFact{Address: "b:2"}), eggs.Conflict, 18},
+		{"it is refused forever", factNode(2, 0, &wire.NodeFact{Address: "b:2"}), eggs.Conflict, 18},
 		{"with any flag", factNode(2, 2, &wire.NodeFact{Placed: true}), eggs.Conflict, 18},
 		{"and gets no replica", factGroup(&wire.PutReplicas{
 			Group: 3, Voters: []uint64{1}, Learners: []uint64{2},

@@ -27,7 +27,7 @@ var (
 	keyCluster = []byte{prefixCluster}
 )
 
-// key8 returns a prefix and a number, high byte first, so that keys sort like the numbers.
+// key8 returns a prefix and a number, big-endian, so that keys sort like the numbers.
 func key8(prefix byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{prefix}, n)
 }

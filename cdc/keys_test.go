@@ -38,7 +38,7 @@ func TestKeys(t *testing.T) {
 		{"a key", putKey(7, "ci"), eggs.Other},
 		{"the same, again", putKey(7, "ci"), eggs.Other},
 		{"another of that name", putKey(8, "ci"), eggs.Exist},
-		{"a stranger is revoked", revokeKey(9), eggs.NotExist},
+		{"an unknown key is revoked", revokeKey(9), eggs.NotExist},
 		{"it is revoked", revokeKey(7), eggs.Other},
 		{"again", revokeKey(7), eggs.Other},
 		{"it stays so", putKey(7, "ci"), eggs.Other},

@@ -34,7 +34,7 @@ const (
 	maxVoters = 9
 	// maxFactText bytes of an address or a failure domain: facts are in memory everywhere.
 	maxFactText = 255
-	// maxKeys with less power than the cluster's: some 100 bytes each, in memory everywhere.
+	// maxKeys restricted keys: some 100 bytes each, in memory everywhere.
 	maxKeys = 1000
 	// keysVersion is the first version of entries that may list a key.
 	keysVersion = 4
@@ -54,9 +54,9 @@ const (
 	// doneDelay is how long the log may learn later of a finished transaction, so that an entry reports many. More
 	// saves entries; less lets shards forget steps sooner.
 	doneDelay = 20 * time.Millisecond
-	// lastInodeLife is how long one preallocated inode waits for a mkdir. So a program that makes a directory now and
-	// then, as tar does, waits for two commits each time, not for three. With more, shards forget steps later, and new
-	// leaders have to remove such an inode more often.
+	// lastInodeLife is how long one preallocated inode waits for a mkdir. So a program that makes a directory
+	// occasionally, as tar does, waits for two commits each time, not for three. With more, shards forget steps later,
+	// and new leaders have to remove such an inode more often.
 	lastInodeLife = time.Second
 	// stepTimeout ends one attempt at a step. The next attempt follows soon, so this only frees what the first one
 	// holds.

@@ -70,8 +70,8 @@ func (m *Machine) Facts() *wire.Facts { return m.facts.Load() }
 // the facts, so that they miss no change.
 func (m *Machine) FactsChanged() <-chan struct{} { return *m.changed.Load() }
 
-// Keys returns the keys with less power than the cluster's, by id, as this replica has applied them. The caller must
-// not change them. FactsChanged tells of their changes, too.
+// Keys returns the restricted keys, by id, as this replica has applied them. The caller must
+// not change them. FactsChanged signals their changes, too.
 func (m *Machine) Keys() []*wire.KeyFact { return *m.keys.Load() }
 
 func (m *Machine) publish(f *wire.Facts) {
@@ -197,7 +197,7 @@ func (m *Machine) get(id uint64) *transaction {
 }
 
 // mayRemove reports whether an unfinished transaction may remove or resurrect a directory that the parent map has under
-// parent. It looks at all unfinished transactions, so it is for rare operations only.
+// parent. It scans all unfinished transactions, so it is for rare operations only.
 func (m *Machine) mayRemove(dir, parent uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -101,14 +101,14 @@ func TestBeginOnce(t *testing.T) {
 }
 
 // TestForgottenAnswer: the client is answered before done is logged, so it may
-// say that it has the answer before there is one to keep. Kept then, it would stay for ever.
+// say that it has the answer before there is one to keep. Kept then, it would stay forever.
 func TestForgottenAnswer(t *testing.T) {
 	l := newLoneMachine(t)
 	s := l.open()
 	first := l.begin(mkdir(root, "a"), s, 1, 1)
 	l.begin(mkdir(root, "b"), s, 2, 2)
 	l.done(first.txn.id, &wire.CdcReply{Id: first.txn.rec.Id})
-	if _, ok := sessions.Look(l.state, s, 1); ok {
+	if _, ok := sessions.Lookup(l.state, s, 1); ok {
 		t.Error("an answer that nobody awaits is kept")
 	}
 	second := l.m.find(requestKey{s, 2})
@@ -122,8 +122,7 @@ func TestForgottenAnswer(t *testing.T) {
 	l.checkInvariants()
 }
 
-// TestTentativeParent: the parent map changes at begin, for who walks it
-// meanwhile, and a refusal takes that back.
+// TestTentativeParent: the parent map changes at begin, for concurrent loop checks, and a refusal reverts that.
 func TestTentativeParent(t *testing.T) {
 	l := newLoneMachine(t)
 	s := l.open()
@@ -169,7 +168,7 @@ func TestTimeMovesForward(t *testing.T) {
 }
 
 // TestForeignEntry: a replica that can't read an entry, or is told that it is of a later version, must neither
-// answer it nor pass over it, as the others do what it says. What can be read and makes no sense changes nothing.
+// answer it nor skip it, as the others do what it says. What can be read and makes no sense changes nothing.
 func TestForeignEntry(t *testing.T) {
 	l := newLoneMachine(t)
 	for _, row := range []struct {
@@ -194,7 +193,7 @@ func TestForeignEntry(t *testing.T) {
 	l.checkInvariants()
 }
 
-// TestBeginTogether: requests that share an entry are judged one after another. A retry beside
+// TestBeginTogether: requests that share an entry are validated one after another. A retry beside
 // its first attempt begins nothing, and what was finished before is answered; new directories
 // lie in one shard, a few at a time, so that one commit there makes them.
 func TestBeginTogether(t *testing.T) {
@@ -318,7 +317,7 @@ func TestFacts(t *testing.T) {
 		{"a node drains", node(1, 1, &wire.NodeFact{Draining: true}), eggs.Other, 4},
 		{"it is placed", node(1, 2, &wire.NodeFact{Placed: true}), eggs.Other, 5},
 		{"it moves, and drains still", node(1, 0, &wire.NodeFact{Address: "b:1"}), eggs.Other, 6},
-		{"replicas on a stranger", group(3, []uint64{1, 2}), eggs.NotExist, 6},
+		{"replicas on an unknown node", group(3, []uint64{1, 2}), eggs.NotExist, 6},
 		{"a second node", node(2, 0, &wire.NodeFact{Address: "c:1"}), eggs.Other, 7},
 		{"replicas", group(3, []uint64{1}, 2), eggs.Other, 8},
 		{"replicas again", group(3, []uint64{1}, 2), eggs.Other, 8},
@@ -327,7 +326,7 @@ func TestFacts(t *testing.T) {
 		{"no voter", group(3, nil, 1), eggs.Invalid, 9},
 		{"a node twice", group(3, []uint64{1}, 1), eggs.Invalid, 9},
 		{"a node with replicas leaves", remove(2), eggs.Conflict, 9},
-		{"a stranger leaves", remove(9), eggs.NotExist, 9},
+		{"an unknown node leaves", remove(9), eggs.NotExist, 9},
 		{"its replicas move", group(3, []uint64{1}), eggs.Other, 10},
 		{"all of them", group(256, []uint64{1}), eggs.Other, 11},
 		{"it leaves", remove(2), eggs.Other, 12},
@@ -353,11 +352,11 @@ func TestFacts(t *testing.T) {
 		select {
 		case <-changed:
 			if old == l.m.Facts() {
-				t.Errorf("%s: told of a change that was none", row.what)
+				t.Errorf("%s: notified without a change", row.what)
 			}
 		default:
 			if old != l.m.Facts() {
-				t.Errorf("%s: not told of a change", row.what)
+				t.Errorf("%s: not notified of a change", row.what)
 			}
 		}
 		l.checkInvariants()
@@ -458,7 +457,7 @@ func TestCheckSees(t *testing.T) {
 		{"a retired disk that takes writes", 42, func(s *memory) {
 			store(s, keyDisk(5), &wire.DiskFact{Id: 5, Retired: true})
 		}},
-		{"a replica on a stranger", 31, func(s *memory) {
+		{"a replica on an unknown node", 31, func(s *memory) {
 			store(s, keyGroup(3), &wire.PutReplicas{Group: 3, Voters: []uint64{4}})
 		}},
 	} {

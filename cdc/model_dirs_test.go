@@ -23,7 +23,7 @@ func (m *namespace) directoryVerb(r *wire.ShardRequest, txn uint64) (result *wir
 	case *wire.Verb_UncreateDirectory:
 		op := v.UncreateDirectory
 		m.at(r, op.Id)
-		if d := m.dirs[op.Id]; d == nil || len(d.edges) > 0 || len(d.past) > 0 {
+		if d := m.dirs[op.Id]; d == nil || len(d.edges) > 0 || len(d.snapshots) > 0 {
 			no = refusal("model.Do", eggs.Conflict, op.Id, "", "")
 			break
 		}
@@ -55,7 +55,7 @@ func (m *namespace) directoryVerb(r *wire.ShardRequest, txn uint64) (result *wir
 	return result, no, true
 }
 
-// setOwner changes an owner, and looks whether that made a loop: there is none at any instant (9).
+// setOwner changes an owner, and checks whether that made a loop: there is none at any instant (9).
 func (m *namespace) setOwner(dir, owner uint64) {
 	m.dirs[dir].owner = owner
 	for range len(m.dirs) {
@@ -112,7 +112,7 @@ func (m *namespace) collect(dir uint64) error {
 		return eggs.Conflict
 	case d.lock != 0:
 		return eggs.Locked
-	case len(d.edges) > 0 || len(d.past) > 0:
+	case len(d.edges) > 0 || len(d.snapshots) > 0:
 		return eggs.NotEmpty
 	}
 	delete(m.dirs, dir)

@@ -25,12 +25,12 @@ type namespace struct {
 }
 
 type modelDir struct {
-	owner   uint64
-	removed bool
-	lock    uint64 // the transaction that brings it back
-	last    modelLast
-	edges   map[string]*modelEdge
-	past    []modelPast
+	owner     uint64
+	removed   bool
+	lock      uint64 // the transaction that brings it back
+	last      modelLast
+	edges     map[string]*modelEdge
+	snapshots []modelSnapshot
 }
 
 // modelLast is the edge by which a removed directory was removed.
@@ -44,7 +44,7 @@ type modelEdge struct {
 	lock   uint64
 	size   uint64 // as the directory counts it
 }
-type modelPast struct {
+type modelSnapshot struct {
 	name   string
 	target uint64
 	time   int64
@@ -160,9 +160,9 @@ func (m *namespace) verb(r *wire.ShardRequest, txn uint64) (*wire.Result, *wire.
 		if d == nil {
 			return deny(eggs.NotExist, op.Dir, "")
 		}
-		for i, p := range d.past {
-			if p == (modelPast{op.Name, op.Target, op.Time, true}) {
-				d.past = append(d.past[:i:i], d.past[i+1:]...)
+		for i, p := range d.snapshots {
+			if p == (modelSnapshot{op.Name, op.Target, op.Time, true}) {
+				d.snapshots = append(d.snapshots[:i:i], d.snapshots[i+1:]...)
 				return empty, nil
 			}
 		}
@@ -212,7 +212,7 @@ func (m *namespace) createEdge(op *wire.CreateEdge, txn uint64) (*wire.Result, *
 			return seen(e.target, e.time, 0), refusal("model.Do", eggs.Exist, op.Dir, op.Name, "")
 		}
 		replaced = e.target
-		d.past = append(d.past, modelPast{op.Name, e.target, e.time, !mine})
+		d.snapshots = append(d.snapshots, modelSnapshot{op.Name, e.target, e.time, !mine})
 	}
 	d.edges[op.Name] = &modelEdge{target: op.Target, time: m.time, size: op.Usage.GetBytes()}
 	if op.Lock {
@@ -229,7 +229,7 @@ func (m *namespace) vacate(dir uint64, name string) {
 	d := m.dirs[dir]
 	e := d.edges[name]
 	delete(d.edges, name)
-	d.past = append(d.past, modelPast{name, e.target, e.time, false}, modelPast{name, 0, m.time, false})
+	d.snapshots = append(d.snapshots, modelSnapshot{name, e.target, e.time, false}, modelSnapshot{name, 0, m.time, false})
 }
 
 func (m *namespace) unlockEdge(op *wire.UnlockEdge, txn uint64) (*wire.Result, *wire.Error) {
@@ -266,7 +266,7 @@ func (m *namespace) link(dir uint64, name string, kind eggs.InodeKind) (uint64, 
 	return id, nil
 }
 
-// unlink makes an owned past version; it answers that one's time.
+// unlink makes an owned snapshot version; it answers that one's time.
 func (m *namespace) unlink(dir uint64, name string) (uint64, int64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -282,12 +282,12 @@ func (m *namespace) unlink(dir uint64, name string) (uint64, int64, error) {
 	}
 	d := m.dirs[dir]
 	delete(d.edges, name)
-	d.past = append(d.past, modelPast{name, e.target, e.time, true},
-		modelPast{name, 0, m.time, false})
+	d.snapshots = append(d.snapshots, modelSnapshot{name, e.target, e.time, true},
+		modelSnapshot{name, 0, m.time, false})
 	return e.target, e.time, nil
 }
 
-func (m *namespace) undelete(p pastVersion, to string) error {
+func (m *namespace) undelete(p snapshotVersion, to string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.time++
@@ -295,7 +295,7 @@ func (m *namespace) undelete(p pastVersion, to string) error {
 	if d == nil || d.removed {
 		return eggs.NotExist
 	}
-	at := slices.Index(d.past, modelPast{p.name, p.target, p.time, true})
+	at := slices.Index(d.snapshots, modelSnapshot{p.name, p.target, p.time, true})
 	if at < 0 {
 		return eggs.Conflict
 	}
@@ -304,7 +304,7 @@ func (m *namespace) undelete(p pastVersion, to string) error {
 	}, 0); no != nil {
 		return eggs.Kind(no.Kind)
 	}
-	d.past[at].owned = false
+	d.snapshots[at].owned = false
 	return nil
 }
 
@@ -329,7 +329,7 @@ func (m *namespace) within(dir uint64, from, to string) error {
 	}
 	d := m.dirs[dir]
 	delete(d.edges, from)
-	d.past = append(d.past, modelPast{from, e.target, e.time, false})
+	d.snapshots = append(d.snapshots, modelSnapshot{from, e.target, e.time, false})
 	return nil
 }
 
@@ -372,7 +372,7 @@ func (m *namespace) dump() string {
 			}
 			lines = append(lines, fmt.Sprintf("edge %x/%s = %x%s", id, name, e.target, lock))
 		}
-		for i, p := range d.past {
+		for i, p := range d.snapshots {
 			lines = append(lines, fmt.Sprintf("past %x #%d %s = %x owned=%v",
 				id, i, p.name, p.target, p.owned))
 		}
@@ -384,10 +384,10 @@ func (m *namespace) dump() string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// remembers reports whether the past of a directory has that edge to another.
+// remembers reports whether a directory has that snapshot edge to another.
 func (m *namespace) remembers(last modelLast, target uint64) bool {
 	d := m.dirs[last.owner]
-	return d != nil && slices.ContainsFunc(d.past, func(p modelPast) bool {
+	return d != nil && slices.ContainsFunc(d.snapshots, func(p modelSnapshot) bool {
 		return p.target == target && p.time == last.time && !p.owned
 	})
 }
@@ -428,7 +428,7 @@ func (m *namespace) check(parents map[uint64]uint64) (faults []string) {
 				bad(46, "%x/%s counts %d bytes; the file has %d", id, name, e.size, m.sizes[e.target])
 			}
 		}
-		for _, p := range d.past {
+		for _, p := range d.snapshots {
 			if p.owned {
 				owning[p.target]++
 			}

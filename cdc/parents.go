@@ -67,9 +67,9 @@ func (a *applier) reserveResurrected(op *wire.ResurrectDirectory) *wire.Error {
 	return nil
 }
 
-// settleParent updates the parent map when a transaction is done. A directory that was removed meanwhile, by a
+// finishParent updates the parent map when a transaction is done. A directory that was removed meanwhile, by a
 // transaction whose done came first, is not added again.
-func (a *applier) settleParent(t *transaction, reply *wire.CdcReply) {
+func (a *applier) finishParent(t *transaction, reply *wire.CdcReply) {
 	ok := reply.Error == nil
 	switch op := t.rec.Request.Op.(type) {
 	case *wire.CdcRequest_Mkdir:
@@ -85,11 +85,11 @@ func (a *applier) settleParent(t *transaction, reply *wire.CdcReply) {
 			a.dropParent(reply.Id)
 		}
 	case *wire.CdcRequest_RenameDirectory:
-		a.settleMoved(op.RenameDirectory, reply)
+		a.finishMove(op.RenameDirectory, reply)
 	}
 }
 
-func (a *applier) settleMoved(op *wire.RenameDirectory, reply *wire.CdcReply) {
+func (a *applier) finishMove(op *wire.RenameDirectory, reply *wire.CdcReply) {
 	ok := reply.Error == nil
 	if op.FromDir != op.ToDir {
 		a.tx.Delete(keyMoving(op.Target))

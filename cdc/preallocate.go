@@ -132,7 +132,7 @@ func (s *steps) createPreallocated(id uint64, op *wire.Mkdir) (no *wire.Error, o
 	return (&steps{e: s.e, t: t}).createInode(t.rec.Id, op)
 }
 
-// addPreallocated takes in a preallocated inode from the log. One that was made for another engine, earlier or later,
+// addPreallocated registers a preallocated inode from the log. One that was made for another engine, earlier or later,
 // is uncertain: that engine may have used it. The caller holds e.mu.
 func (e *engine) addPreallocated(t *transaction) {
 	switch e.c.machine.stateOf(t) {

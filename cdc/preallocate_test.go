@@ -32,7 +32,7 @@ func untilMade(w *testCluster, err error) {
 	}
 }
 
-// TestInodeWhileItBegins: a mkdir that follows others waits for two commits, not for three. Here it would wait for ever
+// TestInodeWhileItBegins: a mkdir that follows others waits for two commits, not for three. Here it would wait forever
 // if its inode were created only after the log has it.
 func TestInodeWhileItBegins(t *testing.T) {
 	for name, pause := range map[string]time.Duration{
@@ -68,7 +68,7 @@ func TestPauseEndsPreallocated(t *testing.T) {
 }
 
 // TestInodeOfNoMkdir: the inode is created, the mkdir's entry is lost, and the client does not ask again. Nothing of it
-// may be left, whether the leader falls then or stays. Guard: removeAbandoned removes what was created.
+// may be left, whether the leader fails then or stays. Guard: removeAbandoned removes what was created.
 func TestInodeOfNoMkdir(t *testing.T) {
 	for _, falls := range []bool{false, true} {
 		onBoth(t, map[bool]string{false: "the leader stays", true: "the leader falls"}[falls], func(t *testing.T, w *testCluster) {
@@ -151,9 +151,9 @@ func TestPreallocatedInodes(t *testing.T) {
 func TestPreallocatedForNextLeader(t *testing.T) {
 	onBoth(t, "mkdir", func(t *testing.T, w *testCluster) {
 		dir := w.mkdir(root, "dir")
-		w.settle()
+		w.quiesce()
 		w.group.mu.Lock()
-		tell := w.group.cancel
+		depose := w.group.cancel
 		w.group.cancel = nil
 		w.group.mu.Unlock()
 		w.group.lead(1)
@@ -164,7 +164,7 @@ func TestPreallocatedForNextLeader(t *testing.T) {
 			t.Errorf("the deposed leader answers %v, %v", reply, err)
 		}
 		synctest.Wait() // for steps that it may have sent
-		tell()
+		depose()
 		w.mkdir(root, "c")
 		w.checkInvariants()
 	})

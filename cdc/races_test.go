@@ -13,7 +13,7 @@ import (
 )
 
 // These are the races that a coordinator has to survive, a test each. Each test names its guard: the line without which
-// it fails. Leaders that fall in the middle of a transaction are in TestCrash, and many writers of one name are in
+// it fails. Leaders that fail in the middle of a transaction are in TestCrash, and many writers of one name are in
 // TestConcurrentMkdir.
 
 // longest is more steps than any transaction has.
@@ -27,7 +27,7 @@ func race(t *testing.T, name string, setup func(w *testCluster) *wire.CdcRequest
 	for step := 1; step <= longest; step++ {
 		onBoth(t, fmt.Sprintf("%s before step %d", name, step), func(t *testing.T, w *testCluster) {
 			r := setup(w)
-			w.settle()
+			w.quiesce()
 			w.forget()
 			var once sync.Once
 			w.before = func(n int, _ *wire.ShardRequest) error {
@@ -74,12 +74,12 @@ func TestReplyLostAfterRename(t *testing.T) {
 			r := w.number(setup(w))
 			first := w.want(w.until(r), eggs.Other)
 			w.open[r.Sequence] = true // the client does not know it
-			w.settle()
+			w.quiesce()
 			d, next := dirD(w), w.file(root, "a")
 			if name == "directory" {
 				_, _, _ = w.unlink(root, "a")
 				next = w.mkdir(root, "a")
-				w.settle()
+				w.quiesce()
 			}
 			if again := w.until(r); again.Id != first.Id || again.Time != first.Time {
 				t.Errorf("answered %v, and on the retry %v", first, again)
@@ -99,7 +99,7 @@ func TestLateDuplicateAfterUnlock(t *testing.T) {
 		r := renamesA(w)
 		w.forget()
 		w.want(w.do(r), eggs.Other)
-		w.settle()
+		w.quiesce()
 		late := w.sentSoFar()
 		w.file(root, "a")
 		for _, forgotten := range []bool{false, true} {
@@ -107,7 +107,7 @@ func TestLateDuplicateAfterUnlock(t *testing.T) {
 				for i := range 300 {
 					w.mkdir(root, fmt.Sprint(i))
 				}
-				w.settle()
+				w.quiesce()
 			}
 			before := w.contents().dump()
 			for _, s := range late {
@@ -194,7 +194,7 @@ func TestTwoMovesThatMakeALoop(t *testing.T) {
 			if refused {
 				w.file(d, "b")
 			}
-			w.settle()
+			w.quiesce()
 			h := blockSteps(w, edgeNamed("b"))
 			first := w.later(r)
 			// Whether d may move depends on a, so nobody says yes or no before that is known.
@@ -216,7 +216,7 @@ func TestTwoMovesThatMakeALoop(t *testing.T) {
 		// x moves into d, which is removed; d comes back in x before that move is refused.
 		x := w.mkdir(root, "x")
 		d := w.mkdir(root, "d")
-		w.settle()
+		w.quiesce()
 		h := blockSteps(w, edgeNamed("in"))
 		first := w.later(move(x, root, "x", d, "in"))
 		w.want(w.do(rmdir(root, "d", d)), eggs.Other)
@@ -249,21 +249,24 @@ func TestMoveUnderRemovedDirectory(t *testing.T) {
 		func(t *testing.T, w *testCluster, r *wire.CdcReply) { w.want(r, eggs.Other) })
 }
 
-// past makes and unlinks /a, and returns what is left.
-func past(w *testCluster) pastVersion {
+// unlinkedVersion makes and unlinks /a, and returns what is left.
+func unlinkedVersion(w *testCluster) snapshotVersion {
 	w.file(root, "a")
 	id, at, _ := w.unlink(root, "a")
-	return pastVersion{root, "a", id, at}
+	return snapshotVersion{root, "a", id, at}
 }
 
-// What is being collected comes back. Guard of the file: that removeEdge in raftshard wants the past edge
+// What is being collected comes back. Guard of the file: that removeEdge in raftshard wants the snapshot edge
 // to be owned. Guard of the directory: "a.removedDir" in its removeDirectory, which sees the lock.
 func TestCollectionAgainstUndelete(t *testing.T) {
-	race(t, "a file", func(w *testCluster) *wire.CdcRequest { p := past(w); return unlink(root, "a", p.target, p.time) },
+	race(t, "a file", func(w *testCluster) *wire.CdcRequest {
+		p := unlinkedVersion(w)
+		return unlink(root, "a", p.target, p.time)
+	},
 		func(w *testCluster) {
-			for _, p := range w.contents().dirs[root].past {
+			for _, p := range w.contents().dirs[root].snapshots {
 				if p.owned {
-					_ = w.undelete(pastVersion{root, p.name, p.target, p.time}, "back")
+					_ = w.undelete(snapshotVersion{root, p.name, p.target, p.time}, "back")
 				}
 			}
 		},
@@ -297,14 +300,14 @@ func TestCollectionAgainstUndelete(t *testing.T) {
 		func(t *testing.T, w *testCluster, r *wire.CdcReply) { w.want(r, eggs.Other) })
 }
 
-// A name is made anew while its past is collected.
-// Guard: the time in the key that raftshard's pastEdge looks for.
+// A name is created again while its snapshots are collected.
+// Guard: the time in the key that raftshard's snapshotEdge looks for.
 func TestCollectionAgainstCreate(t *testing.T) {
 	made := uint64(0)
 	race(t, "hard unlink",
 		func(w *testCluster) *wire.CdcRequest {
 			made = 0
-			p := past(w)
+			p := unlinkedVersion(w)
 			return unlink(root, "a", p.target, p.time)
 		},
 		func(w *testCluster) { made = w.file(root, "a") },
@@ -323,7 +326,7 @@ func TestLateStepAfterRollback(t *testing.T) {
 		onBoth(t, fmt.Sprint("step ", step), func(t *testing.T, w *testCluster) {
 			r := movesOver(w)
 			w.file(w.lookup(r.GetRenameDirectory().ToDir, "b"), "f")
-			w.settle()
+			w.quiesce()
 			before := w.contents().dump()
 			var late *wire.ShardRequest
 			w.forget()
@@ -336,7 +339,7 @@ func TestLateStepAfterRollback(t *testing.T) {
 				return nil
 			}
 			w.want(w.do(r), eggs.NotEmpty)
-			w.settle()
+			w.quiesce()
 			w.deliver(late)
 			if after := w.contents().dump(); after != before {
 				t.Fatalf("left\n%s\nwant\n%s", after, before)
@@ -352,7 +355,7 @@ func TestRetryFromExpiredSession(t *testing.T) {
 	onBoth(t, "expired", func(t *testing.T, w *testCluster) {
 		r := w.number(movesA(w))
 		w.want(w.until(r), eggs.Other)
-		w.settle()
+		w.quiesce()
 		time.Sleep(2 * time.Duration(statestore.SessionLife))
 		open := &wire.CdcRequest{Op: &wire.CdcRequest_OpenSession{OpenSession: &wire.OpenSession{Client: 8}}}
 		if _, err := w.try(open); err != nil {
@@ -374,13 +377,13 @@ func TestRetryFromExpiredSession(t *testing.T) {
 func TestNewLeaderWithClockBehind(t *testing.T) {
 	onBoth(t, "behind", func(t *testing.T, w *testCluster) {
 		w.mkdir(root, "a")
-		w.settle()
+		w.quiesce()
 		before := loadState(w.group.at().state).Time
 		w.group.at().cdc.clock = func() eggs.Time { return clock() - eggs.Time(time.Hour) }
 		w.group.replicas[1].cdc.clock = w.group.at().cdc.clock
 		w.group.lead(1)
 		w.want(w.do(movesA2(w)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		if now := loadState(w.group.at().state).Time; now <= before || now > before+int64(time.Second) {
 			t.Errorf("the group's time went from %d to %d", before, now)
 		}
@@ -399,7 +402,7 @@ func TestTimeoutAndReplyOfOneStep(t *testing.T) {
 	for step := 1; step <= 8; step++ {
 		onBoth(t, fmt.Sprint("step ", step), func(t *testing.T, w *testCluster) {
 			r := movesOver(w)
-			w.settle()
+			w.quiesce()
 			w.forget()
 			w.after = func(n int, _ *wire.ShardRequest) error {
 				if n == step {

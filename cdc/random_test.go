@@ -106,7 +106,7 @@ func (g *randomTest) taken(dir bool) entryName {
 }
 
 // ask sends a request to the CDC. When a directory can't be moved since something else has the name by now, the client
-// looks again.
+// repeats its lookup.
 func (g *randomTest) ask(r *wire.CdcRequest) func() answer {
 	return func() answer {
 		reply := g.testCluster.do(r)
@@ -233,12 +233,12 @@ func (g *randomTest) unlink() *operation {
 	return &operation{name: "unlink " + g.at(p), do: do, apply: func(m *reference, _ answer) answer { return m.unlink(p) }}
 }
 
-// version draws a file of the past, and sometimes a moment at which it was not there.
-func (g *randomTest) version() (v pastVersion, was entryName) {
-	v.target = g.one("file", func(id uint64) bool { return g.m.past[id] != entryName{} })
-	was = g.m.past[v.target]
+// version draws a file that only a snapshot has, and sometimes a moment at which it was not there.
+func (g *randomTest) version() (v snapshotVersion, was entryName) {
+	v.target = g.one("file", func(id uint64) bool { return g.m.snapshots[id] != entryName{} })
+	was = g.m.snapshots[v.target]
 	v.dir, v.name = was.dir, was.name
-	for _, old := range g.now.dirs[v.dir].past {
+	for _, old := range g.now.dirs[v.dir].snapshots {
 		if old.target == v.target && old.owned {
 			v.time = old.time
 		}
@@ -251,7 +251,7 @@ func (g *randomTest) version() (v pastVersion, was entryName) {
 }
 
 func (g *randomTest) undelete() *operation {
-	if len(g.m.past) == 0 {
+	if len(g.m.snapshots) == 0 {
 		return g.unlink()
 	}
 	v, p := g.version()
@@ -262,7 +262,7 @@ func (g *randomTest) undelete() *operation {
 }
 
 func (g *randomTest) forgetFile() *operation {
-	if len(g.m.past) == 0 {
+	if len(g.m.snapshots) == 0 {
 		return g.unlink()
 	}
 	v, p := g.version()
@@ -392,7 +392,7 @@ func (g *randomTest) report(t *rapid.T) {
 		}
 	}
 	for _, d := range g.late {
-		try(s.tell(d))
+		try(s.sendReport(d))
 	}
 	g.late = nil
 	for _, d := range s.changed() {
@@ -401,11 +401,11 @@ func (g *randomTest) report(t *rapid.T) {
 		case 1:
 			g.late = append(g.late, d)
 		case 2:
-			try(s.tell(d))
+			try(s.sendReport(d))
 			g.late = append(g.late, d)
 		case 3:
-			try(s.tell(d))
-			try(s.told(d))
+			try(s.sendReport(d))
+			try(s.markReported(d))
 		}
 	}
 }
@@ -423,11 +423,11 @@ func (g *randomTest) lead(t *rapid.T) {
 }
 
 // TestRandom runs random operations, one or a few at a time, while messages are lost, late and doubled and leaders
-// fall. The answers and the contents afterwards must be those of the reference, which does one whole operation after
+// fail. The answers and the contents afterwards must be those of the reference, which does one whole operation after
 // the other, in some order. This finds scenarios that nobody thought of. rapid shrinks a failing run.
 func TestRandom(t *testing.T) {
 	seed.Check(t, func(rt *rapid.T) {
-		onFalseTime(t, rt, func(t *testing.T) {
+		onFakeClock(t, rt, func(t *testing.T) {
 			w := newWorld(t, newRealShards(t))
 			w.t = rt
 			g := &randomTest{testCluster: w, t: rt, m: newReference(), now: w.contents(), known: []uint64{root}}
@@ -435,10 +435,10 @@ func TestRandom(t *testing.T) {
 			rt.Repeat(map[string]func(*rapid.T){
 				"round": g.round, "another": g.round, "one more": g.round, "report": g.report, "lead": g.lead,
 				"soon":   func(*rapid.T) { time.Sleep(tick) }, // there may be preallocated inodes
-				"settle": func(*rapid.T) { g.settle() },
+				"settle": func(*rapid.T) { g.quiesce() },
 			})
 			w.inject(faults[0], 0)
-			w.settle()
+			w.quiesce()
 			w.resend()
 			if was, is := g.m.dump(g.no), seenBy(w.contents()).dump(g.no); was != is {
 				rt.Fatalf("late requests changed\n%s\nto\n%s", was, is)
@@ -448,8 +448,8 @@ func TestRandom(t *testing.T) {
 	})
 }
 
-// onFalseTime runs f on simulated time, in a synctest bubble. It passes on f's panic, which is how rapid ends a run.
-func onFalseTime(t *testing.T, rt *rapid.T, f func(t *testing.T)) {
+// onFakeClock runs f on simulated time, in a synctest bubble. It passes on f's panic, which is how rapid ends a run.
+func onFakeClock(t *testing.T, rt *rapid.T, f func(t *testing.T)) {
 	var thrown any
 	synctest.Test(t, func(t *testing.T) {
 		defer func() { thrown = recover() }()

@@ -20,7 +20,7 @@ import (
 )
 
 // realShards are the real metadata shards, each a machine on a map, made when
-// first asked. The CDC's room may not know them; its tests show that both
+// first asked. Package cdc must not import them; its tests show that both
 // read the contract alike.
 type realShards struct {
 	mu     sync.Mutex
@@ -165,7 +165,7 @@ func (s *realShards) within(dir uint64, from, to string) error {
 	return err
 }
 
-func (s *realShards) undelete(p pastVersion, to string) error {
+func (s *realShards) undelete(p snapshotVersion, to string) error {
 	_, err := s.change(p.dir, &wire.Verb{Verb: &wire.Verb_Undelete{Undelete: &wire.Undelete{
 		Dir: p.dir, Name: p.name, Time: p.time, Target: p.target, To: to,
 	}}})
@@ -228,8 +228,8 @@ func (s *realShards) contents() *namespace {
 				d, rec := at(u64(k[1:])), &raftshard.SnapshotRecord{}
 				decode(v, rec)
 				n := len(k) - 9
-				d.past = append(d.past,
-					modelPast{string(k[17:n]), rec.Target, int64(u64(k[n+1:])), rec.Owned})
+				d.snapshots = append(d.snapshots,
+					modelSnapshot{string(k[17:n]), rec.Target, int64(u64(k[n+1:])), rec.Owned})
 			case 'f':
 				rec := &raftshard.FileRecord{}
 				decode(v, rec)

@@ -13,10 +13,10 @@ import (
 // it or nothing. It is written from POSIX and from what doc.go says of refusals, not from the code. A directory is
 // live when it has a name.
 type reference struct {
-	names map[entryName]uint64
-	past  map[uint64]entryName // files that only the past has, and by which name
-	gone  map[uint64]bool      // directories that were removed
-	left  map[uint64]bool      // directories that something has left, or was replaced in
+	names     map[entryName]uint64
+	snapshots map[uint64]entryName // files that only snapshots have, and by which name
+	gone      map[uint64]bool      // directories that were removed
+	left      map[uint64]bool      // directories that something has left, or was replaced in
 }
 
 type entryName struct {
@@ -42,12 +42,12 @@ func refuse(no ...eggs.Kind) answer { return answer{no: no} }
 
 func newReference() *reference {
 	return &reference{
-		names: map[entryName]uint64{}, past: map[uint64]entryName{}, gone: map[uint64]bool{}, left: map[uint64]bool{},
+		names: map[entryName]uint64{}, snapshots: map[uint64]entryName{}, gone: map[uint64]bool{}, left: map[uint64]bool{},
 	}
 }
 
 func (m *reference) clone() *reference {
-	return &reference{maps.Clone(m.names), maps.Clone(m.past), maps.Clone(m.gone), maps.Clone(m.left)}
+	return &reference{maps.Clone(m.names), maps.Clone(m.snapshots), maps.Clone(m.gone), maps.Clone(m.left)}
 }
 
 func isDir(id uint64) bool { return eggs.InodeID(id).IsDir() }
@@ -84,7 +84,7 @@ func (m *reference) enter(dirs ...uint64) (no []eggs.Kind) {
 	return no
 }
 
-// drop ends a name. A directory is removed then, and a file is the past's.
+// drop ends a name. A directory is removed then, and a file becomes a snapshot.
 func (m *reference) drop(p entryName) (target uint64) {
 	if target = m.names[p]; target == 0 {
 		return 0
@@ -94,7 +94,7 @@ func (m *reference) drop(p entryName) (target uint64) {
 	if isDir(target) {
 		m.gone[target] = true
 	} else {
-		m.past[target] = p
+		m.snapshots[target] = p
 	}
 	return target
 }
@@ -214,33 +214,33 @@ func (m *reference) resurrect(target uint64, p entryName) answer {
 	return answer{target, 0, no}
 }
 
-// undelete gives a file of the past a name in the directory that had it.
+// undelete gives a snapshot's file a name in the directory that had it.
 func (m *reference) undelete(file uint64, from entryName, to string) answer {
 	p := entryName{from.dir, to}
 	no := m.enter(p.dir)
-	if m.past[file] != from {
+	if m.snapshots[file] != from {
 		no = append(no, eggs.NotExist, eggs.Conflict)
 	}
 	if m.names[p] != 0 {
 		no = append(no, eggs.Exist)
 	}
 	if no == nil {
-		delete(m.past, file)
+		delete(m.snapshots, file)
 		m.names[p] = file
 	}
 	return answer{file, 0, no}
 }
 
-// forget is a hard unlink: it ends a file of the past.
+// forget is a hard unlink: it ends a snapshot's file.
 func (m *reference) forget(file uint64, from entryName) answer {
-	if m.past[file] != from {
+	if m.snapshots[file] != from {
 		return refuse(eggs.NotExist, eggs.Conflict)
 	}
-	delete(m.past, file)
+	delete(m.snapshots, file)
 	return answer{id: file}
 }
 
-// collect ends a removed directory, if it has no past.
+// collect ends a removed directory, if it has no snapshots.
 func (m *reference) collect(dir uint64) answer {
 	_, lives := m.above(dir)
 	switch {
@@ -261,7 +261,7 @@ func (m *reference) dump(no func(uint64) string) string {
 	for p, target := range m.names {
 		lines = append(lines, fmt.Sprintf("%s/%s is %s", no(p.dir), p.name, no(target)))
 	}
-	for file, p := range m.past {
+	for file, p := range m.snapshots {
 		lines = append(lines, fmt.Sprintf("%s/%s was %s", no(p.dir), p.name, no(file)))
 	}
 	for dir := range m.gone {
@@ -281,9 +281,9 @@ func seenBy(now *namespace) *reference {
 		for name, e := range d.edges {
 			m.names[entryName{dir, name}] = e.target
 		}
-		for _, p := range d.past {
+		for _, p := range d.snapshots {
 			if p.owned {
-				m.past[p.target] = entryName{dir, p.name}
+				m.snapshots[p.target] = entryName{dir, p.name}
 			}
 		}
 	}

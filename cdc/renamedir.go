@@ -30,14 +30,14 @@ func (s *steps) renameDirectory(op *wire.RenameDirectory) (*wire.CdcReply, bool)
 		return s.unlock(op.FromDir, op.From, op.Target, no)
 	}
 	if !within {
-		no, ok = s.settleMoved(op)
+		no, ok = s.finishMove(op)
 	}
 	seen := made.GetEdgeSeen()
 	return &wire.CdcReply{Error: no, Id: op.Target, Time: seen.GetTime(), Replaced: seen.GetReplaced()}, ok
 }
 
-// settleMoved sets the owner of a directory that has its new name, ends the old name and unlocks the new one.
-func (s *steps) settleMoved(op *wire.RenameDirectory) (*wire.Error, bool) {
+// finishMove sets the owner of a directory that has its new name, ends the old name and unlocks the new one.
+func (s *steps) finishMove(op *wire.RenameDirectory) (*wire.Error, bool) {
 	no, ok := s.must(stageOwner, op.Target, &wire.Verb{Verb: &wire.Verb_SetOwner{
 		SetOwner: &wire.SetOwner{Dir: op.Target, From: op.FromDir, Owner: op.ToDir},
 	}})
@@ -61,7 +61,7 @@ func (s *steps) replaceDirectory(edge *wire.CreateEdge, there uint64) (*wire.Res
 	if !edge.FromBelow {
 		lock.Enters = edge.Usage
 	}
-	old, no, ok := s.do(stageRoom, edge.Dir, &wire.Verb{Verb: &wire.Verb_LockEdge{LockEdge: lock}})
+	old, no, ok := s.do(stageLockNew, edge.Dir, &wire.Verb{Verb: &wire.Verb_LockEdge{LockEdge: lock}})
 	switch {
 	case !ok:
 		return nil, nil, false
@@ -75,7 +75,7 @@ func (s *steps) replaceDirectory(edge *wire.CreateEdge, there uint64) (*wire.Res
 	case !ok:
 		return nil, nil, false
 	case no != nil:
-		broken, ok := s.must(stageUndoRoom, edge.Dir, unlockEdge(edge.Dir, edge.Name, there, false))
+		broken, ok := s.must(stageUnlockNew, edge.Dir, unlockEdge(edge.Dir, edge.Name, there, false))
 		if broken != nil {
 			no = broken
 		}

@@ -42,7 +42,7 @@ type Generation struct {
 	Revoke  map[uint64]bool // ids of keys that are valid in the backup, and must not be
 }
 
-// Revive changes the pairs of a backup, which next returns, so that a new cluster of one node can go on from them.
+// Revive changes the pairs of a backup, which next returns, so that a new cluster of one node can continue from them.
 //
 // The cluster gets a new id and the protocol of its first node, which holds all groups. The other nodes are marked as
 // removed. Their disks stay in the facts, and are in use again as soon as a node serves them. Silent disks are not

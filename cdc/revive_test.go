@@ -8,7 +8,7 @@ import (
 )
 
 // TestReviveSessions: a client may still send requests of a session that it opened after the backup. Guard: Revive has
-// the ids of sessions go on from the time, or its next session would take them for its own.
+// the ids of sessions continue from the time, or its next session would take them for its own.
 func TestReviveSessions(t *testing.T) {
 	old := newLoneMachine(t)
 	old.open()

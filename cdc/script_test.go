@@ -22,12 +22,12 @@ var update = flag.Bool("update", false, "rewrite the answers in testdata")
 // scriptRunner runs a script's commands with the model of the shards. It prints the steps and the client's answers.
 type scriptRunner struct {
 	*testCluster
-	model *namespace
-	out   strings.Builder
-	mu    sync.Mutex
-	past  map[string]pastVersion // by path, the last one unlinked
-	names map[uint64]string      // of directories, by the path they were made at
-	last  *wire.CdcRequest       // what retry sends again
+	model     *namespace
+	out       strings.Builder
+	mu        sync.Mutex
+	snapshots map[string]snapshotVersion // by path, the last one unlinked
+	names     map[uint64]string          // of directories, by the path they were made at
+	last      *wire.CdcRequest           // what retry sends again
 }
 
 // TestScript runs testdata/*.txt: commands, a line, and what they print. The scripts show each transaction's steps.
@@ -54,7 +54,7 @@ func TestScript(t *testing.T) {
 	}
 }
 
-type pastVersion struct {
+type snapshotVersion struct {
 	dir    uint64
 	name   string
 	target uint64
@@ -64,7 +64,7 @@ type pastVersion struct {
 func runScript(t *testing.T, script string) string {
 	m := newNamespace()
 	p := &scriptRunner{
-		testCluster: newWorld(t, m), model: m, past: map[string]pastVersion{},
+		testCluster: newWorld(t, m), model: m, snapshots: map[string]snapshotVersion{},
 		names: map[uint64]string{root: "/"},
 	}
 	p.after = p.print
@@ -84,7 +84,7 @@ func runScript(t *testing.T, script string) string {
 	return strings.TrimRight(out.String(), "\n") + "\n"
 }
 
-func (p *scriptRunner) say(format string, args ...any) {
+func (p *scriptRunner) printf(format string, args ...any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	fmt.Fprintf(&p.out, format+"\n", args...)
@@ -108,7 +108,7 @@ func (p *scriptRunner) print(n int, r *wire.ShardRequest) error {
 	} else if reply.Error != nil {
 		answer = eggs.Kind(reply.Error.Kind).String()
 	}
-	p.say("  %d.%d/%d %s %s: %s", r.Fence.Transaction, r.Fence.Step>>8, r.Fence.Step&255,
+	p.printf("  %d.%d/%d %s %s: %s", r.Fence.Transaction, r.Fence.Step>>8, r.Fence.Step&255,
 		verb, where, answer)
 	return nil
 }
@@ -203,7 +203,7 @@ func (p *scriptRunner) command(words []string) {
 		time.Sleep(time.Millisecond)
 		w = w[1:]
 	} else if w[0] != "retry" && !(w[0] == "fall" && w[1] == "") {
-		p.settle() // what an earlier command left to be logged would be replayed in any order
+		p.quiesce() // what an earlier command left to be logged would be replayed in any order
 	}
 	switch w[0] {
 	case "mkdir":
@@ -226,12 +226,12 @@ func (p *scriptRunner) command(words []string) {
 		p.request(resurrect(p.made(w[1]), dir, name))
 	case "collect":
 		if err := p.collect(p.made(w[1])); err != nil {
-			p.say("%v", err)
+			p.printf("%v", err)
 		} else {
-			p.say("ok")
+			p.printf("ok")
 		}
 	case "unlink-for-good":
-		v := p.past[w[1]]
+		v := p.snapshots[w[1]]
 		p.request(unlink(v.dir, v.name, v.target, v.time))
 	case "retry":
 		p.send(p.last)
@@ -243,11 +243,11 @@ func (p *scriptRunner) command(words []string) {
 	case "unlink":
 		dir, name := p.split(w[1])
 		target, at, err := p.unlink(dir, name)
-		p.past[w[1]] = pastVersion{dir, name, target, at}
+		p.snapshots[w[1]] = snapshotVersion{dir, name, target, at}
 		p.client(target, err)
 	case "settle":
-		p.settle()
-	case "fall": // fall N: the leader falls after the N-th step of the next request
+		p.quiesce()
+	case "fall": // fall N: the leader fails after the N-th step of the next request
 		p.fall(w[1])
 	case "lose": // lose N: the reply to the N-th step of the next request is lost
 		n, _ := strconv.Atoi(w[1])
@@ -255,13 +255,13 @@ func (p *scriptRunner) command(words []string) {
 		p.after = func(at int, r *wire.ShardRequest) error {
 			_ = p.print(at, r)
 			if at-first == n {
-				p.say("  the reply is lost")
+				p.printf("  the reply is lost")
 				return errLost
 			}
 			return nil
 		}
 	case "late": // late: everything that was ever sent arrives once more
-		p.settle()
+		p.quiesce()
 		for _, r := range p.sentSoFar() {
 			p.deliver(r)
 		}
@@ -282,7 +282,7 @@ func (p *scriptRunner) fall(step string) {
 	p.after = func(at int, r *wire.ShardRequest) error {
 		_ = p.print(at, r)
 		if at-first == n {
-			p.say("  the leader falls")
+			p.printf("  the leader falls")
 			p.group.lead((p.group.leader + 1) % 3)
 		}
 		return nil
@@ -291,10 +291,10 @@ func (p *scriptRunner) fall(step string) {
 
 func (p *scriptRunner) client(id uint64, err error) {
 	if err != nil {
-		p.say("%v", err)
+		p.printf("%v", err)
 		return
 	}
-	p.say("ok #%d", eggs.InodeID(id).Number())
+	p.printf("ok #%d", eggs.InodeID(id).Number())
 }
 
 func (p *scriptRunner) request(r *wire.CdcRequest) *wire.CdcReply {
@@ -307,19 +307,19 @@ func (p *scriptRunner) send(r *wire.CdcRequest) *wire.CdcReply {
 	synctest.Wait() // a preallocated inode may still be under way
 	switch {
 	case reply.Error != nil:
-		p.say("%v", eggs.Kind(reply.Error.Kind))
+		p.printf("%v", eggs.Kind(reply.Error.Kind))
 	case reply.Replaced != 0:
-		p.say("ok #%d in the place of #%d", eggs.InodeID(reply.Id).Number(),
+		p.printf("ok #%d in the place of #%d", eggs.InodeID(reply.Id).Number(),
 			eggs.InodeID(reply.Replaced).Number())
 	default:
-		p.say("ok #%d", eggs.InodeID(reply.Id).Number())
+		p.printf("ok #%d", eggs.InodeID(reply.Id).Number())
 	}
 	return reply
 }
 
 // list prints all that there is.
 func (p *scriptRunner) list() {
-	p.settle()
+	p.quiesce()
 	for _, line := range strings.Split(strings.TrimSpace(p.model.dump()), "\n") {
 		words := strings.Fields(line)
 		for i, word := range words {
@@ -332,6 +332,6 @@ func (p *scriptRunner) list() {
 				words[i] = strings.TrimSuffix(words[i], "/") + "/" + name
 			}
 		}
-		p.say("%s", strings.Join(words, " "))
+		p.printf("%s", strings.Join(words, " "))
 	}
 }

@@ -15,16 +15,16 @@ type shardSet interface {
 
 	// link makes a file or symlink and its edge, replacing a file.
 	link(dir uint64, name string, kind eggs.InodeKind) (uint64, error)
-	// unlink makes an owned past version and answers its target and time.
+	// unlink makes an owned snapshot version and answers its target and time.
 	unlink(dir uint64, name string) (uint64, int64, error)
 	// within renames within one directory.
 	within(dir uint64, from, to string) error
-	// undelete gives the file of an owned past version a free name in the same directory.
-	undelete(p pastVersion, to string) error
-	// collect forgets a removed directory without a past.
+	// undelete gives the file of an owned snapshot version a free name in the same directory.
+	undelete(p snapshotVersion, to string) error
+	// collect forgets a removed directory without snapshots.
 	collect(dir uint64) error
 
-	// picture is all that there is.
+	// contents is the whole state.
 	contents() *namespace
 	// faults runs the shards' own checks.
 	faults() []string
@@ -104,7 +104,7 @@ func stepsOf(r *wire.ShardRequest) []*wire.ShardRequest {
 }
 
 // steps counts the different steps that were sent. It leaves out those of the transaction that made the directory
-// before, and those that remove an abandoned inode: whether there are any depends on when the leader fell.
+// before, and those that remove an abandoned inode: whether there are any depends on when the leader failed.
 func (p *network) steps(before uint64) int {
 	type step struct {
 		transaction uint64

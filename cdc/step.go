@@ -26,10 +26,10 @@ const (
 	stageFree   = 6 // unlock the new name
 
 	// A directory that replaces another has these too.
-	stageRoom     = 7  // lock the new name
-	stageEmpty    = 8  // remove the directory that has it
-	stageReplace  = 9  // give the name to the directory that moves
-	stageUndoRoom = 10 // undo stageRoom
+	stageLockNew   = 7  // lock the new name
+	stageEmpty     = 8  // remove the directory that has it
+	stageReplace   = 9  // give the name to the directory that moves
+	stageUnlockNew = 10 // undo stageLockNew
 )
 
 // do sends one verb to the shard of inode at until it is answered. It returns the result, or the refusal and, if the
@@ -55,7 +55,7 @@ func (s *steps) do(
 	return nil, gaveUp, true
 }
 
-// step sends one numbered step again and again until there is an answer. A time-out, a lost connection or a shard
+// step sends one numbered step repeatedly until there is an answer. A timeout, a lost connection or a shard
 // without leader is not an answer.
 func (s *steps) step(number uint32, at uint64, v *wire.Verb) (r *wire.Result, no *wire.Error, ok bool) {
 	pause := minBackoff

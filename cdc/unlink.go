@@ -2,7 +2,7 @@ package cdc
 
 import "eggsfs/wire"
 
-// hardUnlink removes an owned past version whose file is in another shard, and gives the file to the collector. See
+// hardUnlink removes an owned snapshot version whose file is in another shard, and gives the file to the collector. See
 // "hard unlink" in doc.go.
 func (s *steps) hardUnlink(op *wire.HardUnlink) (*wire.CdcReply, bool) {
 	_, no, ok := s.do(stageFirst, op.Dir, &wire.Verb{Verb: &wire.Verb_RemoveEdge{

@@ -16,7 +16,7 @@ import (
 // reports that upkeep sends, so that every test on them shows that in the end each directory knows exactly
 // what is below it.
 
-// changed lists the directories whose parents are still to be told what they have.
+// changed lists the directories whose usage is not yet reported to their parents.
 func (s *realShards) changed() (list []*wire.ChangedDir) {
 	s.mu.Lock()
 	ids := slices.Sorted(maps.Keys(s.shards))
@@ -30,16 +30,16 @@ func (s *realShards) changed() (list []*wire.ChangedDir) {
 	return list
 }
 
-// tell reports what a directory had to the parent that it had then.
-func (s *realShards) tell(d *wire.ChangedDir) error {
+// sendReport reports what a directory had to the parent that it had then.
+func (s *realShards) sendReport(d *wire.ChangedDir) error {
 	_, err := s.change(d.Owner, &wire.Verb{Verb: &wire.Verb_ReportUsage{
 		ReportUsage: &wire.ReportUsage{Dir: d.Owner, Child: d.Id, Usage: d.Usage},
 	}})
 	return err
 }
 
-// told says that the parent knows.
-func (s *realShards) told(d *wire.ChangedDir) error {
+// markReported records that the parent knows.
+func (s *realShards) markReported(d *wire.ChangedDir) error {
 	_, err := s.change(d.Id, &wire.Verb{Verb: &wire.Verb_UsageReported{
 		UsageReported: &wire.UsageReported{Dir: d.Id, Stamp: d.Usage.Stamp},
 	}})
@@ -59,11 +59,11 @@ func (w *testCluster) checkUsage() {
 			break
 		}
 		if round > 1000 {
-			w.t.Fatalf("%d directories are reported for ever", len(list))
+			w.t.Fatalf("%d directories are reported forever", len(list))
 		}
 		for _, d := range list {
-			require.NoError(w.t, s.tell(d))
-			require.NoError(w.t, s.told(d))
+			require.NoError(w.t, s.sendReport(d))
+			require.NoError(w.t, s.markReported(d))
 		}
 	}
 	now := w.contents()
@@ -124,7 +124,7 @@ func TestReportUnderMove(t *testing.T) {
 		w.before = func(n int, _ *wire.ShardRequest) error {
 			if n-first == 2 {
 				for _, x := range s.changed() {
-					if err := errors.Join(s.tell(x), s.told(x)); err != nil {
+					if err := errors.Join(s.sendReport(x), s.markReported(x)); err != nil {
 						t.Error(err)
 					}
 				}
@@ -136,9 +136,9 @@ func TestReportUnderMove(t *testing.T) {
 	})
 }
 
-// TestReportFromFormerLife: a directory is removed and brought back, to the same parent, and then a report arrives of
-// what was in it before.
-func TestReportFromFormerLife(t *testing.T) {
+// TestReportFromBeforeResurrection: a directory is removed and brought back, to the same parent, and then a report
+// arrives of what was in it before.
+func TestReportFromBeforeResurrection(t *testing.T) {
 	onShards(t, "report", func(t *testing.T, w *testCluster, s *realShards) {
 		a := w.mkdir(root, "a")
 		w.file(a, "f")
@@ -147,9 +147,9 @@ func TestReportFromFormerLife(t *testing.T) {
 			t.Fatal(err, late)
 		}
 		w.want(w.do(rmdir(root, "a", a)), eggs.Other)
-		w.settle()
+		w.quiesce()
 		w.want(w.do(resurrect(a, root, "a")), eggs.Other)
-		require.NoError(t, s.tell(late[0]))
+		require.NoError(t, s.sendReport(late[0]))
 		w.checkInvariants()
 	})
 }

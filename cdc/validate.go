@@ -7,7 +7,7 @@ import (
 	"eggsfs/wire"
 )
 
-// validate checks a request without looking at the state. The leader does so before it proposes anything, and apply
+// validate checks a request without reading the state. The leader does so before it proposes anything, and apply
 // does it again. It returns nil for a valid request.
 func validate(r *wire.CdcRequest) *wire.Error {
 	if r.SizeVT() > maxRequest {

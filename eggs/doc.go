@@ -9,10 +9,10 @@
 //
 // The hash of an inode's id gives its shard: ShardOf is the one routing rule of the system, for every kind of inode.
 // It is frozen by golden vectors in testdata/routing.txt. To find a directory's shard, a client only hashes the
-// directory's id: there is no table and no look-up.
+// directory's id: there is no table and no lookup.
 //
 // A BlockID is a counter of its shard in the high 56 bits and the shard in the
-// low 8, so it is unique in the cluster for ever and increases in its shard.
+// low 8, so it is unique in the cluster forever and increases in its shard.
 //
 // # Errors
 //

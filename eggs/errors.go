@@ -23,14 +23,14 @@ const (
 	ReadOnly      Kind = 8  // a finished file, or a removed directory, does not change
 	CrossDir      Kind = 9  // spans two directories in a way that is not supported
 	Loop          Kind = 10 // a directory would come to lie in itself
-	NoSpace       Kind = 11 // too few disks with room to place a span
+	NoSpace       Kind = 11 // too few disks with free space to place a span
 	TooLarge      Kind = 12 // over a limit that the text names
 	Permission    Kind = 13 // wrong key, wrong cookie, wrong certificate
 	Conflict      Kind = 14 // the thing is not in the state that the request names
 	Locked        Kind = 15 // a transaction holds the entry; try again
 	Expired       Kind = 16 // the file under construction is past its deadline
-	NotLeader     Kind = 17 // ask the node that the error names, if it names one
-	Unavailable   Kind = 18 // no majority, or a node is out of reach; nothing was done
+	NotLeader     Kind = 17 // retry at the node that the error names, if it names one
+	Unavailable   Kind = 18 // no majority, or a node is unreachable; nothing was done
 	Timeout       Kind = 19 // not done in the time allowed; nothing was done
 	Indeterminate Kind = 20 // it may or may not have been done
 	Corrupt       Kind = 21 // a checksum is wrong; the text says where
@@ -60,7 +60,7 @@ var kindNames = [Kinds]string{
 	"quota exceeded",
 }
 
-// String returns the kind in words.
+// String returns the kind as text.
 func (k Kind) String() string {
 	if int(k) < len(kindNames) {
 		return kindNames[k]
@@ -174,7 +174,7 @@ func KindOf(err error) Kind {
 	return Other
 }
 
-// E makes an Error of an operation and a kind, with a cause in words when text is not empty.
+// E makes an Error of an operation and a kind, with a cause as text when text is not empty.
 func E(op string, kind Kind, text string) *Error {
 	e := &Error{Op: op, Kind: kind}
 	if text != "" {

@@ -58,12 +58,12 @@ func TestStandardErrors(t *testing.T) {
 	for target, kinds := range want {
 		for k := range Kind(Kinds + 3) { // a newer version may know more
 			is := slices.Contains(kinds, k)
-			for say, err := range map[string]error{
+			for message, err := range map[string]error{
 				"the kind": k, "an error": &Error{Op: "a.B", Kind: k},
 				"around it": fmt.Errorf("x: %w", &Error{Op: "c.D", Err: &Error{Kind: k}}),
 			} {
 				if errors.Is(err, target) != is {
-					t.Errorf("%s, kind %d (%v): errors.Is says %t for %q", say, k, k, !is, target)
+					t.Errorf("%s, kind %d (%v): errors.Is says %t for %q", message, k, k, !is, target)
 				}
 			}
 		}

@@ -62,7 +62,7 @@ const (
 	numberMask = 1<<kindShift - 1
 )
 
-// InodeID names an inode for ever. See the package comment for its layout.
+// InodeID names an inode forever. See the package comment for its layout.
 type InodeID uint64
 
 // Root is the directory that owns everything and is owned by nothing.
@@ -104,7 +104,7 @@ func ShardOf(id uint64) ShardID {
 	return ShardID(id >> 56)
 }
 
-// NameHash orders the entries of a directory. It is the first 8 bytes of the name's SHA-256, little end first,
+// NameHash orders the entries of a directory. It is the first 8 bytes of the name's SHA-256, little-endian,
 // without the top bit, and never below FirstNameHash. Users can't choose names for their hashes, so a directory's
 // pages stay even. A hash is also a cursor that stays valid while entries come and go. It is frozen.
 func NameHash(name string) uint64 {
@@ -120,7 +120,7 @@ func NameHash(name string) uint64 {
 // and "..".
 const FirstNameHash = 16
 
-// BlockID names a block for ever; see the package comment for its layout.
+// BlockID names a block forever; see the package comment for its layout.
 type BlockID uint64
 
 // MakeBlockID joins a shard and its counter, which must be below 2^56.
@@ -138,7 +138,7 @@ type DiskID uint64
 // String prints the id as 16 hexadecimal digits.
 func (d DiskID) String() string { return fmt.Sprintf("%016x", uint64(d)) }
 
-// NodeID names a server's data folder. It is random and made once.
+// NodeID names a server's data directory. It is random and made once.
 type NodeID uint64
 
 // String prints the id as 16 hexadecimal digits.
@@ -159,7 +159,7 @@ type ClusterID uint64
 // String prints the id as 16 hexadecimal digits.
 func (c ClusterID) String() string { return fmt.Sprintf("%016x", uint64(c)) }
 
-// Limits of names and of the values that hang on an inode.
+// Limits of names and of the values attached to an inode.
 const (
 	MaxName       = 255  // bytes of an entry's name, as POSIX systems have it
 	MaxSymlink    = 4095 // bytes of a symlink's target, PATH_MAX less the NUL

@@ -103,7 +103,7 @@ type SnapshotPolicy struct {
 }
 
 // Until returns until when KeepFor keeps a version that was replaced or removed at ended. Beyond 2262, the last year
-// of a Time, that is for ever.
+// of a Time, that is forever.
 func (p SnapshotPolicy) Until(ended Time) Time {
 	if Time(p.KeepFor) > math.MaxInt64-ended {
 		return math.MaxInt64
@@ -136,17 +136,17 @@ type StripePolicy struct{ CellSize uint32 }
 // InlinePolicy: files of up to this many bytes live in the shard.
 type InlinePolicy struct{ MaxSize uint32 }
 
-// FilesPolicy says what mounts let programs do with the files that there are.
+// FilesPolicy says whether mounts let programs modify existing files.
 type FilesPolicy struct {
 	Changeable bool // change them as on a local disk; each change is a new version
 }
 
-// Of the versions of a file that changes have replaced, some stay in the past.
+// Of the versions of a file that changes have replaced, some are kept as snapshots.
 const (
-	// ThinAfter is how long each of them stays at least. Mounts rely on it: a program goes on reading the version that
-	// it opened, or began to change, and the mount sees within this time that there is a newer one.
+	// ThinAfter is how long each of them stays at least. Mounts rely on it: a program continues reading the version
+	// that it opened, or began to change, and the mount sees within this time that there is a newer one.
 	ThinAfter = 10 * time.Minute
-	// ThinTo is the time of which one stays after that. A database may commit a hundred times a second.
+	// ThinTo is the interval per which one is kept after that. A database may commit a hundred times a second.
 	ThinTo = time.Minute
 )
 

@@ -49,20 +49,20 @@ func TestSnapshotPolicy(t *testing.T) {
 	p := SnapshotPolicy{KeepFor: time.Hour, KeepVersions: 2}
 	ended := Time(1e18)
 	for _, c := range []struct {
-		say   string
-		newer int
-		now   Time
-		want  bool
+		message string
+		newer   int
+		now     Time
+		want    bool
 	}{
 		{"young and old-fashioned", 5, ended + Time(time.Hour) - 1, true},
 		{"its time is over, and two are newer", 2, ended + Time(time.Hour), false},
 		{"its time is over, but it is one of two", 1, ended + Time(time.Hour), true},
 	} {
 		if got := p.Keeps(ended, c.newer, c.now); got != c.want {
-			t.Errorf("%s: kept %v", c.say, got)
+			t.Errorf("%s: kept %v", c.message, got)
 		}
 	}
-	for _, days := range []int64{85_000, 100_000, 106_751} { // who writes that means for ever
+	for _, days := range []int64{85_000, 100_000, 106_751} { // such a duration means forever
 		p := SnapshotPolicy{KeepFor: time.Duration(days) * 24 * time.Hour}
 		if !p.Keeps(TimeOf(time.Now()), 9, TimeOf(time.Now().Add(time.Hour))) {
 			t.Errorf("what is kept for %d days is gone after an hour", days)

@@ -16,14 +16,14 @@
 // of its meta, like any other, and its real address may be a host name. Gossip can't tell a move from a
 // clone; it passes announcements of its own id to Config.SameID, and package node decides.
 //
-// # What travels
+// # Messages
 //
 // Meta, at most 512 bytes, in each announcement of a node; protobuf encoding:
 //
 //	1 fixed64 cluster   2 fixed64 node    3 string address  4 string http
 //	5 string domain     6 varint roles    7 string version  8 varint leaving
 //	9 varint short of space for log and state
-//	10 varint start of the process      11 varint epoch of the data folder
+//	10 varint start of the process      11 varint epoch of the data directory
 //
 // Record: the disks of a node, as that node last said it. It travels whole in
 // the push/pull of states, and when it changes as broadcasts, in chunks that fit a packet:
@@ -41,7 +41,7 @@
 // version of its record, 8 bytes each, little-endian. A node that learns of a version in this way
 // and gets no broadcast of it fetches it.
 //
-// # Who gets in
+// # Authentication
 //
 // Streams are mutual TLS. Packets and streams are sealed with the cluster's
 // gossip key, and labelled with the cluster's id, which is checked first. A
@@ -51,5 +51,5 @@
 //
 // A silent node is suspected within about half a second and declared dead 1.2 s after two
 // others missed it (2.4 s when only one can tell). Dead nodes are dialed again, one
-// every reconnectEvery, so that a healed partition comes together by itself.
+// every reconnectEvery, so that a healed partition merges automatically.
 package gossip

@@ -21,8 +21,8 @@ import (
 
 // Timings.
 const (
-	// refreshEvery is how often this node looks at itself: free space and load
-	// reach the others within this and some.
+	// refreshEvery is how often this node samples its own state: free space and load reach the others after little more
+	// than that.
 	refreshEvery = 5 * time.Second
 	// reconnectEvery is how often one dead member is dialed: less brings a healed
 	// partition together sooner and costs more dials that nobody answers.
@@ -44,7 +44,7 @@ type Config struct {
 	Keys      [][]byte       // auth.Key.GossipKeys: the one to seal with first
 	Dial      func(ctx context.Context, addr string) (net.Conn, error)
 	UDP       net.PacketConn   // closed by Close
-	Self      func() NodeInfo  // what to say of this node; called now and then
+	Self      func() NodeInfo  // what to say of this node; called periodically
 	Clock     func() eggs.Time // default: the machine's
 	Logger    *slog.Logger     // default: discard
 
@@ -71,7 +71,7 @@ type Gossip struct {
 	leaving bool
 	changed chan struct{} // closed by publish
 
-	push    chan struct{} // capacity 1: look at Self and broadcast what changed
+	push    chan struct{} // capacity 1: read Self and broadcast what changed
 	dialing atomic.Bool   // one of reconnect and exchange is under way
 	version atomic.Uint64 // of this node's record
 	quit    chan struct{}
@@ -143,10 +143,9 @@ func (g *Gossip) listConfig(label string) *memberlist.Config {
 	c.Delegate, c.Events, c.Alive, c.Ping = d, d, d, d
 	c.DelegateProtocolMin, c.DelegateProtocolMax, c.DelegateProtocolVersion = 1, 1, 1
 	c.Logger = g.bridge.logger()
-	c.EnableCompression = false // packets are small, and CPU is dearer than bytes
+	c.EnableCompression = false // packets are small, and CPU costs more than bandwidth
 	c.TCPTimeout = streamTime
-	// Less finds the dead sooner, costs CPU on every node, and takes a
-	// starved machine for a dead one.
+	// Less finds the dead sooner, costs CPU on every node, and mistakes a starved machine for a dead one.
 	c.ProbeInterval, c.ProbeTimeout = 400*time.Millisecond, 200*time.Millisecond
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = 3, 2
 	c.AwarenessMaxMultiplier = 4
@@ -327,7 +326,7 @@ func (g *Gossip) someDead() string {
 	return dead[rand.IntN(len(dead))]
 }
 
-// refresh looks at Self and broadcasts what changed: with all any change, otherwise only one that is worth a message of
+// refresh reads Self and broadcasts what changed: with all any change, otherwise only one that is worth a message of
 // its own.
 func (g *Gossip) refresh(all bool) {
 	self := g.self()
@@ -392,7 +391,7 @@ func changedMuch(old, now []DiskInfo) bool {
 	})
 }
 
-// Leave tells the others that this node stops, and waits until they were told, at most for timeout.
+// Leave tells the others that this node stops, and waits until that was broadcast, at most for timeout.
 func (g *Gossip) Leave(timeout time.Duration) {
 	g.mu.Lock()
 	g.leaving = true

@@ -150,10 +150,10 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 	return p
 }
 
-// kill stops a node without a word.
+// kill stops a node without notice.
 func (p *peer) kill() { p.g.Close(); p.l.Close() }
 
-// sees waits until a node's picture satisfies ok.
+// sees waits until a node's view satisfies ok.
 func (p *peer) sees(within time.Duration, what string, ok func(*View) bool) time.Duration {
 	p.t.Helper()
 	within *= 5 // memberlist chooses at random whom it probes and tells, so it may take several times as long as usual
@@ -209,7 +209,7 @@ func three(t testing.TB, c cluster) []*peer {
 }
 
 // Three nodes must see each other, notice a death within a second or two, and
-// a return under another address without waiting for anybody's time-out.
+// a return under another address without waiting for anybody's timeout.
 func TestDeathAndReturnElsewhere(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := newCluster(t)
@@ -298,8 +298,8 @@ func TestClockOffsetIsMeasured(t *testing.T) {
 	})
 }
 
-// Another cluster, or another key, must not mix with ours, and a wrong key is said in words.
-func TestStrangersDoNotEnter(t *testing.T) {
+// Another cluster, or another key, must not mix with ours, and a wrong key is explained in the error.
+func TestOtherClustersAreRefused(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		ours := newCluster(t)
 		a := start(t, ours, 1, 0)

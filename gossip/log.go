@@ -11,8 +11,8 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// How many lines of memberlist are passed on. A burst tells what happened; lines that
-// strangers or a broken network cause must not fill a disk.
+// How many lines of memberlist are passed on. A burst tells what happened; lines that unknown peers or a broken network
+// cause must not fill a disk.
 const (
 	logEvery = 2 * time.Second
 	logBurst = 20

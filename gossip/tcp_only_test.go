@@ -9,8 +9,8 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// TestOnlyByTCP: a firewall that forgets UDP was seen by nobody, since memberlist then asks over TCP. It says so in its
-// log only, in words that a new version may change.
+// TestOnlyByTCP: a firewall that forgets UDP was seen by nobody, since memberlist then asks over TCP. It says so only
+// in its log, in a text that a new version may change.
 func TestOnlyByTCP(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := newCluster(t)

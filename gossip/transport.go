@@ -21,7 +21,7 @@ const (
 	packetQueue  = 256              // packets between the socket and memberlist; more are dropped
 	streamQueue  = 16               // streams that memberlist has not taken yet
 	streamWait   = time.Second      // for a place in that queue
-	resolveEvery = 30 * time.Second // between two look-ups of a host name
+	resolveEvery = 30 * time.Second // between two lookups of a host name
 	resolveTime  = 2 * time.Second  // for one; when it fails the last answer holds
 	maxJoins     = 4096             // addresses to join that are remembered; one more, and all are forgotten
 )
@@ -84,7 +84,7 @@ func newTransport(cfg *Config, label string) *transport {
 }
 
 // listen lets packets in. It must not be called before memberlist has its own node: an old message about this node
-// would make memberlist take its own node for dead and forget it.
+// would make memberlist consider its own node dead and forget it.
 func (t *transport) listen() {
 	t.reading.Add(1)
 	go t.readLoop()
@@ -182,7 +182,7 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	return time.Now(), err
 }
 
-// resolve finds where packets for HOST:PORT go. It asks DNS now and then.
+// resolve finds where packets for HOST:PORT go. It queries DNS periodically.
 func (t *transport) resolve(addr string) (net.Addr, error) {
 	t.mu.Lock()
 	r := t.names[addr]
@@ -307,7 +307,7 @@ func (t *transport) readLoop() {
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
-			time.Sleep(10 * time.Millisecond) // an ICMP refusal, for example; the socket goes on working
+			time.Sleep(10 * time.Millisecond) // an ICMP refusal, for example; the socket continues working
 			continue
 		}
 		if !t.ours(buf[:n]) {

@@ -15,9 +15,9 @@ type NodeInfo struct {
 	Domain  string    // failure domain
 	Roles   uint32    // bits: 1 meta, 2 block, 4 upkeep
 	Version string    // of its software
-	Short   bool      // of space for log and state, in its data folder
+	Short   bool      // of space for log and state, in its data directory
 	Start   int64     // identifies its process; 0 for binaries before protocol 7
-	Epoch   int64     // of its data folder, see package node
+	Epoch   int64     // of its data directory, see package node
 	Clock   eggs.Time // its clock when it said so
 	Disks   []DiskInfo
 }
@@ -39,10 +39,10 @@ type State uint8
 const (
 	Alive State = iota
 	Dead        // it stopped answering
-	Left        // it said that it goes
+	Left        // it announced that it leaves
 )
 
-// String returns the state in words.
+// String returns the state as text.
 func (s State) String() string {
 	return [...]string{"alive", "dead", "left"}[min(s, Left)]
 }

@@ -36,7 +36,7 @@ type Machine struct {
 	hasBlocks  atomic.Bool              // state.blocks is not 0
 	time       atomic.Int64             // as state.time
 	leased     atomic.Bool              // directories were leased in this group
-	behind     atomic.Pointer[[]uint64] // holders that may answer changes before they send them
+	behind     atomic.Pointer[[]uint64] // holders that may write behind
 }
 
 // begun has the highest sequence of each session, as far as this machine has seen it. A request above it has no
@@ -46,7 +46,7 @@ type begun struct {
 	highest map[uint64]uint64
 }
 
-// maxBegun bounds the sessions that are remembered; forgetting costs a look-up.
+// maxBegun bounds the sessions that are remembered; forgetting costs a lookup.
 const maxBegun = 10_000
 
 func (b *begun) note(session, sequence uint64) {

@@ -47,7 +47,7 @@ type slot[T any] struct {
 type indexed struct {
 	due        bool  // the collector may have something to do in it
 	left       int64 // but not before then
-	unreported bool  // its parent is still to be told what it has
+	unreported bool  // its usage is not yet reported to its parent
 	owner      uint64
 	total      usage
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // smallDir is how many names a directory may have that is listed whole when one of them is looked up. More make the
-// first look-up slower, fewer the next ones.
+// first lookup slower, fewer the next ones.
 const smallDir = 128
 
 // browse answers with a name of a directory, or lists it, and leases it to whoever asks.
@@ -35,7 +35,7 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err
 	}
-	if g != nil { // ask looks whether the term goes on
+	if g != nil { // ask checks whether the term has changed
 		out.Lease = &wire.Lease{Term: g.table.term, Generation: g.Generation, Exclusive: g.exclusive}
 		out.Lease.Behind = g.exclusive && !reserves(a.r, dir) && a.s.isBehind(g.table, v.Holder)
 		for _, e := range out.Entries {

@@ -58,7 +58,7 @@ type checkedDir struct {
 type checkedFile struct {
 	file      *FileRecord
 	transient *TransientRecord
-	owning    int // unlocked current edges and owned past ones here
+	owning    int // unlocked current edges and owned snapshot edges here
 	edges     int // all current edges here
 	size      uint64
 	spans     uint64

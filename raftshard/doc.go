@@ -46,12 +46,12 @@
 // blocks are being erased). A CONDEMNED span can only be removed. The mark H of an erase certificate is the lowest
 // block id in any DIRTY span, or the next id when there is none: a block below it will never be written again.
 //
-// A past edge is removed only if it is still what the caller says. If that leaves two deletion markers in a row, the
-// later one is removed too.
+// A snapshot edge is removed only if it is still what the caller says. If that leaves two deletion markers in a row,
+// the later one is removed too.
 // # Snapshots
 //
-// A directory at a time in the past has, for each name, the newest edge that is not younger, unless that is a
-// deletion marker (query_past.go). The collector removes a name's oldest edges first. So a snapshot view may lose
+// A snapshot of a directory at a time has, for each name, the newest edge that is not younger, unless that is a
+// deletion marker (query_at.go). The collector removes a name's oldest edges first. So a snapshot view may lose
 // names, but never shows those of another time. An edge that does not own its target says nothing about the target's
 // present state: it has moved, was undeleted, or is a removed directory.
 //
@@ -61,9 +61,9 @@
 //
 // # Names in order
 //
-// Names are kept by their hash, which spreads them and is what listings page by. Who needs them in byte order, page by
-// page, asks for that with ReadDir.by_name: a small directory is sorted for each answer, and a larger one has an index
-// since OrderNames was sent for it (order.go, docs/adr/0025). Other directories have no such cost.
+// Names are kept by their hash, which spreads them and is what listings page by. Whoever needs them in byte order, page
+// by page, asks for that with ReadDir.by_name: a small directory is sorted for each answer, and a larger one has an
+// index since OrderNames was sent for it (order.go, docs/adr/0025). Other directories have no such cost.
 //
 // # Usage
 //

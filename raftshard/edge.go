@@ -35,7 +35,7 @@ func (a *apply) changed(p *dirEntry, t eggs.Time) {
 	a.dirs.touch(a.tx, p.dir)
 }
 
-// archive makes a past edge of the current one. The caller removes or overwrites the current one.
+// archive makes a snapshot edge of the current one. The caller removes or overwrites the current one.
 func (a *apply) archive(p *dirEntry, e *EdgeRecord, owned bool) {
 	a.putSnapshot(p, eggs.Time(e.Time), &SnapshotRecord{Target: e.Target, Owned: owned, Size: e.Size})
 }
@@ -47,7 +47,7 @@ func (a *apply) putSnapshot(p *dirEntry, t eggs.Time, s *SnapshotRecord) {
 	a.state.snapshots++
 }
 
-// unlinkName removes the current edge, and leaves a past edge and a deletion marker at t.
+// unlinkName removes the current edge, and leaves a snapshot edge and a deletion marker at t.
 func (a *apply) unlinkName(p *dirEntry, e *EdgeRecord, owned bool, t eggs.Time) {
 	a.archive(p, e, owned)
 	a.tx.Delete(nameKey(tableEdge, p.dir, p.hash, p.name))
@@ -84,7 +84,7 @@ func (a *apply) startEdge(p *dirEntry, e, old *EdgeRecord) {
 	a.changed(p, a.now)
 }
 
-// unlink makes a past edge of the current edge of a file or symlink.
+// unlink makes a snapshot edge of the current edge of a file or symlink.
 func (a *apply) unlink(v *wire.Unlink) (*wire.Result, error) {
 	p, err := a.nameIn(v.Dir, v.Name)
 	if err != nil {
@@ -226,8 +226,8 @@ func (a *apply) symlink(v *wire.Symlink) (*wire.Result, error) {
 	}}, nil
 }
 
-// undelete gives the file of an owned past edge a name again. The past edge stays, but the new one owns the file. So a
-// collector that was about to remove the past edge as owned is refused.
+// undelete gives the file of an owned snapshot edge a name again. The snapshot edge stays, but the new one owns the
+// file. So a collector that was about to remove the snapshot edge as owned is refused.
 func (a *apply) undelete(v *wire.Undelete) (*wire.Result, error) {
 	from, err := a.nameIn(v.Dir, v.Name)
 	if err != nil {
@@ -237,7 +237,7 @@ func (a *apply) undelete(v *wire.Undelete) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	past, err := a.pastEdge(&from, v.Time, v.Target, true)
+	snapshot, err := a.snapshotEdge(&from, v.Time, v.Target, true)
 	if err != nil {
 		return nil, err
 	}
@@ -245,12 +245,12 @@ func (a *apply) undelete(v *wire.Undelete) (*wire.Result, error) {
 	if err := a.mayReplace(&to, old, eggs.InodeID(v.Target), !v.Replace); err != nil {
 		return nil, err
 	}
-	e := &EdgeRecord{Target: v.Target, Size: past.Size, Restored: a.entry.Version >= thinVersion}
+	e := &EdgeRecord{Target: v.Target, Size: snapshot.Size, Restored: a.entry.Version >= thinVersion}
 	if err := to.checkQuota(edgeWeight(e), edgeWeight(old)); err != nil {
 		return nil, err
 	}
-	past.Owned, past.Thin = false, false
-	a.tx.Set(snapshotKey(from.dir, from.hash, from.name, eggs.Time(v.Time)), encode(past))
+	snapshot.Owned, snapshot.Thin = false, false
+	a.tx.Set(snapshotKey(from.dir, from.hash, from.name, eggs.Time(v.Time)), encode(snapshot))
 	replaced := a.linkName(&to, e, old)
 	a.endReservation(&to)
 	return &wire.Result{Result: &wire.Result_Linked{

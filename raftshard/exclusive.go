@@ -8,11 +8,11 @@ import (
 	"eggsfs/wire"
 )
 
-// asking returns who asks a question.
-func asking(q *wire.ShardQuery) uint64 { return max(q.Holder, q.GetBrowse().GetHolder()) }
+// queryHolder returns the lease holder that sent a query, or 0.
+func queryHolder(q *wire.ShardQuery) uint64 { return max(q.Holder, q.GetBrowse().GetHolder()) }
 
-// asked lists the directories that a question is about as they are now, or as far as what was removed is concerned.
-func asked(q *wire.ShardQuery, now eggs.Time) (dirs []uint64) {
+// queriedDirs lists the directories whose current state, or whose removed entries, a query reads.
+func queriedDirs(q *wire.ShardQuery, now eggs.Time) (dirs []uint64) {
 	add := func(id uint64) {
 		if eggs.InodeID(id).IsDir() {
 			dirs = append(dirs, id)
@@ -22,11 +22,11 @@ func asked(q *wire.ShardQuery, now eggs.Time) (dirs []uint64) {
 	case *wire.ShardQuery_Browse:
 		add(x.Browse.GetDir())
 	case *wire.ShardQuery_Lookup:
-		if !past(x.Lookup.GetAt(), now) {
+		if !isSnapshotTime(x.Lookup.GetAt(), now) {
 			add(x.Lookup.GetDir())
 		}
 	case *wire.ShardQuery_ReadDir:
-		if !past(x.ReadDir.GetAt(), now) {
+		if !isSnapshotTime(x.ReadDir.GetAt(), now) {
 			add(x.ReadDir.GetDir())
 		}
 	case *wire.ShardQuery_ListSnapshots:
@@ -39,22 +39,22 @@ func asked(q *wire.ShardQuery, now eggs.Time) (dirs []uint64) {
 	return dirs
 }
 
-// past reports whether a question about a time is one about the past, which has the changes that had landed by then.
-func past(at int64, now eggs.Time) bool { return at != 0 && at < int64(now) }
+// isSnapshotTime reports whether a query for a time reads a snapshot, which has the changes committed by then.
+func isSnapshotTime(at int64, now eggs.Time) bool { return at != 0 && at < int64(now) }
 
-// question is one that has passed the exclusive leases of others.
-type question struct {
+// leaseQuery is a query that has waited for the exclusive leases of others.
+type leaseQuery struct {
 	*lease.Reading
 	table *leaseTable
 }
 
 // beginQuery waits for the exclusive leases of others. It returns nil where nothing was ever leased. The caller must
 // end what it returns when it has read the state.
-func (s *Shard) beginQuery(ctx context.Context, q *wire.ShardQuery) (*question, error) {
+func (s *Shard) beginQuery(ctx context.Context, q *wire.ShardQuery) (*leaseQuery, error) {
 	if !s.machine.leased.Load() {
 		return nil, nil
 	}
-	dirs := asked(q, s.clock())
+	dirs := queriedDirs(q, s.clock())
 	if len(dirs) == 0 {
 		return nil, nil
 	}
@@ -62,7 +62,7 @@ func (s *Shard) beginQuery(ctx context.Context, q *wire.ShardQuery) (*question, 
 	if err != nil {
 		return nil, err
 	}
-	r := &question{t.Read(asking(q), dirs), t}
+	r := &leaseQuery{t.Read(queryHolder(q), dirs), t}
 	if err := r.Wait(ctx); err != nil {
 		r.End()
 		return nil, waitError(err)
@@ -77,28 +77,28 @@ func (a *query) hides(id eggs.InodeID) bool {
 	return id.IsDir() && t != nil && t.Exclusive(uint64(id))
 }
 
-// look notes whether a file that was asked for by its id may be unknown, or different, as the one who made it has not
-// sent all yet.
-func (a *query) look(id eggs.InodeID, at *wire.Attr) {
+// noteUnsent notes whether a file that was asked for by its id may be unknown, or different, as its creator still has
+// pending write-behind changes.
+func (a *query) noteUnsent(id eggs.InodeID, at *wire.Attr) {
 	if id.IsDir() {
 		return
 	}
-	if at == nil || at.Transient || eggs.Time(at.Ctime) > a.now-toldTime-eggs.Time(lease.BirthTime) {
-		a.young = true
+	if at == nil || at.Transient || eggs.Time(at.Ctime) > a.now-maxCtimeLag-eggs.Time(lease.BirthTime) {
+		a.maybeUnsent = true
 	}
 }
 
-// settled returns the table of leases, unless holders of an earlier leader are still waited for.
-func (s *Shard) settled() *leaseTable {
+// readyLeases returns the table of leases, unless holders of an earlier leader are still waited for.
+func (s *Shard) readyLeases() *leaseTable {
 	if t := s.leases.Load(); t != nil && t.Settled() {
 		return t
 	}
 	return nil
 }
 
-// beginUnknown is beginQuery for a question that may be about any directory, or a file of which nobody knows in which
-// one it is. It returns nil when there is nothing to wait for, and was nothing when settled returned before.
-func (s *Shard) beginUnknown(ctx context.Context, q *wire.ShardQuery, before *leaseTable) (*question, error) {
+// beginUnknown is beginQuery for a query that may read any directory, or a file whose directory is unknown. It returns
+// nil when there is nothing to wait for, and was nothing when readyLeases returned before.
+func (s *Shard) beginUnknown(ctx context.Context, q *wire.ShardQuery, before *leaseTable) (*leaseQuery, error) {
 	if !s.machine.leased.Load() {
 		return nil, nil
 	}
@@ -106,11 +106,11 @@ func (s *Shard) beginUnknown(ctx context.Context, q *wire.ShardQuery, before *le
 	if err != nil {
 		return nil, err
 	}
-	dirs := t.Exclusives(asking(q))
+	dirs := t.Exclusives(queryHolder(q))
 	if len(dirs) == 0 && t == before {
 		return nil, nil
 	}
-	r := &question{t.Read(asking(q), dirs), t}
+	r := &leaseQuery{t.Read(queryHolder(q), dirs), t}
 	if err := r.Wait(ctx); err != nil {
 		r.End()
 		return nil, waitError(err)

@@ -6,7 +6,7 @@ import (
 )
 
 // The answers of finished transactions are deleted each time the oldest unfinished transaction passes a multiple of
-// purgeEvery, because a look for them costs more than a step itself. A transaction has eight steps in a shard at
+// purgeEvery, because a scan for them costs more than a step itself. A transaction has eight steps in a shard at
 // most, so purgePerEntry is enough.
 const (
 	purgeEvery    = 128
@@ -215,12 +215,12 @@ func (a *apply) lockEdge(v *wire.LockEdge) (*wire.Result, error) {
 	e.Locked = a.req.Fence.Transaction
 	a.putEdge(&p, e, e)
 	res := edgeSeen(e, 0)
-	res.GetEdgeSeen().Usage = a.usageBehind(&p, e)
+	res.GetEdgeSeen().Usage = a.targetUsage(&p, e)
 	return res, nil
 }
 
-// usageBehind returns the usage of an edge's target, for the directory to which it moves.
-func (a *apply) usageBehind(p *dirEntry, e *EdgeRecord) *wire.Usage {
+// targetUsage returns the usage of an edge's target, for the directory to which it moves.
+func (a *apply) targetUsage(p *dirEntry, e *EdgeRecord) *wire.Usage {
 	if !eggs.InodeID(e.Target).IsDir() {
 		return &wire.Usage{Bytes: e.Size}
 	}
@@ -249,13 +249,13 @@ func (a *apply) unlockEdge(v *wire.UnlockEdge) (*wire.Result, error) {
 	return edgeSeen(e, 0), nil
 }
 
-// removeEdge removes an owned past edge whose file lives in another shard.
+// removeEdge removes an owned snapshot edge whose file lives in another shard.
 func (a *apply) removeEdge(v *wire.RemoveEdge) (*wire.Result, error) {
-	p, err := a.pastNameIn(v.Dir, v.Name, v.Removed)
+	p, err := a.snapshotNameIn(v.Dir, v.Name, v.Removed)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := a.pastEdge(&p, v.Time, v.Target, true); err != nil {
+	if _, err := a.snapshotEdge(&p, v.Time, v.Target, true); err != nil {
 		return nil, err
 	}
 	a.forget(&p, eggs.Time(v.Time))

@@ -134,7 +134,7 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	replaced := a.linkName(&p, e, old)
 	a.markThin(&p, old, v.Follows)
 	a.endReservation(&p)
-	t.File.Ctime = a.told(v.Ctime)
+	t.File.Ctime = a.ctimeOf(v.Ctime)
 	a.files.add(id, t.File) // it was transient, so it is not there
 	a.transient.put(a.tx, id, nil)
 	a.recountRisks(id)
@@ -156,13 +156,12 @@ func (a *apply) usedSince(p *dirEntry, t int64) (used bool) {
 	return used
 }
 
-// toldTime is how long ago programs may have been told of a change, in nanoseconds of the group's time.
-const toldTime eggs.Time = 5e9
+// maxCtimeLag is how far back a client may date a write-behind change, in nanoseconds of the group's time.
+const maxCtimeLag eggs.Time = 5e9
 
-// told returns when something changed: at the time that programs were told before the change came, if that is just
-// over.
-func (a *apply) told(t int64) int64 {
-	if t > int64(a.now) || t < int64(a.now-toldTime) || a.entry.Version < leaseVersion {
+// ctimeOf returns when something changed: the time that the client has already reported to programs, if that is recent.
+func (a *apply) ctimeOf(t int64) int64 {
+	if t > int64(a.now) || t < int64(a.now-maxCtimeLag) || a.entry.Version < leaseVersion {
 		return int64(a.now)
 	}
 	return t
@@ -270,7 +269,7 @@ func (a *apply) setAttr(v *wire.SetAttr) (*wire.Result, error) {
 	*at.ctime = int64(a.now)
 	id := eggs.InodeID(v.Id)
 	if !id.IsDir() { // a directory's tells the order of changes
-		*at.ctime = a.told(v.Ctime)
+		*at.ctime = a.ctimeOf(v.Ctime)
 	}
 	if id == 0 {
 		id = a.constructed

@@ -7,18 +7,18 @@ import (
 	"eggsfs/eggs"
 )
 
-// The tables of a shard: the first byte of each key. Numbers in keys are big
-// end first, 8 bytes; a name is its bytes; hash is eggs.NameHash(name).
+// The tables of a shard: the first byte of each key. Numbers in keys are big-endian, 8 bytes; a name is its bytes; hash
+// is eggs.NameHash(name).
 //
 //	key                         value
 //	'V'                         the latest version of an entry that was applied(4)
 //	'M'                         state, see state.encode
-//	'L'                         nothing: directories were leased, so a new leader waits for those who may hold leases
+//	'L'                         nothing: directories were leased, so a new leader waits for possible lease holders
 //	'S' …                       statestore.Sessions
 //	'd' dir                     DirectoryRecord
 //	'e' dir hash name           EdgeRecord: the current edge
-//	's' dir hash name 0 time    SnapshotRecord: a past edge, time is when it was made
-//	'g' dir                     nothing: the directory is removed or has snapshot edges, so the collector is to look
+//	's' dir hash name 0 time    SnapshotRecord: a snapshot edge, time is when it was made
+//	'g' dir                     nothing: the directory is removed or has snapshot edges, so the collector visits it
 //	'q' time dir                nothing: the same, but there is nothing to do for it before that time
 //	'f' file                    FileRecord: a linked file or a symlink
 //	't' file                    TransientRecord
@@ -34,7 +34,7 @@ import (
 //	'n' file offset             nothing: the span is narrower than its policy
 //	'o' dir name                nothing: an entry by name, which ends with a slash if it leads to a directory. Only of
 //	                            names with hashes up to DirectoryRecord.ordered
-//	'u' dir                     nothing: its parent is still to be told what the directory has
+//	'u' dir                     nothing: its usage is not yet reported to its parent
 //	'D' disk                    its node, or nothing if that is not known. This and the next four since version 7
 //	'A'                         nothing: all spans are classified; or file offset of the next one to classify. Without
 //	                            the key that is the first span
@@ -43,7 +43,7 @@ import (
 //	'i' class(1) file           nothing: a linked file is in this class of ListUnsafe
 //
 // Both kinds of edge sort by (directory, hash, name), which is the order of a
-// listing's cursor. A name has no NUL, so that one name's past edges are together even
+// listing's cursor. A name has no NUL, so that one name's snapshot edges are together even
 // when another of the same hash begins with it.
 //
 // 't' holds nothing but files under construction and garbage, so a walk over it
@@ -123,7 +123,7 @@ func splitNameKey(k []byte) (dir eggs.InodeID, hash uint64, name []byte) {
 	return eggs.InodeID(u64(k[1:])), u64(k[9:]), k[17:]
 }
 
-// snapshotPrefix is what the keys of a name's past edges begin with.
+// snapshotPrefix is what the keys of a name's snapshot edges begin with.
 func snapshotPrefix(dir eggs.InodeID, hash uint64, name string) []byte {
 	return append(nameKey(tableSnapshot, dir, hash, name), 0)
 }
@@ -170,14 +170,14 @@ type state struct {
 	time   eggs.Time // the group's
 	file   uint64    // number of the last file or symlink id handed out
 	block  uint64    // counter of the next block id
-	oldest uint64    // lowest unfinished transaction that the CDC told of
+	oldest uint64    // lowest unfinished transaction that the CDC has reported
 
 	reserved uint64 // names reserved, whether or not their deadline is over
 
 	// How many there are, for ShardStat; check.go counts again.
 	directories, files, transient, edges, snapshots, spans, blocks uint64
 
-	unreported uint64 // directories whose parent is still to be told what they have
+	unreported uint64 // directories whose usage is not yet reported to their parent
 	narrow     uint64 // spans that are narrower than their policy
 }
 

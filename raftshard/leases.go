@@ -72,18 +72,18 @@ func (s *Shard) leaseTable(ctx context.Context) (*leaseTable, error) {
 	return t, nil
 }
 
-// leaseChange is a change that has passed the leases of others.
+// leaseChange is a change for which the leases of others are recalled.
 type leaseChange struct {
 	*lease.Change
 	s       *Shard
 	holder  uint64
 	table   *leaseTable
 	touched []lease.Touch
-	stands  *wire.Lease // what the holder gets; nil: it has no leases, or has to answer recalls first
+	lease   *wire.Lease // what the holder gets; nil: it has no leases, or has to answer recalls first
 }
 
-// beginChange recalls what others have of that which the verbs of a request change. The caller must Wait, and end it
-// with landed.
+// beginChange recalls the leases of others on what the verbs of a request change. The caller must Wait, and end it with
+// finish.
 func (s *Shard) beginChange(t *leaseTable, r *wire.ShardRequest) *leaseChange {
 	holder := r.Holder
 	c := &leaseChange{s: s, holder: holder, table: t, touched: lease.Touched(r.Verbs)}
@@ -91,7 +91,7 @@ func (s *Shard) beginChange(t *leaseTable, r *wire.ShardRequest) *leaseChange {
 	c.Answered = r.Answered
 	if holder != 0 {
 		if generation, unanswered, ok := t.Renew(holder); ok && len(unanswered) == 0 {
-			c.stands = &wire.Lease{Term: t.term, Generation: generation}
+			c.lease = &wire.Lease{Term: t.term, Generation: generation}
 		}
 	}
 	return c
@@ -102,9 +102,9 @@ func waitError(err error) error {
 	return &eggs.Error{Op: "raftshard.Lease", Kind: eggs.Unavailable, Err: err}
 }
 
-// landed ends a change with the outcome of its proposal. When that is not known, the change may still come: until an
+// finish ends a change with the outcome of its proposal. When that is not known, the change may still come: until an
 // entry that is proposed later is applied, or the leadership is over.
-func (c *leaseChange) landed(err error) {
+func (c *leaseChange) finish(err error) {
 	if errors.Is(err, eggs.Indeterminate) && len(c.touched) > 0 {
 		c.table.mu.Lock()
 		defer c.table.mu.Unlock()
@@ -114,15 +114,15 @@ func (c *leaseChange) landed(err error) {
 	c.End()
 }
 
-// unlanded returns the changes so far whose outcome is not known.
-func (t *leaseTable) unlanded() []*leaseChange {
+// unresolvedChanges returns the changes so far whose outcome is not known.
+func (t *leaseTable) unresolvedChanges() []*leaseChange {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.open)
 }
 
-// land ends changes that came before an entry that is applied now.
-func (t *leaseTable) land(earlier []*leaseChange) {
+// resolve ends changes that came before an entry that is applied now.
+func (t *leaseTable) resolve(earlier []*leaseChange) {
 	if len(earlier) == 0 {
 		return
 	}
@@ -145,14 +145,14 @@ func (s *Shard) entryTerm(term uint64) uint64 {
 	return term
 }
 
-// tell answers a holder what its change has made of the names and inodes that it is about.
-func (c *leaseChange) tell(reply *wire.ShardReply) {
-	if reply.Lease = c.stands; c.stands == nil || reply.Error != nil || len(c.touched) == 0 {
+// fillReply adds to a holder's reply the new state of the names and inodes that its change touched.
+func (c *leaseChange) fillReply(reply *wire.ShardReply) {
+	if reply.Lease = c.lease; c.lease == nil || reply.Error != nil || len(c.touched) == 0 {
 		return
 	}
 	for _, t := range c.touched {
-		if t.Name != "" { // the first one is told of below
-			c.stands.Exclusive = c.table.Exclusively(c.holder, t.Inode)
+		if t.Name != "" { // the first one is added below
+			c.lease.Exclusive = c.table.Exclusively(c.holder, t.Inode)
 			break
 		}
 	}
@@ -164,7 +164,7 @@ func (c *leaseChange) tell(reply *wire.ShardReply) {
 	defer view.Close()
 	attrs := func(id uint64) {
 		if at := attrOf(view, eggs.InodeID(id)); at != nil {
-			c.stands.Attrs = append(c.stands.Attrs, at)
+			c.lease.Attrs = append(c.lease.Attrs, at)
 		}
 	}
 	for _, t := range c.touched {
@@ -172,15 +172,15 @@ func (c *leaseChange) tell(reply *wire.ShardReply) {
 		case !covered[t.Inode]:
 		case t.Name == "":
 			attrs(t.Inode)
-		case c.stands.Dir == 0:
-			c.stands.Dir = t.Inode
+		case c.lease.Dir == 0:
+			c.lease.Dir = t.Inode
 			attrs(t.Inode)
 			fallthrough
-		case c.stands.Dir == t.Inode:
-			c.stands.Entries = append(c.stands.Entries, c.entry(view, t))
+		case c.lease.Dir == t.Inode:
+			c.lease.Entries = append(c.lease.Entries, c.entry(view, t))
 		}
 	}
-	c.stands.Behind = c.stands.Exclusive && c.stands.Dir != 0 && !reserves(view, eggs.InodeID(c.stands.Dir)) &&
+	c.lease.Behind = c.lease.Exclusive && c.lease.Dir != 0 && !reserves(view, eggs.InodeID(c.lease.Dir)) &&
 		c.s.isBehind(c.table, c.holder)
 }
 
@@ -198,7 +198,7 @@ func (c *leaseChange) entry(r statestore.Reader, t lease.Touch) *wire.Entry {
 	return e
 }
 
-// granted is a lease of a directory that is about to be told to its holder.
+// granted is a lease of a directory that is about to be sent to its holder.
 type granted struct {
 	lease.Grant
 	table     *leaseTable
@@ -215,7 +215,7 @@ func (s *Shard) grant(ctx context.Context, b *wire.Browse) (*granted, error) {
 		return nil, err
 	}
 	late := b.Exclusive && !s.isBehind(t, b.Holder)
-	if open := t.unlanded(); len(open) > 0 || late || !s.machine.leased.Load() {
+	if open := t.unresolvedChanges(); len(open) > 0 || late || !s.machine.leased.Load() {
 		e := &wire.ShardEntry{
 			Clock: int64(s.clock()), Version: s.version(), Request: &wire.ShardRequest{Shard: uint32(s.id)},
 			Term: t.term, Leases: true, // the next leader must know that there are some
@@ -226,7 +226,7 @@ func (s *Shard) grant(ctx context.Context, b *wire.Browse) (*granted, error) {
 		if _, err := s.group.Propose(ctx, encode(e)); err != nil {
 			return nil, err
 		}
-		t.land(open)
+		t.resolve(open)
 		if !s.machine.leased.Load() { // another leadership began
 			return nil, nil
 		}
@@ -244,8 +244,8 @@ func (s *Shard) confirmed(ctx context.Context, t *leaseTable) bool {
 	return err == nil && now == t
 }
 
-// keep says how a holder's leases of this shard stand. The lease is nil when it has none. Before it can stand, the
-// holder must answer the recalls.
+// keep renews a holder's leases of this shard. The lease is nil when it has none, and is valid only after the holder
+// has answered the recalls.
 func (s *Shard) keep(ctx context.Context, holder uint64) (*wire.KeptLease, []*wire.Recall) {
 	t := s.leases.Load()
 	if t == nil {

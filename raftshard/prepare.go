@@ -285,7 +285,7 @@ func (s *Shard) sessionAnswer(g *lazyView, req *wire.ShardRequest) *wire.ShardRe
 	if req.Session == 0 || req.Fence != nil || s.machine.begun.fresh(req.Session, req.Sequence) {
 		return nil
 	}
-	b, ok := sessions.Look(g.reader(), req.Session, req.Sequence)
+	b, ok := sessions.Lookup(g.reader(), req.Session, req.Sequence)
 	if !ok {
 		return nil
 	}

@@ -29,11 +29,11 @@ const queryOp = "raftshard.Query"
 
 // query is one query being answered.
 type query struct {
-	s      *Shard
-	r      statestore.Reader
-	now    eggs.Time // the next entry's time is not before
-	young  bool      // a file that was asked for by its id is not here, not finished, or has just changed
-	answer *wire.ShardAnswer
+	s           *Shard
+	r           statestore.Reader
+	now         eggs.Time // the next entry's time is not before
+	maybeUnsent bool      // a file that was asked for by its id is not here, not finished, or has just changed
+	answer      *wire.ShardAnswer
 }
 
 // Query answers from the present state, linearizably. An error, such as NotLeader, means that this node can't answer. A
@@ -69,11 +69,11 @@ func (s *Shard) ask(ctx context.Context, q *wire.ShardQuery) (a *query, again bo
 	if err != nil {
 		return nil, false, err
 	}
-	before := s.settled()
+	before := s.readyLeases()
 	if a, err = s.answer(ctx, q, leased); err != nil {
 		return nil, false, err
 	}
-	if a.young {
+	if a.maybeUnsent {
 		others, err := s.beginUnknown(ctx, q, before)
 		if err != nil {
 			return nil, false, err
@@ -225,7 +225,7 @@ func (a *query) stat(v *wire.Stat) error {
 	attrs := attrsOf(a.r, ids)
 	size := 0
 	for i, at := range attrs {
-		a.look(ids[i], at)
+		a.noteUnsent(ids[i], at)
 		if at == nil {
 			attrs[i] = &wire.Attr{}
 		}
@@ -334,11 +334,11 @@ func (a *query) getSpans(v *wire.GetSpans) error {
 	if !ok {
 		t, ok := load[TransientRecord](a.r, key1(tableTransient, id))
 		if !ok {
-			a.young = true
+			a.maybeUnsent = true
 			return fail(eggs.NotExist, id, "", "")
 		}
 		if !a.s.key.CheckCookie(id, v.GetCookie()) {
-			a.young = true
+			a.maybeUnsent = true
 			return fail(eggs.Permission, id, "", "the file is under construction")
 		}
 		f = t.File
@@ -403,8 +403,8 @@ func (a *query) collectSpans(id eggs.InodeID, offset, end uint64, out *wire.Span
 
 // listTransient lists files under construction or being destroyed.
 func (a *query) listTransient(v *wire.ListTransient) error {
-	// The time of an idle group stands still, so the caller's clock counts. The group's time may be ahead of that, if a
-	// leader's clock was once.
+	// The time of an idle group does not advance, so the caller's clock counts. The group's time may be ahead of that,
+	// if a leader's clock was once.
 	due := max(v.GetDueBefore(), int64(a.now))
 	out := &wire.TransientFiles{Now: int64(a.now), End: true}
 	limit, size := listLimit(v.GetLimit()), 0
@@ -495,9 +495,9 @@ func (a *query) filesOnDisk(v *wire.FilesOnDisk) error {
 }
 
 // ids lists the ids at the end of keys that begin with table and prefix.
-func (a *query) ids(table byte, prefix []byte, past uint64, limit int) (ids []uint64, end bool) {
+func (a *query) ids(table byte, prefix []byte, afterID uint64, limit int) (ids []uint64, end bool) {
 	p := append([]byte{table}, prefix...)
-	lo := append(slices.Clone(p), key1(0, past+1)[1:]...)
+	lo := append(slices.Clone(p), key1(0, afterID+1)[1:]...)
 	end = true
 	a.r.Scan(lo, after(p), false, func(k, _ []byte) bool {
 		if len(ids) == limit {

@@ -47,12 +47,12 @@ func attrOf(r statestore.Reader, id eggs.InodeID) *wire.Attr {
 	return at
 }
 
-// scanAhead is how many records a walk over files skips to get to the next wanted one. With more, a look-up would
+// scanAhead is how many records a walk over files skips to get to the next wanted one. With more, a lookup would
 // have been cheaper.
 const scanAhead = 8
 
 // attrsOf returns the attributes of many inodes, nil for those that are not here. The files of a directory were
-// mostly made together and have ids close to each other, so one walk in the order of ids is cheaper than a look-up
+// mostly made together and have ids close to each other, so one walk in the order of ids is cheaper than a lookup
 // for each.
 func attrsOf(r statestore.Reader, ids []eggs.InodeID) []*wire.Attr {
 	attrs := make([]*wire.Attr, len(ids))

@@ -8,7 +8,7 @@ import (
 	"eggsfs/wire"
 )
 
-// listSnapshots lists the edges of the names that have past edges. So its work depends on what was deleted, and not
+// listSnapshots lists the edges of the names that have snapshot edges. So its work depends on what was deleted, and not
 // on what is there. With a name it lists that one, which may have only a current edge.
 func (a *query) listSnapshots(v *wire.ListSnapshots) error {
 	dir, d, err := a.dir(v.GetDir())
@@ -28,7 +28,7 @@ func (a *query) listSnapshots(v *wire.ListSnapshots) error {
 	case v.GetName() != "":
 		hash := eggs.NameHash(v.Name)
 		prefix := snapshotPrefix(dir, hash, v.Name)
-		l.past(prefix, after(prefix))
+		l.collectSnapshots(prefix, after(prefix))
 		if l.name == "" {
 			l.hash, l.name = hash, v.Name
 		}
@@ -39,7 +39,7 @@ func (a *query) listSnapshots(v *wire.ListSnapshots) error {
 		if v.GetAfter() == 1<<64-1 {
 			lo = after(key1(tableSnapshot, dir))
 		}
-		l.past(lo, after(key1(tableSnapshot, dir)))
+		l.collectSnapshots(lo, after(key1(tableSnapshot, dir)))
 	}
 	l.current()
 	a.answer.Answer = &wire.ShardAnswer_ListSnapshots{ListSnapshots: l.out}
@@ -58,7 +58,7 @@ func (a *query) newestEdges(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.S
 				out.End = false
 				return false
 			}
-			if e := pastEdgeOf(k, val); e != nil {
+			if e := snapshotEdgeOf(k, val); e != nil {
 				out.Edges = append(out.Edges, e)
 			}
 			return true
@@ -82,7 +82,7 @@ func (a *query) edgesSince(dir eggs.InodeID, v *wire.ListSnapshots, out *wire.Sn
 			out.End = false
 			return false
 		}
-		if e := pastEdgeOf(k, val); e != nil {
+		if e := snapshotEdgeOf(k, val); e != nil {
 			out.Edges = append(out.Edges, e)
 		}
 		return true
@@ -103,8 +103,8 @@ func (a *query) currentEdge(dir eggs.InodeID, hash uint64, name string) *wire.Sn
 	return &wire.SnapshotEdge{Name: name, Target: e.Target, Time: e.Time, Owned: true, Current: true}
 }
 
-// pastEdgeOf returns a stored past edge, nil when it can't be read.
-func pastEdgeOf(k, v []byte) *wire.SnapshotEdge {
+// snapshotEdgeOf returns a stored snapshot edge, nil when it can't be read.
+func snapshotEdgeOf(k, v []byte) *wire.SnapshotEdge {
 	var s SnapshotRecord
 	if s.UnmarshalVT(v) != nil {
 		return nil
@@ -128,8 +128,8 @@ type history struct {
 	rest  []byte // where the next name begins, when this one has too many; nil otherwise
 }
 
-// past collects the past edges between two keys, until the answer is full.
-func (h *history) past(lo, hi []byte) {
+// collectSnapshots collects the snapshot edges between two keys, until the answer is full.
+func (h *history) collectSnapshots(lo, hi []byte) {
 	for lo != nil {
 		h.rest = nil
 		h.r.Scan(lo, hi, false, h.edge)
@@ -153,12 +153,12 @@ func (h *history) back(below uint64) {
 		if last == nil {
 			return
 		}
-		h.past(last, hi) // edge clears out.End when the answer is full
+		h.collectSnapshots(last, hi) // edge clears out.End when the answer is full
 		hi = last
 	}
 }
 
-// edge takes one past edge. It stops between two hashes only.
+// edge takes one snapshot edge. It stops between two hashes only.
 func (h *history) edge(k, v []byte) bool {
 	_, hash, name, _ := splitSnapshotKey(k)
 	if hash != h.hash || string(name) != h.name {
@@ -174,7 +174,7 @@ func (h *history) edge(k, v []byte) bool {
 		h.rest = after(snapshotPrefix(h.dir, hash, h.name))
 		return false
 	}
-	if e := pastEdgeOf(k, v); e != nil {
+	if e := snapshotEdgeOf(k, v); e != nil {
 		h.out.Next = hash
 		h.add(e)
 	}

@@ -75,9 +75,9 @@ type randomShard struct {
 	risen   bool               // the cluster's version has risen to widthVersion
 	moved   [9]uint8           // by disk: how often it went to the next node
 
-	pastStates []pastState
-	forgotten  map[dirName]bool
-	thin       map[pastName]bool
+	recordedStates []stateAtTime
+	forgotten      map[dirName]bool
+	thin           map[snapshotName]bool
 }
 
 func newRandomShard(t *rapid.T, key *auth.Key) *randomShard {
@@ -86,7 +86,7 @@ func newRandomShard(t *rapid.T, key *auth.Key) *randomShard {
 		dirs:  []uint64{uint64(eggs.Root)},
 		edges: map[uint64]map[string]*namedEdge{}, content: map[uint64][]byte{},
 		dirty: map[uint64]bool{}, certs: map[uint64][]*wire.Certificate{},
-		forgotten: map[dirName]bool{}, thin: map[pastName]bool{},
+		forgotten: map[dirName]bool{}, thin: map[snapshotName]bool{},
 	}
 	w.edges[uint64(eggs.Root)] = map[string]*namedEdge{}
 	w.g = newSoloGroup(NewMachine(w.shard, key))
@@ -217,7 +217,7 @@ func (w *randomShard) step(i int) {
 		w.link, w.link, w.link, w.small, w.small, w.symlink, w.unlink, w.unlink, w.rename, w.rename,
 		w.mkdir, w.rmdir, w.lockAndLeave, w.release, w.forget, w.forget, w.collect, w.collect,
 		w.attributes, w.reserve, w.undelete, w.undelete, w.time, w.leader, w.lease, w.garbage,
-		w.adopt, w.adopt, w.exchange, w.recordPast, w.recordPast, w.report, w.report, w.widen, w.widen,
+		w.adopt, w.adopt, w.exchange, w.recordState, w.recordState, w.report, w.report, w.widen, w.widen,
 		w.join, w.join, w.order, w.blockFile, w.blockFile, w.mark, w.mark, w.moveDisk, w.assess,
 	}
 	actions[rapid.IntRange(0, len(actions)-1).Draw(w.t, fmt.Sprint("action", i))]()
@@ -286,7 +286,7 @@ func (w *randomShard) verify() {
 		w.readBack(id)
 	}
 	w.checkOrder()
-	w.checkPast()
+	w.checkSnapshots()
 	w.checkThin()
 	w.checkSafety()
 }

@@ -6,7 +6,7 @@ import (
 	"eggsfs/wire"
 )
 
-type pastName struct {
+type snapshotName struct {
 	dir  uint64
 	name string
 	time int64
@@ -29,18 +29,18 @@ func (w *randomShard) follow(v *wire.LinkFile) {
 func (w *randomShard) followed(v *wire.LinkFile) {
 	e := w.edges[v.Dir][v.Name]
 	if e != nil && e.target == v.Follows && !e.restored && w.version() >= thinVersion {
-		w.thin[pastName{v.Dir, v.Name, e.time}] = true
+		w.thin[snapshotName{v.Dir, v.Name, e.time}] = true
 	}
 }
 
-// checkThin compares which past edges are thin, as they are listed by directory and by name.
+// checkThin compares which snapshot edges are thin, as they are listed by directory and by name.
 func (w *randomShard) checkThin() {
 	for dir, names := range w.edges {
 		list := func(v *wire.ListSnapshots) {
 			v.Dir = dir
 			a := w.query(&wire.ShardQuery{Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: v}})
 			for _, e := range a.GetListSnapshots().GetEdges() {
-				if e.Thin != w.thin[pastName{dir, e.Name, e.Time}] {
+				if e.Thin != w.thin[snapshotName{dir, e.Name, e.Time}] {
 					w.t.Fatalf("%x/%s at %d: thin is %v", dir, e.Name, e.Time, e.Thin)
 				}
 			}

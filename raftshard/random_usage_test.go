@@ -11,7 +11,7 @@ import (
 func (w *randomShard) report() {
 	w.reports = append(w.reports, w.unreported()...)
 	if d, ok := pick(w, "report", w.reports); ok {
-		w.tell(d, rapid.Bool().Draw(w.t, "told"))
+		w.sendReport(d, rapid.Bool().Draw(w.t, "told"))
 	}
 }
 
@@ -21,8 +21,8 @@ func (w *randomShard) unreported() []*wire.ChangedDir {
 	}).GetListUsage().GetDirs()
 }
 
-// tell reports a directory, and may say that its parent knows now.
-func (w *randomShard) tell(d *wire.ChangedDir, told bool) {
+// sendReport reports a directory, and may say that its parent knows now.
+func (w *randomShard) sendReport(d *wire.ChangedDir, told bool) {
 	w.expect("report", w.do(&wire.Verb{Verb: &wire.Verb_ReportUsage{
 		ReportUsage: &wire.ReportUsage{Dir: d.Owner, Child: d.Id, Usage: d.Usage},
 	}}), eggs.Other)
@@ -41,10 +41,10 @@ func (w *randomShard) checkUsage() {
 			break
 		}
 		if round > len(w.dirs) {
-			w.t.Fatalf("%d directories are reported for ever", len(list))
+			w.t.Fatalf("%d directories are reported forever", len(list))
 		}
 		for _, d := range list {
-			w.tell(d, true)
+			w.sendReport(d, true)
 		}
 	}
 	for _, dir := range w.dirs {

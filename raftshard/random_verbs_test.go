@@ -138,7 +138,7 @@ func (w *randomShard) may(dir uint64, name string, target uint64, absent bool) e
 	return eggs.Other
 }
 
-// archive notes that the current edge becomes a past one.
+// archive notes that the current edge becomes a snapshot edge.
 func (w *randomShard) archive(dir uint64, name string, owned bool) {
 	if e := w.edges[dir][name]; e != nil {
 		w.past = append(w.past, &wire.RemoveSnapshotEdge{
@@ -379,7 +379,7 @@ func (w *randomShard) forget() {
 	}
 }
 
-// undelete brings something of the past back.
+// undelete restores a snapshot.
 func (w *randomShard) undelete() {
 	v, ok := pick(w, "past", w.past)
 	if !ok {
@@ -404,7 +404,7 @@ func (w *randomShard) undelete() {
 		v.Owned = false
 		w.setEdge(v.Dir, to, v.Target, r.Results[0].GetLinked().Time)
 		w.edges[v.Dir][to].restored = w.version() >= thinVersion
-		delete(w.thin, pastName{v.Dir, v.Name, v.Time})
+		delete(w.thin, snapshotName{v.Dir, v.Name, v.Time})
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// Revive returns the value that a pair of a backup must have so that the shard can go on from it now.
+// Revive returns the value that a pair of a backup must have so that the shard can continue from it now.
 //
 // New ids continue from the present time, not from the last id in the backup. The ids after that belong to files and
 // blocks that were made since, and the disks still have those blocks, or remember that they were erased. They may

@@ -43,7 +43,7 @@ func TestReviveAgain(t *testing.T) {
 
 	st.decode(Revive([]byte{tableState}, first.encode(), 1<<63-1))
 	if id := eggs.MakeInodeID(eggs.KindFile, st.file+1<<40); id.Number() != st.file+1<<40 || st.block+1<<40 >= 1<<56 {
-		t.Errorf("ids have no room: %+v", st)
+		t.Errorf("ids overflow: %+v", st)
 	}
 }
 

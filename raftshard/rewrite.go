@@ -9,7 +9,7 @@ import (
 
 // rewriteSpan gives a linked file's span the blocks of a scratch span with the same bytes in any layout, if it still
 // has the blocks that the caller read. Without a scratch file the span keeps its blocks. In both cases it satisfies its
-// policy from now on: shards don't interpret policies, so that is the caller's word.
+// policy from now on: shards don't interpret policies, so they trust the caller.
 func (a *apply) rewriteSpan(v *wire.RewriteSpan) (*wire.Result, error) {
 	file := eggs.InodeID(v.File)
 	if a.files.get(a.tx, file) == nil {

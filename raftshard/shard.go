@@ -201,13 +201,13 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 		change.End()
 		return nil, waitError(err)
 	}
-	earlier := leases.unlanded()
+	earlier := leases.unresolvedChanges()
 	reply, proposed, err := s.replicate(ctx, leases.term, withoutHolder(req))
 	if proposed && err == nil {
-		leases.land(earlier)
-		change.tell(reply)
+		leases.resolve(earlier)
+		change.fillReply(reply)
 	}
-	change.landed(err)
+	change.finish(err)
 	return reply, err
 }
 

@@ -95,7 +95,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// blockedGroup is a group that answers nothing until it is told.
+// blockedGroup is a group that answers nothing until it is released.
 type blockedGroup struct {
 	*soloGroup
 	let chan struct{}
@@ -294,7 +294,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// past returns the edges of each name of the root that has a past, in the order in which they come.
+// past returns the edges of each name of the root that has snapshots, in the order in which they come.
 func (b *bench) past(t *testing.T, limit uint32, back bool) (names []string) {
 	for after, end := uint64(0), false; !end; {
 		a, err := b.s.Query(context.Background(), &wire.ShardQuery{

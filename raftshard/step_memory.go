@@ -20,7 +20,7 @@ const stepBits = 16
 // packed is 8 bytes of a key, in the same order.
 func (k stepKey) packed() uint64 { return k.transaction<<stepBits | uint64(min(k.step, 1<<stepBits-1)) }
 
-// stepMemory has the steps whose answers are in the table, in order. It saves look-ups for new steps, and scans over
+// stepMemory has the steps whose answers are in the table, in order. It saves lookups for new steps, and scans over
 // deleted keys. Usually there are some hundreds. While a transaction can't end there may be millions, at 8 bytes
 // each. It is nil until the machine has read the table.
 type stepMemory []uint64

@@ -46,6 +46,6 @@ func TestStepMemory(t *testing.T) {
 		}
 	}
 	if m == nil || len(m) != len(model) || cap(m) > 16*1024 {
-		t.Fatalf("%d of %d steps are left, in room for %d", len(m), len(model), cap(m))
+		t.Fatalf("%d of %d steps are left, with capacity for %d", len(m), len(model), cap(m))
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"eggsfs/wire"
 )
 
-// stepPatience is how long the steps of one request wait for holders of leases. A holder that lives answers within a
+// stepLeaseWait is how long the steps of one request wait for holders of leases. A holder that lives answers within a
 // millisecond. Steps that have to wait longer are asked for again, so that they don't hold up the others.
-const stepPatience = 5 * time.Millisecond
+const stepLeaseWait = 5 * time.Millisecond
 
 // withoutHolder returns a request as it is logged.
 func withoutHolder(r *wire.ShardRequest) *wire.ShardRequest {
@@ -31,7 +31,7 @@ func (s *Shard) doSteps(ctx context.Context, leases *leaseTable, req *wire.Shard
 	for i, r := range req.Steps {
 		changes[i] = s.beginChange(leases, r)
 	}
-	soon, cancel := context.WithTimeout(ctx, stepPatience)
+	soon, cancel := context.WithTimeout(ctx, stepLeaseWait)
 	defer cancel()
 	reply := &wire.ShardReply{Steps: make([]*wire.ShardReply, len(req.Steps))}
 	passed := &wire.ShardRequest{Shard: req.Shard}
@@ -53,7 +53,7 @@ func (s *Shard) doSteps(ctx context.Context, leases *leaseTable, req *wire.Shard
 		if err == nil && done.Error == nil {
 			reply.Steps[i] = done.Steps[n]
 		}
-		changes[i].landed(err)
+		changes[i].finish(err)
 	}
 	if err != nil {
 		return nil, err

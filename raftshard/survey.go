@@ -153,7 +153,7 @@ func (s *surveyor) files() {
 	})
 }
 
-// names reports the names of some inodes in this shard's directories: the current ones, and past ones that own the
+// names reports the names of some inodes in this shard's directories: the current ones, and snapshot edges that own the
 // inode.
 func (s *surveyor) names(find []uint64) {
 	wanted := make(map[uint64]bool, len(find))
@@ -189,7 +189,7 @@ func (s *surveyor) blocks() {
 	}
 	st := readState(s.r)
 	s.out.NextBlock = uint64(eggs.MakeBlockID(s.shard, st.block))
-	var told, unread uint64 // blocks, spans
+	var counted, unread uint64 // blocks, spans
 	var last struct {
 		file, offset uint64
 		unfinished   bool
@@ -223,13 +223,13 @@ func (s *surveyor) blocks() {
 				out.Disks[i], out.Blocks[i] = b.Disk, b.Id
 			}
 			s.out.Spans = append(s.out.Spans, out)
-			told += uint64(len(l.Blocks))
+			counted += uint64(len(l.Blocks))
 			s.add(2 + len(l.Blocks))
 		}
 	})
-	if unread > 0 || told != st.blocks {
+	if unread > 0 || counted != st.blocks {
 		s.out.Faults = append(s.out.Faults, &wire.Fault{Invariant: Unjudged, Text: fmt.Sprintf(
-			"the records of %d spans can't be read; the others have %d of %d blocks", unread, told, st.blocks)})
+			"the records of %d spans can't be read; the others have %d of %d blocks", unread, counted, st.blocks)})
 	}
 }
 

@@ -51,10 +51,10 @@ func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
 	return nil, "Apply", fail(eggs.Invalid, 0, "", "the verb needs a fence, or is unknown")
 }
 
-// pastNameIn returns a name whose past edges are to be changed, in a directory that may be removed. removedAt is when
-// the directory was removed according to the caller, who judged the edges by that, or 0. It fails with Conflict if
-// the directory has been resurrected since, or is being resurrected.
-func (a *apply) pastNameIn(dir uint64, name string, removedAt int64) (dirEntry, error) {
+// snapshotNameIn returns a name whose snapshot edges are to be changed, in a directory that may be removed. removedAt
+// is when the directory was removed according to the caller, who selected the edges by that, or 0. It fails with
+// Conflict if the directory has been resurrected since, or is being resurrected.
+func (a *apply) snapshotNameIn(dir uint64, name string, removedAt int64) (dirEntry, error) {
 	id, rec, err := a.dir(dir)
 	if err != nil {
 		return dirEntry{}, err
@@ -68,8 +68,8 @@ func (a *apply) pastNameIn(dir uint64, name string, removedAt int64) (dirEntry, 
 	return dirEntry{dir: id, rec: rec, name: name, hash: eggs.NameHash(name)}, nil
 }
 
-// pastEdge returns a past edge if it has this target and owner.
-func (a *apply) pastEdge(p *dirEntry, t int64, target uint64, owned bool) (*SnapshotRecord, error) {
+// snapshotEdge returns a snapshot edge if it has this target and owner.
+func (a *apply) snapshotEdge(p *dirEntry, t int64, target uint64, owned bool) (*SnapshotRecord, error) {
 	s, ok := load[SnapshotRecord](a.tx, snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)))
 	switch {
 	case !ok:
@@ -80,13 +80,13 @@ func (a *apply) pastEdge(p *dirEntry, t int64, target uint64, owned bool) (*Snap
 	return s, nil
 }
 
-// removeSnapshotEdge removes a past edge. A file that it owned becomes transient.
+// removeSnapshotEdge removes a snapshot edge. A file that it owned becomes transient.
 func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, error) {
-	p, err := a.pastNameIn(v.Dir, v.Name, v.Removed)
+	p, err := a.snapshotNameIn(v.Dir, v.Name, v.Removed)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := a.pastEdge(&p, v.Time, v.Target, v.Owned); err != nil {
+	if _, err := a.snapshotEdge(&p, v.Time, v.Target, v.Owned); err != nil {
 		return nil, err
 	}
 	if v.Owned {
@@ -100,8 +100,8 @@ func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, er
 	return nil, nil
 }
 
-// forget removes a past edge. If that leaves two deletion markers in a row it removes the later one too, which has no
-// meaning.
+// forget removes a snapshot edge. If that leaves two deletion markers in a row it removes the later one too, which has
+// no meaning.
 func (a *apply) forget(p *dirEntry, t eggs.Time) {
 	a.dropSnapshot(p, t)
 	if next, at := a.neighbour(p, t, false); next != nil && next.Target == 0 {
@@ -118,7 +118,7 @@ func (a *apply) dropSnapshot(p *dirEntry, t eggs.Time) {
 	a.state.snapshots--
 }
 
-// neighbour returns the past edge of the name next to time t.
+// neighbour returns the snapshot edge of the name next to time t.
 func (a *apply) neighbour(p *dirEntry, t eggs.Time, earlier bool) (s *SnapshotRecord, at eggs.Time) {
 	lo := snapshotKey(p.dir, p.hash, p.name, t)
 	hi := after(snapshotPrefix(p.dir, p.hash, p.name))
@@ -264,7 +264,7 @@ func (a *apply) releaseDirectory(v *wire.ReleaseDirectory) (*wire.Result, error)
 	return nil, err
 }
 
-// leaveDirectory notes until when the collector has nothing to do for a directory's past edges.
+// leaveDirectory notes until when the collector has nothing to do for a directory's snapshot edges.
 func (a *apply) leaveDirectory(v *wire.LeaveDirectory) (*wire.Result, error) {
 	id, d, err := a.dir(v.Dir)
 	if err == nil && dirDue(id, d) && d.Ctime == v.Ctime && v.Until > 0 {

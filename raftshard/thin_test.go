@@ -9,7 +9,7 @@ import (
 	"eggsfs/wire"
 )
 
-// TestLongHistory: a listing shows some of a name's past when that is very long, and all other names.
+// TestLongHistory: a listing shows part of a name's history when that is very long, and all other names.
 func TestLongHistory(t *testing.T) {
 	b := newBench(t)
 	for i := range 6 {

@@ -21,7 +21,7 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// raw connects to the rig with its key and no manners.
+// raw connects to the rig with its key and without the protocol.
 func (r *rig) raw(alpn string) net.Conn {
 	r.t.Helper()
 	tc, err := r.key.ClientTLS(auth.Identity{}, alpn)
@@ -41,8 +41,8 @@ func frame(n uint32, kind byte, body string) []byte {
 	return append(b, body...)
 }
 
-// Whatever breaks the rules is told so in words, and the connection is closed.
-func TestBadInputIsRefusedInWords(t *testing.T) {
+// Whatever breaks the rules gets an error that says so, and the connection is closed.
+func TestBadInputIsRefusedWithReason(t *testing.T) {
 	hello, err := appendFrame(nil, header{kind: frameHello}, nil, NewHello(testCluster, 0, "bad"))
 	require.NoError(t, err)
 	rows := []struct {
@@ -150,7 +150,7 @@ func TestOversizedMessages(t *testing.T) {
 	}
 }
 
-// Peers that do not belong together find out at the first frame, both of them, in words.
+// Peers that do not belong together find out at the first frame, both of them, with the reason.
 func TestHelloRefusals(t *testing.T) {
 	r := newRig(t, ServerConfig{Admit: func(_ net.Conn, h *Hello) error {
 		if h.Node == 0xBAD {
@@ -186,7 +186,7 @@ func TestHelloRefusals(t *testing.T) {
 	c.Close()
 }
 
-// Nobody there is Unavailable, at once; somebody who says nothing is, after a while.
+// Nobody there is Unavailable, at once; a silent peer is, after a while.
 func TestDialNobody(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		r := newRigOn(t, inMemory(), ServerConfig{})
@@ -246,9 +246,9 @@ func hangUp(t *testing.T, conn net.Conn) string {
 	return string(b)
 }
 
-// A browser, a port scanner, or a plain block client where that is not allowed is told
-// where it has come to; the log has one line about it, not one a connection.
-func TestStrangersAtThePort(t *testing.T) {
+// A browser, a port scanner, or a plain block client where that is not allowed gets a line that names the port; the log
+// has one line about it, not one a connection.
+func TestOtherProtocolsAtThePort(t *testing.T) {
 	l, _, lines := port(t, Machine, false)
 	for _, s := range []string{"GET / HTTP/1.1\r\n\r\n", "\x00\x01\x02", "EGGS", "EGGSBLK2", PlainBlockMagic} {
 		conn, err := net.Dial("tcp", l.Addr().String())
@@ -300,7 +300,7 @@ func TestBlockConnections(t *testing.T) {
 	}
 }
 
-// A wrong key and a wrong protocol are said in words on both ends.
+// A wrong key and a wrong protocol are explained in the error on both ends.
 func TestWrongKeyAndProtocolAtThePort(t *testing.T) {
 	l, key, lines := port(t, Machine, false)
 	other, _ := auth.NewKey()
@@ -323,13 +323,13 @@ func TestWrongKeyAndProtocolAtThePort(t *testing.T) {
 	wait.Until(t, "the server logs why", func() bool { return strings.Contains(lines.String(), auth.NotThisKey) })
 }
 
-// Those who say nothing cannot keep out those who do, and are closed in the end.
-func TestSlowStrangersGiveWay(t *testing.T) {
+// Silent connections cannot keep out others, and are closed in the end.
+func TestSilentConnectionsAreEvicted(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		network := inMemory()
 		l, key, _ := port(t, network, false)
 		l.mu.Lock()
-		l.maxStrangers, l.greetTime = 8, 700*time.Millisecond
+		l.maxUnidentified, l.greetTime = 8, 700*time.Millisecond
 		l.mu.Unlock()
 		go func() {
 			for {
@@ -357,7 +357,7 @@ func TestSlowStrangersGiveWay(t *testing.T) {
 	})
 }
 
-// A port in use is an error in words, of the kind that says so.
+// A port in use is an error of Kind InUse.
 func TestListenInUse(t *testing.T) {
 	l, _, _ := port(t, Machine, false)
 	_, err := Listen(Machine, l.Addr().String(), nil, false, nil)

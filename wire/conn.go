@@ -174,11 +174,11 @@ func (c *Conn) send(ctx context.Context, m Method, req Message, k *call) error {
 		return c.notSent(m, err)
 	}
 	h := header{kind: frameRequest, method: m}
-	var room [4]byte
+	var buf [4]byte
 	var prefix []byte
 	if d, ok := ctx.Deadline(); ok {
 		h.flags |= flagDeadline
-		prefix = binary.LittleEndian.AppendUint32(room[:0], deadlineMillis(time.Until(d)))
+		prefix = binary.LittleEndian.AppendUint32(buf[:0], deadlineMillis(time.Until(d)))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

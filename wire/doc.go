@@ -11,7 +11,7 @@
 //
 // # RPC frames
 //
-// Numbers are little end first.
+// Numbers are little-endian.
 //
 //	0   u32  n, bytes that follow this field: 12 + body, at most 12 + MaxBody
 //	4   u8   type

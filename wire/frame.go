@@ -79,7 +79,7 @@ func appendFrame(b []byte, h header, prefix []byte, m Message) ([]byte, error) {
 	return b, nil
 }
 
-// grow returns b with room for n more bytes.
+// grow returns b with capacity for n more bytes.
 func grow(b []byte, n int) []byte {
 	if cap(b)-len(b) >= n {
 		return b

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The targets here take bytes as a stranger or a broken peer would send them.
+// The targets here take bytes as an unknown or a broken peer would send them.
 // None may panic, hang, or take memory that the bytes do not account for.
 
 func seedFrames(f *testing.F) {

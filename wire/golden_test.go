@@ -186,7 +186,7 @@ func protoFiles() []protoreflect.FileDescriptor {
 }
 
 // The bytes of messages are in logs and between versions: a field keeps its
-// number and type for ever. Each message, and each verb, is frozen here.
+// number and type forever. Each message, and each verb, is frozen here.
 func TestGoldenMessages(t *testing.T) {
 	for _, fd := range protoFiles() {
 		base := strings.TrimSuffix(filepath.Base(fd.Path()), ".proto")
@@ -211,8 +211,8 @@ func TestGoldenMessages(t *testing.T) {
 	}
 }
 
-// checkGolden reads the frozen bytes with today's code. It does so before an update too, which
-// shows in words what the diff shows in hex.
+// checkGolden reads the frozen bytes with today's code. It does so before an update too, which shows as text what the
+// diff shows in hex.
 func checkGolden(t *testing.T, name string, golden []byte, today proto.Message) {
 	t.Helper()
 	fail := t.Errorf

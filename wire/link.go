@@ -39,12 +39,12 @@ type link struct {
 	ping time.Duration
 	idle func() bool // under mu: nothing is expected from the peer, so its silence says nothing; nil: never
 
-	mu     sync.Mutex
-	out    []byte
-	handed uint64
-	last   error         // set: nothing is added; close with it when out is written
-	room   chan struct{} // closed when out was taken; nil when nobody waits
-	err    error         // why it is dead
+	mu      sync.Mutex
+	out     []byte
+	handed  uint64
+	last    error         // set: nothing is added; close with it when out is written
+	drained chan struct{} // closed when out was taken; nil when nobody waits
+	err     error         // why it is dead
 
 	kick    chan struct{} // 1 deep: out is no longer empty
 	dead    chan struct{}
@@ -99,11 +99,11 @@ func (l *link) tick() {
 	} else {
 		l.silent++
 	}
-	patience := silentDead * l.ping / 2
+	timeout := silentDead * l.ping / 2
 	since := l.writing.Load()
-	stuck := since != 0 && time.Since(time.Unix(0, since)) > patience
+	stuck := since != 0 && time.Since(time.Unix(0, since)) > timeout
 	if l.silent >= silentDead || stuck {
-		l.fail(eggs.E("wire.Ping", eggs.Unavailable, "no sign of life for "+patience.String()))
+		l.fail(eggs.E("wire.Ping", eggs.Unavailable, "no sign of life for "+timeout.String()))
 		return
 	}
 	if l.silent >= silentPing {
@@ -130,8 +130,8 @@ func (l *link) add(h header, prefix []byte, m Message) (start uint64, err error)
 	return l.handed + uint64(at), err
 }
 
-// await waits until there is room for a frame. The caller holds l.mu before and after. It fails when the link is dead
-// or closing, or ctx has ended.
+// await waits until the buffer has space for a frame. The caller holds l.mu before and after. It fails when the link is
+// dead or closing, or ctx has ended.
 func (l *link) await(ctx context.Context) error {
 	for {
 		if l.err != nil {
@@ -143,13 +143,13 @@ func (l *link) await(ctx context.Context) error {
 		if len(l.out) < maxBuffered {
 			return nil
 		}
-		if l.room == nil {
-			l.room = make(chan struct{})
+		if l.drained == nil {
+			l.drained = make(chan struct{})
 		}
-		room := l.room
+		drained := l.drained
 		l.mu.Unlock()
 		select {
-		case <-room:
+		case <-drained:
 		case <-l.dead:
 		case <-ctx.Done():
 		}
@@ -160,8 +160,8 @@ func (l *link) await(ctx context.Context) error {
 	}
 }
 
-// signal adds a frame without a body, if there is room. It is for frames that may be lost, as their sender repeats
-// them or does not need them.
+// signal adds a frame without a body, if the buffer has space. It is for frames that may be lost, as their sender
+// repeats them or does not need them.
 func (l *link) signal(h header) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -189,9 +189,9 @@ func (l *link) writeLoop() {
 			buf, last := l.out, l.last
 			l.out = spare[:0]
 			l.handed += uint64(len(buf))
-			if l.room != nil {
-				close(l.room)
-				l.room = nil
+			if l.drained != nil {
+				close(l.drained)
+				l.drained = nil
 			}
 			l.mu.Unlock()
 			if len(buf) == 0 {
@@ -232,7 +232,7 @@ func (l *link) fail(err error) {
 	l.onDead()
 }
 
-// finish adds a goodbye that says why, writes what there is, and ends the link. The caller goes on reading with
+// finish adds a goodbye that says why, writes what there is, and ends the link. The caller continues reading with
 // linger, or calls fail after a while.
 func (l *link) finish(err error) {
 	l.mu.Lock()

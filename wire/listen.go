@@ -16,9 +16,9 @@ import (
 // Limits of a listener. An unidentified connection costs a goroutine, a socket and a few KiB, for at most greetTime.
 const (
 	greetTime = 5 * time.Second // first byte and TLS handshake together
-	// maxStrangers is how many connections may be unidentified. For one more the oldest is closed, so that silent
+	// maxUnidentified is how many connections may be unidentified. For one more the oldest is closed, so that silent
 	// ones can't keep out others.
-	maxStrangers = 512
+	maxUnidentified = 512
 	// maxWaiting is how many identified connections may wait to be accepted.
 	maxWaiting = 128
 	// maxAcceptPause bounds the wait after an accept failed, as when descriptors run out.
@@ -34,16 +34,16 @@ type Listener struct {
 	tcp    net.Listener
 	tls    *tls.Config
 	plain  bool
-	log    *strangerLog
+	log    *rejectLog
 	closed chan struct{}
 	once   sync.Once
 
-	mu        sync.Mutex
-	protocols map[string]*protocol
-	strangers *list.List // of net.Conn, oldest first
+	mu           sync.Mutex
+	protocols    map[string]*protocol
+	unidentified *list.List // of net.Conn, oldest first
 
-	maxStrangers int
-	greetTime    time.Duration
+	maxUnidentified int
+	greetTime       time.Duration
 }
 
 // Listen opens the port. With plainBlocks, block connections may come without TLS. It fails with Kind InUse,
@@ -59,9 +59,9 @@ func Listen(
 		return nil, &eggs.Error{Op: "wire.Listen", Name: addr, Kind: listenKind(err), Err: err}
 	}
 	l := &Listener{
-		tcp: tcp, tls: cfg, plain: plainBlocks, log: newStrangerLog(logger),
-		closed: make(chan struct{}), protocols: map[string]*protocol{}, strangers: list.New(),
-		maxStrangers: maxStrangers, greetTime: greetTime,
+		tcp: tcp, tls: cfg, plain: plainBlocks, log: newRejectLog(logger),
+		closed: make(chan struct{}), protocols: map[string]*protocol{}, unidentified: list.New(),
+		maxUnidentified: maxUnidentified, greetTime: greetTime,
 	}
 	go l.acceptLoop()
 	return l, nil
@@ -78,7 +78,7 @@ func (l *Listener) Close() error {
 		err = l.tcp.Close()
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		for e := l.strangers.Front(); e != nil; e = e.Next() {
+		for e := l.unidentified.Front(); e != nil; e = e.Next() {
 			e.Value.(net.Conn).Close()
 		}
 		for _, p := range l.protocols {
@@ -171,7 +171,7 @@ func (l *Listener) acceptLoop() {
 		conn, err := l.tcp.Accept()
 		if err == nil {
 			pause = 0
-			conn.SetDeadline(time.Now().Add(l.patience()))
+			conn.SetDeadline(time.Now().Add(l.greetTimeout()))
 			go l.greet(conn, l.enter(conn))
 			continue
 		}
@@ -179,7 +179,7 @@ func (l *Listener) acceptLoop() {
 			return
 		}
 		pause = min(2*pause+5*time.Millisecond, maxAcceptPause)
-		l.log.say("accept", err)
+		l.log.record("accept", err)
 		select {
 		case <-time.After(pause):
 		case <-l.closed:
@@ -188,7 +188,7 @@ func (l *Listener) acceptLoop() {
 	}
 }
 
-func (l *Listener) patience() time.Duration {
+func (l *Listener) greetTimeout() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.greetTime
@@ -198,19 +198,19 @@ func (l *Listener) patience() time.Duration {
 func (l *Listener) enter(conn net.Conn) *list.Element {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.strangers.Len() >= l.maxStrangers {
-		oldest := l.strangers.Front()
+	if l.unidentified.Len() >= l.maxUnidentified {
+		oldest := l.unidentified.Front()
 		oldest.Value.(net.Conn).Close()
-		l.strangers.Remove(oldest)
+		l.unidentified.Remove(oldest)
 	}
-	return l.strangers.PushBack(conn)
+	return l.unidentified.PushBack(conn)
 }
 
 // leave removes a connection from the unidentified ones. Removing one twice does nothing.
 func (l *Listener) leave(e *list.Element) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.strangers.Remove(e)
+	l.unidentified.Remove(e)
 }
 
 // greet identifies a connection and passes it to its protocol's listener.
@@ -233,7 +233,7 @@ func (l *Listener) greet(raw net.Conn, e *list.Element) {
 		select {
 		case <-l.closed:
 		default:
-			l.log.say(hostOf(raw.RemoteAddr()), err)
+			l.log.record(hostOf(raw.RemoteAddr()), err)
 		}
 	}
 }
@@ -244,7 +244,7 @@ func (l *Listener) identify(raw net.Conn) (net.Conn, string, error) {
 	n, err := raw.Read(first)
 	if n == 0 {
 		if isTimeout(err) {
-			err = eggs.E("wire.Accept", eggs.Timeout, "said nothing for "+l.patience().String())
+			err = eggs.E("wire.Accept", eggs.Timeout, "said nothing for "+l.greetTimeout().String())
 		}
 		return nil, "", err
 	}

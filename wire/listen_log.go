@@ -13,29 +13,29 @@ import (
 
 // Limits of what unidentified connections can add to a node's log.
 const (
-	strangerPause = time.Minute // between two lines of one kind about one address
-	maxRemembered = 1024        // of those; beyond, all are forgotten at once
+	rejectLogPause = time.Minute // between two lines of one kind about one address
+	maxRemembered  = 1024        // of those; beyond, all are forgotten at once
 )
 
-// strangerLog logs each address, and each kind of trouble with it, at most once in strangerPause.
-type strangerLog struct {
+// rejectLog logs each address, and each kind of trouble with it, at most once in rejectLogPause.
+type rejectLog struct {
 	logger *slog.Logger
 	mu     sync.Mutex
-	last   map[string]*strangerLine
+	last   map[string]*rejectLine
 }
 
-type strangerLine struct {
+type rejectLine struct {
 	at    time.Time
 	since int // not written since
 }
 
-func newStrangerLog(l *slog.Logger) *strangerLog {
-	return &strangerLog{logger: l, last: map[string]*strangerLine{}}
+func newRejectLog(l *slog.Logger) *rejectLog {
+	return &rejectLog{logger: l, last: map[string]*rejectLine{}}
 }
 
-// say logs why a connection from host was closed, unless there was such a line lately. It does not log peers that
+// record logs why a connection from host was closed, unless there was such a line lately. It does not log peers that
 // closed the connection themselves.
-func (s *strangerLog) say(host string, err error) {
+func (s *rejectLog) record(host string, err error) {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return
 	}
@@ -43,7 +43,7 @@ func (s *strangerLog) say(host string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	line := s.last[about]
-	if line != nil && time.Since(line.at) < strangerPause {
+	if line != nil && time.Since(line.at) < rejectLogPause {
 		line.since++
 		return
 	}
@@ -54,7 +54,7 @@ func (s *strangerLog) say(host string, err error) {
 	if len(s.last) >= maxRemembered {
 		clear(s.last)
 	}
-	s.last[about] = &strangerLine{at: time.Now()}
+	s.last[about] = &rejectLine{at: time.Now()}
 	s.logger.Warn("closed a connection", "peer", host, "error", err, "unreported", more)
 }
 

@@ -15,7 +15,7 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// puppet is a peer under the test's hand: it speaks frames and nothing else.
+// puppet is a peer that the test controls: it speaks frames and nothing else.
 type puppet struct {
 	t    *testing.T
 	conn net.Conn
@@ -74,7 +74,7 @@ func wantKind(t *testing.T, what string, err error, k eggs.Kind) {
 	}
 }
 
-// Not done and unknown must never be taken for one another: a request whose
+// Not done and unknown must never be confused: a request whose
 // bytes are with the socket may be executed, one that waits behind it may not.
 func TestCanceledCallIsTakenBackOnlyBeforeItLeft(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestCanceledCallIsTakenBackOnlyBeforeItLeft(t *testing.T) {
 }
 
 // When the connection is lost, what left is unknown and what did not is not done.
-func TestLostConnectionTellsSentFromUnsent(t *testing.T) {
+func TestLostConnectionDistinguishesSentFromUnsent(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c, p := dialPuppet(t, 0)
 		ctx := context.Background()

@@ -83,7 +83,7 @@ func (r *rig) dial() *Conn {
 	return c
 }
 
-// A call that works is the ground under every other test.
+// A call that works is the basis of every other test.
 func TestCallIsAnswered(t *testing.T) {
 	r := newRig(t, ServerConfig{})
 	c := r.dial()
@@ -136,9 +136,9 @@ func benchShard(b *testing.B, callers int) {
 func BenchmarkCall1(b *testing.B)  { benchShard(b, 1) }
 func BenchmarkCall64(b *testing.B) { benchShard(b, 64) }
 
-// A key of another cluster must be refused in words on both ends: it is the
+// A key of another cluster must be refused with a reason on both ends: it is the
 // mistake that people make.
-func TestWrongKeyIsRefusedInWords(t *testing.T) {
+func TestWrongKeyIsRefusedWithReason(t *testing.T) {
 	r := newRig(t, ServerConfig{})
 	other, _ := auth.NewKey()
 	d := r.config()

@@ -147,7 +147,8 @@ func (s *Server) ServeConn(conn net.Conn) {
 	sc.fail(err)
 }
 
-// hello exchanges the hellos. After an error the connection is closed, and the peer was told why unless it is gone.
+// hello exchanges the hellos. After an error the connection is closed, and the peer has got the reason unless it is
+// gone.
 func (sc *serverConn) hello(r *frameReader) error {
 	mine := sc.s.cfg.Hello()
 	sc.conn.SetReadDeadline(time.Now().Add(helloTime))
@@ -280,7 +281,8 @@ func (sc *serverConn) request(r *frameReader, h header) error {
 		if err := r.skip(h.size); err != nil {
 			return err
 		}
-		// If there is no room for the answer, the peer does not read. Then no more of its requests are read either.
+		// If there is no buffer space for the answer, the peer does not read. Then no more of its requests are read
+		// either.
 		return sc.answer(sc.ctx, header{kind: frameFailure, method: h.method, id: h.id},
 			ErrorOf(refusal))
 	}

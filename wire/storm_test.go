@@ -30,7 +30,7 @@ func TestStorm(t *testing.T) {
 		if q.Sequence%11 == 0 {
 			return nil, &eggs.Error{Op: "storm", Inode: eggs.InodeID(q.Session), Kind: eggs.Conflict}
 		}
-		size := int(q.Sequence*37) % 70000 // over the read buffer now and then
+		size := int(q.Sequence*37) % 70000 // over the read buffer occasionally
 		return &ShardReply{Time: int64(q.Session), Error: &Error{Text: string(make([]byte, size))}}, nil
 	})
 	streamOf(r, 50, 2000)

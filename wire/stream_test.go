@@ -59,7 +59,7 @@ func TestStreamInOrder(t *testing.T) {
 	}
 }
 
-// A slow taker holds its own stream up, within the window, and nobody else.
+// A slow receiver delays only its own stream, within the window.
 func TestStreamIsBounded(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		r := newRigOn(t, inMemory(), ServerConfig{})

@@ -16,11 +16,11 @@ import (
 //	               raftshard (since bc145ac)
 //	4  2026-12-21  directories are leased: an entry names the term in which the holders were asked, and the state
 //	               notes that there are leases: see package lease (since cead0b5). Directories that are made one after
-//	               the other have ids in one shard. Names are linked with the time that programs were told. The
+//	               the other have ids in one shard. Names are linked with the time that was reported to programs. The
 //	               coordinator lists keys with a role: see package auth
 //	5  2026-12-21  a directory may keep its names in byte order, and files be joined: see package raftshard
 //	6  2026-12-21  files may change: a directory's policy says where, and a change names the version that it began
-//	               from, of which the shard makes a thin past edge: see packages raftshard and gc
+//	               from, of which the shard makes a thin snapshot edge: see packages raftshard and gc
 //	7  2026-12-26  shards index unsafe files and damaged blocks, and a span can be rewritten in any layout: see
 //	               packages raftshard and safety (since 02a5df4). The coordinator records which cluster key signed a
 //	               key with a role, and the host names of nodes
@@ -33,7 +33,7 @@ import (
 //     understands. An entry names its version, and what apply does follows from that number, never from the binary.
 //     Nodes with old and new binaries apply it and must store the same bytes. That includes the texts of refusals,
 //     which sessions remember.
-//   - Entries and records of earlier versions are understood for ever; a log or a state may hold them.
+//   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
 const newest = 7

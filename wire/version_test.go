@@ -6,8 +6,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// TestCommonVersion: two peers speak the newest version that both know, and who has none in common is
-// told so. A binary and the next are never without one, or no cluster could be upgraded while it works.
+// TestCommonVersion: two peers speak the newest version that both know, and a peer without a common version gets an
+// error. A binary and the next are never without one, or no cluster could be upgraded while it works.
 func TestCommonVersion(t *testing.T) {
 	hello := func(least, most uint32) *Hello { return &Hello{MinVersion: least, MaxVersion: most} }
 	for _, row := range []struct {

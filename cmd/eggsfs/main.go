@@ -12,7 +12,7 @@ import (
 	"syscall"
 )
 
-// exitFailure is what mount(8) takes for a failed mount.
+// exitFailure is mount(8)'s exit code for a failed mount.
 const exitFailure = 32
 
 func main() {

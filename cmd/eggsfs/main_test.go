@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// What mount(8) says reaches eggsfuse, and without that program the mount fails in words.
+// What mount(8) says reaches eggsfuse, and without that program the mount fails with a message.
 func TestPassesOn(t *testing.T) {
 	exe, err := os.Executable()
 	require.NoError(t, err)

@@ -112,7 +112,7 @@ func TestUnit(t *testing.T) {
 	}
 }
 
-// TestExitCode: only systemd is told by the code that a node was removed. Scripts know that as a failure.
+// TestExitCode: only under systemd does the exit code show that a node was removed. Scripts know that as a failure.
 func TestExitCode(t *testing.T) {
 	removed := &eggs.Error{Op: "node.Enrol", Kind: eggs.Permission, Err: &node.RemovedError{}}
 	for socket, want := range map[string]int{"": exitFailure, "/run/systemd/notify": exitRemoved} {

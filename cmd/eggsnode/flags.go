@@ -121,7 +121,7 @@ func (s *settings) config() (node.Config, error) {
 	for _, seed := range r.words("join") {
 		cfg.Join = append(cfg.Join, withPort(seed))
 	}
-	// The default number in the file or the environment means that the disks in the data folder stay.
+	// The default number in the file or the environment means that the disks in the data directory stay.
 	if set := s.given["block-services"]; set != nil {
 		n := r.integer("block-services")
 		if cfg.BlockServices = n; n == 0 {
@@ -178,12 +178,12 @@ func (r *reader) rate(name string) int64 {
 	return -1
 }
 
-// firstStart refuses, before a new data folder is made, settings that are probably incomplete. With them a node that
+// firstStart refuses, before a new data directory is made, settings that are probably incomplete. With them a node that
 // was to join would make a cluster of its own, or data would be on the wrong disk.
 func (s *settings) firstStart(cfg *node.Config) error {
 	known, err := node.Remembered(cfg.Data)
 	if err != nil {
-		return nil // the folder is damaged, which the start reports
+		return nil // the directory is damaged, which the start reports
 	}
 	if known != nil {
 		s.noteReplicas(cfg.Replicas, known["replicas"])

@@ -30,7 +30,7 @@ const (
 const (
 	stopTimeout  = 10 * time.Second // after SIGTERM, for other nodes to take the leaderships
 	closeTimeout = 20 * time.Second // the same, and for closing
-	extendEvery  = 10 * time.Second // between messages to systemd that a start goes on
+	extendEvery  = 10 * time.Second // between messages to systemd that a start continues
 	extendBy     = time.Minute      // how long systemd waits for the next such message
 )
 
@@ -39,7 +39,7 @@ const (
 const gcPercent = 300
 
 func main() {
-	// A node goes on when the reader of its log ends, as journald does when it crashes.
+	// A node continues when the reader of its log ends, as journald does when it crashes.
 	signal.Ignore(syscall.SIGPIPE)
 	setTimerSlack()
 	code := 0
@@ -90,7 +90,7 @@ func main() {
 	}
 }
 
-// exitCode returns the code for the error of a node. systemd would start a removed one again and again, so it gets a
+// exitCode returns the code for the error of a node. systemd would start a removed one repeatedly, so it gets a
 // code of its own; elsewhere that is a failure, as scripts know it. A clone gets the same code, since it would replace
 // its original as soon as that restarts.
 func exitCode(err error) int {
@@ -174,7 +174,7 @@ func start(cfg node.Config, signals <-chan os.Signal, beat <-chan time.Time) (*n
 	}
 }
 
-// extend tells systemd that a start goes on. A node may wait for others, or copy replicas, for longer than
+// extend tells systemd that a start continues. A node may wait for others, or copy replicas, for longer than
 // TimeoutStartSec, after which systemd would end it.
 func extend(status string) {
 	_, _ = daemon.SdNotify(false, fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d\nSTATUS=%s", extendBy.Microseconds(), status))

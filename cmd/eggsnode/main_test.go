@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 }
 
 // TestTimerSlack: a node executes itself again, once, with the same pid, arguments and environment, and then serves
-// with the timer slack that keeps Go's runtime from taking a seventh of its processor time. It also serves when
+// with the timer slack that keeps Go's runtime from taking a seventh of its CPU time. It also serves when
 // another program has the port of its status page.
 func TestTimerSlack(t *testing.T) {
 	if os.Getuid() != 0 {
@@ -60,7 +60,7 @@ func TestTimerSlack(t *testing.T) {
 	}
 }
 
-// TestWaitingNode: a node that waits for a seed tells systemd that its start goes on, survives the end of its log's
+// TestWaitingNode: a node that waits for a seed tells systemd that its start continues, survives the end of its log's
 // reader, and stops when it is asked to.
 func TestWaitingNode(t *testing.T) {
 	seed, err := net.Listen("tcp", "127.0.0.1:0") // it answers nobody

@@ -16,8 +16,8 @@ func (s *settings) noteZero(name string, zero bool) {
 	}
 }
 
-// noteReplicas notes that a later start changes --replicas, which only the cluster's first start uses. The start goes
-// on: the configuration may only have been updated to match 'eggs cluster set'.
+// noteReplicas notes that a later start changes --replicas, which only the cluster's first start uses. The start
+// continues: the configuration may only have been updated to match 'eggs cluster set'.
 func (s *settings) noteReplicas(replicas int, remembered string) {
 	if replicas != 0 && strconv.Itoa(replicas) != remembered {
 		s.odd = append(s.odd, fmt.Sprintf("replicas (%s) has no effect after the first start: leave it out, and run "+

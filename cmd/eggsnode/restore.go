@@ -12,7 +12,7 @@ import (
 	"eggsfs/internal/node"
 )
 
-// addRestoreFlags adds the flags with which eggsnode works on a data folder and ends.
+// addRestoreFlags adds the flags with which eggsnode works on a data directory and ends.
 func addRestoreFlags(f *pflag.FlagSet) {
 	f.String("restore", "",
 		"restore this backup into DATA as the first node of a cluster, and exit; see 'eggs restore'")
@@ -60,7 +60,7 @@ func action(f *pflag.FlagSet) func(node.Config) error {
 	return run
 }
 
-// restore makes the data folder from a backup and prints what it restored.
+// restore makes the data directory from a backup and prints what it restored.
 func restore(cfg node.Config, file string, o node.RestoreOptions) error {
 	r, err := node.Restore(cfg, file, o)
 	if err != nil {
@@ -77,7 +77,7 @@ func restore(cfg node.Config, file string, o node.RestoreOptions) error {
 	return nil
 }
 
-// export writes a backup of the data folder. It fails if the backup is inconsistent, but keeps the file.
+// export writes a backup of the data directory. It fails if the backup is inconsistent, but keeps the file.
 func export(cfg node.Config, file string) error {
 	cfg.Fatal = fatal
 	r, err := node.Export(cfg, file)

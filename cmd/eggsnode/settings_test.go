@@ -202,9 +202,9 @@ func TestEmptyListOfSeeds(t *testing.T) {
 	}
 }
 
-// TestKnownFolder: a data folder that belongs to a node accepts an empty list of seeds. A damaged folder is reported
-// by the start, which has its own exit code.
-func TestKnownFolder(t *testing.T) {
+// TestKnownDataDir: a data directory that belongs to a node accepts an empty list of seeds. A damaged directory is
+// reported by the start, which has its own exit code.
+func TestKnownDataDir(t *testing.T) {
 	for _, text := range []string{`{"format": 1, "node": "00000000000000a0"}`, `{"form`} {
 		data := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(data, "node.json"), []byte(text), 0o600))

@@ -10,7 +10,7 @@ import (
 )
 
 // timerSlack is how much later than asked the kernel may wake a sleeping thread of a node. The default of 50 µs costs a
-// seventh of a node's processor time: Go's runtime has a thread that looks every 20 µs for others that hang in a system
+// seventh of a node's CPU time: Go's runtime has a thread that polls every 20 µs for others that hang in a system
 // call, and in a node one always does, because it syncs its log. Half a millisecond is less than one sync.
 const timerSlack = 500 * time.Microsecond
 
@@ -19,7 +19,7 @@ const restartedVariable = "EGGSNODE_SLACK_SET"
 
 // setTimerSlack gives the process its timer slack. The runtime's thread starts before main and keeps the slack that
 // it starts with, but slack survives exec. So the program executes itself again, with the same pid. If that fails,
-// the node runs as well and only takes more processor time.
+// the node runs as well and only takes more CPU time.
 func setTimerSlack() {
 	if os.Getenv(restartedVariable) != "" {
 		_ = os.Unsetenv(restartedVariable)

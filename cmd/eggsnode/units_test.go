@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// installUnits writes the units, enabled, into a folder, with what the generator makes of the settings.
+// installUnits writes the units, enabled, into a directory, with what the generator makes of the settings.
 func installUnits(t *testing.T, settings map[string]string) (dir string) {
 	dir, etc := t.TempDir(), t.TempDir()
 	self, err := os.Executable()

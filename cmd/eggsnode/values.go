@@ -76,7 +76,7 @@ func (r *reader) refuse(name, text, want string) {
 }
 
 // path returns a path. "~/" is the home directory, which no shell replaces in a file or behind "=",
-// unless a folder of that name is there.
+// unless a directory of that name is there.
 func (r *reader) path(name string) string { return home(r.text(name)) }
 
 func home(path string) string {

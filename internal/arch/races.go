@@ -60,9 +60,9 @@ const (
 	saysStepMark      = "knownStep refuses steps of transactions below the oldest unfinished one"
 	saysLiveDir       = "liveDir refuses a directory that is removed"
 	saysMayReplace    = "createEdge asks mayReplace, in the same apply that makes the edge"
-	saysPastOwned     = "pastEdge wants the past edge to be owned still"
-	saysRemovedAt     = "pastNameIn wants the directory to be removed still, since the time that the collector saw"
-	saysPastTime      = "pastEdge looks for the edge of that time, whatever the name is now"
+	saysPastOwned     = "snapshotEdge wants the snapshot edge to be owned still"
+	saysRemovedAt     = "snapshotNameIn wants the directory to be removed still, since the time that the collector saw"
+	saysPastTime      = "snapshotEdge looks for the edge of that time, whatever the name is now"
 	saysGrantChanging = "Grant refuses a directory that is being changed"
 	saysAwaitRecalls  = "Change.Wait waits for the answers to its recalls"
 	saysAwaitReady    = "Change.Wait waits until the table is ready"
@@ -122,7 +122,7 @@ var Races = slices.Concat([]Race{
 	},
 	{
 		"rmdir against collection of the target", "raftshard", "Scripts/races",
-		"removeDirectory keeps a directory that has past edges",
+		"removeDirectory keeps a directory that has snapshot edges",
 		cut("raftshard/sweep.go", "if a.hasKeys(tableEdge, id) || a.hasKeys(tableSnapshot, id) {",
 			"if a.hasKeys(tableEdge, id) || a.hasKeys(tableSnapshot, id) && !OFF {"),
 	},
@@ -231,7 +231,7 @@ var Races = slices.Concat([]Race{
 	},
 	{
 		"write reaching the disk after the erase", "blockd", "TestEraseDuringPut",
-		"marks.unlessRefused looks at tombstones and marks again, under the lock in which the block gets its name",
+		"marks.unlessRefused checks tombstones and marks again, under the lock in which the block gets its name",
 		cut("blockd/marks.go", "if err := m.refuseLocked(id); err != nil {",
 			"if err := m.refuseLocked(id); err != nil && !OFF {"),
 	},
@@ -357,7 +357,7 @@ func (a *apply) choice() *wire.Choice {
 	},
 	{
 		"disk full in the middle of a write", "blockd", "TestFullInTheMiddle",
-		"service.trouble takes a full disk for a healthy one",
+		"service.noteError treats a full disk as healthy",
 		cut("blockd/disk.go", "case eggs.NoSpace:\n\t\treturn &eggs.Error{Op: \"blockd.Disk\", Err: err,",
 			"case eggs.NoSpace:\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n"+
 				"\t\treturn &eggs.Error{Op: \"blockd.Disk\", Err: err,"),

@@ -98,7 +98,7 @@ var leaseRaces = []Race{
 			"len(open) > 0 || late || !s.machine.leased.Load() && !OFF {"),
 	},
 	{
-		"new leader asked before it has applied all", "internal/testing/sim", "TestQuestionBeforeNewLeaderKnowsAll",
+		"new leader asked before it has applied all", "internal/testing/sim", "TestQueryBeforeNewLeaderHasApplied",
 		"ask begins again when its read has told of leases",
 		cut("raftshard/query.go", "if !knew && s.machine.leased.Load() {",
 			"if !knew && !OFF && s.machine.leased.Load() {"),
@@ -231,8 +231,8 @@ var leaseRaces = []Race{
 	{
 		"reading by its id of a file whose name was not sent yet", "client", "TestLargeFileBehind",
 		"getSpans notes that the file is unfinished",
-		cut("raftshard/query.go", "a.young = true\n\t\t\treturn fail(eggs.Permission",
-			"a.young = !OFF\n\t\t\treturn fail(eggs.Permission"),
+		cut("raftshard/query.go", "a.maybeUnsent = true\n\t\t\treturn fail(eggs.Permission",
+			"a.maybeUnsent = !OFF\n\t\t\treturn fail(eggs.Permission"),
 	},
 	{
 		"holder stopped for longer than its leases last", "internal/lease", "TestPause",
@@ -348,7 +348,7 @@ var leaseRaces = []Race{
 	{
 		"question about a file of which only its maker knows", "client", "TestBehindIsWaitedFor",
 		"look notes that the file is young",
-		cut("raftshard/exclusive.go", "a.young = true\n\t}\n}", "a.young = !OFF\n\t}\n}"),
+		cut("raftshard/exclusive.go", "a.maybeUnsent = true\n\t}\n}", "a.maybeUnsent = !OFF\n\t}\n}"),
 	},
 	{
 		"exclusive lease while another holder has not answered", "internal/lease", "TestExclusiveLeaseAfterRecall",

@@ -95,7 +95,7 @@ func utf16Of(s string, low int) string {
 	return string(b)
 }
 
-// A key that is missing, damaged or open to others is refused in words that say
+// A key that is missing, damaged or open to others is refused with messages that say
 // what to do, and never printed.
 func TestBadKeyFiles(t *testing.T) {
 	k := newKey(t)
@@ -247,18 +247,18 @@ func TestCookies(t *testing.T) {
 }
 
 // While a key is being rotated, nodes with the ring in either order, and MACs
-// of either key, get along; a node that has dropped the old key does not take it.
+// of either key, interoperate; a node that has dropped the old key does not take it.
 func TestRotation(t *testing.T) {
-	old, young := fixed(t, 1), fixed(t, 2)
-	first, second := old.Ring(young), young.Ring(old)
-	if text, err := ParseKey(second.Text()); err != nil || text.ID() != young.ID() || len(text.GossipKeys()) != 2 {
+	old, newer := fixed(t, 1), fixed(t, 2)
+	first, second := old.Ring(newer), newer.Ring(old)
+	if text, err := ParseKey(second.Text()); err != nil || text.ID() != newer.ID() || len(text.GossipKeys()) != 2 {
 		t.Errorf("a ring printed and read: %v", err)
 	}
 	c := BlockCert{Disk: 1}
 	for _, row := range []struct {
 		a, b *Key
 		ok   bool
-	}{{old, first, true}, {first, second, true}, {second, first, true}, {second, young, true}, {old, young, false}} {
+	}{{old, first, true}, {first, second, true}, {second, first, true}, {second, newer, true}, {old, newer, false}} {
 		if row.b.Blocks().CheckRead(c, row.a.Blocks().ReadMAC(c)) != row.ok ||
 			row.b.CheckCookie(3, row.a.Cookie(3)) != row.ok {
 			t.Errorf("MACs of %s at %s: want %v", row.a.ID(), row.b.ID(), row.ok)
@@ -271,7 +271,7 @@ func TestRotation(t *testing.T) {
 	}
 }
 
-// shake makes a TLS connection and returns who each end takes the other for.
+// shake makes a TLS connection and returns the identity that each end sees.
 func shake(t testing.TB, client *Key, who Identity, server *Key, node eggs.NodeID) (
 	atServer, atClient tls.ConnectionState, clientErr, serverErr error,
 ) {
@@ -343,7 +343,7 @@ func TestIdentities(t *testing.T) {
 }
 
 // Another cluster's key, a client that plays the server, and a peer without a
-// certificate are refused, with the reason in words.
+// certificate are refused, with the reason.
 func TestRefusals(t *testing.T) {
 	k, other := newKey(t), newKey(t)
 	_, _, clientErr, serverErr := shake(t, other, Identity{}, k, 1)

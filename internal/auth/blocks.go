@@ -29,7 +29,7 @@ type Blocks struct {
 // ancestors, and block requests have no handshake that would name the cluster. It must be called before any use.
 func (b *Blocks) Bind(cluster eggs.ClusterID) { b.generation = uint64(cluster) }
 
-// diskKeys holds a disk's MAC key for each key of the ring, current first, and for those that have gone.
+// diskKeys holds a disk's MAC key for each key of the ring, current first, and for replaced ones.
 type diskKeys struct{ good, gone []*macKey }
 
 // Blocks returns the maker and checker of block MACs.
@@ -66,7 +66,7 @@ func (b *Blocks) make(letter byte, disk eggs.DiskID, fields ...uint64) []byte {
 	return b.key.now.Load().disk(disk).good[0].make(letter, fields...)
 }
 
-// check checks a certificate, which lets its holder do something. That of a key that has gone holds for underWay.
+// check checks a certificate, which lets its holder do something. That of a replaced key stays valid for certGrace.
 func (b *Blocks) check(mac []byte, letter byte, disk eggs.DiskID, fields ...uint64) bool {
 	fields[0] ^= b.generation
 	keys := b.key.now.Load().disk(disk)
@@ -74,7 +74,7 @@ func (b *Blocks) check(mac []byte, letter byte, disk eggs.DiskID, fields ...uint
 		len(keys.gone) > 0 && time.Now().UnixNano() < b.key.late.Load() && checkAny(keys.gone, mac, letter, fields)
 }
 
-// checkProof checks a proof. That of a key that has gone holds on: a file may be written for days.
+// checkProof checks a proof. That of a replaced key stays valid: a file may be written for days.
 func (b *Blocks) checkProof(mac []byte, letter byte, disk eggs.DiskID, fields ...uint64) bool {
 	fields[0] ^= b.generation
 	keys := b.key.now.Load().disk(disk)

@@ -1,6 +1,5 @@
-// Package auth turns the one secret of a cluster, its key, into everything
-// that proves who is who: certificates for mutual TLS, gossip keys, cookies of
-// files under construction, and the MACs of block certificates and proofs.
+// Package auth turns the one secret of a cluster, its key, into all credentials: certificates for mutual TLS, gossip
+// keys, cookies of files under construction, and the MACs of block certificates and proofs.
 //
 // It neither dials nor listens, and logs nothing. It does not decide what a peer may do; it says who the peer is.
 //
@@ -28,13 +27,14 @@
 // A client names the key that it knows among the protocols that it offers, and the node shows a certificate of that
 // one. To clients that name none it shows the old key's until phase 3.
 //
-// A key with less power than the cluster's is a file of its own, with one line:
+// A restricted key is a file of its own, with one line:
 //
 //	eggsfs-client-1 ID ROLE NAME CERTIFICATE PRIVATE AUTHORITIES
 //
 // ID is derived from the certificate's public key, ROLE is client or reader. The rest is in base64: the certificate in
 // DER, the 32 bytes of the private key, and the authorities of the cluster's key in DER, first the one that signed the
-// certificate. Nothing in it tells the cluster's secret. When that is replaced, Key.Renew signs the certificate again.
+// certificate. Nothing in it reveals the cluster's secret. When that is replaced, Key.Renew signs the certificate
+// again.
 //
 // # Derivation
 //
@@ -51,13 +51,13 @@
 // Whoever holds the key can derive the authority's private key and mints its
 // own certificate: an Ed25519 key generated in each process, valid from
 // 2000 to 9999 so that no clock cuts a node off. Its one URI says who it is:
-// eggs://node/ID, eggs://client, or eggs://role-ROLE/NAME for a key with less power.
+// eggs://node/ID, eggs://client, or eggs://role-ROLE/NAME for a restricted key.
 // Only a node's certificate may serve. Both ends check the other's.
 //
 // # MACs
 //
 // HMAC-SHA256 cut to 16 bytes, over a letter that says what it allows (w, r, e:
 // write, read, erase; W, E: proof of write, of erase) and the fields it covers,
-// 8 bytes each, little end first. Comparison takes constant time. In a restored cluster the first field of a block
+// 8 bytes each, little-endian. Comparison takes constant time. In a restored cluster the first field of a block
 // MAC, the disk, is XORed with the cluster id: see Blocks.Bind.
 package auth

@@ -38,7 +38,7 @@ func PeerOf(cs tls.ConnectionState) (Identity, error) {
 }
 
 // rolePrefix begins the host in the URI of a certificate with a role. Programs from before there were roles refuse it,
-// where they would take "client" for one who may do everything.
+// whereas they would give "client" full access.
 const rolePrefix = "role-"
 
 func holderOf(cert *x509.Certificate) (id Identity, err error) {

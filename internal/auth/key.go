@@ -22,14 +22,15 @@ const (
 	maxKeys     = 16              // keys of a ring: every check may try each of them
 )
 
-// underWay is how long certificates for blocks hold after their key has gone: a request that has begun takes less.
-const underWay = time.Minute
+// certGrace is how long certificates for blocks stay valid after their key was replaced: a request that has begun takes
+// less.
+const certGrace = time.Minute
 
 // Key is a cluster's key, or a ring of them while it is being replaced: the current one signs, the others only check.
-// Or it is a key with less power, see Issue. It is safe for concurrent use, and can be replaced while it is in use.
+// Or it is a restricted key, see Issue. It is safe for concurrent use, and can be replaced while it is in use.
 type Key struct {
 	now    atomic.Pointer[ring]
-	late   atomic.Int64 // until when certificates of keys that have gone hold, Unix ns
+	late   atomic.Int64 // until when certificates of replaced keys stay valid, Unix ns
 	blocks Blocks
 }
 
@@ -100,9 +101,9 @@ func keyOf(secrets, old []*secret, l *limited) *Key {
 	return k
 }
 
-// Replace has all who hold k use what next is now. TLS configurations for clients keep what k was.
+// Replace makes all holders of k use the present content of next. TLS configurations for clients keep what k was.
 func (k *Key) Replace(next *Key) {
-	k.late.Store(time.Now().Add(underWay).UnixNano())
+	k.late.Store(time.Now().Add(certGrace).UnixNano())
 	k.now.Store(next.now.Load())
 }
 

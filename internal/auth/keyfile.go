@@ -80,7 +80,7 @@ func ParseKey(text []byte) (*Key, error) {
 	return keyOf(secrets, old, nil), nil
 }
 
-// parseSecret reads the fields of a line with a key. It returns what is wrong in words.
+// parseSecret reads the fields of a line with a key. It returns a description of what is wrong.
 func parseSecret(f []string) (*secret, string) {
 	if f[0] != keyMagic && f[0] != oldMagic || len(f) != 3 {
 		return nil, "not of the form \"" + keyMagic + " ID SECRET\""
@@ -215,8 +215,8 @@ func (k *Key) Create(path string) error {
 }
 
 // Save replaces the content of a key's file. It keeps the file's mode and owner. After a crash the file has either the
-// old or the new content. In a folder that can't be written, as /etc is for a node's user, that is as good as the disk:
-// the file is shorter than a page, which is overwritten.
+// old or the new content. In a directory that can't be written, as /etc is for a node's user, that is as good as the
+// disk: the file is shorter than a page, which is overwritten.
 func (k *Key) Save(path string) (err error) {
 	defer func() {
 		if err != nil {

@@ -16,7 +16,7 @@ const (
 	limitedForm  = limitedMagic + " ID ROLE NAME CERTIFICATE PRIVATE AUTHORITIES"
 )
 
-// limited is a key with less power than the cluster's: a certificate that the cluster's key has signed. It can prove
+// limited is a restricted key: a certificate that the cluster's key has signed. It can prove
 // who it is, and check who a node is. It can't sign anything.
 type limited struct {
 	who         Identity
@@ -24,7 +24,7 @@ type limited struct {
 	authorities []*x509.Certificate // of nodes; first the one that signed
 }
 
-// Issue makes a key with less power than k, which must be the cluster's.
+// Issue makes a restricted key than k, which must be the cluster's.
 func (k *Key) Issue(role Role, name string) (*Key, error) {
 	r := k.now.Load()
 	if r.limited != nil {
@@ -82,7 +82,7 @@ func (l *limited) text() []byte {
 		b64(l.leaf.cert.Certificate[0]), b64(private.Seed()), b64(authorities))
 }
 
-// parseLimited reads the fields of a line. It returns what is wrong in words.
+// parseLimited reads the fields of a line. It returns a description of what is wrong.
 func parseLimited(f []string) (*Key, string) {
 	const damaged = "the key is cut or damaged"
 	if len(f) != 7 {

@@ -68,7 +68,7 @@ func (k *Key) Cookie(file eggs.InodeID) []byte {
 	return r.secrets[0].cookie.make('c', uint64(file))
 }
 
-// CheckCookie reports whether cookie is the file's. Files that were begun with a key that has gone go on being written.
+// CheckCookie reports whether cookie is the file's. Files that were begun with a replaced key can still be written.
 func (k *Key) CheckCookie(file eggs.InodeID, cookie []byte) bool {
 	r := k.now.Load()
 	for _, list := range [][]*secret{r.secrets, r.old} {

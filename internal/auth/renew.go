@@ -8,7 +8,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// A key with less power is a certificate. When the cluster's key is replaced the new one signs that again, for the same
+// A restricted key is a certificate. When the cluster's key is replaced the new one signs that again, for the same
 // private key, so that its holder stays who it is.
 
 // Signs returns the id of the key by which all nodes can sign certificates that they all accept, or "" while there is
@@ -20,7 +20,7 @@ func (k *Key) Signs() string {
 	return k.ID()
 }
 
-// Outdated returns the certificate of a key with less power that another key has signed than the one with that id. It
+// Outdated returns the certificate of a restricted key that another key has signed than the one with that id. It
 // returns nil otherwise.
 func (k *Key) Outdated(signs string) []byte {
 	r := k.now.Load()
@@ -30,7 +30,7 @@ func (k *Key) Outdated(signs string) []byte {
 	return r.limited.leaf.cert.Certificate[0]
 }
 
-// Renew signs the certificate of a key with less power again. It returns whose that is, the certificate, and the one of
+// Renew signs the certificate of a restricted key again. It returns whose that is, the certificate, and the one of
 // the authority. Certificates are no secret, so anybody may ask.
 func (k *Key) Renew(old []byte) (who Identity, cert, authority []byte, err error) {
 	r := k.now.Load()
@@ -54,7 +54,7 @@ func (k *Key) Renew(old []byte) (who Identity, cert, authority []byte, err error
 	return who, next.Raw, r.secrets[0].ca.cert.Raw, nil
 }
 
-// Renewed returns a key with less power that has another certificate, which Renew made of its own.
+// Renewed returns a restricted key that has another certificate, which Renew made of its own.
 func (k *Key) Renewed(cert, authority []byte) (*Key, error) {
 	refuse := func(text string) (*Key, error) { return nil, eggs.E("auth.Renewed", eggs.Invalid, text) }
 	l := k.now.Load().limited

@@ -13,7 +13,7 @@ import (
 // Role says what the holder of a key may do. Each role may do all that the ones after it may.
 type Role uint8
 
-// The roles. Who has the cluster's own key is an operator.
+// The roles. Whoever has the cluster's own key is an operator.
 const (
 	Operator Role = iota // everything
 	Client               // uses files, as a mount does
@@ -46,7 +46,7 @@ func ParseRole(s string) (Role, error) {
 	return 0, eggs.E("auth.Role", eggs.Invalid, fmt.Sprintf("%q is no role of a key: client or reader", s))
 }
 
-// KeyID names a key with less power than the cluster's.
+// KeyID names a restricted key.
 type KeyID uint64
 
 // String returns 16 hexadecimal digits.

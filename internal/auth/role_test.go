@@ -25,7 +25,7 @@ func limitedKey(t *testing.T, k *Key, role Role, name string) *Key {
 	return got
 }
 
-// A key with less power proves its role and its name to nodes, knows nodes of its cluster, and is good for nothing else.
+// A restricted key proves its role and its name to nodes, knows nodes of its cluster, and is good for nothing else.
 func TestLimitedKey(t *testing.T) {
 	k := newKey(t)
 	for _, role := range []Role{Client, Reader} {
@@ -67,15 +67,15 @@ func TestLimitedKey(t *testing.T) {
 
 // A limited key that is made when the new key is in the ring works until the old one is gone, and after that.
 func TestLimitedKeyInRotation(t *testing.T) {
-	old, young := fixed(t, 1), fixed(t, 2)
-	first, second := old.Ring(young), young.Ring(old)
+	old, newer := fixed(t, 1), fixed(t, 2)
+	first, second := old.Ring(newer), newer.Ring(old)
 	ci := limitedKey(t, second, Client, "ci")
-	for _, node := range []*Key{first, second, young} {
+	for _, node := range []*Key{first, second, newer} {
 		if _, _, err, err2 := shake(t, ci, Identity{}, node, 1); err != nil || err2 != nil {
 			t.Errorf("at a node whose key is %s: %v, %v", node.ID(), err, err2)
 		}
 	}
-	if _, _, err, _ := shake(t, limitedKey(t, old, Client, "ci"), Identity{}, young, 1); err == nil {
+	if _, _, err, _ := shake(t, limitedKey(t, old, Client, "ci"), Identity{}, newer, 1); err == nil {
 		t.Error("the old key's keys outlive it")
 	}
 }
@@ -105,7 +105,7 @@ func TestRenew(t *testing.T) {
 	}
 }
 
-// What is damaged, or put together from two keys, is refused in words.
+// What is damaged, or put together from two keys, is refused with a reason.
 func TestBadLimitedKeys(t *testing.T) {
 	k := newKey(t)
 	a, b := limitedKey(t, k, Reader, "a"), limitedKey(t, k, Client, "b")

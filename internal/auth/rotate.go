@@ -8,7 +8,7 @@ import (
 )
 
 // Phase is how far a key is replaced, on one node or in one file. Nodes go from one to the next one after the other, so
-// holders of the key in neighboring phases get along.
+// holders of the key in neighboring phases interoperate.
 type Phase int
 
 // The phases.
@@ -18,7 +18,7 @@ const (
 	Alone                  // there is one key
 )
 
-// String says it in words.
+// String says it as text.
 func (p Phase) String() string {
 	switch p {
 	case Accepting:
@@ -34,7 +34,7 @@ func (p Phase) String() string {
 const maxOld = 4
 
 // pair returns the two keys of a ring in which one is replaced by the other.
-func (r *ring) pair() (old, young *secret, ok bool) {
+func (r *ring) pair() (old, newer *secret, ok bool) {
 	if len(r.secrets) != 2 {
 		return nil, nil, false
 	}
@@ -67,8 +67,8 @@ func (k *Key) Phase() (Phase, error) {
 // Young returns the id of the key that stays.
 func (k *Key) Young() string {
 	r := k.now.Load()
-	if _, young, ok := r.pair(); ok {
-		return young.id
+	if _, newer, ok := r.pair(); ok {
+		return newer.id
 	}
 	return k.ID()
 }
@@ -83,25 +83,25 @@ func (k *Key) Old() string {
 
 // Rotate makes the key by which k, which is Alone, is to be replaced, and returns the ring for the first phase.
 func (k *Key) Rotate() (*Key, error) {
-	young, err := newSecret()
+	newer, err := newSecret()
 	if err != nil {
 		return nil, err
 	}
 	r := k.now.Load()
 	old := slices.Concat(r.secrets, r.old)
-	return keyOf([]*secret{r.secrets[0], young}, old[:min(len(old), maxOld)], nil), nil
+	return keyOf([]*secret{r.secrets[0], newer}, old[:min(len(old), maxOld)], nil), nil
 }
 
 // In returns the ring for a phase of a key that is being replaced.
 func (k *Key) In(p Phase) *Key {
 	r := k.now.Load()
-	old, young, ok := r.pair()
+	old, newer, ok := r.pair()
 	if !ok {
 		return k
 	}
-	secrets := []*secret{old, young}
+	secrets := []*secret{old, newer}
 	if p == Signing {
-		secrets = []*secret{young, old}
+		secrets = []*secret{newer, old}
 	} else if p == Alone {
 		secrets = secrets[1:]
 	}
@@ -118,8 +118,8 @@ func (k *Key) Only(id string) *Key {
 	return nil
 }
 
-// Step returns what a node whose key is k has when it is told to take next: that, or k when it has come further. It
-// fails with Kind Conflict when nodes that have not been told would not get along with that.
+// Step returns what a node whose key is k has when it is asked to adopt next: that, or k when it has come further. It
+// fails with Kind Conflict when nodes that have not adopted it would not be compatible with that.
 func (k *Key) Step(next *Key) (*Key, error) {
 	refuse := func(format string, a ...any) (*Key, error) {
 		return nil, eggs.E("auth.Step", eggs.Conflict, fmt.Sprintf(format, a...))

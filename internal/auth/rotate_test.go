@@ -34,7 +34,7 @@ func fromBefore(t *testing.T, client, server *Key) error {
 	return errors.Join(err, err2)
 }
 
-// TestRotate: nodes in neighboring phases get along, and so do holders of the old key until the last one.
+// TestRotate: nodes in neighboring phases interoperate, and so do holders of the old key until the last one.
 func TestRotate(t *testing.T) {
 	old := newKey(t)
 	all := rings(t, old)
@@ -72,7 +72,7 @@ func TestRotate(t *testing.T) {
 	}
 }
 
-// TestReplace: who holds a key follows its replacement. What was begun with the old key is finished.
+// TestReplace: every holder of a key follows its replacement. What was begun with the old key is finished.
 func TestReplace(t *testing.T) {
 	k := newKey(t)
 	all := rings(t, k)
@@ -169,9 +169,9 @@ func TestSave(t *testing.T) {
 	}
 }
 
-// A node's user may write its key in /etc/eggsfs, and not the folder.
-func TestSaveInFolderOfOthers(t *testing.T) {
-	dir, err := os.MkdirTemp("/var/tmp", "eggs-key-") // t.TempDir is below a folder that others can't enter
+// A node's user may write its key in /etc/eggsfs, and not the directory.
+func TestSaveInReadOnlyDirectory(t *testing.T) {
+	dir, err := os.MkdirTemp("/var/tmp", "eggs-key-") // t.TempDir is below a directory that others can't enter
 	require.NoError(t, err)
 	defer os.RemoveAll(dir)
 	path := filepath.Join(dir, "key")
@@ -180,7 +180,7 @@ func TestSaveInFolderOfOthers(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(old.Create(path), os.Chmod(dir, 0o555)))
 	defer os.Chmod(dir, 0o755)
-	if os.Geteuid() == 0 { // who may write everywhere: be another user for a while
+	if os.Geteuid() == 0 { // root may write everywhere: be another user for a while
 		const user = 65534
 		require.NoError(t, os.Chown(path, user, user))
 		runtime.LockOSThread()

@@ -71,7 +71,7 @@ func newLeaf(cert tls.Certificate) *leaf {
 	return &leaf{cert: cert, sessions: tls.NewLRUClientSessionCache(maxSessions)}
 }
 
-// leafOf is what a certificate says: who that is, in the word of which key.
+// leafOf is what a certificate says: the identity, and the key that vouches for it.
 type leafOf struct {
 	id  Identity
 	key string
@@ -246,7 +246,7 @@ func (k *Key) Accepts(cs tls.ConnectionState) bool {
 		has(k.now.Load().secrets, strings.TrimPrefix(cs.PeerCertificates[0].Issuer.CommonName, caName))
 }
 
-// verify checks the peer's certificate and says in words what is wrong with it.
+// verify checks the peer's certificate and describes what is wrong with it.
 func (r *ring) verify(cs tls.ConnectionState, usage x509.ExtKeyUsage) error {
 	if len(cs.PeerCertificates) == 0 {
 		return eggs.E("auth.Verify", eggs.Permission, "the peer shows no certificate")

@@ -31,7 +31,7 @@ func TestAdopt(t *testing.T) {
 			return nil
 		}
 	}
-	for say, o := range map[string]Options{
+	for message, o := range map[string]Options{
 		"declined":       {Adopt: func(Identity) (bool, error) { return false, nil }},
 		"served before":  {Adopt: agree, Want: before.Disk},
 		"a write fails":  {Adopt: agree, Fault: failAt("write")},
@@ -39,10 +39,10 @@ func TestAdopt(t *testing.T) {
 	} {
 		o.Cluster = 2
 		if _, err := open(o); err == nil {
-			t.Errorf("%s: the disk is served", say)
+			t.Errorf("%s: the disk is served", message)
 		}
 		if _, err := open(Options{Cluster: 1}); err != nil {
-			t.Errorf("%s: the old cluster: %v", say, err)
+			t.Errorf("%s: the old cluster: %v", message, err)
 		}
 	}
 	if after, err := open(Options{Cluster: 2, Adopt: agree}); err != nil || after.Disk != before.Disk {

@@ -22,9 +22,9 @@ func (t *timed) since(begin time.Time) {
 	t.took.Add(int64(time.Since(begin)))
 }
 
-// Calls returns what was done in the folder since it was opened. What is sent to a peer is not among it, since the
+// Calls returns what was done in the directory since it was opened. What is sent to a peer is not among it, since the
 // peer may be what is slow.
-func (f *Folder) Calls() Calls {
+func (f *Dir) Calls() Calls {
 	return Calls{
 		Reads: f.reads.calls.Load(), ReadTime: time.Duration(f.reads.took.Load()),
 		Writes: f.writes.calls.Load(), WriteTime: time.Duration(f.writes.took.Load()),

@@ -18,7 +18,7 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-func open(t *testing.T, o Options) *Folder {
+func open(t *testing.T, o Options) *Dir {
 	t.Helper()
 	f, err := Open(o)
 	require.NoError(t, err)
@@ -26,7 +26,7 @@ func open(t *testing.T, o Options) *Folder {
 	return f
 }
 
-// A disk keeps its id for ever; where it is mounted does not matter.
+// A disk keeps its id forever; where it is mounted does not matter.
 func TestIdentityStays(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "disk")
 	f := open(t, Options{Path: dir, Cluster: 7, Node: 9})
@@ -49,8 +49,8 @@ func TestIdentityStays(t *testing.T) {
 	require.NoError(t, f.Check())
 }
 
-// Whatever stands where a disk should be is refused with its own words: taking
-// it for the old disk would turn every block of that into a lost one.
+// Whatever is found in place of a disk is refused with a specific message: mistaking it for the old disk would turn
+// every block of that into a lost one.
 func TestOpenRefusals(t *testing.T) {
 	top := t.TempDir()
 	path := func(name string) string { return filepath.Join(top, name) }
@@ -172,7 +172,7 @@ func TestWriteFile(t *testing.T) {
 }
 
 // Rename says whether it replaced something: the owner counts its files by it.
-func TestRenameTellsReplaced(t *testing.T) {
+func TestRenameReportsReplaced(t *testing.T) {
 	f := open(t, Options{Path: t.TempDir()})
 	for i, want := range []bool{false, true} {
 		tmp, err := f.Temp()
@@ -225,7 +225,7 @@ func TestCheckSeesSwaps(t *testing.T) {
 	}
 }
 
-// Those who sync one directory at a time share syncs, but nobody is served by a sync
+// Callers that sync one directory concurrently share syncs, but nobody is served by a sync
 // that began before they asked.
 func TestSyncDirShares(t *testing.T) {
 	var syncs, began atomic.Int64
@@ -269,7 +269,7 @@ func TestSyncDirShares(t *testing.T) {
 	}
 }
 
-// Room is what an ordinary user could use, and never more than there is.
+// Free space is what an unprivileged user could use, and never more than there is.
 func TestSpace(t *testing.T) {
 	f := open(t, Options{Path: t.TempDir()})
 	s, err := f.Space()
@@ -288,7 +288,7 @@ func TestSpace(t *testing.T) {
 	require.NoError(t, tmp.Reserve(1<<20))
 }
 
-// Writing past the page cache is a matter of speed only: what a file system does not take that
+// Writing with direct I/O is a matter of speed only: what a file system does not take that
 // way is written the ordinary way, and the bytes are the same.
 func TestDirect(t *testing.T) {
 	f := open(t, Options{Path: t.TempDir()})

@@ -1,26 +1,24 @@
-// Package disk is the folder of one disk. It identifies and locks the folder, tells its
-// free space, and writes files so that each is there whole or not at all. It knows
-// nothing of blocks.
+// Package disk is the directory of one disk. It identifies and locks the directory, reports its free space, and writes
+// files so that each is there whole or not at all. It knows nothing of blocks.
 //
-// # The folder
+// # The directory
 //
 //	identity    which disk this is, see below
 //	tmp/        files that are being written; emptied at every Open
-//	...         what the owner of the Folder puts there
+//	...         what the owner of the Dir puts there
 //
-// A folder is formatted when it is empty (lost+found and what an interrupted
+// A directory is formatted when it is empty (lost+found and what an interrupted
 // formatting left do not count) and no certain disk is expected there. A
-// folder that should be a known disk and is empty, another's, or of another
-// cluster is refused: a disk that was swapped, emptied or not mounted is not
-// taken for the old one.
+// directory that should be a known disk and is empty, another's, or of another
+// cluster is refused: a disk that was swapped, emptied or not mounted is not mistaken for the old one.
 //
-// The folder itself is locked (flock), so two processes never serve one disk.
-// Every name is resolved from the folder as it was at Open: when something else is
-// mounted or renamed over its path, nothing is written there. Check tells.
+// The directory itself is locked (flock), so two processes never serve one disk.
+// Every name is resolved from the directory as it was at Open: when something else is
+// mounted or renamed over its path, nothing is written there. Check detects that.
 //
 // # Identity, format 1
 //
-// A text file, so that a person with a disk in the hand can read it: lines of
+// A text file, so that an operator can read it: lines of
 // a word, a space and a value, ended by \n, in this order:
 //
 //	eggsfs-disk 1
@@ -34,9 +32,8 @@
 //
 // A file is written under tmp/, its data synced, renamed to its name, and the
 // directory that got the name is synced: in that order, each step waiting for the one
-// before. A folder's name is synced before anything is made in it (MkdirAll, Mkdir).
-// Callers that sync one directory at a time share the work: one sync serves all who
-// asked before it began.
+// before. A directory's name is synced before anything is made in it (MkdirAll, Mkdir).
+// Callers that sync one directory at a time share the work: one sync serves all callers that asked before it began.
 //
 // Errors are *eggs.Error: NoSpace when the file system is full (not a fault of the
 // disk), Busy when the process has no descriptors or memory left (neither), NotExist,

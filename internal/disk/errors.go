@@ -10,7 +10,7 @@ import (
 )
 
 // faulty returns the error that a test wants for an operation.
-func (f *Folder) faulty(op, name string) error {
+func (f *Dir) faulty(op, name string) error {
 	if f.fault == nil {
 		return nil
 	}

@@ -12,8 +12,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// OpenFile opens a file of the folder, with the flags of package os.
-func (f *Folder) OpenFile(name string, flag int) (*os.File, error) {
+// OpenFile opens a file of the directory, with the flags of package os.
+func (f *Dir) OpenFile(name string, flag int) (*os.File, error) {
 	if err := f.faulty("open", name); err != nil {
 		return nil, wrap("disk.OpenFile", f.at(name), err)
 	}
@@ -30,7 +30,7 @@ func (f *Folder) OpenFile(name string, flag int) (*os.File, error) {
 }
 
 // ReadAt reads from a file opened with OpenFile, as io.ReaderAt: io.EOF at its end.
-func (f *Folder) ReadAt(file *os.File, b []byte, off int64) (int, error) {
+func (f *Dir) ReadAt(file *os.File, b []byte, off int64) (int, error) {
 	defer f.reads.since(time.Now())
 	err := f.faulty("read", file.Name())
 	n := 0
@@ -51,7 +51,7 @@ func Ahead(file *os.File, off, n int64) {
 }
 
 // Uncache drops a file from the page cache, so that the next read asks the disk.
-func (f *Folder) Uncache(file *os.File) {
+func (f *Dir) Uncache(file *os.File) {
 	if f.faulty("uncache", file.Name()) == nil {
 		_ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)
 	}
@@ -59,7 +59,7 @@ func (f *Folder) Uncache(file *os.File) {
 
 // Send copies up to n bytes to w, from the file's current position. It uses sendfile if w can, and buf
 // otherwise.
-func (f *Folder) Send(w io.Writer, file *os.File, n int64, buf []byte) (int64, error) {
+func (f *Dir) Send(w io.Writer, file *os.File, n int64, buf []byte) (int64, error) {
 	if err := f.faulty("send", file.Name()); err != nil {
 		return 0, err
 	}
@@ -77,8 +77,8 @@ func Unreadable(err error) bool {
 	return false
 }
 
-// ReadFile returns what a small file of the folder holds, at most limit bytes.
-func (f *Folder) ReadFile(name string, limit int) ([]byte, error) {
+// ReadFile returns what a small file of the directory holds, at most limit bytes.
+func (f *Dir) ReadFile(name string, limit int) ([]byte, error) {
 	file, err := f.OpenFile(name, os.O_RDONLY)
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (f *Folder) ReadFile(name string, limit int) ([]byte, error) {
 
 // Mkdir makes a directory durably, unless it exists. An existing one is synced, too: a process that was
 // killed may have made it without that.
-func (f *Folder) Mkdir(name string) error {
+func (f *Dir) Mkdir(name string) error {
 	err := unix.Mkdirat(f.fd, name, 0o755)
 	if err != nil && err != unix.EEXIST {
 		return wrap("disk.Mkdir", f.at(name), err)
@@ -106,7 +106,7 @@ func (f *Folder) Mkdir(name string) error {
 
 // Remove unlinks a file. It fails with NotExist if there is none. The change is durable after SyncDir of its
 // directory.
-func (f *Folder) Remove(name string) error {
+func (f *Dir) Remove(name string) error {
 	err := f.faulty("remove", name)
 	if err == nil {
 		err = unix.Unlinkat(f.fd, name, 0)
@@ -117,8 +117,8 @@ func (f *Folder) Remove(name string) error {
 	return nil
 }
 
-// Names returns the names in a directory of the folder, in no order.
-func (f *Folder) Names(dir string) ([]string, error) {
+// Names returns the names in a subdirectory, in no order.
+func (f *Dir) Names(dir string) ([]string, error) {
 	d, err := f.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY)
 	if err != nil {
 		return nil, err
@@ -138,7 +138,7 @@ type FileInfo struct {
 }
 
 // Stat returns a file's size and when it was written.
-func (f *Folder) Stat(name string) (FileInfo, error) {
+func (f *Dir) Stat(name string) (FileInfo, error) {
 	var st unix.Stat_t
 	if err := unix.Fstatat(f.fd, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return FileInfo{}, wrap("disk.Stat", f.at(name), err)
@@ -147,7 +147,7 @@ func (f *Folder) Stat(name string) (FileInfo, error) {
 }
 
 // WriteFile puts a small file in place, whole and durable, or leaves what was there.
-func (f *Folder) WriteFile(name string, data []byte) error {
+func (f *Dir) WriteFile(name string, data []byte) error {
 	t, err := f.Temp()
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ func (f *Folder) WriteFile(name string, data []byte) error {
 }
 
 // Datasync makes the data of a file opened with OpenFile durable; as Temp.Sync.
-func (f *Folder) Datasync(file *os.File) error {
+func (f *Dir) Datasync(file *os.File) error {
 	defer f.writes.since(time.Now())
 	err := f.faulty("sync", file.Name())
 	if err == nil {
@@ -180,7 +180,7 @@ func (f *Folder) Datasync(file *os.File) error {
 }
 
 // WriteAt writes to a file opened with OpenFile.
-func (f *Folder) WriteAt(file *os.File, b []byte, off int64) error {
+func (f *Dir) WriteAt(file *os.File, b []byte, off int64) error {
 	defer f.writes.since(time.Now())
 	err := f.faulty("write", file.Name())
 	if err == nil {

@@ -60,7 +60,7 @@ func parseIdentity(b []byte) (Identity, error) {
 	return id, nil
 }
 
-func (f *Folder) readIdentity() (Identity, error) {
+func (f *Dir) readIdentity() (Identity, error) {
 	b, err := f.ReadFile(identityName, maxIdentity)
 	if err != nil {
 		return Identity{}, err
@@ -72,8 +72,8 @@ func (f *Folder) readIdentity() (Identity, error) {
 	return id, nil
 }
 
-// format gives an empty folder an identity.
-func (f *Folder) format(o Options) (Identity, error) {
+// format gives an empty directory an identity.
+func (f *Dir) format(o Options) (Identity, error) {
 	const op = "disk.Open"
 	refuse := func(kind eggs.Kind, text string) (Identity, error) {
 		return Identity{}, &eggs.Error{Op: op, Name: f.path, Kind: kind, Err: errors.New(text)}

@@ -11,8 +11,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// ReadIdentity returns the identity of the disk at path, without locking or changing the folder. Kinds: NotExist when
-// the folder is missing or not formatted, Version, Corrupt, IO.
+// ReadIdentity returns the identity of the disk at path, without locking or changing the directory. Kinds: NotExist
+// when the directory is missing or not formatted, Version, Corrupt, IO.
 func ReadIdentity(path string) (Identity, error) {
 	const op = "disk.Identity"
 	name := filepath.Join(path, identityName)
@@ -32,8 +32,8 @@ func ReadIdentity(path string) (Identity, error) {
 	return id, nil
 }
 
-// DeviceOf names the device that holds path, or that would hold it if it were created. Folders of one file system have
-// the same name, and so do those on partitions of one drive. It returns "" if the device is unknown.
+// DeviceOf names the device that holds path, or that would hold it if it were created. Directories of one file system
+// have the same name, and so do those on partitions of one drive. It returns "" if the device is unknown.
 func DeviceOf(path string) string {
 	var st unix.Stat_t
 	err := unix.Stat(path, &st)

@@ -13,17 +13,17 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// powerless is a folder whose power can be lost: a name that was not there at the
+// crashDir is a directory whose power can be lost: a name that was not there at the
 // last sync of its directory is gone then, with all that is below it.
-type powerless struct {
+type crashDir struct {
 	t       *testing.T
-	folder  string // that names of Fault are relative to
+	diskDir string // that names of Fault are relative to
 	durable map[string]bool
-	left    int // operations until the power goes; negative: it stays
+	left    int // operations until the power fails; negative: it stays
 }
 
 // fault is Options.Fault.
-func (p *powerless) fault(op, name string) error {
+func (p *crashDir) fault(op, name string) error {
 	if p.left == 0 {
 		return unix.EIO
 	}
@@ -32,7 +32,7 @@ func (p *powerless) fault(op, name string) error {
 		return nil
 	}
 	if !filepath.IsAbs(name) {
-		name = filepath.Join(p.folder, name)
+		name = filepath.Join(p.diskDir, name)
 	}
 	if st, err := os.Stat(name); err != nil || !st.IsDir() {
 		return nil
@@ -46,7 +46,7 @@ func (p *powerless) fault(op, name string) error {
 }
 
 // lose is a loss of power.
-func (p *powerless) lose(dir string) {
+func (p *crashDir) lose(dir string) {
 	entries, err := os.ReadDir(dir)
 	require.NoError(p.t, err)
 	for _, e := range entries {
@@ -59,12 +59,12 @@ func (p *powerless) lose(dir string) {
 	}
 }
 
-// A new disk is there after a loss of power, with the folders above it: when only the
-// identity was synced and not the name of its folder, all blocks were gone.
+// A new disk is there after a loss of power, with the directories above it: when only the
+// identity was synced and not the name of its directory, all blocks were gone.
 func TestNewDiskSurvivesPowerLoss(t *testing.T) {
 	top := t.TempDir()
-	p := &powerless{t: t, folder: filepath.Join(top, "data/blocks/00"), durable: map[string]bool{}, left: -1}
-	f, err := Open(Options{Path: p.folder, Fault: p.fault})
+	p := &crashDir{t: t, diskDir: filepath.Join(top, "data/blocks/00"), durable: map[string]bool{}, left: -1}
+	f, err := Open(Options{Path: p.diskDir, Fault: p.fault})
 	require.NoError(t, err)
 	for _, d := range []string{"blocks", "blocks/00"} {
 		require.NoError(t, f.Mkdir(d))
@@ -73,22 +73,22 @@ func TestNewDiskSurvivesPowerLoss(t *testing.T) {
 	id := f.Identity().Disk
 	f.Close()
 	p.lose(top)
-	f = open(t, Options{Path: p.folder, Want: id})
+	f = open(t, Options{Path: p.diskDir, Want: id})
 	if b, err := f.ReadFile("blocks/00/x", 10); string(b) != "kept" || err != nil {
 		t.Fatalf("after a loss of power: %q, %v", b, err)
 	}
 }
 
-// Power that goes, or a process that is killed, at any step of making a disk
+// A power failure, or a process that is killed, at any step of making a disk
 // leaves what the next start can use, and what that start made stays.
 func TestMakingDiskIsCutShort(t *testing.T) {
 	for _, cut := range []string{"power", "kill"} {
 		for step := 0; ; step++ {
 			top := t.TempDir()
-			p := &powerless{
-				t: t, folder: filepath.Join(top, "data/blocks/00"), durable: map[string]bool{}, left: step,
+			p := &crashDir{
+				t: t, diskDir: filepath.Join(top, "data/blocks/00"), durable: map[string]bool{}, left: step,
 			}
-			f, err := Open(Options{Path: p.folder, Fault: p.fault})
+			f, err := Open(Options{Path: p.diskDir, Fault: p.fault})
 			if err == nil {
 				f.Close()
 				if step < 5 {
@@ -101,13 +101,13 @@ func TestMakingDiskIsCutShort(t *testing.T) {
 			}
 			p.left = -1
 			what := fmt.Sprintf("%s, cut at step %d", cut, step)
-			if f, err = Open(Options{Path: p.folder, Fault: p.fault}); err != nil {
+			if f, err = Open(Options{Path: p.diskDir, Fault: p.fault}); err != nil {
 				t.Fatalf("%s: %v", what, err)
 			}
 			id := f.Identity().Disk
 			f.Close()
 			p.lose(top)
-			if f, err = Open(Options{Path: p.folder, Want: id}); err != nil {
+			if f, err = Open(Options{Path: p.diskDir, Want: id}); err != nil {
 				t.Fatalf("%s, then a start and a loss of power: %v", what, err)
 			}
 			f.Close()
@@ -115,7 +115,7 @@ func TestMakingDiskIsCutShort(t *testing.T) {
 	}
 }
 
-// Errors of making folders are the words' errors, and what is there is no error.
+// Errors of making directories are *eggs.Error, and what is there is no error.
 func TestMkdirAll(t *testing.T) {
 	top := t.TempDir()
 	for range 2 {

@@ -11,7 +11,7 @@ import (
 // dirSync lets callers that sync the same directory share syncs.
 type dirSync struct {
 	running sync.Mutex // held by the round that is being synced
-	round   *syncRound // the round that has not begun, or nil; under Folder.syncMu
+	round   *syncRound // the round that has not begun, or nil; under Dir.syncMu
 }
 
 // syncRound is one sync, for all callers that came before it began.
@@ -21,7 +21,7 @@ type syncRound struct {
 }
 
 // SyncDir makes the names in a directory durable. Callers that come during a sync share the next one.
-func (f *Folder) SyncDir(name string) error {
+func (f *Dir) SyncDir(name string) error {
 	f.syncMu.Lock()
 	s := f.syncs[name]
 	if s == nil {
@@ -44,7 +44,7 @@ func (f *Folder) SyncDir(name string) error {
 	return round.err
 }
 
-func (f *Folder) syncDir(name string) error {
+func (f *Dir) syncDir(name string) error {
 	defer f.writes.since(time.Now())
 	if err := f.faulty("sync", name); err != nil {
 		return wrap("disk.SyncDir", f.at(name), err)

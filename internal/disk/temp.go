@@ -13,14 +13,14 @@ import (
 // Temp is a file that is being written. Before Rename it has a temporary name. Rename or Discard must be
 // called once.
 type Temp struct {
-	folder *Folder
+	folder *Dir
 	file   *os.File
 	name   string
 	direct bool
 }
 
 // Temp starts a file.
-func (f *Folder) Temp() (*Temp, error) {
+func (f *Dir) Temp() (*Temp, error) {
 	name := tempName + "/" + strconv.FormatUint(f.temps.Add(1), 10)
 	file, err := f.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
 	if err != nil {

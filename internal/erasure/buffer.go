@@ -69,7 +69,7 @@ func (b *Buffer) keepLarge() {
 	large.idle = slices.Delete(large.idle, 0, drop)
 }
 
-// inLargePages asks the kernel for large pages behind memory that nobody has touched yet. Each page costs a fault, and
+// inLargePages asks the kernel for huge pages behind memory that nobody has touched yet. Each page costs a fault, and
 // some machines more time than the copy that follows.
 func inLargePages(b []byte) {
 	const page = 2 << 20

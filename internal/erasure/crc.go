@@ -56,7 +56,7 @@ func CombineCRC(a, b uint32, lenB int64) uint32 { return product(a, shiftBy(lenB
 func ZerosCRC(a uint32, n int64) uint32 { return ^product(^a, shiftBy(n)) }
 
 // pageTables multiply by x^(8·PageSize), a byte at a time: to combine pages is the
-// hot case, so it costs four look-ups.
+// hot case, so it costs four lookups.
 var pageTables = func() (t [4][256]uint32) {
 	by := shiftBy(eggs.PageSize)
 	for i := range t {
@@ -76,7 +76,7 @@ func combinePage(a, b uint32) uint32 {
 }
 
 // CombinePages returns the checksum of whole pages whose checksums are in
-// table, 4 bytes each, little end first, as in Encoded.PageCRCs.
+// table, 4 bytes each, little-endian, as in Encoded.PageCRCs.
 func CombinePages(table []byte) uint32 {
 	var c uint32
 	for ; len(table) >= 4; table = table[4:] {
@@ -85,7 +85,7 @@ func CombinePages(table []byte) uint32 {
 	return c
 }
 
-// PageCRCs appends the checksums of pages to table, 4 bytes each, little end first.
+// PageCRCs appends the checksums of pages to table, 4 bytes each, little-endian.
 // A last piece shorter than a page is taken as a page by itself.
 func PageCRCs(table, pages []byte) []byte {
 	for len(pages) > 0 {

@@ -33,7 +33,7 @@
 // of cells, stripes, blocks and the span are combined from them, since
 // crc(A‖B) is a linear function of crc(A), crc(B) and len(B).
 //
-//	Encoded.PageCRCs[b]    each page of block b, 4 bytes each, little end first
+//	Encoded.PageCRCs[b]    each page of block b, 4 bytes each, little-endian
 //	Encoded.BlockCRCs[b]   all of block b, padding included
 //	Encoded.StripeCRCs[s]  the D data cells of stripe s in order, padding included
 //	Encoded.CRC            the Size bytes of the span

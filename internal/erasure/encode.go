@@ -15,7 +15,7 @@ import (
 type Encoded struct {
 	Layout     Layout
 	Blocks     [][][]byte // block → its cells; data cells alias the span's buffer
-	PageCRCs   [][]byte   // block → its pages' checksums, 4 bytes each, little end first
+	PageCRCs   [][]byte   // block → its pages' checksums, 4 bytes each, little-endian
 	BlockCRCs  []uint32
 	StripeCRCs []uint32
 	CRC        uint32 // of the span's Size bytes

@@ -43,7 +43,7 @@ func mustEncode(t testing.TB, l Layout, data []byte) *Encoded {
 	return e
 }
 
-// Plan's sizes end in the metadata for ever, so its edges are spelled out.
+// Plan's sizes end in the metadata forever, so its edges are spelled out.
 func TestPlan(t *testing.T) {
 	const mib = 1 << 20
 	for _, c := range []struct {
@@ -76,7 +76,7 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// Layouts come over the wire and from policies: what makes no sense is refused in words.
+// Layouts come over the wire and from policies: what makes no sense is refused with a reason.
 func TestRefusals(t *testing.T) {
 	p := eggs.Parity{D: 4, P: 2}
 	for _, c := range []struct {
@@ -171,11 +171,11 @@ func TestEncodeAnyShape(t *testing.T) {
 		}
 		size := rapid.IntRange(1, 400_000).Draw(t, "size")
 		cell := rapid.SampledFrom([]uint32{1, 4096, 8192, 20000, 65536, 1 << 20}).Draw(t, "cell")
-		roomy := rapid.Bool().Draw(t, "roomy")
+		hasPadding := rapid.Bool().Draw(t, "roomy")
 		l, err := Plan(int64(size), p, cell)
 		require.NoError(t, err)
 		data := random(uint64(size), size)
-		if roomy {
+		if hasPadding {
 			data = append(make([]byte, 0, l.Padded()), data...)
 			for i := range data[size:cap(data)] { // what lay there before must not show
 				data[:cap(data)][size+i] = 0xee
@@ -184,7 +184,7 @@ func TestEncodeAnyShape(t *testing.T) {
 		e, err := Encode(l, data)
 		require.NoError(t, err)
 		defer e.Release()
-		checkEncoded(t, e, data, roomy)
+		checkEncoded(t, e, data, hasPadding)
 
 		// Lose any P blocks and get everything back, of a range of pages.
 		blocks := make([][]byte, p.Blocks())
@@ -217,7 +217,7 @@ func seq(n int) []int {
 	return s
 }
 
-func checkEncoded(t *rapid.T, e *Encoded, data []byte, roomy bool) {
+func checkEncoded(t *rapid.T, e *Encoded, data []byte, hasPadding bool) {
 	l := e.Layout
 	var span []byte
 	for s := range int(l.Stripes) {
@@ -239,7 +239,7 @@ func checkEncoded(t *rapid.T, e *Encoded, data []byte, roomy bool) {
 	whole := len(data) / int(l.CellSize)
 	for i := range int(l.Parity.D) * int(l.Stripes) {
 		c := e.Blocks[i%int(l.Parity.D)][i/int(l.Parity.D)]
-		if (i < whole || roomy) && &c[0] != &data[:cap(data)][i*int(l.CellSize)] {
+		if (i < whole || hasPadding) && &c[0] != &data[:cap(data)][i*int(l.CellSize)] {
 			t.Fatalf("cell %d was copied", i)
 		}
 	}
@@ -330,7 +330,7 @@ func TestMirrors(t *testing.T) {
 	}
 }
 
-// The code is frozen: blocks written today must be readable for ever, whatever
+// The code is frozen: blocks written today must be readable forever, whatever
 // a newer library would like for its default matrix.
 func TestGoldenParity(t *testing.T) {
 	for _, c := range []struct {
@@ -402,7 +402,7 @@ func TestLargeBuffers(t *testing.T) {
 	}
 	FreeIdle(later())
 	if large.bytes != 0 || len(large.idle) != 0 {
-		t.Errorf("%d bytes are kept for ever", large.bytes)
+		t.Errorf("%d bytes are kept forever", large.bytes)
 	}
 }
 

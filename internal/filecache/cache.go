@@ -15,21 +15,21 @@ import (
 // Limits.
 const (
 	// TinySize is the largest file, in bytes, that is not kept. By default such a file has no blocks: its bytes come
-	// with the answer about it.
+	// with its metadata.
 	TinySize = 16 << 10
 	// maxFiles is how many files are kept. Each takes some 100 bytes of memory.
 	maxFiles = 1 << 20
 	// maxFills is how many copies are made at a time. Each takes 5 bytes of memory for each 64 KiB of the file.
 	maxFills = 16
-	// maxFetches is how many of them fetch what no reader has brought.
+	// maxFetches is how many of them fetch what no reader has supplied.
 	maxFetches = 4
 	// maxPieces is how many pieces of up to 1.2 MiB wait for the disk. Readers keep going without it when there are
 	// more.
 	maxPieces = 24
 	// writers is how many of them are written at a time.
 	writers = 2
-	// troubleTime is how long a full disk is not asked for more space, and a failing one for anything.
-	troubleTime = 10 * time.Minute
+	// diskErrorPause is how long a full disk is not asked for more space, and a failing one for anything.
+	diskErrorPause = 10 * time.Minute
 	// closeLimit is how long Close waits for copies that are being made.
 	closeLimit = 5 * time.Second
 )
@@ -51,43 +51,43 @@ type OriginalCloser interface {
 
 // Config says where copies are kept, and of what.
 type Config struct {
-	Dir    string // the folder; it is made when only the last part of its path is missing
-	Name   string // of the cluster, whose copies have a folder of their own
+	Dir    string // the directory; it is made when only the last part of its path is missing
+	Name   string // of the cluster, whose copies have a directory of their own
 	Size   int64  // bytes of disk
 	Logger *slog.Logger
 	Open   func(ctx context.Context, k Key) (OriginalCloser, error)
 }
 
-// Cache is the copies in one folder. Its methods may be called concurrently.
+// Cache is the copies in one directory. Its methods may be called concurrently.
 type Cache struct {
-	config Config
-	log    *slog.Logger
-	folder folder
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	config   Config
+	log      *slog.Logger
+	cacheDir cacheDir
+	ctx      context.Context
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
 
 	queue   chan piece    // to be written
 	pieces  chan struct{} // a token for each piece that readers have made
 	fetches chan struct{} // a token for each fill that fetches
 
-	mu      sync.Mutex
-	scanned bool // what was there at the start is known
-	copies  index
-	open    map[Key]*shared // files that somebody has open, or that are being copied
-	past    history
-	uses    uint32 // how often files were opened; it may wrap to 0
-	fills   int
-	used    int64 // bytes of disk of all copies and fills
-	trouble struct {
-		limit int64 // bytes that the cache may take until then
-		until time.Time
-		text  string
-		said  time.Time // when a damaged copy was logged last
+	mu          sync.Mutex
+	scanned     bool // what was there at the start is known
+	copies      index
+	open        map[Key]*shared // files that somebody has open, or that are being copied
+	readHistory history
+	uses        uint32 // how often files were opened; it may wrap to 0
+	fills       int
+	used        int64 // bytes of disk of all copies and fills
+	diskState   struct {
+		limit  int64 // bytes that the cache may take until then
+		until  time.Time
+		text   string
+		logged time.Time // when a damaged copy was logged last
 	}
 }
 
-// Room is how many bytes the cache may have.
+// Capacity is how many bytes the cache may use.
 func (c *Cache) Room() int64 { return c.config.Size }
 
 // diskError is an error of the cache's own disk.
@@ -95,33 +95,33 @@ type diskError struct{ error }
 
 func (e diskError) Unwrap() error { return e.error }
 
-// troubled notes an error of the disk, and says so once.
-func (c *Cache) troubled(err error) {
+// noteDiskError records an error of the disk, and logs it once.
+func (c *Cache) noteDiskError(err error) {
 	if c.ctx.Err() != nil {
 		return
 	}
-	free := c.folder.free()
+	free := c.cacheDir.free()
 	c.mu.Lock()
-	t := &c.trouble
+	t := &c.diskState
 	what := "the cache's disk fails: the cache takes nothing new for a while"
 	t.limit = 0
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		what = "the cache's disk is full: the cache is temporarily limited to the available space"
 		t.limit = c.used + free
 	}
-	t.until = time.Now().Add(troubleTime)
+	t.until = time.Now().Add(diskErrorPause)
 	again := t.text == what
 	t.text = what
 	c.mu.Unlock()
 	if !again {
-		c.log.Warn(what, "folder", c.folder.path, "err", err)
+		c.log.Warn(what, "folder", c.cacheDir.path, "err", err)
 	}
 }
 
 // limitNow is how many bytes the cache may take at present. mu is held.
 func (c *Cache) limitNow() int64 {
-	if time.Now().Before(c.trouble.until) {
-		return min(c.trouble.limit, c.config.Size)
+	if time.Now().Before(c.diskState.until) {
+		return min(c.diskState.limit, c.config.Size)
 	}
 	return c.config.Size
 }
@@ -132,13 +132,13 @@ var errTiny = eggs.E("filecache", eggs.Invalid, "the file is too small for the c
 // errBusy says that enough copies are being made.
 var errBusy = eggs.E("filecache", eggs.Unavailable, "the cache is busy")
 
-// idleRatio is how much longer than the file that comes a copy must have been left alone before it goes. Without that,
-// a job that reads more files than the cache has space for, again and again, would find none of them there: each would
-// have gone shortly before its turn.
+// idleRatio is how much longer than a new file a copy must have been unused to be evicted for it. Without that,
+// a job that reads more files than the cache has space for, repeatedly, would find none of them there: each would be
+// evicted shortly before it is read.
 const idleRatio = 2
 
-// begin starts to copy a file, or returns the fill that is under way. asked: somebody has asked for it, and it comes in
-// place of whatever was used longest ago.
+// begin starts to copy a file, or returns the fill that is under way. With asked, it was requested explicitly, and
+// evicts the least recently used copies.
 func (c *Cache) begin(s *shared, size int64, asked bool) (*fill, error) {
 	cost := costOf(size)
 	c.mu.Lock()
@@ -210,18 +210,18 @@ func (c *Cache) lose(s *shared, l *local, err error) {
 		c.copies.remove(e)
 		c.used -= costOf(e.size)
 	}
-	say := time.Since(c.trouble.said) > troubleTime
-	if say {
-		c.trouble.said = time.Now()
+	shouldLog := time.Since(c.diskState.logged) > diskErrorPause
+	if shouldLog {
+		c.diskState.logged = time.Now()
 	}
 	c.mu.Unlock()
-	c.folder.remove(s.key) // before another copy is begun
+	c.cacheDir.remove(s.key) // before another copy is begun
 	s.wanted.Store(true)
 	if !errors.Is(err, errDamaged) {
-		c.troubled(err)
-	} else if say {
+		c.noteDiskError(err)
+	} else if shouldLog {
 		c.log.Warn("a copy in the cache is damaged: it is fetched again, and so are others",
-			"file", c.folder.name(s.key))
+			"file", c.cacheDir.name(s.key))
 	}
 }
 
@@ -231,7 +231,7 @@ func costOf(size int64) int64 {
 	return (size+page-1)/page*page + (size/blockSize*4+2*page-1)/page*page
 }
 
-// Close ends the use of the folder. Copies that are being made are dropped.
+// Close ends the use of the directory. Copies that are being made are dropped.
 func (c *Cache) Close() {
 	c.cancel()
 	done := make(chan struct{})
@@ -243,5 +243,5 @@ func (c *Cache) Close() {
 	case <-done:
 	case <-time.After(closeLimit):
 	}
-	c.folder.unlock()
+	c.cacheDir.unlock()
 }

@@ -60,7 +60,7 @@ func newOriginals(t *testing.T) *originals {
 	return &originals{T: t, files: map[Key][]byte{}, dir: t.TempDir()}
 }
 
-// make makes a file with bytes by chance.
+// make makes a file with random bytes.
 func (o *originals) make(k Key, size int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,7 +68,7 @@ func (o *originals) make(k Key, size int) {
 	_, _ = rand.NewChaCha8([32]byte{byte(k)}).Read(o.files[k]) // it never fails
 }
 
-// cache opens a cache of so many bytes in the folder that all caches of a test share.
+// cache opens a cache of so many bytes in the directory that all caches of a test share.
 func (o *originals) cache(size int64) *Cache {
 	o.Helper()
 	c, err := New(Config{
@@ -106,8 +106,8 @@ func (o *originals) reads(c *Cache, k Key) {
 	}
 }
 
-// settle waits until no copy is being made.
-func (o *originals) settle(c *Cache) {
+// awaitFills waits until no copy is being made.
+func (o *originals) awaitFills(c *Cache) {
 	o.Helper()
 	wait.Until(o, "no file is open", func() bool {
 		c.mu.Lock()
@@ -119,7 +119,7 @@ func (o *originals) settle(c *Cache) {
 // cached reports whether there is a copy, and checks that it is read without the original.
 func (o *originals) cached(c *Cache, k Key) bool {
 	o.Helper()
-	o.settle(c)
+	o.awaitFills(c)
 	c.mu.Lock()
 	e := c.copies.byKey[k]
 	c.mu.Unlock()
@@ -190,13 +190,13 @@ func TestOpenedAgain(t *testing.T) {
 	o.reads(c, 2)
 	o.opened.Store(0)
 	c.Open(2).Close()
-	o.settle(c)
+	o.awaitFills(c)
 	if o.opened.Load() > 0 {
 		t.Error("the original of a file that is never kept was opened")
 	}
 }
 
-// A program keeps a file open, and reads it again and again.
+// A program keeps a file open, and reads it repeatedly.
 func TestReadAgainWhileOpen(t *testing.T) {
 	o := newOriginals(t)
 	c := o.cache(100 * mib)
@@ -227,7 +227,7 @@ func TestRestart(t *testing.T) {
 	}
 	c.Close()
 	for name, bad := range map[string]func(path string) error{
-		c.folder.name(1): func(path string) error {
+		c.cacheDir.name(1): func(path string) error {
 			f, err := os.OpenFile(path, os.O_WRONLY, 0)
 			if err == nil {
 				_, err = f.WriteAt([]byte("damage"), 3*blockSize)
@@ -235,14 +235,14 @@ func TestRestart(t *testing.T) {
 			}
 			return err
 		},
-		c.folder.name(2) + sumsSuffix: func(path string) error { return os.Truncate(path, 100) },
-		c.folder.name(3) + sumsSuffix: os.Remove,
-		c.folder.name(4) + newSuffix:  func(path string) error { return os.WriteFile(path, nil, 0o600) },
+		c.cacheDir.name(2) + sumsSuffix: func(path string) error { return os.Truncate(path, 100) },
+		c.cacheDir.name(3) + sumsSuffix: os.Remove,
+		c.cacheDir.name(4) + newSuffix:  func(path string) error { return os.WriteFile(path, nil, 0o600) },
 	} {
 		require.NoError(t, bad(name))
 	}
 	c = o.cache(100 * mib)
-	for _, name := range []string{c.folder.name(3), c.folder.name(4) + newSuffix} {
+	for _, name := range []string{c.cacheDir.name(3), c.cacheDir.name(4) + newSuffix} {
 		if _, err := os.Stat(name); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s is still there: %v", name, err)
 		}
@@ -277,7 +277,7 @@ func TestDamageWhileRunning(t *testing.T) {
 	c := o.cache(100 * mib)
 	o.make(1, mib)
 	o.warm(c, 1)
-	require.NoError(t, os.WriteFile(c.folder.name(1), make([]byte, mib), 0o600))
+	require.NoError(t, os.WriteFile(c.cacheDir.name(1), make([]byte, mib), 0o600))
 	f := c.Open(1)
 	if f.Trusted() != nil {
 		t.Error("a damaged copy is trusted")
@@ -287,11 +287,11 @@ func TestDamageWhileRunning(t *testing.T) {
 	if !o.cached(c, 1) {
 		t.Error("it was not fetched again")
 	}
-	require.NoError(t, os.Remove(c.folder.name(1)))
+	require.NoError(t, os.Remove(c.cacheDir.name(1)))
 	o.reads(c, 1)
 }
 
-// The copies that were used longest ago make room, also after a restart, and a file that is open stays.
+// The least recently used copies are evicted, also after a restart, and a file that is open stays.
 func TestLeastUsed(t *testing.T) {
 	o := newOriginals(t)
 	c := o.cache(4*mib + mib/2)
@@ -305,13 +305,13 @@ func TestLeastUsed(t *testing.T) {
 	o.warm(c, 4)
 	open.Close()
 	for k, want := range map[Key]bool{0: true, 1: true, 2: false, 3: true, 4: true} {
-		if _, err := os.Stat(c.folder.name(k)); (err == nil) != want {
+		if _, err := os.Stat(c.cacheDir.name(k)); (err == nil) != want {
 			t.Errorf("file %d: %v, want it there: %v", k, err, want)
 		}
 	}
 	now := time.Now()
 	for i, k := range []Key{3, 0, 4, 1} {
-		c.folder.touch(k, now.Add(time.Duration(i)*time.Minute))
+		c.cacheDir.touch(k, now.Add(time.Duration(i)*time.Minute))
 	}
 	c.Close()
 	c = o.cache(2*mib + mib/2)
@@ -325,12 +325,12 @@ func TestLeastUsed(t *testing.T) {
 		t.Errorf("a file larger than the cache: %v", err)
 	}
 	if !o.cached(c, 1) {
-		t.Error("others made room for a file that is larger than the cache")
+		t.Error("others were evicted for a file that is larger than the cache")
 	}
 }
 
-// A job that reads more than there is room for, again and again, finds a part of it.
-func TestMoreThanRoom(t *testing.T) {
+// A job that reads more than the cache holds, repeatedly, finds a part of it.
+func TestWorkingSetExceedsCapacity(t *testing.T) {
 	o := newOriginals(t)
 	c := o.cache(4*mib + mib/2)
 	for k := range Key(6) {
@@ -340,7 +340,7 @@ func TestMoreThanRoom(t *testing.T) {
 		o.read.Store(0)
 		for k := range Key(6) {
 			o.reads(c, k)
-			o.settle(c)
+			o.awaitFills(c)
 		}
 	}
 	if n := o.read.Load(); n != 2*mib {
@@ -348,7 +348,7 @@ func TestMoreThanRoom(t *testing.T) {
 	}
 }
 
-// Two mounts do not share a folder.
+// Two mounts do not share a directory.
 func TestInUse(t *testing.T) {
 	o := newOriginals(t)
 	o.cache(mib)
@@ -384,7 +384,7 @@ func TestFullDisk(t *testing.T) {
 		o.make(k, mib+mib/2)
 		for range 3 {
 			o.reads(c, k)
-			o.settle(c)
+			o.awaitFills(c)
 		}
 	}
 	if !o.cached(c, 5) || o.cached(c, 0) {
@@ -394,7 +394,7 @@ func TestFullDisk(t *testing.T) {
 		t.Errorf("%d lines about the full disk:\n%s", n, &o.log)
 	}
 	o.make(7, mib)
-	require.NoError(t, errors.Join(os.RemoveAll(c.folder.part(7)), os.WriteFile(c.folder.part(7), nil, 0o600)))
+	require.NoError(t, errors.Join(os.RemoveAll(c.cacheDir.part(7)), os.WriteFile(c.cacheDir.part(7), nil, 0o600)))
 	for range 3 {
 		o.reads(c, 7)
 	}
@@ -407,7 +407,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 // Many read many files at the same time, some of them the same, in a cache that is too small for all.
-func TestCrowd(t *testing.T) {
+func TestConcurrentReaders(t *testing.T) {
 	o := newOriginals(t)
 	c := o.cache(3 * mib)
 	for k := range Key(20) {
@@ -422,7 +422,7 @@ func TestCrowd(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	o.settle(c)
+	o.awaitFills(c)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var sum int64

@@ -12,18 +12,18 @@ import (
 	"eggsfs/eggs"
 )
 
-// shared is what all who have a file open share.
+// shared is the state that all handles of a file share.
 type shared struct {
-	key     Key
-	past    atomic.Int64 // eighths of it that were read before
-	before  uint32       // the number of its last use before, or of this one
-	read    atomic.Int64 // bytes that the original has returned since
-	size    atomic.Int64 // 0: not known yet
-	wanted  atomic.Bool  // it is to be copied
-	loading sync.Mutex
-	local   atomic.Pointer[local]
-	filling atomic.Pointer[fill]
-	handles int // cache.mu
+	key         Key
+	eighthsRead atomic.Int64 // eighths of it that were read before
+	before      uint32       // the number of its last use before, or of this one
+	read        atomic.Int64 // bytes that the original has returned since
+	size        atomic.Int64 // 0: not known yet
+	wanted      atomic.Bool  // it is to be copied
+	loading     sync.Mutex
+	local       atomic.Pointer[local]
+	filling     atomic.Pointer[fill]
+	handles     int // cache.mu
 }
 
 // File is an open file, whether there is a copy of it or not.
@@ -39,10 +39,10 @@ func (c *Cache) Open(k Key) *File {
 	s := c.open[k]
 	if s == nil {
 		s = &shared{key: k, before: c.uses}
-		if past, use := c.past.get(k); past > 0 {
-			s.past.Store(past)
+		if eighthsRead, use := c.readHistory.get(k); eighthsRead > 0 {
+			s.eighthsRead.Store(eighthsRead)
 			s.before = use
-			s.wanted.Store(past >= most)
+			s.wanted.Store(eighthsRead >= most)
 		}
 		c.open[k] = s
 	}
@@ -114,7 +114,7 @@ func (s *shared) count(n int, o Original) {
 		size = o.Size()
 		s.size.Store(size)
 	}
-	if size > TinySize && s.past.Load()+eighths(read, size) >= again {
+	if size > TinySize && s.eighthsRead.Load()+eighths(read, size) >= again {
 		s.wanted.Store(true)
 	}
 }
@@ -143,7 +143,7 @@ func (f *File) Close() {
 				<-c.fetches
 				if err != nil { // not again, until most of it was read again
 					s.wanted.Store(false)
-					s.past.Store(0)
+					s.eighthsRead.Store(0)
 				}
 				f.Close()
 			})
@@ -155,12 +155,12 @@ func (f *File) Close() {
 		return
 	}
 	if s.local.Load() != nil {
-		c.past.put(s.key, most, c.uses)
+		c.readHistory.put(s.key, most, c.uses)
 	} else if size := s.size.Load(); size > TinySize {
-		c.past.put(s.key, s.past.Load()+eighths(s.read.Load(), size), c.uses)
+		c.readHistory.put(s.key, s.eighthsRead.Load()+eighths(s.read.Load(), size), c.uses)
 	}
 	if fill := s.filling.Load(); fill != nil {
-		fill.hurry()
+		fill.fetchNow()
 	}
 	c.dropUnused(s)
 }
@@ -197,7 +197,7 @@ func (c *Cache) Warm(ctx context.Context, k Key, wait time.Duration) (have, size
 		switch {
 		case err == errTiny:
 			return size, size, nil
-		case err == errBusy && s.local.Load() != nil: // a reader has brought it meanwhile
+		case err == errBusy && s.local.Load() != nil: // a reader has supplied it meanwhile
 			return size, size, nil
 		case err == errBusy:
 			<-late
@@ -206,7 +206,7 @@ func (c *Cache) Warm(ctx context.Context, k Key, wait time.Duration) (have, size
 			return 0, size, err
 		}
 	}
-	fill.hurry()
+	fill.fetchNow()
 	select {
 	case <-fill.done:
 		if err := fill.failure(); err != nil {

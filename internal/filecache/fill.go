@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// patience is how long readers may bring the content before the rest is fetched.
-	patience = 10 * time.Second
+	// fetchDelay is how long readers may supply the content before the rest is fetched.
+	fetchDelay = 10 * time.Second
 	// pieceSize is how many bytes are fetched at a time.
 	pieceSize = 1 << 20
 	// widest is the largest piece: a read of the kernel's, with the rest of its first and last block.
 	widest = pieceSize + 2*blockSize
-	// directSize is the smallest file, in bytes, that is written past the page cache.
+	// directSize is the smallest file, in bytes, that is written with direct I/O.
 	directSize = 4 << 20
 	// diskPage is the alignment, in bytes, that disks want then.
 	diskPage = 4096
@@ -39,8 +39,8 @@ type fill struct {
 	size   int64
 	made   chan struct{} // closed when there is a file, or there will be none
 	file   *os.File      // nil: there is none; set before made is closed
-	direct *os.File      // the same past the page cache; nil: that is not possible, or not worth it
-	soon   chan struct{} // closed when nobody brings any more
+	direct *os.File      // the same with direct I/O; nil: that is not possible, or not worth it
+	soon   chan struct{} // closed when no reader supplies any more
 	once   sync.Once
 	done   chan struct{} // closed at the end
 
@@ -53,7 +53,7 @@ type fill struct {
 	err    error
 }
 
-// piece is blocks that a reader has brought.
+// piece is blocks that a reader has supplied.
 type piece struct {
 	fill *fill
 	buf  *[widest]byte
@@ -73,19 +73,19 @@ func newFill(c *Cache, s *shared, size int64) *fill {
 	return f
 }
 
-// hurry has the rest fetched now.
-func (f *fill) hurry() { f.once.Do(func() { close(f.soon) }) }
+// fetchNow fetches the rest without further delay.
+func (f *fill) fetchNow() { f.once.Do(func() { close(f.soon) }) }
 
 // run makes the copy, in place of others.
 func (f *fill) run(victims []*entry) {
 	defer close(f.done)
 	c, key := f.cache, f.shared.key
 	for _, v := range victims {
-		c.folder.remove(v.key)
+		c.cacheDir.remove(v.key)
 	}
 	stop := context.AfterFunc(c.ctx, func() { f.fail(c.ctx.Err()) })
 	defer stop()
-	file, err := c.folder.create(key, f.size)
+	file, err := c.cacheDir.create(key, f.size)
 	f.file = file
 	if err == nil && f.size >= directSize {
 		if f.direct, _ = os.OpenFile(file.Name(), os.O_WRONLY|unix.O_DIRECT, 0); f.direct != nil {
@@ -106,18 +106,18 @@ func (f *fill) run(victims []*entry) {
 		if file != nil {
 			file.Close()
 		}
-		c.folder.remove(key)
+		c.cacheDir.remove(key)
 	}
 	c.ended(f, l, stamp)
 	var disk diskError
 	if errors.As(err, &disk) {
-		c.troubled(err)
+		c.noteDiskError(err)
 	}
 }
 
 // finish gives a whole copy its name.
 func (f *fill) finish() (*local, int64, error) {
-	path := f.cache.folder.name(f.shared.key)
+	path := f.cache.cacheDir.name(f.shared.key)
 	st, err := f.file.Stat()
 	if err == nil {
 		err = writeSums(path+sumsSuffix, f.size, f.sums)
@@ -131,11 +131,11 @@ func (f *fill) finish() (*local, int64, error) {
 	return &local{file: f.file, size: f.size, sums: path + sumsSuffix}, st.ModTime().UnixNano(), nil
 }
 
-// complete returns when all blocks are there. It fetches what readers have not brought.
+// complete returns when all blocks are there. It fetches what readers have not supplied.
 func (f *fill) complete() error {
 	select {
 	case <-f.soon:
-	case <-time.After(patience):
+	case <-time.After(fetchDelay):
 	case <-f.cache.ctx.Done():
 	}
 	var o OriginalCloser
@@ -245,7 +245,7 @@ func (f *fill) put(p []byte, from int) {
 	f.change.Broadcast()
 }
 
-// write writes to the disk: of a large file past the page cache, which has the bytes for the reader already.
+// write writes to the disk; a large file with direct I/O, since the page cache has its bytes for the reader already.
 func (f *fill) write(p []byte, off int64) error {
 	if whole := len(p) / diskPage * diskPage; f.direct != nil && whole > 0 {
 		_, err := f.direct.WriteAt(p[:whole], off)
@@ -322,7 +322,7 @@ func (f *fill) readAt(p []byte, off int64, o Original) (int, error) {
 	return n, nil
 }
 
-// write writes what readers have brought.
+// write writes what readers have supplied.
 func (c *Cache) write() {
 	for {
 		select {

@@ -6,7 +6,7 @@ type entry struct {
 	size         int64
 	stamp        int64  // the time of its last change when it was checked, in ns since 1970; 0: it was not checked
 	checked      int64  // when it was checked, in s since 1970
-	used         int64  // when the disk was told of its last use, in s since 1970
+	used         int64  // when its last use was recorded on disk, in s since 1970
 	last         uint32 // the number of its last use
 	older, newer *entry
 }
@@ -54,8 +54,8 @@ func (x *index) use(e *entry) {
 	}
 }
 
-// pickVictims takes out the oldest copies, but for those that stay, until they free so many bytes and leave a place for
-// one more. It takes out none, and reports false, if that is not possible.
+// pickVictims takes out the oldest copies, except those that must stay, until they free so many bytes and leave a place
+// for one more. It takes out none, and reports false, if that is not possible.
 func (x *index) pickVictims(bytes int64, stays func(*entry) bool) (victims []*entry, ok bool) {
 	for e := x.oldest; e != nil && (bytes > 0 || len(x.byKey)-len(victims) >= maxFiles); e = e.newer {
 		if !stays(e) {

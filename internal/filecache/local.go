@@ -17,7 +17,7 @@ const (
 	blockSize = 64 << 10
 	// trustTime is how long a copy is trusted after it was checked.
 	trustTime = 24 * time.Hour
-	// useTime is how often the disk is told that a copy is used. After a restart the order is known to that.
+	// useTime is how often a copy's use is recorded on disk. After a restart the order is known to that.
 	useTime = time.Hour
 
 	sumsMagic = "eggscop1"
@@ -49,7 +49,7 @@ type local struct {
 
 // openLocal opens a copy, and decides whether it is trusted.
 func (c *Cache) openLocal(e *entry) (*local, error) {
-	path, now := c.folder.name(e.key), time.Now()
+	path, now := c.cacheDir.name(e.key), time.Now()
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (c *Cache) openLocal(e *entry) (*local, error) {
 		}
 	}
 	if now.Sub(time.Unix(e.used, 0)) > useTime {
-		c.folder.touch(e.key, now)
+		c.cacheDir.touch(e.key, now)
 		c.mu.Lock()
 		if e := c.copies.byKey[e.key]; e != nil {
 			e.used = now.Unix()
@@ -103,7 +103,7 @@ func (l *local) readAt(p []byte, off int64) (int, error) {
 	}
 	n, err := l.file.ReadAt(p, off)
 	if n < len(p) {
-		if err == io.EOF { // somebody cut it
+		if err == io.EOF { // it was truncated
 			err = errDamaged
 		}
 		return n, err

@@ -85,7 +85,7 @@ func (c *Counts) Mean() time.Duration {
 	return 0
 }
 
-// Slowest returns how long the slowest part of them took at least: a hundredth for 100. It is 0 without any.
+// Slowest returns the percentile that one duration in part exceeds: p99 for 100. It is 0 without any.
 func (c *Counts) Slowest(part uint64) time.Duration {
 	left := (c.Total() + part - 1) / part
 	for i := Buckets - 1; i >= 0 && left > 0; i-- {

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Each duration is in the bucket whose bounds are around it, so that what Prometheus and people are told of the slowest
-// is true.
+// Each duration is in the bucket whose bounds are around it, so that the reported percentiles are right.
 func TestBuckets(t *testing.T) {
 	for i := 1; i < Buckets; i++ {
 		low := boundOf(i)
@@ -27,7 +26,7 @@ func TestBuckets(t *testing.T) {
 	}
 }
 
-// The slowest hundredth of a hundred durations is one of them.
+// The p99 of a hundred durations is one of them.
 func TestSlowest(t *testing.T) {
 	var d Durations
 	for range 99 {

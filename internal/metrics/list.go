@@ -120,7 +120,7 @@ var (
 		"reads that failed with a checksum mismatch or an I/O error", "disk")
 )
 
-// The care that a node takes of blocks.
+// Repair and scrubbing.
 var (
 	RepairedBlocks = ofNode.counter("upkeep_repaired_blocks_total", "blocks repaired, by copying or from parity")
 	RepairedBytes  = ofNode.counter("upkeep_repaired_bytes_total", "bytes of repaired blocks")

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// answerSize is the bytes of an Answer: four numbers, the lowest byte first.
+// answerSize is the bytes of an Answer: four numbers, little-endian.
 const answerSize = 32
 
 // Warm is the number of the one request: have the open file in the mount's cache. The answer comes when it is there,

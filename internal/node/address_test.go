@@ -23,7 +23,7 @@ func TestPickAddress(t *testing.T) {
 		route string
 		seed  string
 		only4 bool
-		want  string // or words of the refusal
+		want  string // or the text of the refusal
 	}{
 		{"one address", []netInterface{lo, one("eth0", "10.0.0.5", "fe80::1")}, "eth0", "", true, "10.0.0.5"},
 		{"a bridge beside it", []netInterface{one("docker0", "172.17.0.1"), one("eth0", "10.0.0.5")}, "eth0", "", true, "10.0.0.5"},

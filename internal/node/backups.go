@@ -19,7 +19,7 @@ const (
 	DefaultBackupKeep     = 24
 	// minBackupInterval is the resolution of the time in a backup's name.
 	minBackupInterval = time.Second
-	// backupsOff, as the folder, turns them off.
+	// backupsOff, as the directory, turns them off.
 	backupsOff = "off"
 )
 
@@ -63,7 +63,7 @@ func (id *identity) addBackupSettings(m map[string]string) {
 	}
 }
 
-// openBackups makes the scheduler of automatic backups, if the node has a folder for them.
+// openBackups makes the scheduler of automatic backups, if the node has a directory for them.
 func (n *Node) openBackups() error {
 	if s := n.identity.Backup; s != nil {
 		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock().Std() }}

@@ -110,13 +110,13 @@ func (c *clocks) now() (steady eggs.Time, held time.Duration) {
 	return steady, time.Duration(r.wall - steady)
 }
 
-// clock returns the time that this node writes into entries, and by which it judges what has expired.
+// clock returns the time that this node writes into entries, and by which it decides what has expired.
 func (n *Node) clock() eggs.Time {
 	now, _ := n.clocks.now()
 	return now
 }
 
-// pong answers another node's question for the clock.
+// pong answers another node's request for the time.
 func (n *Node) pong() *wire.Pong {
 	now, held := n.clocks.now()
 	return &wire.Pong{Clock: int64(now) + int64(held), Held: int64(held)}
@@ -158,7 +158,7 @@ func (n *Node) watchClocks(ctx context.Context) {
 		}
 		n.readShift()
 		n.askClocks(ctx)
-		was, is := n.judgeClock()
+		was, is := n.evaluateClock()
 		held = n.logJump(held)
 		switch {
 		case is.off && !was.off:
@@ -222,9 +222,9 @@ func (n *Node) askClocks(ctx context.Context) {
 	all.Wait()
 }
 
-// judgeClock compares the clocks that answered lately, confirms a jump if they allow it, and returns the last verdict
-// and the new one.
-func (n *Node) judgeClock() (was, is clockVerdict) {
+// evaluateClock compares the clocks that answered lately, confirms a jump if they allow it, and returns the last
+// verdict and the new one.
+func (n *Node) evaluateClock() (was, is clockVerdict) {
 	c := &n.clocks
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 )
 
 // A wrong result stops a healthy node from leading, or lets a node lead whose clock makes everything expire at once.
-func TestJudgeClocks(t *testing.T) {
+func TestCompareClocks(t *testing.T) {
 	const h = time.Hour
 	for _, c := range []struct {
 		what  string

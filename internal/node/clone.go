@@ -15,10 +15,12 @@ import (
 	"eggsfs/wire"
 )
 
-// maxAskedPeers bounds how many remembered peers a starting node asks about itself. Gossip gives all the same view.
+// maxAskedPeers bounds how many remembered peers a starting node asks about itself. Gossip gives every peer the same
+// view.
 const maxAskedPeers = 8
 
-// CloneError says that this node's data folder or disks are a copy that must not be used. Starting again does not help.
+// CloneError says that this node's data directory or disks are a copy that must not be used. Starting again does not
+// help.
 type CloneError struct{ text string }
 
 func (e *CloneError) Error() string { return e.text }
@@ -28,8 +30,8 @@ func (n *Node) cloneError(format string, a ...any) error {
 	return &eggs.Error{Op: "node.Start", Name: n.cfg.Data, Kind: eggs.InUse, Err: cause}
 }
 
-// refuseClone fails if this node runs elsewhere, or has run with a newer copy of its data folder. It comes before the
-// node listens, so whatever answers with this node's id is another process.
+// refuseClone fails if this node runs elsewhere, or has run with a newer copy of its data directory. It comes before
+// the node listens, so whatever answers with this node's id is another process.
 func (n *Node) refuseClone() error {
 	id := n.identity
 	if !id.LogExists {
@@ -147,11 +149,11 @@ func (n *Node) askStatus(ctx context.Context, addr string) *wire.NodeStatus {
 	return st
 }
 
-// epochEvery is the time between advances of the epoch, and so the age at which a copy of a running node's data folder
-// is recognised as outdated. Each advance costs one synced write and one gossip message.
+// epochEvery is the time between advances of the epoch, and so the age at which a copy of a running node's data
+// directory is recognised as outdated. Each advance costs one synced write and one gossip message.
 const epochEvery = time.Minute
 
-// beginEpoch gives this process its start: an epoch later than all that the data folder has had.
+// beginEpoch gives this process its start: an epoch later than all that the data directory has had.
 func (n *Node) beginEpoch() (err error) {
 	n.start, err = n.advanceEpoch(0)
 	return err

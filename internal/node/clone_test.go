@@ -38,7 +38,7 @@ func newClones(t *testing.T) *clones {
 	c := &clones{t: t, dir: t.TempDir(), net: memnet.New(1)}
 	cfg := c.config(originalHost)
 	cfg.BlockServices = 1
-	id := usedFolder(t, cfg)
+	id := usedDataDir(t, cfg)
 	id.Peers, id.Epoch = []string{eggs.NodeID(3).String() + "=" + peerHost + nodePort}, 100
 	require.NoError(t, errors.Join(id.save(cfg.Data), os.CopyFS(c.config(cloneHost).Data, os.DirFS(cfg.Data))))
 	c.original, c.clone = c.take(cfg), c.take(c.config(cloneHost))
@@ -50,7 +50,7 @@ func (c *clones) config(host string) Config {
 }
 
 func (c *clones) take(cfg Config) *Node {
-	n, err := takeFolder(c.t, cfg)
+	n, err := openDataDir(c.t, cfg)
 	require.NoError(c.t, err)
 	return n
 }
@@ -100,7 +100,7 @@ func wantCloneError(t *testing.T, err error, words string) {
 	}
 }
 
-// TestCloneIsRefusedAtStart: a copy of a data folder went on as the same Raft member beside the original.
+// TestCloneIsRefusedAtStart: a copy of a data directory went on as the same Raft member beside the original.
 func TestCloneIsRefusedAtStart(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *clones){
 		"the original runs": func(t *testing.T, c *clones) {
@@ -194,7 +194,7 @@ func TestOwnClientIsNoClone(t *testing.T) {
 
 // TestEpochIgnoresSlowClock: a copy starts at a later epoch than its original did, also if its clock is behind.
 func TestEpochIgnoresSlowClock(t *testing.T) {
-	n, err := takeFolder(t, Config{Data: t.TempDir(), BlockServices: -1})
+	n, err := openDataDir(t, Config{Data: t.TempDir(), BlockServices: -1})
 	require.NoError(t, err)
 	ahead := time.Now().Add(time.Hour).UnixNano()
 	n.identity.Epoch = ahead
@@ -204,7 +204,8 @@ func TestEpochIgnoresSlowClock(t *testing.T) {
 	}
 }
 
-// TestCopiedDisksOfNewNode: a node with an empty data folder and copied disks took them from the node that served them.
+// TestCopiedDisksOfNewNode: a node with an empty data directory and copied disks took them from the node that served
+// them.
 func TestCopiedDisksOfNewNode(t *testing.T) {
 	for _, ownerServes := range []bool{true, false} {
 		bubble.Run(t, func(t *testing.T) {

@@ -32,7 +32,7 @@ type Disk struct {
 	Class uint8
 }
 
-// Config has all settings of a node. The zero value of a field stands for the value that the data folder remembers
+// Config has all settings of a node. The zero value of a field stands for the value that the data directory remembers
 // or, at the first start, for the default.
 type Config struct {
 	Data          string
@@ -66,8 +66,8 @@ type Config struct {
 	// ScrubRate is how many bytes/s disks read to find rot; default 8 MiB/s; negative: no limit.
 	ScrubRate int64
 
-	// BackupDir is the folder for automatic backups; "off" turns them off. A shorter interval loses less in a restore;
-	// each backup reads all metadata.
+	// BackupDir is the directory for automatic backups; "off" turns them off. A shorter interval loses less in a
+	// restore; each backup reads all metadata.
 	BackupDir      string
 	BackupInterval time.Duration
 	BackupKeep     int

@@ -20,10 +20,10 @@ const (
 	warnPart  = 15 // per cent free below which the status warns, where log and state have a file system of their own
 )
 
-// noDataSpace is the operation of the error that data folders are full. Disks for blocks have others.
+// noDataSpace is the operation of the error that data directories are full. Disks for blocks have others.
 const noDataSpace = "node.Room"
 
-// dataSpace is the space on the data folder's file system, in bytes.
+// dataSpace is the space on the data directory's file system, in bytes.
 type dataSpace struct {
 	free, capacity uint64
 	own            bool // no disk for blocks is on it
@@ -54,7 +54,7 @@ func (r dataSpace) problem(me, data string, reserve uint64) *wire.Problem {
 	return nil
 }
 
-// readDataSpace reads the space on the data folder's file system. The zero value means that it can't be read.
+// readDataSpace reads the space on the data directory's file system. The zero value means that it can't be read.
 func (n *Node) readDataSpace() dataSpace {
 	var fs syscall.Statfs_t
 	var here syscall.Stat_t

@@ -12,12 +12,12 @@ import (
 func TestDataSpace(t *testing.T) {
 	const mib, gib = 1 << 20, 1 << 30
 	for _, x := range []struct {
-		what        string
-		dataSpace   dataSpace
-		reserve     uint64
-		short, told bool
+		what            string
+		dataSpace       dataSpace
+		reserve         uint64
+		short, reported bool
 	}{
-		{"an SSD of its own with room", dataSpace{free: 50 * gib, capacity: 200 * gib, own: true}, gib, false, false},
+		{"an SSD of its own with free space", dataSpace{free: 50 * gib, capacity: 200 * gib, own: true}, gib, false, false},
 		{"a tenth is left of it", dataSpace{free: 20 * gib, capacity: 200 * gib, own: true}, gib, false, true},
 		{"a tenth is left, and blocks are on it", dataSpace{free: 20 * gib, capacity: 200 * gib}, gib, false, false},
 		{"blocks are at the reserve", dataSpace{free: gib, capacity: 200 * gib}, gib, false, false},
@@ -25,13 +25,13 @@ func TestDataSpace(t *testing.T) {
 		{"a tiny file system with a tenth left", dataSpace{free: 20 * mib, capacity: 200 * mib}, gib, false, false},
 		{"a tiny file system with less than a twentieth", dataSpace{free: 9 * mib, capacity: 200 * mib}, gib, true, true},
 		{"a test with a small reserve", dataSpace{free: 9 * mib, capacity: 200 * mib}, mib, false, false},
-		{"it can't be told", dataSpace{}, gib, false, false},
+		{"unknown space", dataSpace{}, gib, false, false},
 	} {
 		if got := x.dataSpace.short(x.reserve); got != x.short {
 			t.Errorf("%s: short %v, want %v", x.what, got, x.short)
 		}
-		if got := x.dataSpace.problem("n", "/srv", x.reserve) != nil; got != x.told {
-			t.Errorf("%s: told %v, want %v", x.what, got, x.told)
+		if got := x.dataSpace.problem("n", "/srv", x.reserve) != nil; got != x.reported {
+			t.Errorf("%s: reported %v, want %v", x.what, got, x.reported)
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"eggsfs/internal/disk"
 )
 
-// readDiskIDs returns the ids of the disks at some paths, by path. It leaves out folders without a readable identity
-// and disks of other clusters: opening them reports why.
+// readDiskIDs returns the ids of the disks at some paths, by path. It leaves out directories without a readable
+// identity and disks of other clusters: opening them reports why.
 func (id *identity) readDiskIDs(paths []string) map[string]string {
 	found := map[string]string{}
 	for _, path := range paths {

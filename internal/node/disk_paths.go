@@ -12,7 +12,7 @@ import (
 	"eggsfs/internal/disk"
 )
 
-// checkDiskPath fails if a new disk can't be at path. A missing folder is created, but not its parent: that is a
+// checkDiskPath fails if a new disk can't be at path. A missing directory is created, but not its parent: that is a
 // mistyped path or a volume that is not mounted.
 func checkDiskPath(data, path string) error {
 	if _, own := below(data, path); own || !isMissing(path) {
@@ -32,7 +32,7 @@ func isMissing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// checkNewDisk is checkDiskPath with a warning if the folder has to be created.
+// checkNewDisk is checkDiskPath with a warning if the directory has to be created.
 func (n *Node) checkNewDisk(path string) error {
 	if err := checkDiskPath(n.cfg.Data, path); err != nil {
 		return err
@@ -43,7 +43,7 @@ func (n *Node) checkNewDisk(path string) error {
 	return nil
 }
 
-// creationWarning returns a warning if the folder of a new disk does not exist yet, else "".
+// creationWarning returns a warning if the directory of a new disk does not exist yet, else "".
 func creationWarning(data, path string) string {
 	if _, own := below(data, path); own || !isMissing(path) {
 		return ""

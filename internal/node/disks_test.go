@@ -73,7 +73,7 @@ func TestNewDiskPaths(t *testing.T) {
 // withDisks starts the disks and the gossip of a node, without any groups.
 func withDisks(t *testing.T, cfg Config) *Node {
 	t.Helper()
-	n, err := takeFolder(t, cfg)
+	n, err := openDataDir(t, cfg)
 	require.NoError(t, err)
 	n.host, n.router = &raftgroup.Host{}, newRouter(n)
 	require.NoError(t, errors.Join(n.findDisks(), n.openDisks(), n.rememberIDs()))
@@ -106,7 +106,7 @@ func TestDisksAppearLater(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(dir+"/mnt", 0o755))
 	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/mnt/a"}, {Path: dir + "/mnt/b"}}}
-	known := usedFolder(t, cfg).Disks
+	known := usedDataDir(t, cfg).Disks
 	require.NoError(t, os.Rename(dir+"/mnt", dir+"/away"))
 	n := withDisks(t, cfg)
 	require.NoError(t, n.openLateDisks())
@@ -130,7 +130,7 @@ func TestDisksAppearLater(t *testing.T) {
 func TestAddedDiskIsRemembered(t *testing.T) {
 	dir := t.TempDir()
 	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/a"}}}
-	usedFolder(t, cfg)
+	usedDataDir(t, cfg)
 	n := withDisks(t, cfg)
 	formatDisk(t, dir+"/foreign", 42)
 	require.NoError(t, os.CopyFS(dir+"/copy", os.DirFS(dir+"/a")))

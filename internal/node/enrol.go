@@ -132,8 +132,8 @@ func (e *RemovedError) Error() string {
 	return "this node " + was + ": " + joinAsNewNode
 }
 
-// joinAsNewNode is the advice for a node whose identity can't be used any more. Its folder and its disks may hold the
-// only copy of blocks, or the newest replica of a group.
+// joinAsNewNode is the advice for a node whose identity can't be used any more. Its directory and its disks may hold
+// the only copy of blocks, or the newest replica of a group.
 const joinAsNewNode = "--join as a new node with another --data folder, and keep this folder and the node's disks " +
 	"as they are until 'eggs status' says healthy"
 

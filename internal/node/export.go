@@ -15,15 +15,15 @@ import (
 	"eggsfs/wire"
 )
 
-// Exported is a backup that was made from a data folder.
+// Exported is a backup that was made from a data directory.
 type Exported struct {
 	backup.Header
 	backup.Totals
 	Faults []string // where shards disagree, because the node had missed a part of a transaction
 }
 
-// Export writes a backup of the metadata in the data folder of a stopped node, which must have a replica of every
-// group. It leaves the folder as it is: it works on a copy of log and state, in a temporary folder beside file.
+// Export writes a backup of the metadata in the data directory of a stopped node, which must have a replica of every
+// group. It leaves the directory as it is: it works on a copy of log and state, in a temporary directory beside file.
 func Export(cfg Config, file string) (*Exported, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func learning(facts *wire.Facts, node eggs.NodeID) (count int) {
 	return count
 }
 
-// copyStores copies the log and the state of a data folder, which it locks meanwhile.
+// copyStores copies the log and the state of a data directory, which it locks meanwhile.
 func copyStores(data, to string) error {
 	lock, err := lockData(data)
 	if err != nil {
@@ -117,7 +117,7 @@ func copyStores(data, to string) error {
 	return nil
 }
 
-// copyPath copies a file or a folder.
+// copyPath copies a file or a directory.
 func copyPath(from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"eggsfs/internal/disk"
 )
 
-// foundsCluster reports whether a node with a new data folder and seeds creates a cluster instead of joining one. It
+// foundsCluster reports whether a node with a new data directory and seeds creates a cluster instead of joining one. It
 // does if it is the first seed and nothing indicates that the cluster exists, so all nodes can have the same seeds.
 func (n *Node) foundsCluster(id *identity) bool {
 	if !n.isFirstSeed(id) {
@@ -90,13 +90,13 @@ func resolveHost(ctx context.Context, host string) []netip.Addr {
 }
 
 // refuseSecondCluster fails if this node is about to create a cluster while one of its disks belongs to another. Its
-// data folder is then lost or not mounted, and clients would find an empty file system at the old address.
+// data directory is then lost or not mounted, and clients would find an empty file system at the old address.
 func refuseSecondCluster(id *identity) error {
 	if !id.First || id.LogExists {
 		return nil
 	}
 	paths := id.diskPaths()
-	simulated, _ := os.ReadDir(filepath.Join(id.Data, "blocks")) // it is missing in most new folders
+	simulated, _ := os.ReadDir(filepath.Join(id.Data, "blocks")) // it is missing in most new directories
 	for _, entry := range simulated {
 		paths = append(paths, filepath.Join(id.Data, "blocks", entry.Name()))
 	}

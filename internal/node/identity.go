@@ -21,7 +21,7 @@ import (
 
 const identityFormat = 1
 
-// identity is the content of node.json: which node this data folder belongs to, and its settings. The file is always
+// identity is the content of node.json: which node this data directory belongs to, and its settings. The file is always
 // replaced as a whole, see writeDurably.
 type identity struct {
 	Format    int            `json:"format"`
@@ -46,8 +46,8 @@ type identity struct {
 	LogExists bool           `json:"log_exists"`       // raft.log was made; if it is gone, so are the node's votes
 
 	// Released binaries ignore the following fields, and drop them when they write the file.
-	Data       string `json:"data,omitempty"`     // where the folder was when this was written, see relocate
-	Epoch      int64  `json:"epoch,omitempty"`    // grows while the folder is in use, see advanceEpoch
+	Data       string `json:"data,omitempty"`     // where the directory was when this was written, see relocate
+	Epoch      int64  `json:"epoch,omitempty"`    // grows while the directory is in use, see advanceEpoch
 	Recorded   string `json:"recorded,omitempty"` // the address with which the node last enrolled
 	Reserve    uint64 `json:"reserve,omitempty"`  // as in Config, like the rates
 	RepairRate int64  `json:"repair_rate,omitempty"`
@@ -56,7 +56,7 @@ type identity struct {
 	Backup  *backup.Schedule `json:"backup,omitempty"`
 	Lineage *lineage         `json:"lineage,omitempty"` // only from protocol 7 on, so no released binary drops it
 
-	movedFrom string // the former location, if the folder has moved since the last start
+	movedFrom string // the former location, if the directory has moved since the last start
 }
 
 type diskIdentity struct {
@@ -73,7 +73,7 @@ type diskIdentity struct {
 
 func identityPath(data string) string { return filepath.Join(data, "node.json") }
 
-// loadIdentity reads node.json; nil without error when the folder is new.
+// loadIdentity reads node.json; nil without error when the directory is new.
 func loadIdentity(data string) (*identity, error) {
 	fail := func(kind eggs.Kind, format string, a ...any) error {
 		return &eggs.Error{
@@ -109,8 +109,8 @@ func loadIdentity(data string) (*identity, error) {
 	return &id, nil
 }
 
-// Remembered returns the settings that a data folder remembers from its last start, by the names of the flags, and its
-// node and cluster. It returns nil for a new folder.
+// Remembered returns the settings that a data directory remembers from its last start, by the names of the flags, and
+// its node and cluster. It returns nil for a new directory.
 func Remembered(data string) (map[string]string, error) {
 	id, err := loadIdentity(data)
 	if id == nil {
@@ -145,10 +145,10 @@ func (id *identity) settings() map[string]string {
 	return m
 }
 
-// isSimulated reports whether a disk is a folder in the node's data folder.
+// isSimulated reports whether a disk is inside the node's data directory.
 func isSimulated(data, path string) bool { return filepath.Dir(path) == filepath.Join(data, "blocks") }
 
-// refuseOrphan fails when a folder without node.json has a node's log or state: without its identity the node can't
+// refuseOrphan fails when a directory without node.json has a node's log or state: without its identity the node can't
 // vote.
 func refuseOrphan(data string) error {
 	for _, name := range []string{"raft.log", "state"} {
@@ -234,7 +234,7 @@ func newID() (uint64, error) {
 	}
 }
 
-// lockData locks the data folder for this process. If another process has it, the error names that.
+// lockData locks the data directory for this process. If another process has it, the error names that.
 func lockData(data string) (*os.File, error) {
 	fail := func(kind eggs.Kind, err error) error {
 		return &eggs.Error{Op: "node.Lock", Name: data, Kind: kind, Err: err}

@@ -83,7 +83,7 @@ func (n *Node) checkSeedsAgree(seeds []string, source string, cluster eggs.Clust
 	return asking.Wait()
 }
 
-// sameCluster fails when a seed belongs to another cluster than this data folder. It does not wait long for seeds
+// sameCluster fails when a seed belongs to another cluster than this data directory. It does not wait long for seeds
 // that do not answer: after the first start they are a hint only.
 func (n *Node) sameCluster() error {
 	seeds := n.otherSeeds(n.identity)

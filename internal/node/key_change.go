@@ -11,8 +11,7 @@ import (
 	"eggsfs/wire"
 )
 
-// changeKey takes the next ring of the cluster's key: first into the key file, then into use. It may be told the same
-// again.
+// changeKey takes the next ring of the cluster's key: first into the key file, then into use. It is idempotent.
 func (n *Node) changeKey(ring []byte) error {
 	next, err := auth.ParseKey(ring)
 	if err != nil {
@@ -37,12 +36,12 @@ func (n *Node) changeKey(ring []byte) error {
 	}
 	n.key.Replace(next)
 	n.router.refresh()       // holders of other keys have theirs renewed
-	phase, _ := next.Phase() // Step has looked at it
+	phase, _ := next.Phase() // Step has validated it
 	n.events.add("info", "the cluster's key is being replaced by "+next.Young()+": this node "+phase.String())
 	return nil
 }
 
-// renew signs the certificate of a key with less power again, if that key is good.
+// renew signs the certificate of a restricted key again, if that key is valid.
 func (l *keyList) renew(ctx context.Context, r *wire.RenewKey) (wire.Message, error) {
 	signer := l.n.key.ID()
 	who, cert, authority, err := l.n.key.Renew(r.Certificate)
@@ -72,8 +71,8 @@ func (l *keyList) recordSigner(ctx context.Context, who auth.Identity, signer st
 	return err
 }
 
-// outdated returns an error for a connection that was made with a key which the cluster has forgotten since. Who has
-// the new one dials again.
+// outdated returns an error for a connection that was made with a key which the cluster has forgotten since. A peer
+// that has the new one reconnects.
 func (n *Node) outdated(conn net.Conn) error {
 	if t, ok := conn.(*tls.Conn); ok && !n.key.Accepts(t.ConnectionState()) {
 		return eggs.E("node.Admit", eggs.Unavailable, "the cluster's key was replaced: dial again")

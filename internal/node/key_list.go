@@ -19,7 +19,7 @@ import (
 // keysMaxAge is how old the coordinator's list of keys may be where this node has no replica of it.
 const keysMaxAge = 2 * time.Second
 
-// keyList knows which keys with less power than the cluster's are good, and ends connections with others.
+// keyList knows which restricted keys are valid, and ends connections with others.
 type keyList struct {
 	n *Node
 

@@ -110,7 +110,7 @@ func (n *Node) statusAt(ctx context.Context, addr string) (*wire.NodeStatus, err
 }
 
 // checkRelativesStopped fails with Kind InUse if a node of a related cluster answers at one of the addresses, or a
-// server that can't be told from one. own is the cluster that asks.
+// server that can't be distinguished from one. own is the cluster that asks.
 func (n *Node) checkRelativesStopped(l *lineage, own eggs.ClusterID, addrs []string) error {
 	found := make([]string, len(addrs))
 	var asking sync.WaitGroup

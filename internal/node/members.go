@@ -19,7 +19,7 @@ func (n *Node) watchMembers(ctx context.Context) {
 	for {
 		gossipChanged, groupsChanged := n.gossip.Changed(), n.host.Changed()
 		factsChanged := n.cdcState.FactsChanged()
-		n.tellGroups()
+		n.updateRaftPeers()
 		n.router.refresh()
 		facts := n.router.Facts()
 		if err := errors.Join(n.removedFromCluster(facts), n.followVersion(facts)); err != nil {
@@ -89,8 +89,8 @@ func (n *Node) joinGossip(ctx context.Context) {
 	})
 }
 
-// tellGroups tells the Raft host which nodes there are, where they are, which should lead, and which seem dead.
-func (n *Node) tellGroups() {
+// updateRaftPeers informs the Raft host which nodes exist, where they are, which should lead, and which seem dead.
+func (n *Node) updateRaftPeers() {
 	view := n.gossip.View()
 	peers, gone := map[eggs.NodeID]string{}, map[eggs.NodeID]bool{}
 	facts := n.router.Facts()

@@ -84,7 +84,7 @@ func TestMethods(t *testing.T) {
 	}
 	var r requests
 	if len(methods) > len(r.took) || len(methods) != len(placeOf) {
-		t.Errorf("%d methods, %d types, room for %d", len(methods), len(placeOf), len(r.took))
+		t.Errorf("%d methods, %d types, capacity for %d", len(methods), len(placeOf), len(r.took))
 	}
 	for say, req := range map[string]wire.Message{
 		"lookup":     &wire.ShardQuery{Query: &wire.ShardQuery_Lookup{}},

@@ -91,17 +91,17 @@ type Node struct {
 	failed    chan error    // holds why this node must stop
 	enrolled  atomic.Bool
 	reenrol   chan struct{}          // holds a token when the facts about this node must be recorded again
-	refused   atomic.Pointer[string] // why enrolment does not get on
+	refused   atomic.Pointer[string] // why enrolment is refused
 	dataSpace atomic.Pointer[dataSpace]
 	clocks    clocks
 	ready     chan struct{}
 	isReady   atomic.Bool
 }
 
-// Start starts a node. It first locks the data folder and reads the node's identity, and checks that the node does not
-// run elsewhere. Then it listens on its address, so that no other process can use that. Then it opens the groups and
-// the disks, at the same time, and joins the gossip. Only then does it answer requests. What needs a majority, such as
-// becoming a member and getting replicas, goes on in the background until Ready is closed.
+// Start starts a node. It first locks the data directory and reads the node's identity, and checks that the node does
+// not run elsewhere. Then it listens on its address, so that no other process can use that. Then it opens the groups
+// and the disks, at the same time, and joins the gossip. Only then does it answer requests. What needs a majority, such
+// as becoming a member and getting replicas, continues in the background until Ready is closed.
 //
 // An error leaves nothing running. Its Kind is Invalid, InUse, Permission, WrongCluster, Version, Corrupt or IO.
 func Start(cfg Config) (*Node, error) { return StartContext(context.Background(), cfg) }
@@ -122,7 +122,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	stop := context.AfterFunc(ctx, n.cancel)
 	for _, step := range []func() error{
-		n.takeFolder,
+		n.openDataDir,
 		n.refuseClone,
 		n.beginEpoch,
 		n.listen,

@@ -22,7 +22,7 @@ func (n *Node) downProblems() []*wire.Problem {
 		}
 		doing := "its groups are led by others; start it again, or 'eggs node remove --lost' it if it is " +
 			"permanently lost"
-		for _, other := range view.Nodes { // two identities have one address when a node lost its data folder
+		for _, other := range view.Nodes { // two identities have one address when a node lost its data directory
 			if other.ID != nv.ID && other.Addr == nv.Addr && other.State == gossip.Alive {
 				doing = fmt.Sprintf("node %s answers at its address now: if its data is gone, "+
 					"'eggs node remove --lost %s'", shortNode(other.ID), shortNode(nv.ID))

@@ -50,8 +50,8 @@ type placer struct {
 	audited    time.Time
 	mismatched map[uint32]string // what the last audit found, by group
 
-	settledFacts *wire.Facts     // of which a round left nothing to do
-	settledAlive map[uint64]bool // and who was alive then
+	convergedFacts *wire.Facts     // of which a round left nothing to do
+	convergedAlive map[uint64]bool // and who was alive then
 }
 
 type hostedReplica struct {
@@ -102,7 +102,7 @@ func (p *placer) round() error {
 		return nil // the first node has not recorded the cluster yet
 	}
 	alive := n.aliveNodes()
-	if facts == p.settledFacts && maps.Equal(alive, p.settledAlive) { // the planner would find nothing again
+	if facts == p.convergedFacts && maps.Equal(alive, p.convergedAlive) { // the planner would find nothing again
 		return p.auditNow(facts, alive)
 	}
 	planned, busy := facts, p.busyGroups()
@@ -126,14 +126,14 @@ func (p *placer) round() error {
 	if err := p.removeLost(facts); err != nil {
 		return err
 	}
-	if len(plan)+len(busy) == 0 && settled(planned) && planned == n.cdcState.Facts() {
-		p.settledFacts, p.settledAlive = planned, alive
+	if len(plan)+len(busy) == 0 && converged(planned) && planned == n.cdcState.Facts() {
+		p.convergedFacts, p.convergedAlive = planned, alive
 	}
 	return p.auditNow(facts, alive)
 }
 
-// settled reports whether all groups are recorded, none of them is changing, and no node waits to be removed.
-func settled(f *wire.Facts) bool {
+// converged reports whether all groups are recorded, none of them is changing, and no node waits to be removed.
+func converged(f *wire.Facts) bool {
 	return len(f.Groups) == eggs.Groups && !slices.ContainsFunc(f.Groups, func(g *wire.PutReplicas) bool {
 		return len(g.Learners)+len(g.Leaving) > 0
 	}) && !slices.ContainsFunc(f.Nodes, func(x *wire.NodeFact) bool { return x.Lost && !x.Removed })

@@ -26,7 +26,7 @@ func (p *placer) audit(facts *wire.Facts, alive map[uint64]bool) error {
 }
 
 // recordRealMembers finds groups with other members than recorded, which a late request of a deposed placer can cause.
-// If two audits see the same members, these are recorded as they are, and the planner goes on from there.
+// If two audits see the same members, these are recorded as they are, and the planner continues from there.
 func (p *placer) recordRealMembers(facts *wire.Facts, leaders map[uint32]*wire.GroupStatus) (errs error) {
 	busy, mismatched := p.busyGroups(), map[uint32]string{}
 	for _, r := range facts.Groups {

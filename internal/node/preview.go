@@ -12,8 +12,8 @@ type Preview struct {
 	Warnings   []string
 }
 
-// Check returns what a start with cfg would do, or the error with which it would refuse the data folder or a disk. It
-// changes nothing.
+// Check returns what a start with cfg would do, or the error with which it would refuse the data directory or a disk.
+// It changes nothing.
 func Check(cfg Config) (*Preview, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 
 const (
 	readyEvery   = 10 * time.Millisecond // how soon "ready" is noticed
-	readySettled = 2 * time.Second       // between later looks, which only notice problems
+	readyRecheck = 2 * time.Second       // between later checks, which only notice problems
 	waitQuietly  = 3 * time.Second       // before the first line about what is waited for
 	waitEvery    = 10 * time.Second      // between lines about what is waited for
 )
@@ -174,7 +174,7 @@ func (n *Node) watchReady(ctx context.Context) {
 		if was := n.isReady.Swap(now); now && !was && every == readyEvery {
 			n.events.add("info", fmt.Sprintf("ready after %s", time.Since(n.started).Round(time.Millisecond)))
 			close(n.ready)
-			every = readySettled
+			every = readyRecheck
 		}
 		select {
 		case <-ctx.Done():

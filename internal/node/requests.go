@@ -83,12 +83,12 @@ func (r *requests) count(ctx context.Context, method int, took time.Duration, re
 	r.took[method].Observe(took)
 	kind := eggs.KindOf(err)
 	if a, ok := reply.(interface{ GetError() *wire.Error }); ok && err == nil {
-		said := a.GetError()
-		if said == nil {
+		refusal := a.GetError()
+		if refusal == nil {
 			return
 		}
-		kind = eggs.Kind(said.Kind)
-		if kind == eggs.NoSpace && said.Op != noDataSpace && methods[method].name == "initiate_span" {
+		kind = eggs.Kind(refusal.Kind)
+		if kind == eggs.NoSpace && refusal.Op != noDataSpace && methods[method].name == "initiate_span" {
 			return // too few disks have space for the span, and the client makes a narrower one
 		}
 	} else if err == nil {
@@ -129,8 +129,8 @@ func (n *Node) countCommit(took time.Duration, err error) {
 	}
 }
 
-// tellWork puts into a status what the node and its disks have done.
-func (n *Node) tellWork(st *wire.NodeStatus) {
+// addWork puts into a status what the node and its disks have done.
+func (n *Node) addWork(st *wire.NodeStatus) {
 	w, commits := n.workDone(), n.commits.Counts()
 	st.Work = &wire.Work{
 		Time: time.Now().UnixNano(), Queries: durations(&w.queries), Changes: durations(&w.changes), Failed: w.failed,

@@ -31,7 +31,7 @@ type RestoreOptions struct {
 	Ignore []string // addresses in the backup at which an unrelated server runs now
 }
 
-// Restored is what a data folder was made from.
+// Restored is what a data directory was made from.
 type Restored struct {
 	backup.Header
 	backup.Totals
@@ -40,10 +40,10 @@ type Restored struct {
 	Faults     []string // invariants that the backup breaks, as its cluster did
 }
 
-// Restore makes a data folder for the first node of a cluster that goes on from a backup, under a new id. No node may
-// have used the folder before, but disks may be in it. Before it writes anything, Restore reads the whole backup and
-// asks the nodes that it names: it fails with Kind InUse if one answers. The folder can't be started until everything
-// is written.
+// Restore makes a data directory for the first node of a cluster that continues from a backup, under a new id. No node
+// may have used the directory before, but disks may be in it. Before it writes anything, Restore reads the whole backup
+// and asks the nodes that it names: it fails with Kind InUse if one answers. The directory can't be started until
+// everything is written.
 func Restore(cfg Config, file string, o RestoreOptions) (*Restored, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func (n *Node) restoredIdentity(plan *restorePlan) error {
 	if err != nil {
 		return err
 	}
-	// Binaries of earlier protocols know no lineage, and must refuse the folder.
+	// Binaries of earlier protocols know no lineage, and must refuse the directory.
 	id.Cluster, id.Protocol = plan.generation.Cluster.String(), wire.MaxVersion
 	id.Lineage = lineageOf(plan.generation.Lineage)
 	n.identity = id
@@ -193,10 +193,10 @@ func (n *Node) restoredIdentity(plan *restorePlan) error {
 	return err
 }
 
-// stores are the files of a node's groups, below its data folder.
+// stores are the files of a node's groups, below its data directory.
 var stores = []string{"raft.log", "raft.log.journal", "state"}
 
-// checkUnused fails if the data folder belongs to a node.
+// checkUnused fails if the data directory belongs to a node.
 func (n *Node) checkUnused() error {
 	for _, name := range append([]string{"node.json"}, stores...) {
 		if _, err := os.Stat(filepath.Join(n.cfg.Data, name)); err == nil {

@@ -14,7 +14,7 @@ import (
 type restoredKeys struct {
 	backup  backup.Header
 	keys    []*wire.KeyFact // client and reader keys in the backup
-	beside  []backup.File   // the backups in the same folder, oldest first
+	beside  []backup.File   // the backups in the same directory, oldest first
 	keyFile string
 	keyID   string // of the cluster key in keyFile; "" if the restore makes a new key
 }

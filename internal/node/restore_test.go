@@ -154,7 +154,7 @@ func TestDrillRefusesSettings(t *testing.T) {
 	}
 }
 
-// TestRestoredKeys: a restore made revoked keys valid again without a word.
+// TestRestoredKeys: a restore made revoked keys valid again without a warning.
 func TestRestoredKeys(t *testing.T) {
 	keys := []*wire.KeyFact{{Id: 1, Name: "kept"}, {Id: 2, Name: "leaked"}, {Id: 3, Name: "earlier", Revoked: 1}}
 	facts := &wire.Facts{Cluster: 1}

@@ -14,14 +14,14 @@ import (
 
 // Limits of retirement.
 const (
-	retireEvery = time.Second // between looks for silent disks
+	retireEvery = time.Second // between checks for silent disks
 	retireRetry = 5 * time.Second
 	// silentGrace is how long no node may serve a disk before it counts as silent. A node may restart in that time.
 	silentGrace   = 10 * time.Second
 	retireDefault = time.Hour // how long a disk may be silent, unless the facts say otherwise
-	// retireSettle is how long a new leader of the CDC waits before it decides, as gossip may not have reported all
+	// retireWarmup is how long a new leader of the CDC waits before it decides, as gossip may not have reported all
 	// nodes yet. A shorter retire-after shortens it, too.
-	retireSettle = time.Minute
+	retireWarmup = time.Minute
 )
 
 // silentDisks has what a decision about silent disks depends on.
@@ -63,7 +63,7 @@ func retireAfter(f *wire.Facts) time.Duration {
 //
 // It retires no disk
 //
-//   - before this leader has watched for retireSettle;
+//   - before this leader has watched for retireWarmup;
 //   - without a majority of the members in sight: this node may be the one that is cut off;
 //   - while a disk of another failure domain was retired less than retire-after ago: repair needs that time;
 //   - when fewer disks would be left than a span needs.
@@ -84,7 +84,7 @@ func (s *silentDisks) decide() (v *diskDecision, blocked string) {
 	slices.SortFunc(due, func(a, b *wire.DiskFact) int {
 		return cmp.Or(cmp.Compare(a.SilentSince, b.SilentSince), cmp.Compare(a.Id, b.Id))
 	})
-	if s.now-s.since < eggs.Time(min(retireSettle, after)) {
+	if s.now-s.since < eggs.Time(min(retireWarmup, after)) {
 		return nil, "" // soon
 	}
 	if seen, all := s.members(); 2*seen <= all {

@@ -52,7 +52,7 @@ func (n *Node) replaceRetiredDisks() {
 	}
 }
 
-// isEmptyDisk reports whether path is an empty folder that may become a new disk. One on the system's disk may not,
+// isEmptyDisk reports whether path is an empty directory that may become a new disk. One on the system's disk may not,
 // because it may be the mount point of a disk that is missing, unless it is a simulated disk.
 func isEmptyDisk(path, simulated string) bool {
 	names, err := os.ReadDir(path)

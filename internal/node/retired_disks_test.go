@@ -12,7 +12,7 @@ import (
 	"eggsfs/wire"
 )
 
-// TestReplacedRetiredDisks: only a retired disk is replaced, and only by an empty folder that is certainly a disk.
+// TestReplacedRetiredDisks: only a retired disk is replaced, and only by an empty directory that is certainly a disk.
 func TestReplacedRetiredDisks(t *testing.T) {
 	data := t.TempDir()
 	n := &Node{cfg: Config{Data: data}, identity: &identity{}, events: newEvents(slog.New(slog.DiscardHandler))}

@@ -27,14 +27,14 @@ type router struct {
 	n       *Node
 	chooser placement.Chooser
 
-	mu       sync.Mutex
-	routes   *wire.Routes
-	without  []byte // what routes are without the free space of disks
-	told     time.Time
-	stale    bool // those who wait for changes have older routes
-	changed  chan struct{}
-	facts    *wire.Facts // the last ones asked for, where this node has no replica of the CDC
-	topology atomic.Pointer[topologyOf]
+	mu        sync.Mutex
+	routes    *wire.Routes
+	without   []byte // what routes are without the free space of disks
+	published time.Time
+	stale     bool // subscribers have older routes
+	changed   chan struct{}
+	facts     *wire.Facts // the last ones asked for, where this node has no replica of the CDC
+	topology  atomic.Pointer[topologyOf]
 }
 
 func newRouter(n *Node) *router {
@@ -77,11 +77,11 @@ func (r *router) setFacts(f *wire.Facts) {
 	r.facts = f
 }
 
-// freeEvery is how often clients are told of the free space of so many disks, if nothing else has changed. It changes
+// freeEvery is how often clients are sent the free space of so many disks, if nothing else has changed. It changes
 // all the time, and all clients hear of it: each gets 2 KB/s at most.
 func freeEvery(disks int) time.Duration { return time.Duration(disks) * 100 * time.Millisecond }
 
-// refresh makes new routes, and tells of them if they are different.
+// refresh makes new routes, and publishes them if they differ.
 func (r *router) refresh() { r.publish(r.build(r.n.gossip.View(), r.Facts()), time.Now()) }
 
 func (r *router) publish(p *wire.Routes, now time.Time) {
@@ -94,10 +94,10 @@ func (r *router) publish(p *wire.Routes, now time.Time) {
 		p.Version = r.routes.Version + 1
 		r.routes, r.without, r.stale = p, without, true
 	}
-	if !r.stale || same && now.Sub(r.told) < freeEvery(len(p.Disks)) {
+	if !r.stale || same && now.Sub(r.published) < freeEvery(len(p.Disks)) {
 		return
 	}
-	r.told, r.stale = now, false
+	r.published, r.stale = now, false
 	close(r.changed)
 	r.changed = make(chan struct{})
 }

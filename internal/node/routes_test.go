@@ -7,9 +7,9 @@ import (
 	"eggsfs/wire"
 )
 
-// TestRoutesAreToldWhenTheyChange: thousands of clients get all routes each time. So they hear of nothing when nothing is
-// new, and of free space now and then.
-func TestRoutesAreToldWhenTheyChange(t *testing.T) {
+// TestRoutesArePublishedOnChange: thousands of clients get all routes each time. So they hear of nothing when nothing
+// is new, and of free space occasionally.
+func TestRoutesArePublishedOnChange(t *testing.T) {
 	r := &router{routes: &wire.Routes{}, changed: make(chan struct{})}
 	now := time.Now()
 	publish := func(free uint64, alive, want bool) {
@@ -18,14 +18,14 @@ func TestRoutesAreToldWhenTheyChange(t *testing.T) {
 		p.Disks[3].Free, p.Nodes[1].Alive = free, alive
 		changed := r.Changed()
 		r.publish(p, now)
-		told := false
+		published := false
 		select {
 		case <-changed:
-			told = true
+			published = true
 		default:
 		}
-		if told != want || r.Routes().Disks[3].Free != free {
-			t.Errorf("told: %v", told)
+		if published != want || r.Routes().Disks[3].Free != free {
+			t.Errorf("published: %v", published)
 		}
 	}
 	publish(1000, true, true)

@@ -65,7 +65,7 @@ func (n *Node) nodeStatus() *wire.NodeStatus {
 	for _, d := range st.Disks {
 		d.Node = uint64(n.id)
 	}
-	n.tellWork(st)
+	n.addWork(st)
 	if c := n.cdc.Load(); c != nil {
 		if g := n.host.Group(eggs.CDCGroup); g != nil && g.Leads() {
 			st.Cdc = n.cdcStat(c)

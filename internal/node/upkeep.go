@@ -11,8 +11,8 @@ import (
 	"eggsfs/wire"
 )
 
-// Upkeep is garbage collection, usage reports, repair and scrubbing. Only a shard's leader does them for the shard, so
-// they run on every node, whatever its roles.
+// Upkeep, the background maintenance, is garbage collection, usage reports, repair and scrubbing. Only a shard's leader
+// does them for the shard, so they run on every node, whatever its roles.
 
 // leads reports whether this node leads a shard's group, as far as it knows.
 func (n *Node) leads(s eggs.ShardID) bool {

@@ -28,7 +28,7 @@ func announces(cluster uint32) uint32 {
 }
 
 // followVersion takes the cluster's version from the facts and writes it into node.json, so that an older binary
-// refuses the data folder before it changes anything. Then it names the next version, if it speaks that.
+// refuses the data directory before it changes anything. Then it names the next version, if it speaks that.
 func (n *Node) followVersion(facts *wire.Facts) error {
 	v := facts.Protocol
 	if v <= n.version.Load() {

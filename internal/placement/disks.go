@@ -98,13 +98,13 @@ func describeShortage(domains map[string]*domain, excluded map[string]int, want 
 func exclusionReason(d *wire.RouteDisk, alive bool, want raftshard.BlockChoice) string {
 	switch {
 	case !alive:
-		return "out of reach"
+		return "unreachable"
 	case want.Class != eggs.ClassAny && uint8(d.Class) != want.Class:
 		return "of another storage class"
 	case d.Free < uint64(want.BlockSize):
 		return "full"
 	case !d.Writable:
-		return "closed for new blocks or drained"
+		return "not writable or draining"
 	case slices.Contains(want.Blacklist, eggs.DiskID(d.Id)):
 		return "that just failed the writer"
 	}

@@ -208,11 +208,11 @@ func TestChooseSaysWhy(t *testing.T) {
 		}
 	}
 	_, err := r.Choose(want)
-	const say = "a span of 4+2 needs 6 disks with 4096 bytes free each, there are 3; not counted: " +
-		"1 closed for new blocks or drained, 2 full, 1 of another storage class, 2 out of reach, " +
+	const message = "a span of 4+2 needs 6 disks with 4096 bytes free each, there are 3; not counted: " +
+		"1 not writable or draining, 2 full, 1 of another storage class, 2 unreachable, " +
 		"1 that just failed the writer"
-	if eggs.KindOf(err) != eggs.NoSpace || !strings.Contains(err.Error(), say) {
-		t.Errorf("%v; it should say: %s", err, say)
+	if eggs.KindOf(err) != eggs.NoSpace || !strings.Contains(err.Error(), message) {
+		t.Errorf("%v; it should say: %s", err, message)
 	}
 	want.Apart = []eggs.DiskID{eggs.DiskID(routes.Disks[7].Id), eggs.DiskID(routes.Disks[8].Id)}
 	want.Parity = eggs.Parity{D: 2}

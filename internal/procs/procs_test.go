@@ -23,13 +23,13 @@ func node(t *testing.T, script string) *Process {
 	return p
 }
 
-// TestEnded: whoever waits for a node that ends is told at once how, and what it said last.
+// TestEnded: whoever waits for a node that ends learns at once how, and what it said last.
 func TestEnded(t *testing.T) {
-	p := node(t, "echo no room for data >&2; exit 3")
+	p := node(t, "echo no space for data >&2; exit 3")
 	for what, err := range map[string]error{
 		"ready": p.WaitReady(t.Context()), "key": p.WaitKey(t.Context(), "/nonexistent/key", time.Hour),
 	} {
-		if err == nil || !strings.Contains(err.Error(), "exit status 3") || !strings.Contains(err.Error(), "no room for data") {
+		if err == nil || !strings.Contains(err.Error(), "exit status 3") || !strings.Contains(err.Error(), "no space for data") {
 			t.Errorf("waiting for the %s: %v", what, err)
 		}
 	}
@@ -59,7 +59,7 @@ func TestLongLine(t *testing.T) {
 	require.NoError(t, p.WaitKey(t.Context(), key, time.Minute))
 }
 
-// TestStop: a node that takes too long to stop is killed, and whoever stopped it is told so.
+// TestStop: a node that takes too long to stop is killed, and the caller gets to know that.
 func TestStop(t *testing.T) {
 	deaf := node(t, "trap '' TERM; echo ready; while :; do sleep 0.01; done")
 	require.NoError(t, deaf.WaitReady(t.Context()))

@@ -9,7 +9,7 @@ import (
 	"eggsfs/internal/statestore"
 )
 
-// applier is the raft.FSM: it applies entries to the state, and wakes those who wait for them.
+// applier is the raft.FSM: it applies entries to the state, and wakes their waiters.
 type applier struct {
 	*statestore.Group
 	g *Group

@@ -23,7 +23,7 @@ func TestReadsAndWritesUnderFaults(t *testing.T) {
 		secs, _ := strconv.Atoi(os.Getenv("EGGS_CHAOS_SECONDS"))
 		secs = max(secs, 4)
 		c := newTestCluster(t, 3, 6, func(cfg *Config) {
-			cfg.Timers.Settle = 300 * time.Millisecond
+			cfg.Timers.Stabilize = 300 * time.Millisecond
 			cfg.Truncate = TruncateLimits{Limit: 256 << 10, Tail: 32 << 10}
 		})
 		c.startAll()
@@ -42,7 +42,7 @@ func TestReadsAndWritesUnderFaults(t *testing.T) {
 			all.Go(func() { x.write(&x.keys[i], seed.Rand(t, uint64(i))) })
 			all.Go(func() { x.read(&x.keys[i], seed.Rand(t, 100+uint64(i))) })
 		}
-		x.trouble(seed.Rand(t, 1000), time.Duration(secs)*time.Second)
+		x.injectFaults(seed.Rand(t, 1000), time.Duration(secs)*time.Second)
 		close(x.over)
 		all.Wait()
 		c.writable()
@@ -141,7 +141,7 @@ func (x *chaos) read(k *chaosKey, r *rand.Rand) {
 			x.c.t.Errorf("key %s: read %d after %d was acknowledged or read", k.name, got, before)
 		}
 		if p := k.possible.Load(); got > p {
-			x.c.t.Errorf("key %s: read %d, of which nobody was told that it may be", k.name, got)
+			x.c.t.Errorf("key %s: read %d, which no write may have stored", k.name, got)
 		}
 		last = max(last, got)
 		x.reads.Add(1)
@@ -149,8 +149,8 @@ func (x *chaos) read(k *chaosKey, r *rand.Rand) {
 	}
 }
 
-// trouble makes faults, one after the other, and heals each.
-func (x *chaos) trouble(r *rand.Rand, during time.Duration) {
+// injectFaults makes faults, one after the other, and heals each.
+func (x *chaos) injectFaults(r *rand.Rand, during time.Duration) {
 	c := x.c
 	wait := func(least, most int) {
 		time.Sleep(time.Duration(least+r.IntN(most-least)) * time.Millisecond)

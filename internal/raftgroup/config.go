@@ -22,20 +22,20 @@ type Config struct {
 	// listens there. Any other error tells nothing about the node.
 	Dial func(ctx context.Context, node eggs.NodeID) (net.Conn, error)
 
-	// Fatal is told that this node can no longer keep its promises, since its log does not sync or its store
+	// Fatal is called when this node can no longer guarantee durability, since its log does not sync or its store
 	// is corrupt. The node must end. nil: panic.
 	Fatal func(error)
 
-	// Event is told what an operator wants to know. level is "info" or "warn".
+	// Event receives events for the operator. level is "info" or "warn".
 	Event func(level, text string)
 
-	// Proposed is told of each entry that was proposed here: how long that took, and why it failed. nil: nobody.
+	// Proposed is called for each entry that was proposed here: how long that took, and why it failed. nil: nobody.
 	Proposed func(took time.Duration, err error)
 
 	Timers   Timers // zero fields take the defaults
 	InMemory bool   // state without a disk, for tests
 
-	// MustExist refuses to begin with an empty folder. A node that was here before, according to its
+	// MustExist refuses to begin with an empty directory. A node that was here before, according to its
 	// identity, has then lost its votes, and must come back as another node.
 	MustExist bool
 
@@ -47,10 +47,10 @@ type Config struct {
 	stallRounds int                // replaces the constant
 }
 
-// Timers are the intervals and time-outs of a node. Raft's own are long on purpose: they decide what an idle
+// Timers are the intervals and timeouts of a node. Raft's own are long on purpose: they decide what an idle
 // group costs, and the signals between nodes cause a failover long before they fire.
 type Timers struct {
-	// Raft is heartbeat, election and lease time-out of every group. More delays the elections that the
+	// Raft is heartbeat, election and lease timeout of every group. More delays the elections that the
 	// signals between nodes miss. Less costs idle CPU: each follower of each group gets a heartbeat every
 	// third of it.
 	Raft time.Duration
@@ -74,16 +74,16 @@ type Timers struct {
 	// Hung is how long a node may be silent before its connection is given up.
 	Hung time.Duration
 
-	// Turn is how long a candidate waits for the one before it to take a group over. Less makes two stand at
-	// one time when disks are busy, and neither wins.
+	// Turn is how long a candidate waits for the one before it to take a group over. Less makes two campaign at once
+	// when disks are busy, and neither wins.
 	Turn time.Duration
 
 	// Grace is how long a group's first candidate waits for missing voters at a start: one of them may lead.
 	Grace time.Duration
 
-	// Settle is how long a node must have been in contact before leaderships
+	// Stabilize is how long a node must have been in contact before leaderships
 	// move back to it.
-	Settle time.Duration
+	Stabilize time.Duration
 }
 
 func (t *Timers) fill() {
@@ -100,7 +100,7 @@ func (t *Timers) fill() {
 	set(&t.Hung, 5*time.Second)
 	set(&t.Turn, time.Second)
 	set(&t.Grace, 300*time.Millisecond)
-	set(&t.Settle, 3*time.Second)
+	set(&t.Stabilize, 3*time.Second)
 }
 
 // heartbeatRound is how often heartbeats are sent, those of all groups together. Raft sends each by a timer
@@ -121,10 +121,10 @@ const (
 	maxOut          = 8 << 20  // bytes waiting for one connection: 20 ms of a fast one
 	maxInbound      = 64 << 20 // bytes of requests of one peer not yet answered
 	maxInbox        = 256      // requests of one group and connection waiting for raft
-	maxPipelined    = 64       // appends of one group and follower on their way
+	maxPipelined    = 64       // appends of one group and follower in flight
 	maxConsumer     = 64       // requests in the channel to one group's raft
-	maxSnapshots    = 4        // snapshots on their way, each direction: their disk is one
-	maxRounds       = 4        // read rounds on their way: more means smaller rounds
+	maxSnapshots    = 4        // snapshots in flight, each direction: their disk is one
+	maxRounds       = 4        // read rounds in flight: more means smaller rounds
 	maxMoves        = 32       // leaderships moved at one time, so that most groups serve
 	maxConfigBytes  = 64 << 10 // bytes of a group's configuration: 1,000 members
 	maxPeers        = 1024     // nodes of a cluster; bounds what a ping may list

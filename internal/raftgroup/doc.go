@@ -7,13 +7,13 @@
 // reads its state linearizably. All nodes tell each other which groups they lead.
 //
 // The package does not keep the members of the groups: package cdc does. It does not decide which nodes are alive for
-// others: package gossip does, and its word is a hint here. It forwards nothing: a node that does not lead answers
+// others: package gossip does, and its view is a hint here. It forwards nothing: a node that does not lead answers
 // NotLeader.
 //
 // # Order of use
 //
 // Open, then AddAll, and only then accept connections for Serve, then SetPeers. The first node of a cluster calls
-// BootstrapAll once. To stop: Handover, after which no request is on its way, then Close.
+// BootstrapAll once. To stop: Handover, after which no request is in flight, then Close.
 //
 // # Invariants
 //
@@ -44,24 +44,24 @@
 // When a majority of a group's voters reports its leader down, one of them stands for election without asking whether
 // there is still a leader (raft's TimeoutNow, given to itself). The group's number decides which one, so that the
 // survivors share the load; see failover. A start, when no leader is known, follows the same rule. A node that falls
-// silent again and again gets its leaderships back later each time; see flaps.
+// silent repeatedly gets its leaderships back later each time; see flaps.
 //
 // A leader must also apply entries. While its state store can't write, a node gives its leaderships away. The node ends
 // (Config.Fatal) when that lasts, when a group that it leads applies nothing of what is committed, or when the store is
 // damaged.
 //
-// A leader that hears from no majority for Timers.Silent answers Unavailable. A process that was stopped and goes on
+// A leader that hears from no majority for Timers.Silent answers Unavailable. A process that was stopped and continues
 // may still believe that it leads. It can commit nothing, since followers are in a later term, and it confirms no read.
 //
-// Leaderships go back to the preferred node (see Host.Prefer) when it has been in contact for Timers.Settle and has
-// caught up. A transfer pauses new proposals, waits for those on their way, lets the target catch up, and has it stand
+// Leaderships go back to the preferred node (see Host.Prefer) when it has been in contact for Timers.Stabilize and has
+// caught up. A transfer pauses new proposals, waits for those in flight, lets the target catch up, and has it stand
 // for election. So no proposal ends Indeterminate.
 //
 // # Connections
 //
 // Each node dials each other one: its requests go out on that connection, answers
 // come back on it, and the table of leaders goes both ways. Snapshots have connections of
-// their own. Integers are little end first. A frame is
+// their own. Integers are little-endian. A frame is
 //
 //	u32 length of all that follows it   u32 CRC-32C of all that follows it
 //	u8 kind   u8 zero   u16 group   u64 id   body
@@ -94,5 +94,5 @@
 //	11 snapshot  u64 term, u64 last index, u64 its term, u64 configuration index, u64 size,
 //	          u8 version, sized configuration; then size bytes; the answer as of a vote
 //	12 done   the answer to the request with that id
-//	13 failed its failure, in words
+//	13 failed its failure, as text
 package raftgroup

@@ -128,7 +128,7 @@ func TestEarlyAppendsWithAGap(test *testing.T) {
 	t.sent(6)
 }
 
-// TestEarlyAppendOfLostConnection: raft learns of it and begins anew.
+// TestEarlyAppendOfLostConnection: raft learns of it and starts over.
 func TestEarlyAppendOfLostConnection(test *testing.T) {
 	t := newEarlyTest(test)
 	t.ask(1, 1)

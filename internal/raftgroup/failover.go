@@ -13,12 +13,12 @@ import (
 // failover is the state of a group of ours that has no leader.
 //
 // Its candidates have an order, which spreads the groups evenly over them. The first stands for election at
-// once, each other one a Timers.Turn after the one before it. A term that rises shows that somebody stood.
-// Then all wait, twice as long each time, and the order begins with the next candidate. So one node stands at
-// a time, although no node asks another. A node that refused a candidate, since its own log is longer, stands
-// without waiting for its turn.
+// once, each other one a Timers.Turn after the one before it. A term that rises shows that a node has campaigned.
+// Then all wait, twice as long each time, and the order begins with the next candidate. So one node campaigns at a
+// time, although no node asks another. A node that refused a candidate, since its own log is longer, campaigns without
+// waiting for its turn.
 type failover struct {
-	since     int64  // when the first candidate may stand; 0: there is a leader
+	since     int64  // when the first candidate may campaign; 0: there is a leader
 	term      uint64 // as last seen
 	tries     int    // how often the term rose
 	refusedAt int64  // when we refused a candidate since our log is longer; 0: not since the last try
@@ -63,7 +63,7 @@ func (mon *monitor) runFailover(g *Group, now int64) int64 {
 // maxDoublings bounds how often the time between two elections doubles.
 const maxDoublings = 4 // of the time to wait for an election
 
-// backOff begins a new round of turns, after somebody stood.
+// backOff begins a new round of turns, after a node has campaigned.
 func (v *failover) backOff(now int64, turn time.Duration) {
 	v.since = now + int64(turn)<<min(v.tries, maxDoublings)
 	v.tries++
@@ -84,7 +84,7 @@ func (mon *monitor) campaignInTurn(
 	due := v.since + int64(grace) + int64(rank)*int64(turn)<<min(v.tries, maxDoublings)
 	if v.refusedAt != 0 {
 		soon := v.refusedAt
-		if n > 2 { // others may have refused, too: they stand one after the other
+		if n > 2 { // others may have refused, too: they campaign one after the other
 			soon += int64(us) * int64(turn) / 8
 		}
 		due = min(due, soon)
@@ -211,7 +211,7 @@ func rotate(ns []eggs.NodeID, by int) []eggs.NodeID {
 func (mon *monitor) campaign(g *Group, from eggs.NodeID, now int64) {
 	mon.host.counters.stood.Add(1)
 	mon.host.log.Debug("standing for election", "group", g.id, "from", from)
-	// raft ignores a call to stand while it stands already, and would not try
+	// raft ignores TimeoutNow while it is a candidate, and would not try
 	// again for Timers.Raft.
 	if g.raft.State() == raft.Candidate && g.raft.LastIndex() > 0 {
 		g.inject(&raft.RequestVoteRequest{
@@ -228,8 +228,8 @@ func (mon *monitor) campaign(g *Group, from eggs.NodeID, now int64) {
 		return
 	}
 	p.mu.Lock()
-	first := !p.takeoverTold
-	p.takeoverTold = true
+	first := !p.takeoverLogged
+	p.takeoverLogged = true
 	p.mu.Unlock()
 	if first {
 		mon.host.cfg.Event("warn", fmt.Sprintf("node %s is down, taking its groups over", from))
@@ -245,8 +245,8 @@ func (g *Group) inject(cmd any) {
 	}
 }
 
-// noteVote looks at our answer to a request for a vote. A candidate whose log is shorter than ours can't win
-// if other voters are like us. So this node then stands itself, without waiting for its turn.
+// noteVote inspects our answer to a request for a vote. A candidate whose log is shorter than ours can't win
+// if other voters are like us. So this node then campaigns itself, without waiting for its turn.
 func (g *Group) noteVote(cmd, answer any) {
 	v, ok := cmd.(*raft.RequestVoteRequest)
 	if !ok || !v.LeadershipTransfer {

@@ -18,10 +18,10 @@ import (
 )
 
 // A node that is gone is certain: its groups are all taken over at once, by both
-// survivors alike, and go back to it, not before it has settled.
-func TestKilledNodeIsReplacedAtOnceAndGetsItsShareBack(t *testing.T) {
+// survivors alike, and go back to it, not before Timers.Stabilize has passed.
+func TestKilledNodeFailsOverAndBack(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Settle = 500 * time.Millisecond })
+		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Stabilize = 500 * time.Millisecond })
 		c.startAll()
 		c.begin()
 		c.writable()
@@ -45,8 +45,8 @@ func TestKilledNodeIsReplacedAtOnceAndGetsItsShareBack(t *testing.T) {
 }
 
 // A node that hangs answers nothing and refuses nothing. Its groups are taken
-// over within three seconds, it says Unavailable within about one, and when it
-// comes to itself it acknowledges nothing and shows nobody what is out of date.
+// over within three seconds, it says Unavailable within about one, and when it resumes it acknowledges nothing and
+// shows nobody what is out of date.
 func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 12, nil)
@@ -119,10 +119,10 @@ func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 }
 
 // Two nodes that lost each other while a third sees both must not depose each
-// other's leaders for ever: nobody but one of them takes anyone for dead.
-func TestTwoThatLostEachOtherLiveOn(t *testing.T) {
+// other's leaders forever: nobody but one of them considers any node dead.
+func TestPartialPartitionDeposesNoLeader(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 30, func(cfg *Config) { cfg.Timers.Settle = time.Minute })
+		c := newTestCluster(t, 3, 30, func(cfg *Config) { cfg.Timers.Stabilize = time.Minute })
 		c.startAll()
 		c.begin()
 		c.writable()
@@ -201,7 +201,7 @@ func TestHandoverLosesNothing(t *testing.T) {
 // Leaderships that are not where they belong go there, all of them, soon.
 func TestBalance(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Settle = time.Second })
+		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Stabilize = time.Second })
 		c.startAll()
 		c.begin()
 		c.writable()
@@ -257,7 +257,7 @@ func TestFiveNodesLoseTwo(t *testing.T) {
 }
 
 // Why: of five nodes two die at one time, and for some milliseconds some survivors know of one only.
-// If the first to take over depends on that, two stand, neither has three votes, and the group is
+// If the first to take over depends on that, two campaign, neither has three votes, and the group is
 // without a leader for seconds.
 func TestSuccessionOfTwo(t *testing.T) {
 	voters := []eggs.NodeID{1, 2, 3, 4, 5}
@@ -287,7 +287,7 @@ func TestSuccessionOfTwo(t *testing.T) {
 // A node whose clock is wrong must not lead while others can.
 func TestAbstainingNodeLeadsNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Settle = 300 * time.Millisecond })
+		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Stabilize = 300 * time.Millisecond })
 		c.startAll()
 		c.begin()
 		c.writable()
@@ -300,17 +300,17 @@ func TestAbstainingNodeLeadsNothing(t *testing.T) {
 }
 
 // TestLateAnswerTakesNoReportBack: the answer to our ping may have been written before the other
-// node found a third one dead, and come after its report of that. Taking it for newer made every
+// node found a third one dead, and come after its report of that. Treating it as newer made every
 // second takeover from a killed node wait for the next ping.
 func TestLateAnswerTakesNoReportBack(t *testing.T) {
 	h := &Host{incarnation: 5, start: time.Now(), store: &store{state: &statestore.Store{}}}
 	h.monitor = newMonitor(h)
-	answer := h.appendNews(nil, false)
+	answer := h.appendPingBody(nil, false)
 	h.monitor.downs = []eggs.NodeID{9}
-	report := h.appendNews(nil, false)
+	report := h.appendPingBody(nil, false)
 	p := &peer{host: h, id: 2}
 	for _, body := range [][]byte{report, answer} {
-		if _, err := h.takeNews(p, body); err != nil {
+		if _, err := h.takePingBody(p, body); err != nil {
 			t.Fatal(err)
 		}
 		if !slices.Equal(p.downs, h.monitor.downs) {
@@ -318,11 +318,11 @@ func TestLateAnswerTakesNoReportBack(t *testing.T) {
 		}
 	}
 	h.monitor.downs = nil
-	if _, err := h.takeNews(p, h.appendNews(nil, false)); err != nil || len(p.downs) != 0 {
+	if _, err := h.takePingBody(p, h.appendPingBody(nil, false)); err != nil || len(p.downs) != 0 {
 		t.Fatalf("it is back, and reported down: %v, %v", p.downs, err)
 	}
 	h.incarnation, h.monitor.version, h.monitor.downs = 4, 0, []eggs.NodeID{8} // started again
-	if _, err := h.takeNews(p, h.appendNews(nil, false)); err != nil || len(p.downs) != 1 {
+	if _, err := h.takePingBody(p, h.appendPingBody(nil, false)); err != nil || len(p.downs) != 1 {
 		t.Fatalf("a new process is not heard: %v, %v", p.downs, err)
 	}
 }

@@ -3,8 +3,8 @@ package raftgroup
 import "time"
 
 // flaps is flap damping: it counts how often a node fell silent lately, according to a majority, and came
-// back. Such a node may fall silent again: its cable may be loose, or its machine starved now and then. Its
-// groups are taken over quickly all the same, since they serve nobody. But it gets them back later each time,
+// back. Such a node may fall silent again: its cable may be loose, or its machine starved occasionally. Its
+// groups are taken over quickly anyway, since they serve nobody. But it gets them back later each time,
 // so that the next failure affects no group.
 type flaps struct {
 	n    int
@@ -38,7 +38,7 @@ func (f *flaps) takeoverDelay(now int64) time.Duration {
 	return doubled(takeoverDelayMin, takeoverDelayMax, f.recent(now))
 }
 
-// trustDelay is how much longer than Timers.Settle a node must be in contact before it gets leaderships back:
+// trustDelay is how much longer than Timers.Stabilize a node must be in contact before it gets leaderships back:
 // 0 after the first failure.
 func (f *flaps) trustDelay() time.Duration { return doubled(trustDelayMin, trustDelayMax, f.n-1) }
 

@@ -7,8 +7,8 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// TestFlaps: a node that falls silent again and again is taken over within a second more each time, and waits
-// longer and longer for its leaderships; after some quiet minutes nothing is held against it.
+// TestFlaps: a node that falls silent repeatedly is taken over within a second more each time, and waits
+// longer and longer for its leaderships; after some quiet minutes its failures are forgotten.
 func TestFlaps(t *testing.T) {
 	var f flaps
 	now := int64(time.Hour)
@@ -40,11 +40,11 @@ func TestFlaps(t *testing.T) {
 	}
 }
 
-// TestFlappingNodeLeadsNothing: a node that was cut off once gets its share back as soon as it has settled; the
+// TestFlappingNodeLeadsNothing: a node that was cut off once gets its share back after Timers.Stabilize; the
 // second time in a row it does not, so that a third time stops no group.
 func TestFlappingNodeLeadsNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Settle = 300 * time.Millisecond })
+		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Stabilize = 300 * time.Millisecond })
 		c.startAll()
 		c.begin()
 		c.writable()

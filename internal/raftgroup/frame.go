@@ -13,8 +13,8 @@ import (
 
 // The kinds of frame. doc.go has their bodies.
 const (
-	frameHello      byte = 1 // first from who dialled
-	frameWelcome    byte = 2 // first from who accepted
+	frameHello      byte = 1 // the dialer's first frame
+	frameWelcome    byte = 2 // the listener's first frame
 	frameTable      byte = 3 // who leads what; no answer
 	framePing       byte = 4
 	frameHeartbeats byte = 5 // heartbeats of many groups; each is answered by its own id
@@ -25,7 +25,7 @@ const (
 	frameTermCheck  byte = 10 // are your terms of these groups still these?
 	frameSnapshot   byte = 11 // on a connection of its own; the snapshot's bytes follow
 	frameDone       byte = 12 // the answer to the request with this id
-	frameFailed     byte = 13 // its failure, in words
+	frameFailed     byte = 13 // its failure, as text
 )
 
 // frameSums is the polynomial of a frame's checksum.
@@ -36,7 +36,7 @@ var frameSums = crc32.MakeTable(crc32.Castagnoli)
 //	u32 length of all that follows   u32 CRC32C of all that follows the CRC
 //	u8 kind   u8 zero   u16 group   u64 id
 //
-// all little end first.
+// all little-endian.
 const (
 	frameHeader = 20
 	frameFixed  = 16 // of it, counted by the length

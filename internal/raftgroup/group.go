@@ -30,7 +30,7 @@ type Group struct {
 	noQuorum      atomic.Bool                   // this node leads, and has no contact to a majority
 	hasLongerLog  atomic.Bool                   // this node refused its vote, since its own log is longer
 	moving        atomic.Bool                   // the balancer moves the leadership
-	campaignAfter atomic.Int64                  // Host.now before which this node, having led, does not stand
+	campaignAfter atomic.Int64                  // Host.now before which this node, having led, does not campaign
 	unanswered    atomic.Int64                  // proposals that a caller waits for
 	emptyEntries  atomic.Int64                  // calls of proposeEmpty in progress
 	suspended     atomic.Bool                   // see Suspend

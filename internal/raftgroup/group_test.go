@@ -35,7 +35,7 @@ func TestAllGroupsStartSoonAndSpread(t *testing.T) {
 
 // Why: a proposal waits while others are under way, and they may never come back. One whose caller
 // gave up while it waited was never in a log, and must not get into one later.
-func TestWaitingProposalIsTakenBack(t *testing.T) {
+func TestWaitingProposalIsWithdrawn(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.startAll()

@@ -84,7 +84,7 @@ func (h *Host) handOverAll(ctx context.Context) {
 	all.Wait()
 }
 
-// handOver tries the other voters in turn, but for those that lack much of the log.
+// handOver tries the other voters in turn, except those that lack much of the log.
 func (h *Host) handOver(ctx context.Context, g *Group, l *leadership) {
 	m := g.members()
 	order := rotate(m.voters, int(g.id)/max(len(m.voters), 1))

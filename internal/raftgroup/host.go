@@ -37,15 +37,15 @@ type Host struct {
 	monitor  *monitor
 	events   chan *Group // groups whose raft changed its state, each at most once
 
-	sending   chan struct{} // holds a token for each snapshot on its way out
+	sending   chan struct{} // holds a token for each outgoing snapshot
 	receiving chan struct{} // and in
 
 	draining         atomic.Bool                // this node gives its leaderships away, and takes none
 	preferredLeaders [eggs.Groups]atomic.Uint64 // see Prefer
 
-	newsMu      sync.Mutex
-	news        []announcement // leaderships gained and lost, to be sent
-	newsVersion uint64         // counts them
+	updatesMu      sync.Mutex
+	updates        []announcement // leaderships gained and lost, to be sent
+	updatesVersion uint64         // counts them
 
 	groups [eggs.Groups]atomic.Pointer[Group]
 

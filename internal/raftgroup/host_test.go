@@ -23,7 +23,7 @@ import (
 	"eggsfs/wire"
 )
 
-// inBubble runs a test on a false clock, so that a node is taken for silent only when the test has made it so.
+// inBubble runs a test on a fake clock, so that a node is considered silent only when the test has made it so.
 // Raft never answers a future that it was given at the moment of its shutdown.
 func inBubble(t *testing.T, f func(*testing.T)) {
 	t.Helper()
@@ -33,7 +33,7 @@ func inBubble(t *testing.T, f func(*testing.T)) {
 // kvMachine keeps keys and values: an entry is "key=value". It answers the entry's index.
 type kvMachine struct{ held *gate }
 
-// gate stops a kvMachine. It is no mutex, since the false clock stands still while a goroutine waits for one.
+// gate stops a kvMachine. It is no mutex, since the fake clock stands still while a goroutine waits for one.
 type gate struct{ opened atomic.Pointer[chan struct{}] }
 
 func (g *gate) shut() (open func()) {
@@ -171,7 +171,7 @@ func (x *testNode) start(groups []eggs.GroupID) {
 			return x.c.net.dial(ctx, x.id, to)
 		},
 		Fatal: func(err error) { t.Errorf("node %s: fatal: %v", x.id, err) },
-		// A sync takes no false time, so no two writes would share one. The tests with processes sync.
+		// A sync takes no fake time, so no two writes would share one. The tests with processes sync.
 		noSync: x.c.net.memory != nil,
 	}
 	if os.Getenv("EGGS_TEST_LOG") != "" {
@@ -333,7 +333,7 @@ func (x *testNode) get(g eggs.GroupID, key string, limit time.Duration) (string,
 }
 
 // TestViewAt: replicas are compared right after the same entry, while others come in batches that are cut differently on
-// each node. Who gives up waiting leaves no state behind that the store would keep for ever.
+// each node. A caller that stops waiting leaves no state behind that the store would keep forever.
 func TestViewAt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)

@@ -118,14 +118,14 @@ func (in *inbound) read(r *bufio.Reader) error {
 func (in *inbound) take(f *frame) error {
 	switch f.kind {
 	case framePing:
-		want, err := in.host.takeNews(in.peer, f.body)
+		want, err := in.host.takePingBody(in.peer, f.body)
 		if err != nil {
 			return err
 		}
 		if want {
 			in.host.sendTable(in.out)
 		}
-		return in.answer(f, frameDone, func(b []byte) []byte { return in.host.appendNews(b, false) })
+		return in.answer(f, frameDone, func(b []byte) []byte { return in.host.appendPingBody(b, false) })
 	case frameTable:
 		return in.host.takeTable(in.peer, f.body)
 	case frameTermCheck:

@@ -31,9 +31,9 @@ func (h *Host) appendTable(b []byte, whole bool, version uint64, rows []announce
 func (h *Host) sendTable(o *outbox) {
 	live := map[eggs.NodeID]bool{0: false, h.cfg.Node: true}
 	rows := make([]announcement, 0, eggs.Groups)
-	h.newsMu.Lock()
-	version := h.newsVersion // before the table is read: it is this new, or newer
-	h.newsMu.Unlock()
+	h.updatesMu.Lock()
+	version := h.updatesVersion // before the table is read: it is this new, or newer
+	h.updatesMu.Unlock()
 	h.leaders.mu.Lock()
 	table := h.leaders.rows
 	h.leaders.mu.Unlock()
@@ -76,15 +76,15 @@ func (h *Host) takeTable(p *peer, body []byte) error {
 	if err := r.err("table"); err != nil {
 		return err
 	}
-	news := false
+	changed := false
 	t := h.leaders
 	t.mu.Lock()
 	for _, a := range rows {
 		if a.row.node != h.cfg.Node { // this node knows itself what it leads
-			news = t.learnLocked(from, a.group, a.row) || news
+			changed = t.learnLocked(from, a.group, a.row) || changed
 		}
 	}
-	if news {
+	if changed {
 		t.publish()
 	}
 	t.mu.Unlock()
@@ -94,7 +94,7 @@ func (h *Host) takeTable(p *peer, body []byte) error {
 	if newest && whole {
 		t.dropClaims(from, &claims)
 	}
-	if news || whole {
+	if changed || whole {
 		h.monitor.nudge()
 	}
 	return nil
@@ -103,23 +103,23 @@ func (h *Host) takeTable(p *peer, body []byte) error {
 // announce tells all peers soon that this node leads a group, or no longer does.
 func (h *Host) announce(g eggs.GroupID, row leaderRow) {
 	h.leaders.learn(h.cfg.Node, g, row)
-	h.newsMu.Lock()
-	h.news = append(h.news, announcement{g, row})
-	h.newsVersion++
-	h.newsMu.Unlock()
+	h.updatesMu.Lock()
+	h.updates = append(h.updates, announcement{g, row})
+	h.updatesVersion++
+	h.updatesMu.Unlock()
 	h.monitor.nudge()
 }
 
-// sendNews sends what was announced since the last time. A peer whose queue is full gets the whole table
+// sendUpdates sends what was announced since the last time. A peer whose queue is full gets the whole table
 // later.
-func (h *Host) sendNews(peers []*peer) {
-	h.newsMu.Lock()
-	news, version := h.news, h.newsVersion
-	h.news = nil
-	h.newsMu.Unlock()
-	for len(news) > 0 {
-		part := news[:min(len(news), eggs.Groups)]
-		news = news[len(part):]
+func (h *Host) sendUpdates(peers []*peer) {
+	h.updatesMu.Lock()
+	updates, version := h.updates, h.updatesVersion
+	h.updates = nil
+	h.updatesMu.Unlock()
+	for len(updates) > 0 {
+		part := updates[:min(len(updates), eggs.Groups)]
+		updates = updates[len(part):]
 		for _, p := range peers {
 			p.mu.Lock()
 			l, in := p.link, p.inbound

@@ -7,7 +7,7 @@ import (
 )
 
 // leaderTable is what this node knows about which node leads which group. The newest term wins; within one
-// term, the word of the leader itself does. It is a hint: a leader proves itself by a majority, never by this
+// term, the leader's own report does. It is a hint: a leader proves itself by a majority, never by this
 // table.
 type leaderTable struct {
 	self eggs.NodeID
@@ -32,7 +32,7 @@ func (t *leaderTable) get(g eggs.GroupID) leaderRow {
 	return t.rows[g]
 }
 
-// learn takes a row that the node from sent. It reports whether that was news.
+// learn takes a row that the node from sent. It reports whether the table changed.
 func (t *leaderTable) learn(from eggs.NodeID, g eggs.GroupID, row leaderRow) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -64,7 +64,7 @@ func (t *leaderTable) publish() {
 	t.changed = make(chan struct{})
 }
 
-// announce wakes those who wait for Changed.
+// announce wakes the waiters of Changed.
 func (t *leaderTable) announce() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,13 +76,13 @@ func (t *leaderTable) announce() {
 func (t *leaderTable) dropClaims(node eggs.NodeID, claims *[eggs.Groups]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	news := false
+	changed := false
 	for i := range t.rows {
 		if t.rows[i].node == node && (claims == nil || !claims[i]) {
-			t.rows[i].node, news = 0, true
+			t.rows[i].node, changed = 0, true
 		}
 	}
-	if news {
+	if changed {
 		t.publish()
 	}
 }

@@ -45,8 +45,8 @@ func (h *Host) follow() {
 	}
 }
 
-// refresh brings the leadership and the table of leaders in line with raft. It looks at raft's state, not at
-// events: a missed event is made good by the next one.
+// refresh brings the leadership and the table of leaders in line with raft. It reads raft's state, not the events: the
+// next event makes up for a missed one.
 func (g *Group) refresh() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -77,7 +77,7 @@ func (g *Group) refresh() {
 
 // lostLeadership updates our own table at once, and tells the other nodes a turn later if nobody leads by
 // then. Usually another node is being elected. Raft does not say so before it has written the new term to the
-// disk; until then nobody must stand against that node.
+// disk; until then no node may campaign against it.
 func (g *Group) lostLeadership(term uint64) {
 	h, row := g.host, leaderRow{term: term}
 	turn := h.cfg.Timers.Turn

@@ -115,8 +115,7 @@ func (g *Group) Promote(ctx context.Context, node eggs.NodeID) error {
 	return g.outcome(op, g.await(ctx, f))
 }
 
-// promoteLag is how many entries a learner may lack when it becomes a voter. Under load some are always on
-// their way.
+// promoteLag is how many entries a learner may lack when it becomes a voter. Under load some are always in flight.
 const promoteLag = 64
 
 // Remove takes a voter or learner out of the group. If it is this node itself,

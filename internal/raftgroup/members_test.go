@@ -91,13 +91,13 @@ func TestMembershipRules(t *testing.T) {
 			t.Errorf("a follower names %v as leader, want %v", e.Node, l.id)
 		}
 		if err := g.Promote(ctx, 99); !errors.Is(err, eggs.Conflict) {
-			t.Errorf("promoting a stranger: %v", err)
+			t.Errorf("promoting a non-member: %v", err)
 		}
 		if err := g.Promote(ctx, follower.id); err != nil {
 			t.Errorf("promoting a voter: %v", err)
 		}
 		if err := g.Remove(ctx, 99); err != nil {
-			t.Errorf("removing a stranger: %v", err)
+			t.Errorf("removing a non-member: %v", err)
 		}
 		if err := g.Remove(ctx, l.id); !errors.Is(err, eggs.NotLeader) {
 			t.Errorf("a leader that leaves: %v", err)

@@ -23,7 +23,7 @@ type counters struct {
 	truncated                   atomic.Uint64
 }
 
-// Stats is a picture of the host for metrics.
+// Stats is a snapshot of the host's counters for metrics.
 type Stats struct {
 	Groups     int // replicas here
 	Leads      int // of them led by this node

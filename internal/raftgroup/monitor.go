@@ -86,15 +86,15 @@ func (mon *monitor) pass() time.Duration {
 		mon.forgiveSilence(peers, now)
 	}
 	mon.lastPass = now
-	news := mon.detectFailures(peers, now)
-	if now >= mon.nextPing || news {
+	changed := mon.detectFailures(peers, now)
+	if now >= mon.nextPing || changed {
 		mon.nextPing = now + int64(t.Ping)
 		for _, p := range peers {
 			p.ping(now)
 		}
 	}
 	mon.agreeOnFailures(peers, now)
-	h.sendNews(peers)
+	h.sendUpdates(peers)
 	mon.markNoQuorum(peers)
 	again := min(mon.nextPing, mon.nextSilent(peers, now))
 	for _, g := range h.Groups() {
@@ -104,11 +104,11 @@ func (mon *monitor) pass() time.Duration {
 	}
 	if now >= mon.nextCheck {
 		mon.nextCheck = now + int64(checkInterval)
-		mon.recheckQuorum = true // makes good a change that was missed
+		mon.recheckQuorum = true // recovers a change that was missed
 		mon.rebalance(now)
 		mon.checkState()
 	}
-	if now >= mon.nextTable { // makes good what was lost on the way
+	if now >= mon.nextTable { // recovers what was lost in transit
 		mon.nextTable = now + int64(tableTime)
 		for _, p := range peers {
 			p.mu.Lock()
@@ -185,10 +185,10 @@ func (mon *monitor) agreeOnFailures(peers []*peer, now int64) {
 		}
 	}
 	mon.mu.Lock()
-	news := !slices.Equal(agreed, mon.agreed)
+	changed := !slices.Equal(agreed, mon.agreed)
 	mon.agreed = agreed
 	mon.mu.Unlock()
-	if news {
+	if changed {
 		mon.host.leaders.announce()
 	}
 }
@@ -214,7 +214,7 @@ func (mon *monitor) isDown(p *peer, now int64) bool {
 	}
 	p.reported = down
 	if down {
-		p.takeoverAfter, p.takeoverTold = now, false
+		p.takeoverAfter, p.takeoverLogged = now, false
 		if !gone {
 			p.takeoverAfter += int64(p.flaps.takeoverDelay(now))
 		}
@@ -283,7 +283,7 @@ func (mon *monitor) inContact(n eggs.NodeID) bool {
 // markNoQuorum marks the groups that this node leads without contact to a majority. Their callers get
 // Unavailable at once; raft itself would let them wait.
 func (mon *monitor) markNoQuorum(peers []*peer) {
-	// Each peer is looked at once, for all groups. A peer that was lost and found again between two looks
+	// Each peer is sampled once, for all groups. A peer that was lost and found again between two samples
 	// would leave a group marked forever.
 	whole := true
 	reached := []eggs.NodeID{mon.host.cfg.Node}

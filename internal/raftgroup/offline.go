@@ -11,7 +11,7 @@ import (
 )
 
 // Offline opens a node's replicas without Raft. It applies entries that may never have been committed, so it must only
-// be used on a copy of a data folder, and no node may be started on that copy.
+// be used on a copy of a data directory, and no node may be started on that copy.
 type Offline struct{ store *store }
 
 // OpenOffline opens the log and the state in dir. fatal is as Config.Fatal.
@@ -48,7 +48,7 @@ func (o *Offline) Replay(id eggs.GroupID, m statestore.Machine) (*statestore.Gro
 			name := fmt.Sprintf("group %v, entry %d", id, i)
 			return nil, &eggs.Error{Op: op, Name: name, Kind: eggs.Corrupt, Err: err}
 		}
-		if l.Term < previous.Term { // left by a deposed leader, and superseded by a snapshot: see raftlog.Group.Settle
+		if l.Term < previous.Term { // a deposed leader's, superseded by a snapshot: see raftlog.Group.SetApplied
 			break
 		}
 		if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {

@@ -29,29 +29,29 @@ type peer struct {
 	redial chan struct{} // holds one: dial now
 	gone   chan struct{} // closed when this peer is forgotten
 
-	mu            sync.Mutex
-	link          *link         // nil while there is none
-	up            chan struct{} // closed while there is one
-	connected     bool          // its table came on this link: it is in contact
-	since         int64         // Host.now since when it is in contact, and not silent
-	incarnation   uint64        // of its process, as of the last connection
-	refused       bool          // the last dial said that no process listens
-	draining      bool          // it takes no leaderships
-	downs         []eggs.NodeID // the nodes that it reports down
-	downsAt       int64         // when it said so
-	wantTable     bool          // the next ping asks for its table
-	askedAt       int64         // when a ping last did
-	heartbeats    []heartbeat   // heartbeats for the next round
-	heartbeatsAt  int64         // when that round begins
-	tableStale    bool          // a part of our table was lost on the way: send all of it
-	inbound       *inbound      // its connection to us
-	tables        sequence      // of tables from it
-	pings         sequence      // of pings and answers to them
-	hinted        bool          // gossip takes it for dead
-	reported      bool          // we report it down
-	takeoverAfter int64         // from when on its groups may be taken over
-	takeoverTold  bool          // an event has told that its groups are taken over
-	flaps         flaps         // how often it fell silent lately
+	mu             sync.Mutex
+	link           *link         // nil while there is none
+	up             chan struct{} // closed while there is one
+	connected      bool          // its table came on this link: it is in contact
+	since          int64         // Host.now since when it is in contact, and not silent
+	incarnation    uint64        // of its process, as of the last connection
+	refused        bool          // the last dial said that no process listens
+	draining       bool          // it takes no leaderships
+	downs          []eggs.NodeID // the nodes that it reports down
+	downsAt        int64         // when it said so
+	wantTable      bool          // the next ping asks for its table
+	askedAt        int64         // when a ping last did
+	heartbeats     []heartbeat   // heartbeats for the next round
+	heartbeatsAt   int64         // when that round begins
+	tableStale     bool          // a part of our table was lost in transit: send all of it
+	inbound        *inbound      // its connection to us
+	tables         sequence      // of tables from it
+	pings          sequence      // of pings and answers to them
+	hinted         bool          // gossip considers it dead
+	reported       bool          // we report it down
+	takeoverAfter  int64         // from when on its groups may be taken over
+	takeoverLogged bool          // an event was logged that its groups are taken over
+	flaps          flaps         // how often it fell silent lately
 }
 
 // sequence tells new messages from late ones: a node sends the same kind on two connections.
@@ -124,7 +124,7 @@ func (p *peer) dialLoop() {
 // refusalLogInterval is after how long it is logged once more that a node does not accept us.
 const refusalLogInterval = 10 * time.Minute
 
-// logRefusal logs why a node of the cluster does not accept us: once for each reason, and again now and then.
+// logRefusal logs why a node of the cluster does not accept us: once for each reason, and periodically after that.
 func (p *peer) logRefusal(err error) {
 	p.host.mu.Lock()
 	wanted := p.host.wanted[p.id]
@@ -141,10 +141,10 @@ func (p *peer) connect() (worked bool, err error) {
 	if err != nil {
 		refused := errors.Is(err, syscall.ECONNREFUSED)
 		p.mu.Lock()
-		news := refused && !p.refused
+		changed := refused && !p.refused
 		p.refused = refused
 		p.mu.Unlock()
-		if news {
+		if changed {
 			p.host.monitor.nudge()
 		}
 		return false, err

@@ -51,12 +51,12 @@ func (p *peer) ping(now int64) {
 		}
 	}
 	_ = l.call(framePing, 0, p.host.cfg.Timers.Hung, false,
-		func(b []byte) []byte { return p.host.appendNews(b, want) },
+		func(b []byte) []byte { return p.host.appendPingBody(b, want) },
 		func(body []byte, err error) {
 			if err != nil {
 				return
 			}
-			if _, err := p.host.takeNews(p, body); err != nil {
+			if _, err := p.host.takePingBody(p, body); err != nil {
 				l.out.close()
 				return
 			}
@@ -73,8 +73,8 @@ const (
 	pingWantTable = 2 // answer with your whole table first
 )
 
-// appendNews writes the body of a ping and of its answer; doc.go has it.
-func (h *Host) appendNews(b []byte, want bool) []byte {
+// appendPingBody writes the body of a ping and of its answer; doc.go has it.
+func (h *Host) appendPingBody(b []byte, want bool) []byte {
 	downs, version := h.monitor.reports()
 	b = appendU64(b, h.incarnation, version)
 	bits := byte(0)
@@ -91,8 +91,8 @@ func (h *Host) appendNews(b []byte, want bool) []byte {
 	return b
 }
 
-// takeNews reads that body, and returns whether the peer wants our table.
-func (h *Host) takeNews(p *peer, body []byte) (bool, error) {
+// takePingBody reads that body, and returns whether the peer wants our table.
+func (h *Host) takePingBody(p *peer, body []byte) (bool, error) {
 	r := cursor{b: body}
 	incarnation, version, bits, n := r.u64(), r.u64(), r.u8(), int(r.u16())
 	if n > maxPeers {
@@ -109,13 +109,13 @@ func (h *Host) takeNews(p *peer, body []byte) (bool, error) {
 	p.mu.Lock()
 	// An answer may be older than a report that came already. If it took the report back, all nodes
 	// would wait for the next ping before they take the groups of that node over.
-	news := p.pings.newest(incarnation, version) && (!slices.Equal(downs, p.downs) || draining != p.draining)
-	if news {
+	changed := p.pings.newest(incarnation, version) && (!slices.Equal(downs, p.downs) || draining != p.draining)
+	if changed {
 		p.downs, p.draining = downs, draining
 	}
 	p.downsAt = h.now()
 	p.mu.Unlock()
-	if news {
+	if changed {
 		h.monitor.nudge()
 	}
 	return bits&pingWantTable != 0, nil

@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// AppendEntriesPipeline starts replication with many appends on their way.
+// AppendEntriesPipeline starts replication with many appends in flight.
 func (t *transport) AppendEntriesPipeline(
 	id raft.ServerID, _ raft.ServerAddress,
 ) (raft.AppendPipeline, error) {
@@ -23,7 +23,7 @@ func (t *transport) AppendEntriesPipeline(
 }
 
 // pipeline returns an append to raft as soon as it was sent, in the order of sending. Asking an append for
-// its response waits for it. So the capacity of the channel bounds how many are on their way, and none can be
+// its response waits for it. So the capacity of the channel bounds how many are in flight, and none can be
 // dropped.
 type pipeline struct {
 	t      *transport
@@ -37,7 +37,7 @@ type pipeline struct {
 	early []*earlyAppend // sent, and not yet asked for by raft, oldest first
 }
 
-// AppendEntries sends one append, unless that was done early; it waits while maxPipelined are on their way.
+// AppendEntries sends one append, unless that was done early; it waits while maxPipelined are in flight.
 func (l *pipeline) AppendEntries(
 	a *raft.AppendEntriesRequest, x *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
@@ -91,7 +91,7 @@ func (l *pipeline) reserve(f *pipelinedAppend) error {
 // Consumer returns the appends that were sent.
 func (l *pipeline) Consumer() <-chan raft.AppendFuture { return l.sent }
 
-// Close refuses further appends. Those on their way end by themselves.
+// Close refuses further appends. Those in flight end by themselves.
 func (l *pipeline) Close() error {
 	l.once.Do(func() {
 		close(l.closed)
@@ -100,7 +100,7 @@ func (l *pipeline) Close() error {
 	return nil
 }
 
-// pipelinedAppend is one append on its way.
+// pipelinedAppend is one append in flight.
 type pipelinedAppend struct {
 	start time.Time
 	args  *raft.AppendEntriesRequest

@@ -85,11 +85,11 @@ func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
 }
 
 // A stopped process holds its connections open and refuses nothing. It is
-// replaced, and when it goes on it does no harm.
+// replaced, and when it continues it does no harm.
 func TestStoppedProcessIsReplaced(t *testing.T) {
 	ps := newProcesses(t, 3, eggs.Groups)
 	for _, c := range ps.nodes {
-		c.conf.Timers.Settle = time.Hour // a leadership that moves back raises a term, too
+		c.conf.Timers.Stabilize = time.Hour // a leadership that moves back raises a term, too
 	}
 	ps.start(ps.nodes...)
 	ps.writable()

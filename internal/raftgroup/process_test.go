@@ -52,7 +52,7 @@ type childConfig struct {
 
 	Timers   Timers
 	Truncate TruncateLimits
-	KillAt   string // the arrow of an installation at which it kills itself
+	KillAt   string // the step of an installation at which it kills itself
 }
 
 type childStat struct {
@@ -178,7 +178,7 @@ func obeyOne(ctx context.Context, h *Host, f []string) string {
 }
 
 // loadOwn writes to each group that this node leads, one caller a group, for so
-// many seconds, and answers how often and how long half of them took at most.
+// many seconds, and answers the count and the median latency.
 func loadOwn(h *Host, secs string) string {
 	n, _ := strconv.Atoi(secs)
 	end := time.Now().Add(time.Duration(n) * time.Second)

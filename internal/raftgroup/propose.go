@@ -53,7 +53,7 @@ func (g *Group) propose(ctx context.Context, data []byte) (any, error) {
 		if ctx.Err() != nil {
 			return nil, g.contextError(ctx, op)
 		}
-		// Counted before looking at paused: a transfer first pauses and then counts.
+		// Counted before reading paused: a transfer first pauses and then counts.
 		if g.unanswered.Add(1) > maxProposals {
 			g.unanswered.Add(-1)
 			return nil, &eggs.Error{
@@ -92,13 +92,13 @@ func (g *Group) propose(ctx context.Context, data []byte) (any, error) {
 	}
 }
 
-// maxInflight is how many batches of a group's proposals are on their way at one time. What comes meanwhile
+// maxInflight is how many batches of a group's proposals are in flight at one time. What comes meanwhile
 // waits, and is submitted together: for all replicas a batch costs about the same with one proposal in it and
-// with many. Without a limit the same load costs a third more CPU. A second batch on its way would serve two
+// with many. Without a limit the same load costs a third more CPU. A second batch in flight would serve two
 // callers sooner.
 const maxInflight = 1
 
-// submit submits a proposal at once if no batch is on its way, and otherwise with the next batch.
+// submit submits a proposal at once if no batch is in flight, and otherwise with the next batch.
 func (g *Group) submit(f *proposal) {
 	g.mu.Lock()
 	free := g.inflight < maxInflight

@@ -10,7 +10,7 @@ import (
 )
 
 // readBatcher asks voters for their terms. A round is one frame to each peer, for the reads of all groups
-// that came since the round before. While maxRounds rounds are on their way, reads wait for the next one.
+// that came since the round before. While maxRounds rounds are in flight, reads wait for the next one.
 type readBatcher struct {
 	host *Host
 
@@ -31,7 +31,7 @@ type termCheck struct {
 	need      int // confirmations still missing
 	spare     int // how many more voters may refuse
 	over      bool
-	unsettled *atomic.Int32 // of its round
+	undecided *atomic.Int32 // of its round
 }
 
 func newReadBatcher(h *Host) *readBatcher { return &readBatcher{host: h} }
@@ -83,11 +83,11 @@ func (b *readBatcher) sendRound(round []*termCheck) {
 
 func (b *readBatcher) sendPart(round []*termCheck) {
 	b.host.counters.readRounds.Add(1)
-	unsettled := new(atomic.Int32)
-	unsettled.Store(int32(len(round)))
+	undecided := new(atomic.Int32)
+	undecided.Store(int32(len(round)))
 	byPeer := map[eggs.NodeID][]*termCheck{}
 	for _, a := range round {
-		a.unsettled = unsettled
+		a.undecided = undecided
 		a.need, a.spare = a.m.quorum(), len(a.m.voters)-a.m.quorum()
 		for _, n := range a.m.voters {
 			if n == b.host.cfg.Node {
@@ -162,7 +162,7 @@ func (b *readBatcher) vote(a *termCheck, yes bool) {
 	}
 	close(a.done)
 	a.mu.Unlock()
-	if a.unsettled.Add(-1) > 0 {
+	if a.undecided.Add(-1) > 0 {
 		return
 	}
 	b.mu.Lock()

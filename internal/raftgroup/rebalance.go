@@ -13,13 +13,13 @@ import (
 const closeEnough = 1024
 
 // Prefer says which node should lead each group, by group. For 0, or a node that is no voter, the order of
-// ids decides. All nodes should be told the same.
+// ids decides. All nodes should get the same list.
 func (h *Host) Prefer(leaders []eggs.NodeID) {
-	news := false
+	changed := false
 	for g, n := range leaders[:min(len(leaders), eggs.Groups)] {
-		news = h.preferredLeaders[g].Swap(uint64(n)) != uint64(n) || news
+		changed = h.preferredLeaders[g].Swap(uint64(n)) != uint64(n) || changed
 	}
-	if news {
+	if changed {
 		h.monitor.nudge()
 	}
 }
@@ -97,7 +97,7 @@ func (mon *monitor) mayLead(n eggs.NodeID, now int64) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.draining && now-p.since > int64(mon.host.cfg.Timers.Settle+p.flaps.trustDelay())
+	return !p.draining && now-p.since > int64(mon.host.cfg.Timers.Stabilize+p.flaps.trustDelay())
 }
 
 // resumeReplication proposes an empty entry when a member in contact lacks entries and got none for a while.

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Who was sent a snapshot needs the log from where it is, which moves on, until it has caught up.
+// The receiver of a snapshot needs the log from where it is, which moves on, until it has caught up.
 func TestNeededLog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)

@@ -28,7 +28,7 @@ type Seed struct {
 // seedIndex is the index of that entry.
 const seedIndex = 1
 
-// NewSeed begins in a folder that has neither log nor state.
+// NewSeed begins in a directory that has neither log nor state.
 func NewSeed(dir string, node eggs.NodeID, logger *slog.Logger) (*Seed, error) {
 	id := serverID(node)
 	// Of leaders in two terms, the later one counts. So the term must be later than any of the old cluster, whose

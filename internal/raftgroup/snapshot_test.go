@@ -15,7 +15,7 @@ import (
 
 // Raft goes back to the index of a snapshot that is older than the state, and panics at the next commit when the
 // log begins later. It never sees one.
-func TestOlderSnapshotIsPassedOver(t *testing.T) {
+func TestOlderSnapshotIsSkipped(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()

@@ -24,9 +24,9 @@ type stall struct {
 	rounds  int
 }
 
-// look compares what is committed with what is applied. It returns true after limit checks without progress.
+// check compares what is committed with what is applied. It returns true after limit checks without progress.
 // wrote counts the bytes of the store's tables.
-func (s *stall) look(committed, applied uint64, wrote int64, limit int) bool {
+func (s *stall) check(committed, applied uint64, wrote int64, limit int) bool {
 	if applied >= committed || applied != s.applied || wrote != s.wrote {
 		*s = stall{applied: applied, wrote: wrote}
 		return false
@@ -45,7 +45,7 @@ func (mon *monitor) checkState() {
 			continue
 		}
 		committed := g.replica.log.StateIndex(g.raft.CommitIndex())
-		if g.stall.look(committed, g.AppliedIndex(), h.store.state.Written(), h.cfg.stallRounds) {
+		if g.stall.check(committed, g.AppliedIndex(), h.store.state.Written(), h.cfg.stallRounds) {
 			h.cfg.Fatal(&eggs.Error{
 				Op: "raftgroup.Host", Name: "group " + g.id.String(), Kind: eggs.Timeout, Err: fmt.Errorf(
 					"the state store stands still: nothing was applied for %v, though entries are committed",

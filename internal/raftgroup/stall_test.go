@@ -34,7 +34,7 @@ func TestStall(t *testing.T) {
 		var s stall
 		got := false
 		for i := range c.committed {
-			got = s.look(c.committed[i], c.applied[i], c.wrote[i], 3) || got
+			got = s.check(c.committed[i], c.applied[i], c.wrote[i], 3) || got
 		}
 		if got != c.want {
 			t.Errorf("%s: %t", c.name, got)
@@ -42,14 +42,14 @@ func TestStall(t *testing.T) {
 	}
 }
 
-// A node that can't write its state kept its groups, for ever: raft's heartbeats and the pings went on, and its
-// log had room. The others lead now, and the node is told to end, whether the store says that it fails or not.
-func TestNodeThatCannotApplyIsLeft(t *testing.T) {
+// A node that can't write its state kept its groups, forever: raft's heartbeats and the pings went on, and its log had
+// space. The others lead now, and Fatal is called, whether the store says that it fails or not.
+func TestStalledNodeLosesLeaderships(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var full atomic.Bool
 		fatal := make(chan error, 1000)
 		c := newTestCluster(t, 3, 3, func(cfg *Config) {
-			cfg.Timers.Settle = 300 * time.Millisecond
+			cfg.Timers.Stabilize = 300 * time.Millisecond
 			if cfg.Node == 1 {
 				cfg.state = statestore.Options{FS: fullFS{vfs.Default, &full}, Retry: 10 * time.Millisecond}
 				cfg.stallRounds = 1
@@ -70,7 +70,7 @@ func TestNodeThatCannotApplyIsLeft(t *testing.T) {
 						return
 					}
 				case <-late:
-					t.Fatal("the node was not told to end")
+					t.Fatal("Fatal was not called")
 				}
 			}
 		}
@@ -96,9 +96,9 @@ func TestNodeThatCannotApplyIsLeft(t *testing.T) {
 	})
 }
 
-// Contact to a majority that was lost and found again in the middle of a round left its group marked, and nobody
-// looked at it again: the leader answered Unavailable for ever.
-func TestContactIsLookedAtAgain(t *testing.T) {
+// Contact to a majority that was lost and found again in the middle of a round left its group marked, and it was never
+// checked again: the leader answered Unavailable forever.
+func TestQuorumIsRechecked(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
@@ -109,7 +109,7 @@ func TestContactIsLookedAtAgain(t *testing.T) {
 	})
 }
 
-// fullFS has no room for new tables while full is set.
+// fullFS has no space for new tables while full is set.
 type fullFS struct {
 	vfs.FS
 	full *atomic.Bool

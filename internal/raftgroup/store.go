@@ -63,7 +63,7 @@ func (s *store) replica(id eggs.GroupID, m statestore.Machine) (*replica, error)
 	return &replica{log, state}, nil
 }
 
-// drop removes the log first: a log that begins above an empty state would be taken for a loss.
+// drop removes the log first: a log that begins above an empty state would be mistaken for data loss.
 func (r *replica) drop() error {
 	if err := r.log.Drop(); err != nil {
 		return err

@@ -78,7 +78,7 @@ func (g *Group) transferFailed(op, why string) error {
 	}
 }
 
-// transferPause makes new proposals wait while the leadership is being moved, so that none is on its way when
+// transferPause makes new proposals wait while the leadership is being moved, so that none is in flight when
 // it goes.
 type transferPause struct{ over chan struct{} }
 

@@ -160,7 +160,7 @@ func (t *transport) send(
 	p *peer, a *raft.AppendEntriesRequest, done func([]byte, error),
 ) error {
 	// Raft's replication of a term that has just ended reads what the next one's leader wrote, be it the entries
-	// or the one before them. The peer would take that for garbage, and close the connection of all groups.
+	// or the one before them. The peer would reject that as malformed, and close the connection of all groups.
 	if n := len(a.Entries); a.PrevLogTerm > a.Term || n > 0 && a.Entries[n-1].Term > a.Term {
 		return errDeposed
 	}

@@ -36,7 +36,7 @@ func replay(t *testing.T, id eggs.GroupID, gl *raftlog.Group, gs *statestore.Gro
 }
 
 // Why: truncation is the one thing that removes what was acknowledged. After each round of it
-// the power goes, all that was not fsynced is lost, and log and state together must still give
+// the power fails, all that was not fsynced is lost, and log and state together must still give
 // every group's state, also for a group that has been idle since the beginning.
 func TestTruncateLosesNothing(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.log")
@@ -248,10 +248,10 @@ func (trio raftTrio) agree(t *testing.T, nodes ...*raftNode) {
 	})
 }
 
-// Why: raft must get along with a log that is truncated behind its back: a follower that missed
+// Why: raft must cope with a log that is truncated without its knowledge: a follower that missed
 // what is gone gets the store as a snapshot, restarts find their place, and what was done
 // meanwhile is everywhere.
-func TestRaftTruncatedBehindItsBack(t *testing.T) {
+func TestRaftWithTruncatedLog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		trio := newRaftTrio(t)
 		leader := trio.leader(t, trio...)
@@ -277,7 +277,7 @@ func TestRaftTruncatedBehindItsBack(t *testing.T) {
 				t.Fatalf("the log still begins at %d", first)
 			}
 		}
-		propose(t, leader, 20) // the follower that is here goes on from the entry that was kept
+		propose(t, leader, 20) // the follower that is here continues from the entry that was kept
 		away.start(t)
 		trio.connect(trio...)
 		trio.agree(t, trio...)
@@ -341,7 +341,7 @@ func TestRaftSnapshotBeforeStaleEntries(t *testing.T) {
 	})
 }
 
-// The receiver of a snapshot needs the log from its index on, until that takes too much room.
+// The receiver of a snapshot needs the log from its index on, until that takes too much space.
 func TestTruncateSparesReceivers(t *testing.T) {
 	l := openLog(t, filepath.Join(t.TempDir(), "raft.log"), false)
 	defer l.Close()

@@ -91,7 +91,7 @@ func TestLogAnyByteDamaged(t *testing.T) {
 	}
 }
 
-// Why: a file that lost its end, as after a repair of the file system, must not be taken for a
+// Why: a file that lost its end, as after a repair of the file system, must not be mistaken for a
 // shorter log.
 func TestLogCutShort(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.log")

@@ -23,7 +23,7 @@
 //
 // # Formats
 //
-// Integers are big end first unless said otherwise; CRC is CRC-32C.
+// Integers are big-endian unless said otherwise; CRC is CRC-32C.
 //
 // The log file is a bbolt file with a bucket "logs", as raft-boltdb/v2 makes it. Its keys are
 // sequence numbers (8 bytes, from 1, without a gap) and its values records: a
@@ -53,11 +53,11 @@
 //	journal  the id of the journal that stands before the file
 //	frame    the journal's first frame whose records are not in the file
 //
-// A start reads all records that count, in order, and then those of the journal; for each group the last word
-// holds. Truncation rewrites terms, votes and the last entries of idle groups at the end, and a
-// greater first with the last of them.
+// A start reads all records that count, in order, and then those of the journal; for each group the last record wins.
+// Truncation rewrites terms, votes and the last entries of idle groups at the end, and a greater first with the last of
+// them.
 //
-// The journal is the folder raft.log.journal with files N.seg, the segments. Their names mean nothing.
+// The journal is the directory raft.log.journal with files N.seg, the segments. Their names mean nothing.
 // A segment begins with a page of 4 KiB:
 //
 //	"EGGSJNL1" | CRC u32 of what follows | journal u64 | number u64 | number of its first frame u64

@@ -26,7 +26,7 @@ type Group struct {
 	voteFor           []byte
 	votePending       uint64 // a LastVoteTerm without its LastVoteCand
 
-	settled, settledTerm uint64 // see Settle
+	applied, appliedTerm uint64 // see SetApplied
 
 	recent      []*raft.Log // the newest entries, without a gap
 	recentFirst uint64      // index of recent[0]
@@ -88,7 +88,7 @@ func (g *Group) GetLog(index uint64, l *raft.Log) error {
 	for {
 		g.mu.RLock()
 		if !g.has(index) {
-			ok := g.answerSettled(index, l)
+			ok := g.answerApplied(index, l)
 			g.mu.RUnlock()
 			if ok {
 				return nil
@@ -157,7 +157,7 @@ func (g *Group) DeleteRange(low, high uint64) error {
 func (g *Group) Drop() error {
 	g.mu.Lock()
 	last := g.last()
-	g.settled, g.settledTerm = 0, 0
+	g.applied, g.appliedTerm = 0, 0
 	g.mu.Unlock()
 	if last == 0 {
 		return nil

@@ -67,7 +67,7 @@ type journal struct {
 	buf  []byte
 }
 
-// create makes the folder, and in it the first segment.
+// create makes the directory, and in it the first segment.
 func (j *journal) create() error {
 	if err := j.fs.RemoveAll(j.dir); err != nil { // of a creation that was interrupted
 		return err
@@ -279,7 +279,7 @@ func (j *journal) close() error {
 	return err
 }
 
-// list opens all segments in the folder.
+// list opens all segments in the directory.
 func (j *journal) list() ([]*segment, error) {
 	names, err := j.fs.List(j.dir)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOENT) {

@@ -113,7 +113,7 @@ func TestJournalPowerFailsAnywhere(t *testing.T) {
 	}
 }
 
-// syncTo makes a new folder's name, and those above it, durable.
+// syncTo makes a new directory's name, and those above it, durable.
 func syncTo(t *testing.T, fs vfs.FS, dir string) {
 	t.Helper()
 	for {
@@ -201,8 +201,8 @@ func filledJournal(t *testing.T, path string) (segment string, from, to int64) {
 }
 
 // Why: damage is not a power failure. Whatever byte of the journal is damaged, a start must find
-// everything (the byte was not in use), or say Corrupt and name the folder. Only the very
-// last frame may be taken for torn.
+// everything (the byte was not in use), or say Corrupt and name the directory. Only the very
+// last frame may be treated as torn.
 func TestJournalAnyByteDamaged(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.log")
 	segment, from, to := filledJournal(t, path)
@@ -259,7 +259,7 @@ func TestJournalAnyByteDamaged(t *testing.T) {
 	}
 }
 
-// Why: a segment that is missing holds answered changes and votes. The folder must not come back
+// Why: a segment that is missing holds answered changes and votes. The directory must not come back
 // without it, whichever it is.
 func TestJournalSegmentLost(t *testing.T) {
 	for lost := range 5 {

@@ -31,7 +31,7 @@ const (
 	// lockTimeout is how long a start waits for another process that has the file open.
 	lockTimeout = time.Second
 
-	// batchBytes bounds one commit, so that a burst of all groups does not reach the time-out.
+	// batchBytes bounds one commit, so that a burst of all groups does not reach the timeout.
 	batchBytes = 4 << 20
 
 	// recentBytes bounds the entries kept in memory, of all groups together. Followers read back what they
@@ -59,7 +59,7 @@ type Options struct {
 
 	Logger *slog.Logger
 
-	// Fatal is told of faults that no caller can handle: a commit that failed or timed out, or a wrong
+	// Fatal is called for faults that no caller can handle: a commit that failed or timed out, or a wrong
 	// checksum. It ends the process; nil panics. If it returns, as in a test, callers that wait for the
 	// commit wait until Close.
 	Fatal func(error)
@@ -230,7 +230,7 @@ func (l *Log) create() error {
 		err = os.Rename(fresh, l.path)
 	}
 	if err == nil {
-		err = syncFolder(filepath.Dir(l.path))
+		err = syncDir(filepath.Dir(l.path))
 	}
 	if err != nil {
 		return l.fault(opOpen, err)
@@ -349,8 +349,8 @@ func (l *Log) fail(op string, err error) error {
 	return err
 }
 
-// syncFolder makes names in a folder durable.
-func syncFolder(dir string) error {
+// syncDir makes names in a directory durable.
+func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

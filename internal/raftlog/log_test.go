@@ -210,7 +210,7 @@ func TestLogSharesCommits(t *testing.T) {
 	}
 }
 
-// Why: a node that lost its log has lost its votes, and must say so instead of starting anew.
+// Why: a node that lost its log has lost its votes, and must say so instead of starting empty.
 func TestLogMissing(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.log")
 	if _, err := Open(path, Options{MustExist: true}); !errors.Is(err, eggs.NotExist) {
@@ -309,7 +309,7 @@ func copyFile(t testing.TB, from, to string) {
 	require.NoError(t, out.Close())
 }
 
-// Why: a leader whose disk stalls goes on sending heartbeats, so the node must end; and whoever
+// Why: a leader whose disk stalls continues sending heartbeats, so the node must end; and whoever
 // waits for a commit that may yet reach the disk must not hear that it failed.
 func TestLogCommitOutlivesTimeout(t *testing.T) {
 	stall, fatal := make(chan struct{}), make(chan error, 1)
@@ -388,11 +388,11 @@ func TestLogStateIndex(t *testing.T) {
 }
 
 // A replica that is dropped leaves nothing behind that answers for one that comes later.
-func TestDropForgetsWhatWasSettled(t *testing.T) {
+func TestDropForgetsAppliedIndex(t *testing.T) {
 	l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{NoSync: true})
 	defer l.Close()
 	g := l.Group(5)
-	require.NoError(t, g.Settle(10, 3))
+	require.NoError(t, g.SetApplied(10, 3))
 	var e raft.Log
 	if err := g.GetLog(10, &e); err != nil || e.Term != 3 {
 		t.Fatal(err, e.Term)

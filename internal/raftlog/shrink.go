@@ -23,7 +23,7 @@ const (
 
 // shrink rewrites the log file if most of its pages are free. bbolt never gives pages back. So a log that
 // was long once, because a group or the receiver of a snapshot needed it, would keep its size forever.
-// Without space for the copy everything stays as it is. The node's folder is locked: no other process waits
+// Without space for the copy everything stays as it is. The node's directory is locked: no other process waits
 // for this file.
 func (l *Log) shrink(used, size int64) error {
 	from := l.options.shrinkFrom
@@ -42,7 +42,7 @@ func (l *Log) shrink(used, size int64) error {
 		err = os.Rename(fresh, l.path)
 	}
 	if err == nil && !l.options.NoSync {
-		err = syncFolder(filepath.Dir(l.path))
+		err = syncDir(filepath.Dir(l.path))
 	}
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		l.log.Warn("not enough free space to compact the log file", "bytes", size, "used", used)

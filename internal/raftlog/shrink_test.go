@@ -13,7 +13,7 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// The file of a log that was long once kept its size for ever. A start writes it anew, with all that counts.
+// The file of a log that was long once kept its size forever. A start rewrites it, with all that counts.
 func TestLogFileShrinks(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "raft.log")
 	o := Options{NoSync: true, moveStart: 1}
@@ -35,7 +35,7 @@ func TestLogFileShrinks(t *testing.T) {
 	l = openTestLog(t, path, o)
 	l.Close()
 	if now := size(t, path); now < before {
-		t.Fatalf("a file that is not large was written anew: %d bytes, %d before", now, before)
+		t.Fatalf("a file that is not large was rewritten: %d bytes, %d before", now, before)
 	}
 	require.NoError(t, os.WriteFile(path+".small", []byte("of a start that was killed"), 0o600))
 	for range 2 {

@@ -14,7 +14,7 @@ import (
 // file from being truncated.
 const (
 	rewriteEntries = 64        // of one group
-	rewriteBytes   = 256 << 10 // of one group; all 257 together stay below a commit's time-out
+	rewriteBytes   = 256 << 10 // of one group; all 257 together stay below a commit's timeout
 )
 
 // The default limits of the log.
@@ -115,7 +115,7 @@ func (l *Log) rewriteNeeded(cuts []groupTruncation, floor uint64) error {
 	return l.write(recs, floor)
 }
 
-// warnHeld warns, now and then, that a group keeps the log from being truncated: it applies nothing, or waits
+// warnHeld warns periodically that a group keeps the log from being truncated: it applies nothing, or waits
 // for a snapshot.
 func (l *Log) warnHeld(id eggs.GroupID) {
 	if id < eggs.Groups && time.Since(l.warned) > time.Minute {

@@ -16,7 +16,7 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// A table that no entry reads is damaged, and a compaction meets it. The store tried again for ever, and some
+// A table that no entry reads is damaged, and a compaction meets it. The store tried again forever, and some
 // flushes later all groups of the node stood still.
 func TestCompactionMeetsDamage(t *testing.T) {
 	dir := t.TempDir()
@@ -70,11 +70,11 @@ func TestCompactionMeetsDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("the node was not told to end")
+		t.Fatal("Fatal was not called")
 	}
 }
 
-// Pebble tells of what it can't go on with in words only. A full disk is to be called one: it is nobody's damage.
+// Pebble reports fatal errors only as text. A full disk is to be called one: it is nobody's damage.
 func TestFatalOfFullDisk(t *testing.T) {
 	fatal := make(chan error, 1)
 	s := openTestStore(t, Options{Fatal: func(err error) { fatal <- err }})
@@ -87,7 +87,7 @@ func TestFatalOfFullDisk(t *testing.T) {
 
 // The store calls its listener with the mutex that each read needs. While a disk was full, reads of memory waited
 // there for the next try. The next table waits instead.
-func TestFailedFlushHoldsNobodyUp(t *testing.T) {
+func TestFailedFlushBlocksNoReader(t *testing.T) {
 	s := openTestStore(t, Options{Retry: time.Hour})
 	defer s.Close()
 	told := make(chan struct{})

@@ -28,7 +28,7 @@ func (s *slowTables) Create(name string, c vfs.DiskWriteCategory) (vfs.File, err
 }
 
 // TestCacheUnderLoad: the store takes its memtables out of the cache for blocks. Under a load that fills them
-// faster than the disk takes them, what is read again and again must still be there.
+// faster than the disk takes them, what is read repeatedly must still be there.
 func TestCacheUnderLoad(t *testing.T) {
 	fs := &slowTables{FS: vfs.NewMem()}
 	s, err := Open("state", Options{FS: fs})
@@ -61,6 +61,6 @@ func TestCacheUnderLoad(t *testing.T) {
 	}
 	first, second := read(), read()
 	if second > keys/20 {
-		t.Errorf("of %d look-ups, %d missed the cache at first and %d when they were repeated", keys, first, second)
+		t.Errorf("of %d lookups, %d missed the cache at first and %d when they were repeated", keys, first, second)
 	}
 }

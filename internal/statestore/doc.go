@@ -20,7 +20,7 @@
 //
 // # Formats
 //
-// Integers are big end first; CRC is CRC-32C. The store is a Pebble database of format FormatColumnarBlocks
+// Integers are big-endian; CRC is CRC-32C. The store is a Pebble database of format FormatColumnarBlocks
 // without a WAL. A key is group u16 | space u8 | rest:
 //
 //	space 0  one key without a rest. Its value: format u8 = 1 | applied index u64 | its term u64 |
@@ -28,7 +28,7 @@
 //	space 1  the machine's keys
 //	space 2  one key without a rest, there while a snapshot is being loaded
 //
-// Beside it, in the folder install, is the file group-N while a snapshot of group N is installed,
+// Beside it, in the directory install, is the file group-N while a snapshot of group N is installed,
 // and group-N.new while it is received. Its format is that of the stream between nodes:
 //
 //	header   "EGGSSNP1" | group u16 | index u64 | term u64 | index of the configuration u64 |

@@ -16,11 +16,11 @@ type EntryLog interface {
 	// GetLog reads the entry at index into l.
 	GetLog(index uint64, l *raft.Log) error
 
-	// Settle tells the log that the state holds, durably, everything up to the entry at index.
-	Settle(index, term uint64) error
+	// SetApplied tells the log that the state holds, durably, everything up to the entry at index.
+	SetApplied(index, term uint64) error
 }
 
-// Attach joins the group's state to its log, before raft starts. It calls Settle on the log, now and whenever
+// Attach joins the group's state to its log, before raft starts. It calls SetApplied on the log, now and whenever
 // a snapshot was installed.
 //
 // It fails with Kind Corrupt if entries are missing between the state and the log. Then the state store was
@@ -39,7 +39,7 @@ func (g *Group) Attach(l EntryLog) error {
 		}
 	}
 	g.log = l
-	return l.Settle(m.index, m.term)
+	return l.SetApplied(m.index, m.term)
 }
 
 // ReplayFrom returns the group's applied index, which the next flush makes durable. It returns 0 while the

@@ -285,7 +285,7 @@ func (g *Group) putMeta(b *pebble.Batch, meta *groupMeta) error {
 }
 
 // Drop removes the group from the store, durably. Its raft must have stopped, and its log must have been
-// dropped before: a log that begins above an empty state would be taken for a loss. The Group can't be used
+// dropped before: a log that begins above an empty state would be mistaken for data loss. The Group can't be used
 // afterwards.
 func (g *Group) Drop() error {
 	g.apply.Lock()

@@ -14,7 +14,7 @@ import (
 //	Prefix 'd' due(8) session(8)       → nothing: when to check whether the session ended
 //	Prefix 'n'                         → sessions opened so far(8)
 //
-// Numbers are big end first, so that keys sort as they count. A session ends SessionLife of the group's time
+// Numbers are big-endian, so that keys sort as they count. A session ends SessionLife of the group's time
 // after its last request. The due key is written when a session opens, and only Expire moves it. So a request
 // costs no more writes than its record and its answer.
 //
@@ -29,7 +29,7 @@ const (
 	// any more.
 	SessionLife eggs.Time = 3600 * 1e9
 	// SessionWindow bounds the answers kept for a session: a sequence must be less than this above the lowest
-	// unanswered one. It is far above what a client has on its way.
+	// unanswered one. It is far above what a client has in flight.
 	SessionWindow = 4096
 )
 
@@ -119,8 +119,8 @@ func (s Sessions) Answer(tx Tx, session, sequence uint64, answer []byte) {
 	tx.Set(s.key('a', session, sequence), answer)
 }
 
-// Look returns the recorded answer to a request, if there is one. A leader calls it before it proposes.
-func (s Sessions) Look(r Reader, session, sequence uint64) ([]byte, bool) {
+// Lookup returns the recorded answer to a request, if there is one. A leader calls it before it proposes.
+func (s Sessions) Lookup(r Reader, session, sequence uint64) ([]byte, bool) {
 	return r.Get(s.key('a', session, sequence))
 }
 
@@ -222,7 +222,7 @@ func (s Sessions) key(table byte, numbers ...uint64) []byte {
 	return k
 }
 
-// mixID spreads session ids, so that a session of one group is not taken for one of another group. It is a
+// mixID spreads session ids, so that a session of one group is not mistaken for one of another group. It is a
 // bijection.
 func mixID(x uint64) uint64 {
 	x ^= x >> 30

@@ -62,7 +62,7 @@ func TestSessionExactlyOnce(t *testing.T) {
 	wantState(t, tx, s, 3, 3, sessionT0, statestore.SessionAnswered, "3")
 	wantState(t, tx, s, 2, 1, sessionT0, statestore.SessionForgotten, "")
 	wantState(t, tx, s, 9, 100, sessionT0, statestore.SessionNew, "") // a lowest above itself is cut
-	if _, ok := table.Look(tx, s, 2); ok {
+	if _, ok := table.Lookup(tx, s, 2); ok {
 		t.Fatal("an answer below lowest is still there")
 	}
 	wantState(t, tx, s, 9+statestore.SessionWindow, 1, sessionT0, statestore.SessionFull, "")
@@ -70,7 +70,7 @@ func TestSessionExactlyOnce(t *testing.T) {
 }
 
 // TestSessionExpire exists because what a dead client holds must come free, and
-// what a live one holds must not, though the due keys are moved only now and then.
+// what a live one holds must not, though the due keys are moved only occasionally.
 func TestSessionExpire(t *testing.T) {
 	tx := sessionTx{}
 	live := table.Open(tx, sessionT0, 1)
@@ -94,7 +94,7 @@ func TestSessionExpire(t *testing.T) {
 	if !table.Live(tx, live, end) || table.Live(tx, dead, end) || table.Count(tx) != 1 {
 		t.Fatal("the wrong one lives")
 	}
-	if _, ok := table.Look(tx, dead, 1); ok {
+	if _, ok := table.Lookup(tx, dead, 1); ok {
 		t.Fatal("the answers of an ended session are still there")
 	}
 	if got := table.Expire(tx, mid+statestore.SessionLife, 10); len(got) != 1 || got[0] != live {

@@ -8,7 +8,7 @@ import (
 
 // A snapshot was of the moment at which raft opened it, and then waited, for the peer and for a place. When it had
 // arrived the log began later, and the peer needed the next one, for as long as there were writes.
-func TestSnapshotIsOfWhenItLeaves(t *testing.T) {
+func TestSnapshotIsTakenWhenSent(t *testing.T) {
 	s := openTestStore(t, Options{})
 	defer s.Close()
 	g := openTestGroup(t, s, 5)

@@ -36,7 +36,7 @@ type installState struct {
 	meta    groupMeta
 }
 
-// installDir is the folder for received snapshots.
+// installDir is the directory for received snapshots.
 func (s *Store) installDir() string { return s.fs.PathJoin(s.dir, "install") }
 
 func (g *Group) installPath() string {
@@ -139,7 +139,7 @@ func (k *snapshotSink) Cancel() error {
 	return errors.Join(k.file.Close(), k.g.store.remove(k.g.installPath()+".new"))
 }
 
-// syncDir makes the names in a folder durable.
+// syncDir makes the names in a directory durable.
 func (s *Store) syncDir(dir string) error {
 	d, err := s.fs.OpenDir(dir)
 	if err != nil {
@@ -193,7 +193,7 @@ func (g *Group) Restore(from io.ReadCloser) error {
 	defer g.apply.Unlock()
 	if index > g.AppliedIndex() {
 		g.installFile()
-		if err := g.settleLog(); err != nil {
+		if err := g.updateLog(); err != nil {
 			return err
 		}
 	}
@@ -204,13 +204,13 @@ func (g *Group) Restore(from io.ReadCloser) error {
 	return nil
 }
 
-// settleLog tells the log what the state now holds.
-func (g *Group) settleLog() error {
+// updateLog tells the log what the state now holds.
+func (g *Group) updateLog() error {
 	if g.log == nil {
 		return nil
 	}
 	m := g.meta.Load()
-	return g.log.Settle(m.index, m.term)
+	return g.log.SetApplied(m.index, m.term)
 }
 
 // installFile marks the group as being replaced, and loads the file. A fault on the way ends the node: there

@@ -124,7 +124,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		t.Fatalf("hash %08x at %d, want %08x", to.Hash(), to.AppliedIndex(), from.Hash())
 	}
 	if to.machine.(*putMachine).restored != 2 {
-		t.Error("the machine was not told")
+		t.Error("Restored was not called")
 	}
 	if hashKeys(before) != had {
 		t.Error("a view from before changed")
@@ -135,7 +135,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 		t.Errorf("%+v", list)
 	}
 	to.ApplyBatch(putLogs(4001, 4100))
-	from.ApplyBatch(putLogs(3990, 4100)) // replays are passed over
+	from.ApplyBatch(putLogs(3990, 4100)) // replays are skipped
 	if from.Hash() != to.Hash() {
 		t.Error("replicas differ after the snapshot")
 	}
@@ -183,9 +183,9 @@ func TestSnapshotDamaged(t *testing.T) {
 }
 
 // Why: the store has no log of its own, so a crash in the middle of an installation could leave
-// half of two states. The test crashes at each arrow, with all that was not fsynced gone, there,
+// half of two states. The test crashes at each step, with all that was not fsynced gone, there,
 // or partly there, and with what was loaded so far flushed or not.
-func TestSnapshotCrashAtEachArrow(t *testing.T) {
+func TestSnapshotCrashAtEachStep(t *testing.T) {
 	source := openTestStore(t, Options{})
 	defer source.Close()
 	from := openTestGroup(t, source, 5)

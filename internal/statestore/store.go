@@ -31,7 +31,7 @@ const (
 
 	// cacheBytes is for blocks read from disk; the kernel's page cache comes behind it. The store takes its
 	// memtables out of it. With one that fills and one that is being written, 24 MiB are left. With none
-	// left, every look-up would read, check and unpack its blocks again.
+	// left, every lookup would read, check and unpack its blocks again.
 	cacheBytes = 24<<20 + 2*memTableBytes
 
 	// maxOpenFiles bounds the store's descriptors. A node has fewer than 256 tables, of 2 to 64 MiB.
@@ -57,14 +57,14 @@ type Options struct {
 
 	Logger *slog.Logger
 
-	// Fatal is told of faults that no caller can handle: a wrong checksum or a failed write. It ends the
+	// Fatal is called for faults that no caller can handle: a wrong checksum or a failed write. It ends the
 	// process; nil panics. If it returns, as in a test, the goroutine that met the fault ends.
 	Fatal func(error)
 
 	// For tests.
 	FS    vfs.FS                     // replaces the file system
 	Retry time.Duration              // replaces backgroundRetry
-	Step  func(eggs.GroupID, string) // is told the name of each step of an installation
+	Step  func(eggs.GroupID, string) // is called with the name of each step of an installation
 }
 
 // Store holds the state machines of all groups of a node. It has no log of its own: the Raft log replays what
@@ -92,7 +92,7 @@ type flushWaiter struct {
 	err  error
 }
 
-// Open opens the store in the folder dir, or makes it.
+// Open opens the store in the directory dir, or makes it.
 //
 // It fails with Kind NotExist (MustExist is set, and there is no store), InUse, Corrupt or IO.
 func Open(dir string, o Options) (*Store, error) {
@@ -146,8 +146,8 @@ func (s *Store) pebbleOptions(cache *pebble.Cache, mustExist bool) *pebble.Optio
 		EventListener:               s.listener(),
 	}
 	// The default scheduler wakes up ten times a second to see whether more compactions may run at one
-	// time. This one looks when a compaction ends, which is enough for a single store. Upstream warns that compactions
-	// can get stuck with it: with one at a time none does, but look again when the library is upgraded.
+	// time. This one checks when a compaction ends, which is enough for a single store. Upstream warns that compactions
+	// can get stuck with it: with one at a time none does, but check again when the library is upgraded.
 	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10) // bits a key: 1 % of false positives

@@ -18,7 +18,7 @@ const (
 	spaceEnd     = 3
 )
 
-// keyPrefix is what a group's key in one of the spaces begins with: the group, big end first,
+// keyPrefix is what a group's key in one of the spaces begins with: the group, big-endian,
 // and the space.
 type keyPrefix [3]byte
 

@@ -177,8 +177,8 @@ func TestTxNestedScan(t *testing.T) {
 	}
 }
 
-// Why: a machine that does not understand an entry says so by a panic with an *eggs.Error. The node must
-// end in these words, and nothing of the entry, nor of those that came with it, may be in its state.
+// Why: a machine that does not understand an entry says so by a panic with an *eggs.Error. The node must end with that
+// error, and nothing of the entry, nor of those that came with it, may be in its state.
 func TestMachineStops(t *testing.T) {
 	fatal := make(chan error, 1)
 	s := openTestStore(t, Options{Fatal: func(err error) { fatal <- err }})

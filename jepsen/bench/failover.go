@@ -47,8 +47,8 @@ func (w *writer) everywhere(ctx context.Context) error {
 
 // fault is one way to break a node; undo heals it.
 type fault struct {
-	name, say string
-	do, undo  func(i int) error
+	name, label string
+	do, undo    func(i int) error
 }
 
 // everyShard returns how long it takes from a fault until every shard has taken a write.
@@ -99,25 +99,25 @@ func (e *env) failover(ctx context.Context, part string) error {
 
 // cutOff measures what a node costs that still runs, and that nobody can reach.
 func (e *env) cutOff(ctx context.Context, part string) error {
-	const say, key = "a node cut off (its network is down)", "failover.cut"
+	const label, key = "a node cut off (its network is down)", "failover.cut"
 	c, err := e.prepare(cluster.Config{Nodes: 3, Network: true})
 	if err == nil {
 		e.undo = append(e.undo, c.close) // an interrupted run must not leave its network behind
 		err = c.Start(ctx)
 	}
 	if err != nil {
-		e.rep.fail(part, say, key, err)
+		e.rep.fail(part, label, key, err)
 		return nil
 	}
 	defer c.close()
 	w, err := c.writer(ctx)
 	if err != nil {
-		e.rep.fail(part, say, key, err)
+		e.rep.fail(part, label, key, err)
 		return nil
 	}
 	defer w.c.Close()
 	e.trial(ctx, part, fault{
-		"cut", say,
+		"cut", label,
 		func(i int) error { return c.Network().Unplug(i) },
 		func(i int) error { return c.Network().Plug(i) },
 	}, pick(e, 6, 3), w.everyShard)
@@ -129,7 +129,7 @@ func (e *env) cutOff(ctx context.Context, part string) error {
 func (e *env) trial(
 	ctx context.Context, part string, f fault, n int, took func(context.Context, func() error) (time.Duration, error),
 ) {
-	e.talk("failover: %s, %d times", f.say, n)
+	e.progressf("failover: %s, %d times", f.label, n)
 	var times []float64
 	one := func(i int) error {
 		if !sleep(ctx, rest) {
@@ -141,13 +141,13 @@ func (e *env) trial(
 	}
 	for i := range n {
 		if err := one(i % 3); err != nil {
-			e.rep.fail(part, f.say, "failover."+f.name, fmt.Errorf("after %d good trials: %w", i, err))
+			e.rep.fail(part, f.label, "failover."+f.name, fmt.Errorf("after %d good trials: %w", i, err))
 			return
 		}
 	}
-	e.rep.add(Row{Part: part, What: f.say + ", median of " + strconv.Itoa(n), Unit: "s", Values: times})
+	e.rep.add(Row{Part: part, What: f.label + ", median of " + strconv.Itoa(n), Unit: "s", Values: times})
 	e.rep.add(Row{
-		Key: "failover." + f.name, Part: part, What: f.say + ", the worst of " + strconv.Itoa(n), Unit: "s",
+		Key: "failover." + f.name, Part: part, What: f.label + ", the worst of " + strconv.Itoa(n), Unit: "s",
 		Values: times, Worst: true,
 	})
 }

@@ -11,7 +11,7 @@ import (
 // host is a file system that is compared with others.
 type host struct {
 	system string // as --systems names it
-	say    string
+	label  string
 	about  string   // for the head of the report: what a reader must know of it
 	parts  []string // what is measured on it
 	start  func(ctx context.Context) (*running, error)
@@ -19,14 +19,14 @@ type host struct {
 
 // running is a host that was started.
 type running struct {
-	mount   func() (s system, unmount func(), err error) // each time anew, with empty caches
+	mount   func() (s system, unmount func(), err error) // a new mount each time, with empty caches
 	end     func()
 	library *system // EggsFS only: its client library, which makes many files sooner than a mount
 	group   *group  // SeaweedFS only: its servers, and the address of the one with the names
 	filer   string
 }
 
-// hosts lists the file systems in the order in which they are measured. Loopback's usual time-outs let the kernel
+// hosts lists the file systems in the order in which they are measured. Loopback's usual timeouts let the kernel
 // answer for a second without asking.
 func (e *env) hosts() []host {
 	all, few := []string{"mount", "list", "jobs", "large"}, []string{"mount", "jobs", "large"}
@@ -57,7 +57,7 @@ func (e *env) compare(ctx context.Context, name, title string, f func(context.Co
 		if !asked || !slices.Contains(h.parts, name) || ctx.Err() != nil {
 			continue
 		}
-		if line := "- " + h.say + ": " + h.about; h.about != "" && !slices.Contains(e.rep.Machine, line) {
+		if line := "- " + h.label + ": " + h.about; h.about != "" && !slices.Contains(e.rep.Machine, line) {
 			e.rep.Machine = append(e.rep.Machine, line)
 		}
 		syscall.Sync() // what the one before has written is not this one's load
@@ -67,20 +67,20 @@ func (e *env) compare(ctx context.Context, name, title string, f func(context.Co
 			r.end()
 		}
 		if err != nil && ctx.Err() == nil {
-			e.rep.fail(title, h.say, "", err)
+			e.rep.fail(title, h.label, "", err)
 		}
 	}
 }
 
 // eggsMount is EggsFS through a mount.
-func (e *env) eggsMount(name, say string, flags ...string) func(context.Context) (*running, error) {
+func (e *env) eggsMount(name, label string, flags ...string) func(context.Context) (*running, error) {
 	return func(ctx context.Context) (*running, error) {
 		c, err := e.cluster(ctx, 3)
 		if err != nil {
 			return nil, err
 		}
 		l := c.viaLibrary()
-		mount := func() (system, func(), error) { return c.viaMount(name, say, flags...) }
+		mount := func() (system, func(), error) { return c.viaMount(name, label, flags...) }
 		return &running{mount: mount, end: c.close, library: &l}, nil
 	}
 }
@@ -94,13 +94,13 @@ func (e *env) eggsLibrary(ctx context.Context) (*running, error) {
 	return unmounted(c.viaLibrary(), c.close), nil
 }
 
-// plain is a folder on the disk itself.
+// plain is a directory on the disk itself.
 func (e *env) plain(context.Context) (*running, error) {
 	dir, err := os.MkdirTemp(e.dir, "plain")
 	if err != nil {
 		return nil, err
 	}
-	s := system{name: "plain", say: "plain folder:", dir: dir, pids: func() []int { return nil }}
+	s := system{name: "plain", label: "plain folder:", dir: dir, pids: func() []int { return nil }}
 	return unmounted(s, func() { os.RemoveAll(dir) }), nil
 }
 

@@ -24,7 +24,7 @@ const (
 // treeSizes are the sizes of files, each as frequent as the others.
 var treeSizes = []int{0, 200, 900, 3000, 9000}
 
-// source is what the jobs copy into a mounted folder. It is on the disk itself.
+// source is what the jobs copy into a mounted directory. It is on the disk itself.
 type source struct {
 	archive, repo string
 	full          int // how many files are not empty
@@ -96,13 +96,13 @@ func writeTree(w io.Writer, dirs int) (full int, err error) {
 
 // task is a command that people use all day.
 type task struct {
-	key, say string
-	args     []string
-	again    bool               // it is also measured when it has just run
-	check    func([]byte) error // of what it printed
+	key, label string
+	args       []string
+	again      bool               // it is also measured when it has just run
+	check      func([]byte) error // of what it printed
 }
 
-// tasks lists the commands in their order. They work in the folder dir.
+// tasks lists the commands in their order. They work in the directory dir.
 func tasks(s *source, dir string) []task {
 	tree, repo := filepath.Join(dir, "tree"), filepath.Join(dir, "repo")
 	found := func(out []byte) error {
@@ -118,16 +118,16 @@ func tasks(s *source, dir string) []task {
 		return nil
 	}
 	return []task{
-		{key: "tar", say: "tar x", args: []string{"tar", "xf", s.archive, "-C", dir}},
+		{key: "tar", label: "tar x", args: []string{"tar", "xf", s.archive, "-C", dir}},
 		{
-			key: "find", say: "find", again: true, check: found,
+			key: "find", label: "find", again: true, check: found,
 			args: []string{"find", tree, "-type", "f", "-size", "+0"},
 		},
-		{key: "du", say: "du", again: true, args: []string{"du", "-s", tree}},
-		{key: "cp", say: "cp -a", args: []string{"cp", "-a", tree, filepath.Join(dir, "copy")}},
-		{key: "clone", say: "git clone", args: []string{"git", "clone", "-q", "--no-hardlinks", s.repo, repo}},
-		{key: "status", say: "git status", again: true, check: clean, args: []string{"git", "-C", repo, "status"}},
-		{key: "rm", say: "rm -r", args: []string{"rm", "-r", dir}},
+		{key: "du", label: "du", again: true, args: []string{"du", "-s", tree}},
+		{key: "cp", label: "cp -a", args: []string{"cp", "-a", tree, filepath.Join(dir, "copy")}},
+		{key: "clone", label: "git clone", args: []string{"git", "clone", "-q", "--no-hardlinks", s.repo, repo}},
+		{key: "status", label: "git status", again: true, check: clean, args: []string{"git", "-C", repo, "status"}},
+		{key: "rm", label: "rm -r", args: []string{"rm", "-r", dir}},
 	}
 }
 
@@ -152,7 +152,7 @@ func (e *env) jobs(ctx context.Context, part string, r *running) error {
 		}
 		e.task(ctx, part, s, t, 1)
 		if t.again {
-			t.key, t.say = t.key+".again", t.say+", again"
+			t.key, t.label = t.key+".again", t.label+", again"
 			e.task(ctx, part, s, t, e.trials)
 		}
 	}
@@ -161,15 +161,15 @@ func (e *env) jobs(ctx context.Context, part string, r *running) error {
 
 // task measures one command, some times, and adds a row, also when it fails.
 func (e *env) task(ctx context.Context, part string, s system, t task, times int) {
-	key, what := s.name+".jobs."+t.key, s.say+" "+t.say
+	key, what := s.name+".jobs."+t.key, s.label+" "+t.label
 	row := Row{Key: key, Part: part, What: what, Unit: "s"}
 	var cpu []float64
 	for range times {
-		e.talk("%s", what)
+		e.progressf("%s", what)
 		before, begin := ticks(s.pids()), time.Now()
 		out, used, err := command(ctx, t.args)
 		if err == nil {
-			err = syncFolder(s.dir) // a mount that writes behind may not have sent all yet
+			err = syncDir(s.dir) // a mount that writes behind may not have sent all yet
 		}
 		took := time.Since(begin)
 		if err == nil && t.check != nil {
@@ -189,7 +189,7 @@ func (e *env) task(ctx context.Context, part string, s system, t task, times int
 	e.rep.add(row)
 }
 
-func syncFolder(path string) error {
+func syncDir(path string) error {
 	d, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil // the command was to remove it

@@ -14,7 +14,7 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// TestTree: figures can be compared only if everybody copies the same files.
+// TestTree: results can be compared only if everybody copies the same files.
 func TestTree(t *testing.T) {
 	var first, again bytes.Buffer
 	full, err := writeTree(&first, 300)
@@ -45,8 +45,8 @@ func TestTree(t *testing.T) {
 	}
 }
 
-// TestJobs: each command does its work in a plain folder, becomes a row, and leaves nothing. What reads only is measured
-// a second time. A file system that loses files, or changes them, gets no time but a row that says so.
+// TestJobs: each command does its work in a plain directory, becomes a row, and leaves nothing. What reads only is
+// measured a second time. A file system that loses files, or changes them, gets no time but a row that says so.
 func TestJobs(t *testing.T) {
 	e := &env{rep: &Report{}, dir: t.TempDir(), short: true, trials: 2, begin: time.Now()}
 	r, err := e.plain(t.Context())
@@ -92,7 +92,7 @@ func TestJobs(t *testing.T) {
 	}
 }
 
-// TestChoose: a part or system that there is not is told before minutes of work, and --peers can be narrowed.
+// TestChoose: an unknown part or system is reported before minutes of work, and --peers can be narrowed.
 func TestChoose(t *testing.T) {
 	e := &env{}
 	if err := e.choose("", "mount,juicefs", true); err != nil || e.wants("start") || !e.wants("jobs") || len(e.systems) != 2 {

@@ -13,9 +13,9 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// loopback returns what mounts go-fuse's loopback, which passes all calls on to a folder and syncs nothing. The kernel
-// may use names and attributes for keep without asking again. Each mount is a process of its own: this program.
-func (e *env) loopback(name, say string, keep time.Duration) func(context.Context) (*running, error) {
+// loopback returns what mounts go-fuse's loopback, which passes all calls on to a directory and syncs nothing. The
+// kernel may use names and attributes for keep without asking again. Each mount is a process of its own: this program.
+func (e *env) loopback(name, label string, keep time.Duration) func(context.Context) (*running, error) {
 	return func(context.Context) (*running, error) {
 		self, err := os.Executable()
 		if err != nil {
@@ -35,7 +35,7 @@ func (e *env) loopback(name, say string, keep time.Duration) func(context.Contex
 				return system{}, nil, err
 			}
 			pids := []int{d.Process.Pid}
-			s := system{name: name, say: say, dir: dir, daemon: pids[0], pids: func() []int { return pids }}
+			s := system{name: name, label: label, dir: dir, daemon: pids[0], pids: func() []int { return pids }}
 			return s, unmount, nil
 		}
 		return &running{mount: mount, end: func() { os.RemoveAll(under) }}, nil

@@ -36,18 +36,18 @@ Exit codes: 0 measured (targets may be missed), 1 could not run, or interrupted,
 
 // env is one run.
 type env struct {
-	bin     string
-	dir     string // everything is in it, and it is removed
-	short   bool
-	trials  int
-	parts   []string
-	systems []string // that are compared
-	rep     *Report
-	folders int      // names given to workers' folders so far
-	undo    []func() // what Close does, last first
-	begin   time.Time
-	made    *source          // what the jobs copy, once it is made
-	refused map[string]error // why a peer cannot be built
+	bin      string
+	dir      string // everything is in it, and it is removed
+	short    bool
+	trials   int
+	parts    []string
+	systems  []string // that are compared
+	rep      *Report
+	dirNames int      // names given to workers' directories so far
+	undo     []func() // what Close does, last first
+	begin    time.Time
+	made     *source          // what the jobs copy, once it is made
+	refused  map[string]error // why a peer cannot be built
 }
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -142,10 +142,10 @@ func (e *env) choose(parts, systems string, peers bool) error {
 	return nil
 }
 
-// finish compares the figures with the targets and prints the report.
+// finish compares the results with the targets and prints the report.
 func (e *env) finish(ctx context.Context, out string) int {
 	e.rep.arrange()
-	e.rep.judge(targets)
+	e.rep.evaluate(targets)
 	e.rep.Machine = append(e.rep.Machine, fmt.Sprintf("- the run took %s", time.Since(e.begin).Round(time.Second)))
 	if ctx.Err() != nil {
 		e.rep.Machine = append(e.rep.Machine, "- **interrupted**: the rest was not measured")
@@ -162,7 +162,7 @@ func (e *env) finish(ctx context.Context, out string) int {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 1
 	}
-	e.talk("as JSON: %s", out)
+	e.progressf("as JSON: %s", out)
 	if ctx.Err() != nil {
 		return 1
 	}
@@ -176,7 +176,7 @@ func (e *env) all(ctx context.Context) {
 	e.part(ctx, "library", "Client library", e.library)
 	e.part(ctx, "metrics", "Metrics", e.metrics)
 	e.compare(ctx, "mount", "Small files in a folder", e.files)
-	e.compare(ctx, "list", "Directories of 10,000 entries; cold look-ups", e.lists)
+	e.compare(ctx, "list", "Directories of 10,000 entries; cold lookups", e.lists)
 	files := thousands(int64(e.treeDirs() * treeFiles))
 	e.compare(ctx, "jobs", "What people do all day: "+files+" small files", e.jobs)
 	e.compare(ctx, "large", fmt.Sprintf("Large files, %d MiB in all", e.largeSum()), e.large)
@@ -197,8 +197,8 @@ func (e *env) part(ctx context.Context, name, title string, f func(context.Conte
 	}
 }
 
-// talk reports progress on standard error.
-func (e *env) talk(format string, a ...any) {
+// progressf reports progress on standard error.
+func (e *env) progressf(format string, a ...any) {
 	fmt.Fprintf(os.Stderr, "%6.1f s  %s\n", time.Since(e.begin).Seconds(), fmt.Sprintf(format, a...))
 }
 

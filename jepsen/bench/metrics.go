@@ -28,19 +28,19 @@ func (e *env) metrics(ctx context.Context, part string) error {
 	rows := map[string]*Row{}
 	for range max(e.trials, 3) {
 		for _, kind := range []struct {
-			key, say string
-			pages    map[string]string
+			key, label string
+			pages      map[string]string
 		}{{"none", "", nil}, {"scraped", ", while metrics are fetched each second", pages}} {
-			e.talk("metrics: %s", kind.key)
-			figures, err := e.scraped(ctx, s, kind.pages)
+			e.progressf("metrics: %s", kind.key)
+			results, err := e.scraped(ctx, s, kind.pages)
 			if err != nil {
 				return err
 			}
-			for _, f := range figures {
+			for _, f := range results {
 				key := "metrics." + kind.key + "." + f.Action
 				if rows[key] == nil {
 					rows[key] = &Row{
-						Key: key, Part: part, Unit: "/s", What: "library: " + f.Action + ", 16 callers" + kind.say,
+						Key: key, Part: part, Unit: "/s", What: "library: " + f.Action + ", 16 callers" + kind.label,
 					}
 				}
 				rows[key].Values = append(rows[key].Values, f.Rate)
@@ -58,7 +58,7 @@ func (e *env) metrics(ctx context.Context, part string) error {
 }
 
 // scraped measures small files while the metrics of some nodes are fetched.
-func (e *env) scraped(ctx context.Context, s system, pages map[string]string) ([]figure, error) {
+func (e *env) scraped(ctx context.Context, s system, pages map[string]string) ([]result, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	failed := make(chan error, 1)
@@ -69,10 +69,10 @@ func (e *env) scraped(ctx context.Context, s system, pages map[string]string) ([
 		}
 		failed <- err
 	}()
-	e.folders++
-	figures, err := e.work(ctx, s, append([]string{
-		"--only", "create,stat", "--keep", fmt.Sprint("t", e.folders),
+	e.dirNames++
+	results, err := e.work(ctx, s, append([]string{
+		"--only", "create,stat", "--keep", fmt.Sprint("t", e.dirNames),
 	}, e.small(1024, 16)...)...)
 	stop()
-	return figures, errors.Join(err, <-failed)
+	return results, errors.Join(err, <-failed)
 }

@@ -28,14 +28,14 @@ func (e *env) million(ctx context.Context) {
 	}
 	defer c.close()
 	s := c.viaLibrary()
-	some := func(key, say string) {
-		row := Row{Key: key, Part: part, What: say, Unit: "/s"}
+	some := func(key, label string) {
+		row := Row{Key: key, Part: part, What: label, Unit: "/s"}
 		for range e.trials {
-			e.folders++
-			f, err := e.work(ctx, s, "--only", "create", "--keep", "t"+strconv.Itoa(e.folders), "--size", "0",
+			e.dirNames++
+			f, err := e.work(ctx, s, "--only", "create", "--keep", "t"+strconv.Itoa(e.dirNames), "--size", "0",
 				"--callers", "256", "--count", strconv.Itoa(10_000))
 			if err != nil {
-				e.rep.fail(part, say, key, err)
+				e.rep.fail(part, label, key, err)
 				return
 			}
 			row.Values = append(row.Values, f[0].Rate)
@@ -43,10 +43,10 @@ func (e *env) million(ctx context.Context) {
 		}
 		e.rep.add(row)
 	}
-	e.talk("10,000 files in an empty cluster, %d times", e.trials)
+	e.progressf("10,000 files in an empty cluster, %d times", e.trials)
 	some("large.before", "creates of 10,000 empty files, 256 callers, in an empty cluster")
 	before := memory(c.pids(), "VmRSS")
-	e.talk("%d files", files)
+	e.progressf("%d files", files)
 	limit := millionLimit.String()
 	f, err := e.workFor(ctx, millionLimit+time.Minute, s, "--only", "create", "--keep", "million", "--size", "0",
 		"--callers", "256", "--count", strconv.Itoa(files), "--limit", limit)

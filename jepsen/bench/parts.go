@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	settle    = 15 * time.Second // before idle is measured
+	idleDelay = 15 * time.Second // before idle is measured
 	idleFor   = 20 * time.Second
 	perAction = 3 * time.Second // of one trial with small files
 	many      = 10_000          // entries of a large directory
@@ -24,7 +24,7 @@ const (
 func (e *env) start(ctx context.Context, part string) error {
 	times := map[string][]float64{}
 	for trial := range e.trials {
-		e.talk("start: trial %d", trial+1)
+		e.progressf("start: trial %d", trial+1)
 		for _, nodes := range []int{1, 3} {
 			if err := e.startOne(ctx, nodes, times); err != nil {
 				return err
@@ -101,8 +101,8 @@ func (e *env) idle(ctx context.Context, part string) error {
 		return err
 	}
 	defer c.close()
-	e.talk("idle: %s", settle+idleFor)
-	if !sleep(ctx, settle) {
+	e.progressf("idle: %s", idleDelay+idleFor)
+	if !sleep(ctx, idleDelay) {
 		return ctx.Err()
 	}
 	a, t := ticks(c.pids()), time.Now()
@@ -158,19 +158,20 @@ func (e *env) library(ctx context.Context, part string) error {
 	s := c.viaLibrary()
 	for _, callers := range []int{1, 16, 256} {
 		e.run(ctx, s, job{
-			part: part, variant: fmt.Sprintf("1k.%d", callers), say: "1 KiB, " + plural(callers, "caller"),
+			part: part, variant: fmt.Sprintf("1k.%d", callers), label: "1 KiB, " + plural(callers, "caller"),
 			only: []string{"create", "stat", "mkdir", "unlink"}, args: e.small(1024, callers), trials: e.trials,
 			names: map[string]string{"mkdir": "mkdir, " + plural(callers, "caller")},
 		})
 	}
 	for _, callers := range []int{16, 256} {
 		for _, dirs := range []int{1, 64} {
-			say := fmt.Sprintf("%s, %s", plural(dirs, "parent"), plural(callers, "caller"))
+			label := fmt.Sprintf("%s, %s", plural(dirs, "parent"), plural(callers, "caller"))
 			names := map[string]string{
-				"mkdir": "mkdir in " + say, "move": "rename files in " + say, "movedir": "rename directories in " + say,
+				"mkdir": "mkdir in " + label, "move": "rename files in " + label,
+				"movedir": "rename directories in " + label,
 			}
 			e.run(ctx, s, job{
-				part: part, variant: fmt.Sprintf("tree%d.%d", dirs, callers), say: say,
+				part: part, variant: fmt.Sprintf("tree%d.%d", dirs, callers), label: label,
 				only: []string{"mkdir", "move", "movedir"}, trials: 1, names: names,
 				args: append(e.small(1024, callers), "--dirs", strconv.Itoa(dirs)),
 			})

@@ -37,7 +37,7 @@ var (
 	}
 )
 
-// program returns the path of p's program. It is built once, into a folder beside the binaries of EggsFS.
+// program returns the path of p's program. It is built once, into a directory beside the binaries of EggsFS.
 func (e *env) program(ctx context.Context, p peer) (string, error) {
 	if err := e.refused[p.name]; err != nil {
 		return "", err
@@ -49,7 +49,7 @@ func (e *env) program(ctx context.Context, p peer) (string, error) {
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
-	e.talk("build of %s@%s; minutes", p.module, p.version)
+	e.progressf("build of %s@%s; minutes", p.module, p.version)
 	if err := e.build(ctx, p, path); err != nil {
 		e.refused[p.name] = err
 		return "", err
@@ -87,18 +87,18 @@ func (e *env) build(ctx context.Context, p peer, path string) error {
 	return err
 }
 
-// group is the servers of another file system, and the folder with all that they write.
+// group is the servers of another file system, and the directory with all that they write.
 type group struct {
-	e         *env
-	name, say string
-	vars      []string // of the environment
-	dir       string
-	daemons   []*daemon
+	e           *env
+	name, label string
+	vars        []string // of the environment
+	dir         string
+	daemons     []*daemon
 }
 
-func (e *env) group(name, say string, vars ...string) (*group, error) {
+func (e *env) group(name, label string, vars ...string) (*group, error) {
 	dir, err := os.MkdirTemp(e.dir, name)
-	return &group{e: e, name: name, say: say, vars: append(vars, "TMPDIR="+dir), dir: dir}, err
+	return &group{e: e, name: name, label: label, vars: append(vars, "TMPDIR="+dir), dir: dir}, err
 }
 
 // serve starts a server and waits until it answers at addr.
@@ -111,7 +111,7 @@ func (g *group) serve(addr, program string, args ...string) error {
 	return listening(d, addr)
 }
 
-// mount runs the command that args returns for a new folder and a cache of its own.
+// mount runs the command that args returns for a new directory and a cache of its own.
 func (g *group) mount(program string, args func(dir, cache string) []string) (s system, unmount func(), err error) {
 	dir, err := os.MkdirTemp(g.dir, "mnt")
 	if err != nil {
@@ -130,7 +130,7 @@ func (g *group) mount(program string, args func(dir, cache string) []string) (s 
 		pids = append(pids, d.Process.Pid)
 	}
 	return system{
-		name: g.name, say: g.say, dir: dir, daemon: pids[0], pids: func() []int { return pids },
+		name: g.name, label: g.label, dir: dir, daemon: pids[0], pids: func() []int { return pids },
 	}, unmount, nil
 }
 
@@ -200,7 +200,7 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 	return &running{mount: mount, end: g.end, group: g, filer: at(3)}, err
 }
 
-// juice starts Redis with its log synced each second, and keeps data in a folder.
+// juice starts Redis with its log synced each second, and keeps data in a directory.
 func (e *env) juice(ctx context.Context) (r *running, err error) {
 	program, err := e.program(ctx, juice)
 	if err != nil {

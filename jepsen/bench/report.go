@@ -35,7 +35,7 @@ type Target struct {
 	Times  float64
 	Of, Or string
 	Higher bool
-	Say    string // what Of is called
+	Label  string // what Of is called
 }
 
 // Report is a whole run.
@@ -87,39 +87,39 @@ func (r *Report) arrange() {
 	})
 }
 
-// judge fills in each row's value, targets and verdict.
-func (r *Report) judge(targets []Target) {
+// evaluate fills in each row's value, targets and verdict.
+func (r *Report) evaluate(targets []Target) {
 	for _, row := range r.Rows {
 		if row.Value = median(row.Values); row.Worst && len(row.Values) > 0 {
 			row.Value = slices.Max(row.Values)
 		}
 	}
 	for _, row := range r.Rows {
-		var say, verdict []string
+		var label, verdict []string
 		for _, t := range targets {
 			if t.Key != row.Key {
 				continue
 			}
 			limit, text, there := r.limit(t, row.Unit)
 			if text != "" {
-				say = append(say, text)
+				label = append(label, text)
 			}
 			if there && row.Failed == "" {
 				verdict = append(verdict, meets(row.Value, t.Op, limit))
 			}
 		}
-		row.Target, row.Verdict = strings.Join(say, "; "), strings.Join(verdict, "; ")
+		row.Target, row.Verdict = strings.Join(label, "; "), strings.Join(verdict, "; ")
 	}
 }
 
-// limit returns t's limit and how it is told. It is not there if t compares with what was not measured.
+// limit returns t's limit and its description. It is not there if t compares with what was not measured.
 func (r *Report) limit(t Target, unit string) (limit float64, text string, there bool) {
 	if t.Of == "" {
 		return t.Limit, t.Op + " " + quantity(t.Limit, unit), true
 	}
-	text = t.Op + " " + t.Say
+	text = t.Op + " " + t.Label
 	if t.Times != 1 {
-		text = fmt.Sprintf("%s %g × %s", t.Op, t.Times, t.Say)
+		text = fmt.Sprintf("%s %g × %s", t.Op, t.Times, t.Label)
 	}
 	if t.Limit != 0 {
 		text += " + " + quantity(t.Limit, unit)
@@ -198,7 +198,7 @@ func (r *Report) json(w io.Writer) error {
 	return e.Encode(r)
 }
 
-// quantity prints a value with its unit, with three figures or all before the point.
+// quantity prints a value with its unit, with three significant digits or all before the point.
 func quantity(v float64, unit string) string {
 	text := ""
 	switch {

@@ -34,20 +34,20 @@ func sample() *Report {
 var sampleTargets = []Target{
 	{Key: "idle.cpu", Op: "≤", Limit: 10},
 	{Key: "mount.create", Op: "≥", Limit: 1000},
-	{Key: "mount.create", Op: "≥", Times: 0.8, Of: "loopback.create", Say: "loopback"},
-	{Key: "mount.create", Op: "≥", Times: 1, Of: "loopback.create", Or: "slow.create", Say: "the slower"},
-	{Key: "mount.create", Op: "≥", Times: 2.5, Of: "juicefs.create", Say: "JuiceFS"},
-	{Key: "mount.create", Op: "≥", Times: 6, Of: "seaweedfs.create", Say: "SeaweedFS"},
-	{Key: "mount.create", Op: "≥", Times: 1, Of: "juicefs.create", Or: "slow.create", Say: "the one that ran"},
-	{Key: "mount.create", Op: "≤", Times: 0.5, Of: "loopback.create", Or: "slow.create", Higher: true, Limit: 50, Say: "the faster"},
+	{Key: "mount.create", Op: "≥", Times: 0.8, Of: "loopback.create", Label: "loopback"},
+	{Key: "mount.create", Op: "≥", Times: 1, Of: "loopback.create", Or: "slow.create", Label: "the slower"},
+	{Key: "mount.create", Op: "≥", Times: 2.5, Of: "juicefs.create", Label: "JuiceFS"},
+	{Key: "mount.create", Op: "≥", Times: 6, Of: "seaweedfs.create", Label: "SeaweedFS"},
+	{Key: "mount.create", Op: "≥", Times: 1, Of: "juicefs.create", Or: "slow.create", Label: "the one that ran"},
+	{Key: "mount.create", Op: "≤", Times: 0.5, Of: "loopback.create", Or: "slow.create", Higher: true, Limit: 50, Label: "the faster"},
 	{Key: "kill", Op: "<", Limit: 0.5},
 }
 
 // TestReport: people paste the table and scripts read the JSON, so both stay as
-// they are; medians, the worst, ratios within a run, and failures must be told rightly.
+// they are; medians, the worst, ratios within a run, and failures must be reported correctly.
 func TestReport(t *testing.T) {
 	r := sample()
-	r.judge(sampleTargets)
+	r.evaluate(sampleTargets)
 	var table, text bytes.Buffer
 	r.markdown(&table)
 	require.NoError(t, r.json(&text))
@@ -69,7 +69,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// TestArrange: what several systems did is told side by side, in the order in which things were measured first.
+// TestArrange: what several systems did is shown side by side, in the order in which things were measured first.
 func TestArrange(t *testing.T) {
 	r := &Report{}
 	for _, key := range []string{"start.one", "start.three", "mount.tar", "mount.rm", "idle.cpu", "loopback.tar", "loopback.rm"} {
@@ -107,7 +107,7 @@ func TestMedian(t *testing.T) {
 	}
 }
 
-// TestQuantity: a figure shows no more digits than it has, and never loses those before the point.
+// TestQuantity: a number shows no more digits than it has, and never loses those before the point.
 func TestQuantity(t *testing.T) {
 	for _, c := range []struct {
 		v    float64
@@ -151,23 +151,23 @@ func TestMeets(t *testing.T) {
 	}
 }
 
-// TestRows: a worker's figures become rows in the units that targets are in, and a part of a job that was not
+// TestRows: a worker's results become rows in the units that targets are in, and a part of a job that was not
 // measured becomes a row that says so.
 func TestRows(t *testing.T) {
 	e := &env{rep: &Report{}}
-	s := system{name: "mount", say: "mount:"}
-	j := job{part: "p", variant: "large.1", say: "1 stream"}
-	e.row(s, j, "write", []figure{{Rate: 100, CPU: 4}, {Rate: 300, CPU: 4}, {Rate: 200, CPU: 4}}, nil)
-	e.row(s, j, "read", nil, errors.New("no room"))
-	e.row(s, job{part: "p", variant: "1k.16", say: "16 threads"}, "create", []figure{{Rate: 5, P50: 1, P99: 2, CPU: 3}}, nil)
-	e.rep.judge(targets)
+	s := system{name: "mount", label: "mount:"}
+	j := job{part: "p", variant: "large.1", label: "1 stream"}
+	e.row(s, j, "write", []result{{Rate: 100, CPU: 4}, {Rate: 300, CPU: 4}, {Rate: 200, CPU: 4}}, nil)
+	e.row(s, j, "read", nil, errors.New("no space"))
+	e.row(s, job{part: "p", variant: "1k.16", label: "16 threads"}, "create", []result{{Rate: 5, P50: 1, P99: 2, CPU: 3}}, nil)
+	e.rep.evaluate(targets)
 	if r := e.rep.find("mount.large.1.write"); r == nil || r.Unit != "MB/s" || int(r.Value) != 209 {
 		t.Errorf("200 MiB/s are %+v", r)
 	}
 	if r := e.rep.find("mount.large.1.write:cpu"); r == nil || int(r.Value*100) != 381 || r.Verdict != "met" {
 		t.Errorf("4 ms a MiB are %+v", r)
 	}
-	if r := e.rep.find("mount.large.1.read"); r == nil || !strings.Contains(r.Failed, "no room") || r.Verdict != "" {
+	if r := e.rep.find("mount.large.1.read"); r == nil || !strings.Contains(r.Failed, "no space") || r.Verdict != "" {
 		t.Errorf("what failed is %+v", r)
 	}
 	if r := e.rep.find("mount.1k.16.create:cpu"); r == nil || !strings.Contains(r.Verdict, "missed") {
@@ -199,9 +199,9 @@ func TestTargetsHaveRows(t *testing.T) {
 // TestFailedWorker: a worker that cannot run gives failed rows, not an end of the run.
 func TestFailedWorker(t *testing.T) {
 	e := &env{rep: &Report{}, bin: t.TempDir(), begin: time.Now()}
-	s := system{name: "mount", say: "mount:", pids: func() []int { return []int{1, 2} }}
-	e.run(t.Context(), s, job{part: "p", variant: "1k.1", say: "x", only: []string{"create", "stat"}})
-	e.rep.judge(targets)
+	s := system{name: "mount", label: "mount:", pids: func() []int { return []int{1, 2} }}
+	e.run(t.Context(), s, job{part: "p", variant: "1k.1", label: "x", only: []string{"create", "stat"}})
+	e.rep.evaluate(targets)
 	if met, missed, failed := e.rep.count(); failed != 2 || met != 0 || missed != 0 {
 		t.Errorf("%d met, %d missed, %d failed: %+v", met, missed, failed, e.rep.Rows)
 	}

@@ -20,7 +20,7 @@ const (
 	s3Large   = 64 << 20
 )
 
-// versity is the gateway that eggss3 is made with. It keeps objects in a folder.
+// versity is the gateway that eggss3 is made with. It keeps objects in a directory.
 var versity = peer{
 	name: "versitygw", module: "github.com/versity/versitygw", version: "v1.8.0", pkg: "./cmd/versitygw", cgo: "0",
 }
@@ -35,7 +35,7 @@ type gateway struct {
 // gateways are the names that BENCH_SYSTEMS has for them.
 var gateways = []string{"eggss3", "versitygw", "seaweeds3"}
 
-// s3 compares eggss3 with gateways to a local folder and to SeaweedFS: all, unless some are chosen.
+// s3 compares eggss3 with gateways to a local directory and to SeaweedFS: all, unless some are chosen.
 func (e *env) s3(ctx context.Context, part string) error {
 	chosen := func(name string) bool { return slices.Contains(e.systems, name) }
 	for i, start := range []func(context.Context) (*gateway, error){e.eggsS3, e.versityS3, e.seaweedS3} {
@@ -50,7 +50,7 @@ func (e *env) s3(ctx context.Context, part string) error {
 		}
 		e.s3Rates(ctx, s, part)
 		e.rep.add(Row{
-			Key: name + ":memory", Part: part, What: s.say + " the gateway's memory at most", Unit: "MiB",
+			Key: name + ":memory", Part: part, What: s.label + " the gateway's memory at most", Unit: "MiB",
 			Values: []float64{memory([]int{s.daemon}, "VmHWM")},
 		})
 		s.end()
@@ -61,17 +61,17 @@ func (e *env) s3(ctx context.Context, part string) error {
 func (e *env) s3Rates(ctx context.Context, s *gateway, part string) {
 	measure := func(j job) {
 		j.part = part
-		e.talk("%s %s", s.say, j.say)
-		got, err := map[string][]figure{}, error(nil)
+		e.progressf("%s %s", s.label, j.label)
+		got, err := map[string][]result{}, error(nil)
 		for range max(j.trials, 1) {
-			var figures []figure
-			e.folders++
-			prefix := fmt.Sprintf("t%d/", e.folders)
+			var results []result
+			e.dirNames++
+			prefix := fmt.Sprintf("t%d/", e.dirNames)
 			args := append([]string{"--only", strings.Join(j.only, ","), "--prefix", prefix}, j.args...)
-			if figures, err = e.s3Load(ctx, s, args); err != nil {
+			if results, err = e.s3Load(ctx, s, args); err != nil {
 				break
 			}
-			for _, f := range figures {
+			for _, f := range results {
 				got[f.Action] = append(got[f.Action], f)
 			}
 		}
@@ -83,12 +83,12 @@ func (e *env) s3Rates(ctx context.Context, s *gateway, part string) {
 	}
 	// The first objects of a bucket wait for what a server makes then. That is no part of what is measured.
 	if _, err := e.s3Load(ctx, s, []string{"--only", "put", "--prefix", "first/", "--count", "20"}); err != nil {
-		e.rep.fail(part, s.say, s.name, err)
+		e.rep.fail(part, s.label, s.name, err)
 		return
 	}
 	for _, callers := range []int{1, 16} {
 		measure(job{
-			variant: fmt.Sprintf("1k.%d", callers), say: "1 KiB, " + plural(callers, "caller"), trials: e.trials,
+			variant: fmt.Sprintf("1k.%d", callers), label: "1 KiB, " + plural(callers, "caller"), trials: e.trials,
 			only: []string{"put", "get"}, args: []string{
 				"--callers", strconv.Itoa(callers), "--count", "100000", "--limit", perAction.String(),
 			},
@@ -96,7 +96,7 @@ func (e *env) s3Rates(ctx context.Context, s *gateway, part string) {
 	}
 	for _, callers := range []int{1, 4} {
 		measure(job{
-			variant: fmt.Sprintf("64m.%d", callers), say: "64 MiB, " + plural(callers, "caller"), trials: e.trials,
+			variant: fmt.Sprintf("64m.%d", callers), label: "64 MiB, " + plural(callers, "caller"), trials: e.trials,
 			only: []string{"write", "read"}, args: []string{
 				"--callers", strconv.Itoa(callers), "--count", strconv.Itoa(pick(e, 16, 4)),
 				"--size", strconv.Itoa(s3Large),
@@ -105,25 +105,25 @@ func (e *env) s3Rates(ctx context.Context, s *gateway, part string) {
 	}
 	many := pick(e, s3Objects, s3Objects/10)
 	measure(job{
-		variant: "many", say: thousands(int64(many)) + " objects, 1,000 a page", only: []string{"put", "list"},
+		variant: "many", label: thousands(int64(many)) + " objects, 1,000 a page", only: []string{"put", "list"},
 		args: []string{"--callers", "64", "--size", "1", "--count", strconv.Itoa(many)},
 	})
 }
 
 // s3Load runs the program that measures.
-func (e *env) s3Load(ctx context.Context, s *gateway, args []string) ([]figure, error) {
+func (e *env) s3Load(ctx context.Context, s *gateway, args []string) ([]result, error) {
 	ctx, cancel := context.WithTimeout(ctx, workerLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(e.bin, "s3load"), append([]string{
 		"--endpoint", s.url, "--access", s3Access, "--secret", s3Secret, "--pids", words(s.pids()),
 	}, args...)...)
-	var out, talk bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &talk
+	var out, progressf bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &progressf
 	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("s3load %s: %w: %s", strings.Join(args, " "), err, last(talk.String(), 300))
+		return nil, fmt.Errorf("s3load %s: %w: %s", strings.Join(args, " "), err, last(progressf.String(), 300))
 	}
-	var figures []figure
-	return figures, json.Unmarshal(out.Bytes(), &figures)
+	var results []result
+	return results, json.Unmarshal(out.Bytes(), &results)
 }
 
 // eggsS3 starts three nodes and a gateway.
@@ -161,7 +161,7 @@ func (e *env) eggsS3(ctx context.Context) (*gateway, error) {
 	return s, nil
 }
 
-// versityS3 starts versitygw over a folder.
+// versityS3 starts versitygw over a directory.
 func (e *env) versityS3(ctx context.Context) (*gateway, error) {
 	program, err := e.program(ctx, versity)
 	if err != nil {
@@ -217,7 +217,7 @@ func (e *env) seaweedS3(ctx context.Context) (*gateway, error) {
 		r.end()
 		return nil, err
 	}
-	s.name, s.say = "seaweeds3", "SeaweedFS's gateway:"
+	s.name, s.label = "seaweeds3", "SeaweedFS's gateway:"
 	return s, nil
 }
 
@@ -236,7 +236,7 @@ func (g *group) s3(program string, args func(addr string) []string) (*gateway, e
 		pids = append(pids, d.Process.Pid)
 	}
 	return &gateway{
-		system: system{name: g.name, say: g.say, pids: func() []int { return pids }, daemon: pids[len(pids)-1]},
+		system: system{name: g.name, label: g.label, pids: func() []int { return pids }, daemon: pids[len(pids)-1]},
 		url:    "http://" + addr, end: g.end,
 	}, nil
 }

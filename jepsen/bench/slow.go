@@ -53,37 +53,37 @@ func (e *env) slowDisk(ctx context.Context, part string) (err error) {
 		return errors.New("nothing met the slow disk")
 	}
 	for _, x := range []struct {
-		key, say string
-		slowFigures
+		key, label string
+		slowResults
 	}{{"slow.none", "all disks well", normal}, {"slow.one", "one of 12 disks 100 × slower", slow}} {
 		e.rep.add(Row{
-			Key: x.key + ".random:p99", Part: part, What: "cold random read of 4 KiB, 99th percentile, " + x.say,
+			Key: x.key + ".random:p99", Part: part, What: "cold random read of 4 KiB, 99th percentile, " + x.label,
 			Unit: "ms", Values: x.p99, Note: "p50 " + quantity(median(x.p50), "ms"),
 		})
 		e.rep.add(Row{
-			Key: x.key + ".write", Part: part, What: "sequential write, " + x.say, Unit: "MB/s", Values: x.write,
+			Key: x.key + ".write", Part: part, What: "sequential write, " + x.label, Unit: "MB/s", Values: x.write,
 		})
 	}
 	return nil
 }
 
-// slowFigures are those of some trials.
-type slowFigures struct{ p50, p99, write []float64 }
+// slowResults are those of some trials.
+type slowResults struct{ p50, p99, write []float64 }
 
 // slowTrials writes a large file and reads from it at random, some times. Each time another process does, which has yet
 // to learn how long the disks take.
-func (e *env) slowTrials(ctx context.Context, s system, size []string, say string) (all slowFigures, err error) {
+func (e *env) slowTrials(ctx context.Context, s system, size []string, label string) (all slowResults, err error) {
 	for range slowTrials {
-		e.talk("slow disk: %s", say)
-		e.folders++
-		figures, err := e.work(ctx, s, append([]string{
-			"--keep", "t" + strconv.Itoa(e.folders), "--only", "write,random", "--cold", "--callers", "4",
+		e.progressf("slow disk: %s", label)
+		e.dirNames++
+		results, err := e.work(ctx, s, append([]string{
+			"--keep", "t" + strconv.Itoa(e.dirNames), "--only", "write,random", "--cold", "--callers", "4",
 			"--random", "4000", "--limit", perAction.String(),
 		}, size...)...)
 		if err != nil {
 			return all, err
 		}
-		for _, f := range figures {
+		for _, f := range results {
 			if f.Action == "write" {
 				all.write = append(all.write, f.Rate*mibToMB)
 				continue

@@ -24,7 +24,7 @@ const (
 )
 
 // stalls measures the longest call of programs that make files through a mount when a node is killed: the node alone,
-// and together with another mount that has just looked at all the directories.
+// and together with another mount that has just listed all the directories.
 func (e *env) stalls(ctx context.Context, part string, c *rig, kill fault) error {
 	m, err := c.Mount()
 	if err != nil {
@@ -41,9 +41,9 @@ func (e *env) stalls(ctx context.Context, part string, c *rig, kill fault) error
 			return err
 		}
 	}
-	const say = "the longest call through a mount, a node killed"
-	e.trial(ctx, part, fault{"mount", say, kill.do, kill.undo}, stallTrials, longest(m.Dir))
-	e.trial(ctx, part, fault{"mounts", say + " and another mount", func(i int) error {
+	const label = "the longest call through a mount, a node killed"
+	e.trial(ctx, part, fault{"mount", label, kill.do, kill.undo}, stallTrials, longest(m.Dir))
+	e.trial(ctx, part, fault{"mounts", label + " and another mount", func(i int) error {
 		for d := range eggs.Shards {
 			if _, err := os.ReadDir(filepath.Join(other.Dir, "stall"+strconv.Itoa(d))); err != nil {
 				return err

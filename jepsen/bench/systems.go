@@ -18,13 +18,13 @@ const (
 	stopLimit  = 5 * time.Second
 )
 
-// rig is a running cluster and its data folder.
+// rig is a running cluster and its data directory.
 type rig struct {
 	*cluster.Cluster
 	dir string
 }
 
-// cluster starts nodes in a folder of their own and waits until they are ready.
+// cluster starts nodes in a directory of their own and waits until they are ready.
 func (e *env) cluster(ctx context.Context, nodes int) (*rig, error) {
 	c, err := e.prepare(cluster.Config{Nodes: nodes})
 	if err == nil {
@@ -37,7 +37,7 @@ func (e *env) cluster(ctx context.Context, nodes int) (*rig, error) {
 	return c, nil
 }
 
-// prepare makes a cluster in a folder of its own; nothing runs yet.
+// prepare makes a cluster in a directory of its own; nothing runs yet.
 func (e *env) prepare(cfg cluster.Config) (*rig, error) {
 	dir, err := os.MkdirTemp(e.dir, "cluster")
 	if err != nil {
@@ -73,19 +73,19 @@ func (c *rig) pids() (pids []int) {
 // viaLibrary is the cluster through the client library.
 func (c *rig) viaLibrary() system {
 	return system{
-		name: "library", say: "library:", pids: c.pids,
+		name: "library", label: "library:", pids: c.pids,
 		args: []string{"--cluster", strings.Join(c.Addrs(), ","), "--key-file", c.Key()},
 	}
 }
 
 // viaMount mounts the cluster.
-func (c *rig) viaMount(name, say string, flags ...string) (s system, unmount func(), err error) {
+func (c *rig) viaMount(name, label string, flags ...string) (s system, unmount func(), err error) {
 	m, err := c.Mount(flags...)
 	if err != nil {
 		return s, nil, err
 	}
 	return system{
-		name: name, say: say, dir: m.Dir, daemon: m.PID(),
+		name: name, label: label, dir: m.Dir, daemon: m.PID(),
 		pids: func() []int { return append(c.pids(), m.PID()) },
 	}, m.Close, nil
 }
@@ -102,7 +102,8 @@ func (e *env) cached(l system) (s system, unmount func(), err error) {
 		return s, nil, err
 	}
 	pids := func() []int { return append(l.pids(), d.Process.Pid) }
-	return system{name: "cached", say: "mount with a cache:", dir: dir, daemon: d.Process.Pid, pids: pids}, unmount, nil
+	s = system{name: "cached", label: "mount with a cache:", dir: dir, daemon: d.Process.Pid, pids: pids}
+	return s, unmount, nil
 }
 
 // daemon is a process that runs until it is ended.

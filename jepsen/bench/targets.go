@@ -6,7 +6,7 @@ const (
 )
 
 // targets are what EggsFS is to reach, by the keys of the rows. The speed of the disk is measured in the same run:
-// sequential writes with fsync, and cold reads, in a plain folder.
+// sequential writes with fsync, and cold reads, in a plain directory.
 var targets = []Target{
 	{Key: "start.three.again.writable", Op: "<", Limit: 0.8},
 	{Key: "start.one.first", Op: "<", Limit: 0.3},
@@ -28,7 +28,7 @@ var targets = []Target{
 	{Key: "mount.1k.16.create:cpu", Op: "≤", Limit: 0.8},
 	{
 		Key: "mount.1k.1.create:p50", Op: "≤", Limit: 0.3, Times: 1, Of: "library.shard.create:p50",
-		Say: "one commit",
+		Label: "one commit",
 	},
 	{Key: "mount.1k.1.mkdir", Op: "≥", Limit: 450},
 	peers("mount.1k.16.create", 2, "1k.16.create"),
@@ -36,42 +36,42 @@ var targets = []Target{
 	asked("mount.cold.1.stat", "≥", 0.8, "cold.1.stat"),
 	asked("mount.cold.16.stat", "≥", 0.8, "cold.16.stat"),
 
-	{Key: "mount.jobs.tar", Op: "≤", Times: 5, Of: "loopback.jobs.tar", Say: "loopback"},
-	{Key: "mount.jobs.cp", Op: "≤", Times: 5, Of: "loopback.jobs.cp", Say: "loopback"},
-	{Key: "mount.jobs.clone", Op: "≤", Times: 5, Of: "loopback.jobs.clone", Say: "loopback"},
-	{Key: "mount.jobs.rm", Op: "≤", Times: 6, Of: "loopback.jobs.rm", Say: "loopback"},
-	{Key: "behind.jobs.tar", Op: "≤", Times: 2.5, Of: "loopback.jobs.tar", Say: "loopback"},
-	{Key: "behind.jobs.cp", Op: "≤", Times: 2.5, Of: "loopback.jobs.cp", Say: "loopback"},
-	{Key: "behind.jobs.clone", Op: "≤", Times: 2.5, Of: "loopback.jobs.clone", Say: "loopback"},
-	{Key: "behind.jobs.rm", Op: "≤", Times: 3, Of: "loopback.jobs.rm", Say: "loopback"},
+	{Key: "mount.jobs.tar", Op: "≤", Times: 5, Of: "loopback.jobs.tar", Label: "loopback"},
+	{Key: "mount.jobs.cp", Op: "≤", Times: 5, Of: "loopback.jobs.cp", Label: "loopback"},
+	{Key: "mount.jobs.clone", Op: "≤", Times: 5, Of: "loopback.jobs.clone", Label: "loopback"},
+	{Key: "mount.jobs.rm", Op: "≤", Times: 6, Of: "loopback.jobs.rm", Label: "loopback"},
+	{Key: "behind.jobs.tar", Op: "≤", Times: 2.5, Of: "loopback.jobs.tar", Label: "loopback"},
+	{Key: "behind.jobs.cp", Op: "≤", Times: 2.5, Of: "loopback.jobs.cp", Label: "loopback"},
+	{Key: "behind.jobs.clone", Op: "≤", Times: 2.5, Of: "loopback.jobs.clone", Label: "loopback"},
+	{Key: "behind.jobs.rm", Op: "≤", Times: 3, Of: "loopback.jobs.rm", Label: "loopback"},
 	peers("behind.1k.16.create", 3, "1k.16.create"),
 	peers("behind.1k.16.unlink", 3, "1k.16.unlink"),
-	{Key: "behind.1k.1.create:p50", Op: "≤", Times: 2, Of: "loopback.1k.1.create:p50", Say: "loopback"},
+	{Key: "behind.1k.1.create:p50", Op: "≤", Times: 2, Of: "loopback.1k.1.create:p50", Label: "loopback"},
 	asked("mount.jobs.find.again", "≤", 1.5, "jobs.find.again"),
 	asked("mount.jobs.du.again", "≤", 1.5, "jobs.du.again"),
 	asked("mount.jobs.status.again", "≤", 1.5, "jobs.status.again"),
 
-	{Key: "library.large.1.write", Op: "≥", Times: 0.57, Of: "plain.large.1.write", Say: "disk (85 % / 1.5)"},
-	{Key: "library.large.4.write", Op: "≥", Times: 0.57, Of: "plain.large.4.write", Say: "disk (85 % / 1.5)"},
-	{Key: "mount.large.1.write", Op: "≥", Times: 0.57, Of: "plain.large.1.write", Say: "disk (85 % / 1.5)"},
-	{Key: "mount.large.4.write", Op: "≥", Times: 0.57, Of: "plain.large.4.write", Say: "disk (85 % / 1.5)"},
+	{Key: "library.large.1.write", Op: "≥", Times: 0.57, Of: "plain.large.1.write", Label: "disk (85 % / 1.5)"},
+	{Key: "library.large.4.write", Op: "≥", Times: 0.57, Of: "plain.large.4.write", Label: "disk (85 % / 1.5)"},
+	{Key: "mount.large.1.write", Op: "≥", Times: 0.57, Of: "plain.large.1.write", Label: "disk (85 % / 1.5)"},
+	{Key: "mount.large.4.write", Op: "≥", Times: 0.57, Of: "plain.large.4.write", Label: "disk (85 % / 1.5)"},
 	{Key: "mount.large.1.write:cpu", Op: "≤", Limit: 4},
-	{Key: "library.large.1.read", Op: "≥", Times: 0.85, Of: "plain.large.1.read", Say: "disk"},
+	{Key: "library.large.1.read", Op: "≥", Times: 0.85, Of: "plain.large.1.read", Label: "disk"},
 	{
 		Key: "mount.large.1.read", Op: "≥", Times: 0.85, Of: "plain.large.1.read", Or: "loopback.large.1.read",
-		Say: "disk or loopback, the lower",
+		Label: "disk or loopback, the lower",
 	},
-	{Key: "mount.large.1.reread", Op: "≥", Times: 0.9, Of: "loopback.large.1.reread", Say: "loopback"},
-	{Key: "mount.large.1.random", Op: "≥", Times: 0.5, Of: "plain.large.1.random", Say: "plain folder"},
-	{Key: "mount.large.4.random", Op: "≥", Times: 0.5, Of: "plain.large.4.random", Say: "plain folder"},
-	{Key: "cached.again.read", Op: "≥", Times: 0.8, Of: "plain.again.read", Say: "plain folder"},
+	{Key: "mount.large.1.reread", Op: "≥", Times: 0.9, Of: "loopback.large.1.reread", Label: "loopback"},
+	{Key: "mount.large.1.random", Op: "≥", Times: 0.5, Of: "plain.large.1.random", Label: "plain folder"},
+	{Key: "mount.large.4.random", Op: "≥", Times: 0.5, Of: "plain.large.4.random", Label: "plain folder"},
+	{Key: "cached.again.read", Op: "≥", Times: 0.8, Of: "plain.again.read", Label: "plain folder"},
 	{Key: "library.large:memory", Op: "<", Limit: 512},
 	{Key: "mount.large:memory", Op: "<", Limit: 512},
 
-	{Key: "metrics.scraped.create", Op: "≥", Times: 0.95, Of: "metrics.none.create", Say: "without"},
-	{Key: "metrics.scraped.stat", Op: "≥", Times: 0.95, Of: "metrics.none.stat", Say: "without"},
+	{Key: "metrics.scraped.create", Op: "≥", Times: 0.95, Of: "metrics.none.create", Label: "without"},
+	{Key: "metrics.scraped.stat", Op: "≥", Times: 0.95, Of: "metrics.none.stat", Label: "without"},
 
-	{Key: "slow.one.random:p99", Op: "≤", Times: 3, Of: "slow.none.random:p99", Say: "healthy disks"},
+	{Key: "slow.one.random:p99", Op: "≤", Times: 3, Of: "slow.none.random:p99", Label: "healthy disks"},
 
 	{Key: "failover.SIGKILL", Op: "<", Limit: 0.5},
 	{Key: "failover.SIGSTOP", Op: "<", Limit: 3},
@@ -79,7 +79,7 @@ var targets = []Target{
 	{Key: "failover.mount", Op: "≤", Limit: 0.6},
 	{Key: "failover.mounts", Op: "≤", Limit: 0.6},
 
-	{Key: "large.after", Op: "≥", Times: 0.8, Of: "large.before", Say: "at first"},
+	{Key: "large.after", Op: "≥", Times: 0.8, Of: "large.before", Label: "at first"},
 	{Key: "large.memory", Op: "<", Limit: 300},
 }
 
@@ -87,11 +87,11 @@ var targets = []Target{
 func peers(key string, times float64, what string) Target {
 	return Target{
 		Key: key, Op: "≥", Times: times, Of: "seaweedfs." + what, Or: "juicefs." + what, Higher: true,
-		Say: "the better peer",
+		Label: "the better peer",
 	}
 }
 
 // asked compares with a loopback that the kernel asks about each name.
 func asked(key, op string, times float64, what string) Target {
-	return Target{Key: key, Op: op, Times: times, Of: "loopback0." + what, Say: "loopback with time-outs 0"}
+	return Target{Key: key, Op: op, Times: times, Of: "loopback0." + what, Label: "loopback with time-outs 0"}
 }

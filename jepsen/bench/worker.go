@@ -20,15 +20,15 @@ const workerLimit = 5 * time.Minute // of one process that measures
 // system is a file system to be measured.
 type system struct {
 	name   string       // the first word of its rows' keys
-	say    string       // what people call it
+	label  string       // what people call it
 	dir    string       // where it is; "" for the client library
 	args   []string     // more flags of eggs bench
 	pids   func() []int // the processes whose CPU counts
 	daemon int          // the mount's process, 0 without one
 }
 
-// figure is one action's result, as `eggs bench -o json` prints it.
-type figure struct {
+// result is one action's result, as `eggs bench -o json` prints it.
+type result struct {
 	Action string  `json:"action"`
 	Count  int     `json:"count"`
 	Rate   float64 `json:"per_second"`
@@ -38,13 +38,13 @@ type figure struct {
 	Peak   float64 `json:"peak_mib"`
 }
 
-// work runs eggs bench on s and returns its figures.
-func (e *env) work(ctx context.Context, s system, args ...string) ([]figure, error) {
+// work runs eggs bench on s and returns its results.
+func (e *env) work(ctx context.Context, s system, args ...string) ([]result, error) {
 	return e.workFor(ctx, workerLimit, s, args...)
 }
 
 // workFor is work for at most limit.
-func (e *env) workFor(ctx context.Context, limit time.Duration, s system, args ...string) ([]figure, error) {
+func (e *env) workFor(ctx context.Context, limit time.Duration, s system, args ...string) ([]result, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	all := append([]string{"bench", "-o", "json", "--pids", words(s.pids())}, s.args...)
@@ -54,19 +54,19 @@ func (e *env) workFor(ctx context.Context, limit time.Duration, s system, args .
 	cmd := exec.CommandContext(ctx, filepath.Join(e.bin, "eggs"), append(all, args...)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 10 * time.Second
-	var out, talk bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &talk
+	var out, progressf bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &progressf
 	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("eggs bench %s: %w: %s", strings.Join(args, " "), err, last(talk.String(), 300))
+		return nil, fmt.Errorf("eggs bench %s: %w: %s", strings.Join(args, " "), err, last(progressf.String(), 300))
 	}
-	var figures []figure
-	if err := json.Unmarshal(out.Bytes(), &figures); err != nil {
+	var results []result
+	if err := json.Unmarshal(out.Bytes(), &results); err != nil {
 		return nil, fmt.Errorf("eggs bench %s: %w", strings.Join(args, " "), err)
 	}
-	if len(figures) == 0 {
-		return nil, fmt.Errorf("eggs bench %s: no figures", strings.Join(args, " "))
+	if len(results) == 0 {
+		return nil, fmt.Errorf("eggs bench %s: no results", strings.Join(args, " "))
 	}
-	return figures, nil
+	return results, nil
 }
 
 // last is the end of s.
@@ -87,7 +87,7 @@ func words(pids []int) string {
 type job struct {
 	part    string
 	variant string // the middle of its rows' keys
-	say     string // "1 KiB, 16 threads"
+	label   string // "1 KiB, 16 threads"
 	only    []string
 	args    []string
 	hide    []string          // actions that only prepare: they get no row
@@ -96,24 +96,24 @@ type job struct {
 }
 
 // run measures j on s and adds a row for each action, also when it fails.
-func (e *env) run(ctx context.Context, s system, j job) map[string][]figure {
+func (e *env) run(ctx context.Context, s system, j job) map[string][]result {
 	if ctx.Err() == nil {
-		e.talk("%s %s", s.say, j.say)
+		e.progressf("%s %s", s.label, j.label)
 	}
-	got := map[string][]figure{}
+	got := map[string][]result{}
 	var failed error
 	for range max(j.trials, 1) {
 		args := append([]string{"--only", strings.Join(j.only, ",")}, j.args...)
 		if !slices.Contains(j.args, "--reuse") && !slices.Contains(j.args, "--keep") {
-			e.folders++
-			args = append(args, "--keep", "t"+strconv.Itoa(e.folders))
+			e.dirNames++
+			args = append(args, "--keep", "t"+strconv.Itoa(e.dirNames))
 		}
-		figures, err := e.work(ctx, s, args...)
+		results, err := e.work(ctx, s, args...)
 		if err != nil {
 			failed = err
 			break
 		}
-		for _, f := range figures {
+		for _, f := range results {
 			got[f.Action] = append(got[f.Action], f)
 		}
 	}
@@ -129,11 +129,11 @@ func (e *env) run(ctx context.Context, s system, j job) map[string][]figure {
 }
 
 // row adds the result of one action: its rate, and in rows of their own its latency and CPU if they have a target.
-func (e *env) row(s system, j job, action string, f []figure, failed error) {
+func (e *env) row(s system, j job, action string, f []result, failed error) {
 	key := s.name + "." + j.variant + "." + action
-	what := fmt.Sprintf("%s %s, %s", s.say, action, j.say)
+	what := fmt.Sprintf("%s %s, %s", s.label, action, j.label)
 	if name := j.names[action]; name != "" {
-		what = s.say + " " + name
+		what = s.label + " " + name
 	}
 	if len(f) == 0 {
 		if failed == nil {
@@ -142,15 +142,15 @@ func (e *env) row(s system, j job, action string, f []figure, failed error) {
 		e.rep.fail(j.part, what, key, failed)
 		return
 	}
-	pick := func(g func(figure) float64) (v []float64) {
+	pick := func(g func(result) float64) (v []float64) {
 		for _, x := range f {
 			v = append(v, g(x))
 		}
 		return v
 	}
-	cpu, p50 := pick(func(x figure) float64 { return x.CPU }), pick(func(x figure) float64 { return x.P50 })
-	p99 := pick(func(x figure) float64 { return x.P99 })
-	rate, cpuUnit := pick(func(x figure) float64 { return x.Rate }), "ms"
+	cpu, p50 := pick(func(x result) float64 { return x.CPU }), pick(func(x result) float64 { return x.P50 })
+	p99 := pick(func(x result) float64 { return x.P99 })
+	rate, cpuUnit := pick(func(x result) float64 { return x.Rate }), "ms"
 	row := Row{Key: key, Part: j.part, What: what, Unit: "/s", Values: rate}
 	switch action {
 	case "write", "read", "reread":

@@ -126,7 +126,7 @@ func describe(e history.Event) string {
 
 // Linearizable checks that the operations on each directory are linearizable. Key is an event's directory. budget is
 // the time for one directory; a check that takes longer has not passed. Linearizable writes a picture of each fault
-// into the folder dir, unless that is empty.
+// into the directory dir, unless that is empty.
 func Linearizable(check string, events []history.Event, budget time.Duration, dir string) []Verdict {
 	parts := map[string][]history.Event{}
 	for _, e := range events {

@@ -5,7 +5,7 @@ import (
 )
 
 // Chase checks that a file always has a name while it is renamed. It moves through numbered directories, each once.
-// An event of op chase is a look for file Name in directory Other; Flag tells that it was found. After the look, the
+// An event of op chase is a lookup of file Name in directory Other; Flag tells that it was found. After the lookup, the
 // moves out of all directories below Value had begun.
 func Chase(check string, events []history.Event) []Verdict {
 	looks, misses := 0, 0

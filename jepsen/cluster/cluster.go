@@ -1,7 +1,7 @@
 // Package cluster runs a cluster of the real binaries: nodes, mounts, and the eggs command.
 //
 // The nodes are on loopback addresses, or in a network that package netns makes, which can be broken.
-// The data folders, logs and mount points are in one folder.
+// The data directories, logs and mount points are in one directory.
 package cluster
 
 import (
@@ -33,8 +33,8 @@ const MaxNodes = 9
 
 // Config says what to run.
 type Config struct {
-	Bin      string                  // folder of the binaries
-	Dir      string                  // folder for data, logs and mount points
+	Bin      string                  // directory of the binaries
+	Dir      string                  // directory for data, logs and mount points
 	Nodes    int                     // 1 to MaxNodes
 	Voters   int                     // of each group; 0: as the binaries have it
 	Args     []string                // more flags for every eggsnode
@@ -204,7 +204,7 @@ func (c *Cluster) Eggs(ctx context.Context, args ...string) ([]byte, error) {
 	return c.EggsOf(ctx, c.cfg.Bin, args...)
 }
 
-// EggsOf is Eggs with the command in the folder bin.
+// EggsOf is Eggs with the command in the directory bin.
 func (c *Cluster) EggsOf(ctx context.Context, bin string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "eggs"), append(c.ClientFlags(), args...)...)
 	cmd.WaitDelay = time.Second

@@ -15,7 +15,7 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// fake is a server in two lines: the harness's own road is what is tested.
+// fake is a server in two lines: the harness's own code is what is tested.
 const fake = `#!/bin/sh
 while [ $# -gt 0 ]; do
   case $1 in --key-file) key=$2;; --data) data=$2;; esac

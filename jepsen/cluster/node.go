@@ -25,8 +25,8 @@ type Node struct {
 	HTTP  string // HOST:PORT
 	log   string
 
-	Data string   // its data folder, from the next start on
-	Bin  string   // folder of its binary, from the next start on
+	Data string   // its data directory, from the next start on
+	Bin  string   // directory of its binary, from the next start on
 	Args []string // flags, from the next start on; at first those that every node has
 	own  []string // flags that only this node has, always
 
@@ -174,7 +174,7 @@ func (n *Node) Running() bool {
 	return p != nil && p.Running()
 }
 
-// Removed reports whether the node was removed from the cluster for good.
+// Removed reports whether the node was removed from the cluster permanently.
 func (n *Node) Removed() bool { return n.removed.Load() }
 
 // SetRemoved says that the node is not to be started again.

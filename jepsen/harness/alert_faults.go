@@ -39,7 +39,7 @@ var alertFaults = []alertFault{
 		[]string{"EggsDiskFailed"},
 		func(ctx context.Context, c *brokenCluster) error {
 			c.disks[0].SetFault(&lossy.Fault{Calls: lossy.All, Match: "a/", Errno: syscall.EIO})
-			return errors.Join(c.await(ctx, "eggsfs_disk_failed", 1), c.settle(ctx))
+			return errors.Join(c.await(ctx, "eggsfs_disk_failed", 1), c.quiesce(ctx))
 		},
 	},
 	{
@@ -88,7 +88,7 @@ var alertFaults = []alertFault{
 		[]string{"EggsClockWrong"},
 		func(ctx context.Context, c *brokenCluster) error {
 			return errors.Join(c.setClock(2, time.Hour), c.await(ctx, "eggsfs_node_clock_wrong", 1),
-				c.await(ctx, "eggsfs_node_groups_led", eggs.Groups), c.settle(ctx))
+				c.await(ctx, "eggsfs_node_groups_led", eggs.Groups), c.quiesce(ctx))
 		},
 	},
 	{
@@ -97,7 +97,7 @@ var alertFaults = []alertFault{
 		func(ctx context.Context, c *brokenCluster) error {
 			c.Node(2).Kill()
 			return errors.Join(c.await(ctx, "eggsfs_nodes_down", 2), // as each of two says
-				c.await(ctx, "eggsfs_node_groups_led", eggs.Groups), c.settle(ctx))
+				c.await(ctx, "eggsfs_node_groups_led", eggs.Groups), c.quiesce(ctx))
 		},
 	},
 	{

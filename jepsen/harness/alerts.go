@@ -25,9 +25,9 @@ import (
 const (
 	alertNodes  = 3
 	noticeLimit = 90 * time.Second // until the nodes' metrics show a fault, on a busy machine
-	alertPeriod = 4 * time.Second  // between the two scrapes that show how the cluster goes on
+	alertPeriod = 4 * time.Second  // between the two scrapes that show how the cluster continues
 	alertSize   = 300 << 10        // bytes of a file: its blocks are on all disks
-	alertLoads  = 4                // clients, each with filesEach files that it writes again and again
+	alertLoads  = 4                // clients, each with filesEach files that it writes repeatedly
 	filesEach   = 20
 	alertPace   = 20 * time.Millisecond
 	diskSize    = 1 << 40 // bytes, as the disks say
@@ -72,7 +72,7 @@ func RaiseAlerts(ctx context.Context, bin, out, rules string, only []string, log
 			said = strings.Join(f.alerts, ", ")
 		}
 		word := "ok    "
-		err = promtool.Judge(string(text), promtool.Story{Name: f.name, Series: series, Alerts: f.alerts})
+		err = promtool.Check(string(text), promtool.Scenario{Name: f.name, Series: series, Alerts: f.alerts})
 		if err != nil {
 			word = "FAILED"
 			wrong++
@@ -162,7 +162,7 @@ func newBrokenCluster(ctx context.Context, bin, data string) (*brokenCluster, er
 	}
 	c.dir = dir.ID
 	c.load(ctx)
-	return c, errors.Join(c.await(ctx, "eggsfs_node_groups_led", eggs.Groups), c.settle(ctx))
+	return c, errors.Join(c.await(ctx, "eggsfs_node_groups_led", eggs.Groups), c.quiesce(ctx))
 }
 
 func (*brokenCluster) clock(data string, node int) string {
@@ -199,8 +199,8 @@ func (c *brokenCluster) await(ctx context.Context, metric string, least float64)
 	}
 }
 
-// settle waits until leaderships have moved, and no request fails for that any more. No alert is about that.
-func (c *brokenCluster) settle(ctx context.Context) error {
+// quiesce waits until leaderships have moved, and no request fails for that any more. No alert is about that.
+func (c *brokenCluster) quiesce(ctx context.Context) error {
 	last, since := -1.0, time.Now()
 	for end := time.Now().Add(noticeLimit); time.Since(since) < alertPeriod; time.Sleep(500 * time.Millisecond) {
 		now, err := promtool.Get(c.web())

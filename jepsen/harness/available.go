@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	restAfter   = 4 * time.Second // after the nodes are back: leaderships move home
-	settleLimit = time.Minute
-	serveLimit  = 60 * time.Second
-	loaders     = 8 // goroutines that write all the time
+	restAfter    = 4 * time.Second // after the nodes are back: leaderships move home
+	quiesceLimit = time.Minute
+	serveLimit   = 60 * time.Second
+	loaders      = 8 // goroutines that write all the time
 )
 
 // Outage is a fault whose length is measured: some nodes are killed, or cut off from all others, at once.
@@ -51,7 +51,7 @@ type Availability struct {
 	Unknown int64           // writes that were answered Indeterminate, or timed out
 }
 
-// Available causes an outage again and again, and measures how long it takes until each shard and the coordinator have
+// Available causes an outage repeatedly, and measures how long it takes until each shard and the coordinator have
 // answered a write. Other clients write all the time. In the end every acknowledged file must be there.
 func Available(ctx context.Context, bin, out string, o Outage, trials int, log io.Writer) (*Availability, error) {
 	data, err := filepath.Abs(filepath.Join(out, "data"))
@@ -118,7 +118,7 @@ func trial(ctx context.Context, c *cluster.Cluster, w *probe, o Outage, i int) (
 			return 0, err
 		}
 	}
-	if err := w.settled(ctx, o); err != nil {
+	if err := w.awaitBalance(ctx, o); err != nil {
 		return 0, err
 	}
 	begin := time.Now()
@@ -136,7 +136,7 @@ func trial(ctx context.Context, c *cluster.Cluster, w *probe, o Outage, i int) (
 	err := w.everywhere(ctx)
 	took := time.Since(begin)
 	if o.Cut {
-		err = errors.Join(err, c.Network().Mend(pairs))
+		err = errors.Join(err, c.Network().Heal(pairs))
 	}
 	return took, errors.Join(err, c.Start(ctx))
 }
@@ -169,10 +169,10 @@ func restart(ctx context.Context, c *cluster.Cluster) error {
 	return c.Start(ctx)
 }
 
-// settled waits until every node leads its share of the groups, or most of it.
-func (w *probe) settled(ctx context.Context, o Outage) error {
+// awaitBalance waits until every node leads its share of the groups, or most of it.
+func (w *probe) awaitBalance(ctx context.Context, o Outage) error {
 	least := eggs.Groups / o.Nodes * 3 / 4
-	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	ctx, cancel := context.WithTimeout(ctx, quiesceLimit)
 	defer cancel()
 	for {
 		select {

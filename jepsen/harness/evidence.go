@@ -47,7 +47,7 @@ func (r *run) logTails() string {
 	return b.String()
 }
 
-// keepLogs moves the logs out of the data folder, which may be deleted.
+// keepLogs moves the logs out of the data directory, which may be deleted.
 func keepLogs(out string) {
 	logs, _ := filepath.Glob(filepath.Join(out, "data", "*.log"))
 	for _, l := range logs {

@@ -88,7 +88,7 @@ func (r *run) heal(ctx context.Context) error {
 	defer cancel()
 	r.say("heal")
 	if n := r.cluster.Network(); n != nil {
-		if err := n.MendAll(); err != nil {
+		if err := n.HealAll(); err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,7 @@
 // Package harness does one run of the fault harness.
 //
 // A run sets up a cluster and clients, and injects faults by a schedule while workloads record what they are answered:
-// this phase is called the torment. Then the run heals all faults, checks that every group works, and has the
+// this is the fault phase. Then the run heals all faults, checks that every group works, and has the
 // checkers judge the recorded history. Every phase has a time limit, and nothing is left running.
 package harness
 
@@ -29,14 +29,14 @@ import (
 	"eggsfs/jepsen/workload"
 )
 
-// Limits of the phases but the torment, and what a run must have done to count.
+// Limits of the phases except the fault phase, and what a run must have done to count.
 const (
 	setupLimit  = 3 * time.Minute
 	healLimit   = 3 * time.Minute
 	finalLimit  = 6 * time.Minute
 	repairLimit = 90 * time.Second // until every lost block is rebuilt
 	emptyLimit  = 4 * time.Minute
-	hangLimit   = 20 * time.Minute // of all phases but the torment: then the harness hangs, and panics to say where
+	hangLimit   = 20 * time.Minute // of all other phases: then the harness hangs, and panics to say where
 	endLimit    = time.Minute      // for the last operations of the workloads; then the mounts are killed
 	keepDeleted = 5 * time.Second
 	clients     = 4
@@ -48,11 +48,11 @@ const (
 
 // Options say what to run.
 type Options struct {
-	Bin       string // folder of the binaries
-	Out       string // folder of the report; data is below it until the run has passed
+	Bin       string // directory of the binaries
+	Out       string // directory of the report; data is below it until the run has passed
 	Nodes     int
 	Voters    int           // of each group, 3 or 5
-	Time      time.Duration // of the torment
+	Time      time.Duration // of the fault phase
 	Workloads []string
 	Nemeses   []string
 	Seed      uint64
@@ -200,13 +200,13 @@ func (r *run) expect(name, good string, err error) {
 	r.verdict(check.Verdict{Check: name, OK: true, Text: good})
 }
 
-// runFaults is the torment: it runs the workloads and injects the faults. It ends early, with an error, if a fault
+// runFaults is the fault phase: it runs the workloads and injects the faults. It ends early, with an error, if a fault
 // can't be injected.
 func (r *run) runFaults(ctx context.Context, steps []nemesis.Step) error {
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
 	begin := r.rec.Now()
-	r.say("torment for %s: %d faults, seed %d", r.o.Time, len(steps), r.o.Seed)
+	r.say("faults for %s: %d faults, seed %d", r.o.Time, len(steps), r.o.Seed)
 	tctx, cancel := context.WithTimeout(ctx, r.o.Time)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -230,7 +230,7 @@ func (r *run) runFaults(ctx context.Context, steps []nemesis.Step) error {
 	<-tctx.Done()
 	r.endWorkloads(ctx, ends)
 	r.awaitWorkloads(ctx, &wg)
-	r.phase("torment", begin)
+	r.phase("faults", begin)
 	return err
 }
 

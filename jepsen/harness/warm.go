@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// cacheSize is the room of a mount's cache.
+	// cacheSize is the size of a mount's cache.
 	cacheSize = "256MiB"
 	// warmPause lies between two times that a mount is asked to keep all files, and warmLimit ends one.
 	warmPause = 500 * time.Millisecond

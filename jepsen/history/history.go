@@ -27,7 +27,7 @@ type Event struct {
 	Workload string            `json:"w"`
 	Process  int               `json:"p"`
 	Op       string            `json:"op"`
-	Key      string            `json:"key,omitempty"`  // such as a directory: the checker looks at each key alone
+	Key      string            `json:"key,omitempty"`  // such as a directory: the checker checks each key separately
 	Name     string            `json:"name,omitempty"` // a file
 	To       string            `json:"to,omitempty"`   // a rename's target
 	Value    uint64            `json:"value,omitempty"`
@@ -41,7 +41,7 @@ type Event struct {
 	Begin    int64             `json:"begin"`            // ns since the run began
 	End      int64             `json:"end"`
 	Outcome  Outcome           `json:"outcome"`
-	Err      string            `json:"err,omitempty"`  // in words
+	Err      string            `json:"err,omitempty"`  // the error's text
 	Kind     string            `json:"kind,omitempty"` // of the error
 }
 

@@ -39,7 +39,7 @@ type space struct{ capacity, free uint64 }
 // the machine's disk does.
 func (m *FS) SetSpace(capacity, free uint64) { m.space.Store(&space{capacity, free}) }
 
-// Mount mounts an empty file system at dir, with its contents in the empty folder
+// Mount mounts an empty file system at dir, with its contents in the empty directory
 // store. name is its name in /proc/mounts.
 func Mount(dir, store, name string) (*FS, error) {
 	t, err := newTree(store)
@@ -72,7 +72,7 @@ func (m *FS) mount() error {
 	return nil
 }
 
-// Close unmounts, even if the mount is in use, and removes the store folder.
+// Close unmounts, even if the mount is in use, and removes the store directory.
 func (m *FS) Close() error {
 	err := m.unmount()
 	if rerr := os.RemoveAll(m.t.store); err == nil {
@@ -106,7 +106,7 @@ func (m *FS) unmount() error {
 }
 
 // PowerLoss restores what a disk would have, and mounts again. All processes that used the file system must be dead.
-// chance is how likely each change that was not synced is on disk all the same. PowerLoss returns how many pages and
+// chance is how likely each change that was not synced is on disk anyway. PowerLoss returns how many pages and
 // names it has restored.
 func (m *FS) PowerLoss(chance float64, seed uint64) (undone int, err error) {
 	if err := m.unmount(); err != nil {
@@ -118,7 +118,7 @@ func (m *FS) PowerLoss(chance float64, seed uint64) (undone int, err error) {
 	return undone, m.mount()
 }
 
-// Files lists the files below a folder, "." for all, by paths below the mount point. It does not use the mount: a
+// Files lists the files below a directory, "." for all, by paths below the mount point. It does not use the mount: a
 // process must not hold files of a mount that it serves when it starts another process.
 func (m *FS) Files(folder string) []string {
 	m.t.mu.Lock()

@@ -230,7 +230,7 @@ func TestRandomWrites(t *testing.T) {
 	}
 }
 
-// TestTorn shows that with a chance some of what was not synced is there and some
+// TestTorn shows that with a probability above 0 some of what was not synced is there and some
 // is not, in whole sectors, and that what was synced is never touched.
 func TestTorn(t *testing.T) {
 	m, dir := mount(t)
@@ -291,7 +291,7 @@ func TestFaults(t *testing.T) {
 	var st syscall.Statfs_t
 	require.NoError(t, syscall.Statfs(dir, &st))
 	if st.Bavail != 0 {
-		t.Fatal("a full disk shows room")
+		t.Fatal("a full disk shows free space")
 	}
 	require.NoError(t, os.Remove(dir+"/other"))
 	m.SetFault(nil)
@@ -349,7 +349,7 @@ func TestRot(t *testing.T) {
 
 	put(t, dir+"/x/g", strings.Repeat("b", 3*page), true)
 	require.NoError(t, m.LosePage("x/g", page+7))
-	m.SetFault(nil) // it is for ever
+	m.SetFault(nil) // it is forever
 	f, err := os.Open(dir + "/x/g")
 	require.NoError(t, err)
 	defer f.Close()

@@ -218,7 +218,7 @@ func (n *node) Readdir(context.Context) (fs.DirStream, syscall.Errno) {
 	return fs.NewListDirStream(list), 0
 }
 
-// Getxattr is not supported: told so once, the kernel does not ask before each write.
+// Getxattr is not supported: after one such answer, the kernel does not ask before each write.
 func (n *node) Getxattr(context.Context, string, []byte) (uint32, syscall.Errno) {
 	return 0, syscall.ENOSYS
 }

@@ -50,7 +50,7 @@ type place struct {
 	name string
 }
 
-// tree is all inodes, and the folder of their contents.
+// tree is all inodes, and the directory of their contents.
 type tree struct {
 	mu    sync.Mutex
 	store string

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	victims      = 3                      // clients that write at one time
-	victimLife   = 400 * time.Millisecond // at most; a start and the whole file take about half of it
-	victimSize   = 3 << 20                // bytes: several spans' blocks are under way at any moment
-	victimFolder = "killed"
+	victims    = 3                      // clients that write at one time
+	victimLife = 400 * time.Millisecond // at most; a start and the whole file take about half of it
+	victimSize = 3 << 20                // bytes: several spans' blocks are under way at any moment
+	victimDir  = "killed"
 )
 
-// clientKinds kill those who use the cluster.
+// clientKinds kill the cluster's clients.
 var clientKinds = []Kind{
 	{
 		"kill-client", "programs that write files are killed, again and again: no file is there in part", 0, "client",
@@ -41,11 +41,11 @@ func killClients(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, 
 	for i := range data {
 		data[i] = byte(rng.Uint32())
 	}
-	source := filepath.Join(filepath.Dir(t.Cluster.Key()), victimFolder)
+	source := filepath.Join(filepath.Dir(t.Cluster.Key()), victimDir)
 	if err := os.WriteFile(source, data, 0o600); err != nil {
 		return nil, err
 	}
-	name := fmt.Sprintf("%s-%x", victimFolder, rng.Uint64())
+	name := fmt.Sprintf("%s-%x", victimDir, rng.Uint64())
 	begun, stop := context.WithTimeout(ctx, readyLimit)
 	defer stop()
 	if err := t.retry(begun, "mkdir", "-p", "/"+name); err != nil {

@@ -49,7 +49,7 @@ func corruptLog(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, e
 }
 
 // corruptTables flips bits in the tables of a node's state while it runs. When a read or a compaction finds one, the
-// node must end. A node that has found none when the fault is over is replaced all the same, or it would end later.
+// node must end. A node that has found none when the fault is over is replaced anyway, or it would end later.
 func corruptTables(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
 	n := t.damageable(rng)
 	if !n.Running() {
@@ -101,7 +101,7 @@ func (t *Target) tables(n *cluster.Node) ([]string, error) {
 	return slices.DeleteFunc(all, func(p string) bool { return filepath.Ext(p) != ".sst" }), err
 }
 
-// regularFiles lists the regular files at and below a path of a data folder.
+// regularFiles lists the regular files at and below a path of a data directory.
 func regularFiles(data string, d *lossy.FS, path string) ([]string, error) {
 	if d != nil {
 		if d.Size(path) > 0 {
@@ -112,7 +112,7 @@ func regularFiles(data string, d *lossy.FS, path string) ([]string, error) {
 	var all []string
 	err := filepath.WalkDir(filepath.Join(data, path), func(p string, e fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // erased while we look, or never there
+			return nil // erased during the listing, or never there
 		}
 		if err == nil && e.Type().IsRegular() {
 			p, err = filepath.Rel(data, p)
@@ -123,8 +123,8 @@ func regularFiles(data string, d *lossy.FS, path string) ([]string, error) {
 	return all, err
 }
 
-// repair does what the runbook says for a node whose log or state is damaged: it moves the data folder away, has the
-// node join anew with its disks, and declares the old id lost.
+// repair does what the runbook says for a node whose log or state is damaged: it moves the data directory away, has the
+// node join under a new id with its disks, and declares the old id lost.
 func (t *Target) repair(ctx context.Context, n *cluster.Node) error {
 	if words := n.Damage(); !strings.Contains(words, n.Data) {
 		return fmt.Errorf("nemesis: %s is damaged and does not say where: %s", n.Name(), words)
@@ -145,7 +145,7 @@ func (t *Target) rejoin(ctx context.Context, n *cluster.Node, old string) error 
 	if err != nil {
 		return err
 	}
-	// A node that is mended for the second time has its disks where the first time left them.
+	// A node that is repaired for the second time has its disks where the first time left them.
 	disks, err := filepath.Glob(filepath.Join(n.Data, "damaged-*", "blocks", "*"))
 	if err != nil || len(disks) == 0 {
 		return fmt.Errorf("nemesis: %s has no disks to bring along (%w)", n.Name(), err)
@@ -176,9 +176,9 @@ func (t *Target) waitDisksMoved(ctx context.Context, disks []string, old string)
 	})
 }
 
-// shell runs a script in a folder, as a process of its own: this process may be the one that serves the folder's file
-// system. The script itself changes to the folder. If os/exec did it, this process would be blocked in fork until the
-// folder answers, and so it would never answer.
+// shell runs a script in a directory, as a process of its own: this process may be the one that serves the directory's
+// file system. The script itself changes to the directory. If os/exec did it, this process would be blocked in fork
+// until the directory answers, and so it would never answer.
 func shell(dir, script string, args ...string) error {
 	cmd := exec.Command("sh", append([]string{"-ec", `cd "$0"; ` + script, dir}, args...)...)
 	if out, err := cmd.CombinedOutput(); err != nil {

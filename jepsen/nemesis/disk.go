@@ -14,7 +14,7 @@ import (
 	"eggsfs/jepsen/lossy"
 )
 
-// diskKinds are faults of the file system below the data folders.
+// diskKinds are faults of the file system below the data directories.
 var diskKinds = []Kind{
 	{
 		"disk-slow", "every write and sync of one node takes 20 to 200 ms", Disks, "disk",
@@ -52,7 +52,7 @@ var diskKinds = []Kind{
 		disk(func(*rand.Rand) lossy.Fault { return lossy.Fault{Calls: lossy.All, Full: true} }),
 	},
 	{
-		"folder-full", "one node's data folder has no more room; what its files have already can be written",
+		"folder-full", "one node's data folder is full; its files can still be overwritten",
 		Disks | Many, "disk",
 		disk(func(*rand.Rand) lossy.Fault { return lossy.Fault{Calls: lossy.All, Full: true, Grow: true} }),
 	},

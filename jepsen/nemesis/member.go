@@ -30,15 +30,15 @@ var memberKinds = []Kind{
 		"grow", "a node joins, takes its share, is drained and removed", Many, "process", grow,
 	},
 	{
-		"replace", "one node loses its data folder and joins anew; the old identity is declared lost", Five,
+		"replace", "one node loses its data folder and joins under a new id; the old identity is declared lost", Five,
 		"process", replace,
 	},
 	{
-		"rot-log", "bits flip in one node's Raft log or state; it must say so, and is mended as the manual says", Many,
+		"rot-log", "bits flip in one node's Raft log or state; it must say so, and is repaired by the runbook", Many,
 		"process", corruptLog,
 	},
 	{
-		"rot-tables", "bits flip in the state of a node that runs; it ends when it meets them, and is mended", Many,
+		"rot-tables", "bits flip in the state of a node that runs; it ends when it meets them, and is repaired", Many,
 		"process", corruptTables,
 	},
 }
@@ -58,7 +58,7 @@ func (t *Target) list(ctx context.Context, command ...string) ([]member, error) 
 	return all, json.Unmarshal(out, &all)
 }
 
-// waitFor lists members or disks again and again, until ok accepts the list.
+// waitFor lists members or disks repeatedly, until ok accepts the list.
 func (t *Target) waitFor(ctx context.Context, what, want string, ok func([]member) bool) error {
 	for {
 		all, err := t.list(ctx, what, "list")
@@ -134,7 +134,7 @@ func (t *Target) recovered(ctx context.Context) error {
 	return nil
 }
 
-// replace deletes a node's data folder. The node joins anew, and its old identity is declared lost.
+// replace deletes a node's data directory. The node joins under a new id, and its old identity is declared lost.
 func replace(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
 	n := t.damageable(rng)
 	if n.Damage() != "" {
@@ -166,7 +166,7 @@ func replace(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, erro
 
 // replaceMember waits until n is a member under a new id, and declares the old id lost.
 func (t *Target) replaceMember(ctx context.Context, n *cluster.Node, old string) error {
-	err := t.waitFor(ctx, "node", n.Name()+" is there anew", func(all []member) bool {
+	err := t.waitFor(ctx, "node", n.Name()+" has joined under a new id", func(all []member) bool {
 		for _, m := range all {
 			if m.Address == n.Addr && m.ID != old {
 				return true

@@ -122,7 +122,7 @@ func (t *Target) cut(pairs []netns.Pair, what string) (*activeFault, error) {
 		return nil, err
 	}
 	return &activeFault{
-		what: what, heal: func() error { return net.Mend(pairs) },
+		what: what, heal: func() error { return net.Heal(pairs) },
 		met: func() uint64 { return net.Dropped() - before },
 	}, nil
 }

@@ -49,7 +49,7 @@ var operatorKinds = []Kind{
 	},
 	{
 		"move-folder", "a node's data folder is copied and started at another path, and the old one is deleted",
-		Many, operatorClass, mistake(moveFolder),
+		Many, operatorClass, mistake(moveDataDir),
 	},
 }
 
@@ -154,7 +154,7 @@ func (s *scenario) checkLogged(step string, n *cluster.Node, text string) {
 	}
 }
 
-// checkNoIdentity checks that a refused step has not made the data folder a node's.
+// checkNoIdentity checks that a refused step has not made the data directory a node's.
 func (s *scenario) checkNoIdentity(step string, n *cluster.Node) {
 	if _, err := os.Stat(filepath.Join(n.Data, "node.json")); err == nil {
 		s.check(step, fmt.Errorf("it has written node.json in %s", n.Data))
@@ -167,10 +167,10 @@ func (s *scenario) whileCutOff(n *cluster.Node, f func() error) error {
 	if err := network.Cut(pairs); err != nil {
 		return err
 	}
-	return errors.Join(f(), network.Mend(pairs))
+	return errors.Join(f(), network.Heal(pairs))
 }
 
-// startRemembered starts a node without --block-services, so that it uses the disks that its data folder remembers.
+// startRemembered starts a node without --block-services, so that it uses the disks that its data directory remembers.
 func startRemembered(n *cluster.Node) error {
 	flags := n.Settings()
 	if i := slices.Index(flags, "--block-services"); i >= 0 {

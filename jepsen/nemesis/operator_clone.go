@@ -9,7 +9,7 @@ import (
 	"eggsfs/jepsen/cluster"
 )
 
-// cloneNode copies a running node's data folder and disks to another machine and starts the copy, which must refuse.
+// cloneNode copies a running node's data directory and disks to another machine and starts the copy, which must refuse.
 // Then it starts the copy again in one of two situations in which the copy can't ask its original.
 func cloneNode(ctx context.Context, s *scenario) (remedy, error) {
 	n := s.alive(s.rng)[0]
@@ -50,7 +50,7 @@ func cloneNode(ctx context.Context, s *scenario) (remedy, error) {
 	}, err
 }
 
-// spareMachine returns a node that is no member, with an address and a data folder of its own.
+// spareMachine returns a node that is no member, with an address and a data directory of its own.
 func (t *Target) spareMachine() (*cluster.Node, error) {
 	if t.spare == nil {
 		n, err := t.Cluster.Add()

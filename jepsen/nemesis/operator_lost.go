@@ -8,7 +8,7 @@ import (
 	"eggsfs/jepsen/cluster"
 )
 
-// lostNode is a node that has lost its data folder, except for the disks in it.
+// lostNode is a node that has lost its data directory, except for the disks in it.
 type lostNode struct {
 	*cluster.Node
 	id    string // that it had
@@ -27,7 +27,7 @@ func (s *scenario) lose(ctx context.Context, n *cluster.Node) (l lostNode, err e
 	return l, l.wipe()
 }
 
-// wipe kills what runs on the data folder, and deletes everything in it but the disks.
+// wipe kills what runs on the data directory, and deletes everything in it but the disks.
 func (l lostNode) wipe() error {
 	l.Kill()
 	return shell(l.Data, `find . -mindepth 1 -maxdepth 1 ! -name blocks -exec rm -r {} +`)
@@ -44,7 +44,7 @@ func (s *scenario) replaceLost(ctx context.Context, l lostNode) error {
 	return s.replaceMember(ctx, l.Node, l.id)
 }
 
-// emptyNode starts a node on an empty data folder. The first node has no --join and must refuse to create a second
+// emptyNode starts a node on an empty data directory. The first node has no --join and must refuse to create a second
 // cluster. Any other node must join under a new id and bring its disks.
 func emptyNode(ctx context.Context, s *scenario) (remedy, error) {
 	n := s.Cluster.Node(0)
@@ -82,7 +82,8 @@ func emptyNode(ctx context.Context, s *scenario) (remedy, error) {
 // backup is the file that Prepare writes.
 func (t *Target) backup() string { return filepath.Join(filepath.Dir(t.Cluster.Key()), "eggs.backup") }
 
-// restoreBeside restores the backup on a node that has lost its data folder, and starts the copy at the node's address.
+// restoreBeside restores the backup on a node that has lost its data directory, and starts the copy at the node's
+// address.
 func restoreBeside(ctx context.Context, s *scenario) (remedy, error) {
 	n := s.alive(s.rng)[0]
 	s.what = "on " + n.Name()

@@ -53,8 +53,8 @@ func swapDisks(ctx context.Context, s *scenario) (remedy, error) {
 	return func(context.Context) error { return nil }, nil // the disks stay where they are
 }
 
-// moveFolder follows move-folder.md. The node must use its disks in the new folder, since the old one is deleted.
-func moveFolder(ctx context.Context, s *scenario) (remedy, error) {
+// moveDataDir follows move-folder.md. The node must use its disks in the new directory, since the old one is deleted.
+func moveDataDir(ctx context.Context, s *scenario) (remedy, error) {
 	n := s.alive(s.rng)[0]
 	from, to := n.Data, n.Data+"-moved"
 	s.what = fmt.Sprintf("%s to %s", n.Name(), to)
@@ -89,7 +89,7 @@ func moveFolder(ctx context.Context, s *scenario) (remedy, error) {
 	}, nil
 }
 
-// expectStartable fails unless 'eggsnode --check' accepts the node's data folder.
+// expectStartable fails unless 'eggsnode --check' accepts the node's data directory.
 func expectStartable(ctx context.Context, n *cluster.Node) error {
 	exit, err := n.Run(ctx, "eggsnode", "--data", n.Data, "--check")
 	if err != nil {

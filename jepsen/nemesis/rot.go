@@ -64,7 +64,7 @@ func damageBlocks(
 	}
 }
 
-// flipBit flips one random bit of a file, given by its path below the data folder.
+// flipBit flips one random bit of a file, given by its path below the data directory.
 func flipBit(data string, d *lossy.FS, path string, rng *rand.Rand) error {
 	if d != nil {
 		size := d.Size(path)
@@ -103,8 +103,8 @@ func (t *Target) damageableIndex() int {
 	return t.damagedNode - 1
 }
 
-// Blocks lists the files that hold blocks, by their paths below a data folder. Their names are 16 hexadecimal
-// digits, in a folder blocks. disk is the folder's file system if that is a lossy one, else nil.
+// Blocks lists the files that hold blocks, by their paths below a data directory. Their names are 16 hexadecimal
+// digits, below blocks/. disk is the directory's file system if that is a lossy one, else nil.
 func Blocks(data string, disk *lossy.FS) ([]string, error) {
 	all, err := regularFiles(data, disk, ".")
 	return slices.DeleteFunc(all, func(path string) bool {

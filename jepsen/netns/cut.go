@@ -41,11 +41,11 @@ type Pair struct{ From, To int }
 // Cut drops all packets in these directions, besides those that are cut already.
 func (n *Network) Cut(pairs []Pair) error { return n.change(pairs, true) }
 
-// Mend ends the cuts in these directions.
-func (n *Network) Mend(pairs []Pair) error { return n.change(pairs, false) }
+// Heal ends the cuts in these directions.
+func (n *Network) Heal(pairs []Pair) error { return n.change(pairs, false) }
 
-// MendAll ends all cuts.
-func (n *Network) MendAll() error {
+// HealAll ends all cuts.
+func (n *Network) HealAll() error {
 	n.cuts.mu.Lock()
 	var pairs []Pair
 	var deaf []int
@@ -66,10 +66,10 @@ func (n *Network) MendAll() error {
 			return err
 		}
 	}
-	return n.Mend(pairs)
+	return n.Heal(pairs)
 }
 
-// BlockUDP drops all UDP packets to a node, or no longer. TCP goes on.
+// BlockUDP drops all UDP packets to a node, or no longer. TCP continues.
 func (n *Network) BlockUDP(node int, block bool) error {
 	n.cuts.mu.Lock()
 	defer n.cuts.mu.Unlock()

@@ -89,7 +89,7 @@ func ask(t *testing.T, n *Network, from, to, count int) (answers int, first time
 }
 
 // TestCuts shows that a cut drops one direction and nothing else, that it is
-// counted, and that mending it is complete: a partition that leaks, or that stays,
+// counted, and that healing it is complete: a partition that leaks, or that stays,
 // makes every later verdict worthless.
 func TestCuts(t *testing.T) {
 	n := network(t, 3)
@@ -123,21 +123,21 @@ func TestCuts(t *testing.T) {
 	if talk(c, 1) || !talk(Host, 1) {
 		t.Fatal("one client is cut off, and another one is")
 	}
-	require.NoError(t, n.MendAll())
+	require.NoError(t, n.HealAll())
 	if !talk(0, 1) || !talk(1, 0) || !talk(Host, 2) {
-		t.Fatal("a mended network does not carry")
+		t.Fatal("a healed network does not carry")
 	}
 	require.NoError(t, n.BlockUDP(0, true))
 	if talk(1, 0) || !talk(1, 2) {
 		t.Fatal("UDP gets to a node that it is blocked to, or not to another one")
 	}
 	stream(t, n, 1<<10)
-	require.NoError(t, n.MendAll())
+	require.NoError(t, n.HealAll())
 	if !talk(1, 0) {
 		t.Fatal("UDP stays blocked")
 	}
 	if n.Dropped() < 4 {
-		t.Fatal("mending forgot what was dropped")
+		t.Fatal("healing forgot what was dropped")
 	}
 }
 

@@ -54,7 +54,7 @@ func sweepMounts() error {
 	})
 }
 
-// Clear removes the data folder of an earlier run, and unmounts what is still mounted in it.
+// Clear removes the data directory of an earlier run, and unmounts what is still mounted in it.
 func Clear(dir string) error {
 	if os.Getuid() == 0 {
 		if err := Sweep(); err != nil {

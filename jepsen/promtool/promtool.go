@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Run runs the tool on files, which it writes into a folder of its own.
+// Run runs the tool on files, which it writes into a directory of its own.
 func Run(files map[string]string, args ...string) error {
 	dir, err := os.MkdirTemp("", "eggs-promtool-")
 	if err != nil {
@@ -37,8 +37,8 @@ func Run(files map[string]string, args ...string) error {
 type Series map[string]string
 
 const (
-	minutes = 180    // that a story goes on
-	ending  = "170m" // when its alerts are looked at: each has had its time
+	minutes = 180    // that a scenario continues
+	ending  = "170m" // when its alerts are checked: each has had its time
 )
 
 // Steady is a value that stays as it is.
@@ -47,16 +47,16 @@ func Steady(v any) string { return Line(v, 0) }
 // Line is a value that changes by so much a minute.
 func Line(v any, each float64) string { return fmt.Sprintf("%v%+gx%d", v, each, minutes) }
 
-// Story is a cluster for some hours, and the alerts that fire in the end: these and no others.
-type Story struct {
+// Scenario is a cluster for some hours, and the alerts that fire in the end: these and no others.
+type Scenario struct {
 	Name   string
 	Series Series
 	Alerts []string
 }
 
-// test is a story as the tool reads it; JSON is YAML, too. It has no series that the rules don't name, since those take
-// nearly all the time.
-func (s Story) test(rules string) map[string]any {
+// test is a scenario as the tool reads it; JSON is YAML, too. It has no series that the rules don't name, since those
+// take nearly all the time.
+func (s Scenario) test(rules string) map[string]any {
 	series, fire := []any{}, []any{}
 	for _, name := range slices.Sorted(maps.Keys(s.Series)) {
 		if metric, _, _ := strings.Cut(name, "{"); strings.Contains(rules, metric) {
@@ -75,10 +75,10 @@ func (s Story) test(rules string) map[string]any {
 	}
 }
 
-// Judge fails when rules raise other alerts than those that a story names.
-func Judge(rules string, stories ...Story) error {
+// Check fails when rules raise other alerts than those that a scenario names.
+func Check(rules string, scenarios ...Scenario) error {
 	var tests []any
-	for _, s := range stories {
+	for _, s := range scenarios {
 		tests = append(tests, s.test(rules))
 	}
 	b, err := json.Marshal(map[string]any{

@@ -64,7 +64,7 @@ func (s Scrape) Sum(metric string) (sum float64) {
 // freeBytes is the one gauge that has a direction.
 const freeBytes = "eggsfs_disk_free_bytes"
 
-// Lasting is the cluster if it goes on for hours as it did between two scrapes. Alerts wait for up to an hour, and
+// Lasting is the cluster if it continues for hours as it did between two scrapes. Alerts wait for up to an hour, and
 // nobody else should. Counters grow and disks fill up as fast as they did, and all else stays.
 func Lasting(before, after Scrape) Series {
 	all, took := Series{}, after.At.Sub(before.At).Minutes()

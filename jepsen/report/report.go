@@ -91,7 +91,7 @@ func (r *Report) Failures() []check.Verdict {
 	return some
 }
 
-// Write writes both files into folder dir.
+// Write writes both files into directory dir.
 func (r *Report) Write(dir string, events []history.Event) error {
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"eggsfs/jepsen/nemesis"
 )
 
-// TestReport: a stranger who only has the page must find what failed, where, and how
+// TestReport: a reader who only has the page must find what failed, where, and how
 // to run it again.
 func TestReport(t *testing.T) {
 	var events []history.Event
@@ -31,7 +31,7 @@ func TestReport(t *testing.T) {
 	}
 	r := &Report{
 		Seed: 77, Nodes: 3, Time: 20 * time.Second, Command: "eggsjepsen run --seed 77", Nemeses: []string{"kill-one"},
-		Phases: []Phase{{"torment", 0, 20e9}}, Loads: []Load{Count("names", events)},
+		Phases: []Phase{{"faults", 0, 20e9}}, Loads: []Load{Count("names", events)},
 		Faults: []nemesis.Injected{{Kind: "kill-one", What: "n<2>", Begin: 10e9, End: 14e9, Met: 3}},
 		Verdicts: []check.Verdict{
 			{Check: "names", Text: "not linearizable", Excerpt: []string{"lookup a"}}, {Check: "bank", OK: true, Text: "fine"},

@@ -56,8 +56,8 @@ func (q *request) change(file **os.File, a *answer) error {
 	return f.Sync()
 }
 
-// read reads a whole file. Who reads in several steps may get pieces of two versions, as on a local disk, and finds
-// that the time of change is another one.
+// read reads a whole file. A reader that takes several steps may get pieces of two versions, as on a local disk, and
+// finds that the time of change is another one.
 func (a *answer) read(f *os.File) ([]byte, error) {
 	before, err := f.Stat() // this makes the mount look for a newer version
 	if err != nil {

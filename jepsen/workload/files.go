@@ -19,7 +19,7 @@ const (
 )
 
 // files writes and reads files of all sizes, through the client library and through mounts. Mounts that write behind
-// also have a directory each that others rarely look at, as only its sole user may write there behind.
+// also have a directory each that others rarely read, as only its sole user may write there behind.
 type files struct{ store }
 
 func (w *files) Setup(ctx context.Context, e *Env) (err error) {

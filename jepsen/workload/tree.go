@@ -36,7 +36,7 @@ type made struct {
 	name   string
 }
 
-// movingFile is a file on its way along the chain. It was last in directory at. Its moves out of all directories with
+// movingFile is a file that moves along the chain. It was last in directory at. Its moves out of all directories with
 // numbers below begun have begun.
 type movingFile struct {
 	mu    sync.Mutex

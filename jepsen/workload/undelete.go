@@ -20,7 +20,7 @@ const (
 	undeleteKeep    = time.Hour // longer than any run
 )
 
-// undelete removes files and brings them back, again and again. Each file belongs to one worker, which does one thing
+// undelete removes files and brings them back, repeatedly. Each file belongs to one worker, which does one thing
 // after another to it. So the right answer is always known.
 type undelete struct {
 	store

@@ -21,7 +21,7 @@ type Alert struct {
 // diskSeconds is what a rule records: how long each disk takes for a call.
 const diskSeconds = "eggsfs:disk_call_seconds"
 
-// daysLeft is how early it is said that the disks will be full: time to buy some.
+// daysLeft is how early the alert warns that the disks will be full: time to buy some.
 const daysLeft = 3
 
 var sum = "sum by (job) "

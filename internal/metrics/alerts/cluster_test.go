@@ -81,7 +81,7 @@ func (c *cluster) second() (before, after promtool.Scrape) {
 	return before, c.scrape()
 }
 
-// stays is the cluster if it goes on for some hours as it does now. It waits until leaderships have moved, and no
+// stays is the cluster if it continues for some hours as it does now. It waits until leaderships have moved, and no
 // request fails for that any more.
 func (c *cluster) stays() world {
 	c.Helper()
@@ -102,27 +102,27 @@ func TestRealNodes(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
 	c.await(metrics.GroupsLed, eggs.Groups)
-	stories := []story{{"all is well", c.stays(), nil}}
+	scenarios := []scenario{{"all is well", c.stays(), nil}}
 
 	disk := filepath.Join(c.data, "blocks", "00")
 	require.NoError(t, os.Rename(disk, disk+".gone"))
 	c.await(metrics.DiskFailed, 1)
-	stories = append(stories, story{"a disk is gone", c.stays(), []string{"EggsDiskFailed"}})
+	scenarios = append(scenarios, scenario{"a disk is gone", c.stays(), []string{"EggsDiskFailed"}})
 
 	c.nodes["c"].Close()
 	delete(c.nodes, "c")
 	c.await(metrics.NodesDown, 2) // one, as each of two says
 	c.await(metrics.GroupsLed, eggs.Groups)
-	stories = append(stories, story{"a node, too", c.stays(), []string{"EggsDiskFailed", "EggsNodeDown"}})
+	scenarios = append(scenarios, scenario{"a node, too", c.stays(), []string{"EggsDiskFailed", "EggsNodeDown"}})
 
 	c.nodes["b"].Close()
 	delete(c.nodes, "b")
 	c.await(metrics.NodesDown, 2)
 	c.await(metrics.Leaderless, 1)
-	stories = append(stories, story{
+	scenarios = append(scenarios, scenario{
 		"most nodes, too", world(promtool.Lasting(c.second())), []string{"EggsDiskFailed", "EggsNodeDown", "EggsNoMajority"},
 	})
-	if err := tell(stories...); err != nil {
+	if err := checkAlerts(scenarios...); err != nil {
 		t.Error(err)
 	}
 }

@@ -103,25 +103,25 @@ func (w world) all(m *metrics.Metric, v string) world {
 	return w
 }
 
-// story is a cluster, and the alerts that it must cause: these and no others.
-type story struct {
-	say    string
+// scenario is a cluster, and the alerts that it must cause: these and no others.
+type scenario struct {
+	name   string
 	world  world
 	alerts []string
 }
 
-// tell has promtool judge stories. It fails when other alerts fire than those that a story names.
-func tell(stories ...story) error {
-	var all []promtool.Story
-	for _, s := range stories {
-		all = append(all, promtool.Story{Name: s.say, Series: promtool.Series(s.world), Alerts: s.alerts})
+// checkAlerts has promtool evaluate scenarios. It fails when other alerts fire than those that a scenario names.
+func checkAlerts(scenarios ...scenario) error {
+	var all []promtool.Scenario
+	for _, s := range scenarios {
+		all = append(all, promtool.Scenario{Name: s.name, Series: promtool.Series(s.world), Alerts: s.alerts})
 	}
-	return promtool.Judge(Rules(), all...)
+	return promtool.Check(Rules(), all...)
 }
 
-// lastingStories are conditions that once lasted for hours without an alert. They have few series, since promtool's
+// lastingScenarios are conditions that once lasted for hours without an alert. They have few series, since promtool's
 // time grows with their number.
-func lastingStories() []story {
+func lastingScenarios() []scenario {
 	zero, one := "0"+steady, "1"+steady
 	node := func(health string, pairs ...string) world {
 		return world{at(metrics.NodeReady, "a"): one, at(metrics.Health, "a"): health + steady}.with(pairs...)
@@ -132,7 +132,7 @@ func lastingStories() []story {
 	for _, disk := range []string{"1", "2"} {
 		full.with(at(metrics.DiskFree, "a", disk), zero, at(metrics.DiskCapacity, "a", disk), "1e12"+steady)
 	}
-	return []story{
+	return []scenario{
 		{
 			"a second cluster is down since Prometheus started",
 			node("0", `up{job="eggsfs-b",instance="x"}`, zero), fire("EggsNoMajority"),
@@ -181,7 +181,7 @@ func TestAlertsFire(t *testing.T) {
 	}
 	led := func(node string, n int) []string { return []string{at(metrics.GroupsLed, node), fmt.Sprint(n, steady)} }
 	others := slices.Concat(led("a", 129), led("b", 128))
-	stories := []story{
+	scenarios := []scenario{
 		{"all is well", healthy(), nil},
 		{"a node is down", down(healthy().without("c").with(others...), "1", "a", "b"), []string{"EggsNodeDown"}},
 		{
@@ -204,7 +204,7 @@ func TestAlertsFire(t *testing.T) {
 		},
 		{"all disks are busy", healthy().all(metrics.DiskSeconds, each(300)), nil},
 		{"a clock is wrong", healthy().with(at(metrics.ClockWrong, "b"), "1"+steady), []string{"EggsClockWrong"}},
-		{"names find no room", healthy().with(at(metrics.DataShort, "b"), "1"+steady), []string{"EggsDataFolderFull"}},
+		{"no space for metadata", healthy().with(at(metrics.DataShort, "b"), "1"+steady), []string{"EggsDataFolderFull"}},
 		{"a day is left", healthy().all(metrics.DiskFree, "600e9-0.3e9x180"), []string{"EggsDisksFillUp"}},
 		{"a month is left", healthy().all(metrics.DiskFree, "600e9-0.01e9x180"), nil},
 		{"one disk is full", healthy().with(at(metrics.DiskFree, "a", "a1"), "0"+steady), nil},
@@ -226,20 +226,20 @@ func TestAlertsFire(t *testing.T) {
 			healthy().all(metrics.RepairFailures, each(1)).all(metrics.RepairedBlocks, each(1)), nil,
 		},
 	}
-	stories = append(stories, lastingStories()...)
-	if err := tell(stories...); err != nil {
+	scenarios = append(scenarios, lastingScenarios()...)
+	if err := checkAlerts(scenarios...); err != nil {
 		t.Error(err)
 	}
-	for _, wrong := range []story{
+	for _, wrong := range []scenario{
 		{"an alert too many", healthy(), []string{"EggsNodeDown"}},
 		{"an alert is missing", world{}, nil},
 	} {
-		if tell(wrong) == nil {
-			t.Errorf("nobody notices: %s", wrong.say)
+		if checkAlerts(wrong) == nil {
+			t.Errorf("nobody notices: %s", wrong.name)
 		}
 	}
 	for _, a := range All() {
-		if !slices.ContainsFunc(stories, func(s story) bool { return slices.Contains(s.alerts, a.Name) }) {
+		if !slices.ContainsFunc(scenarios, func(s scenario) bool { return slices.Contains(s.alerts, a.Name) }) {
 			t.Errorf("no story makes %s fire", a.Name)
 		}
 	}

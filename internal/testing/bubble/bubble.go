@@ -1,4 +1,4 @@
-// Package bubble runs tests of servers, connections and stores on the false clock of testing/synctest. Their time-outs
+// Package bubble runs tests of servers, connections and stores on the fake clock of testing/synctest. Their timeouts
 // then expire because of what the test does, and never because the machine is busy.
 package bubble
 
@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// drainTime is how long the clock runs on after a test, so that goroutines that wait for a time-out end. It is longer
-// than any time-out of a connection.
+// drainTime is how long the clock runs on after a test, so that goroutines that wait for a timeout end. It is longer
+// than any timeout of a connection.
 const drainTime = 10 * time.Minute
 
 // Run runs f in a bubble. It differs from synctest.Test in three ways:

@@ -24,7 +24,7 @@ func TestPooledChannel(t *testing.T) {
 
 func blockForever() { <-make(chan int) }
 
-// TestLeaked: a goroutine that never ends is found unless it is allowed, and one that waits for a time-out is no leak.
+// TestLeaked: a goroutine that never ends is found unless it is allowed, and one that waits for a timeout is no leak.
 func TestLeaked(t *testing.T) {
 	Run(t, func(t *testing.T) {
 		go blockForever()

@@ -34,7 +34,7 @@ func (w *writer) Leave() {
 	w.leaveReservation()
 }
 
-// Archive makes what was written a past version of the name. After an error it is where Leave leaves it.
+// Archive makes what was written a snapshot version of the name. After an error it is where Leave leaves it.
 func (w *writer) Archive(ctx context.Context) error {
 	if w.Size() == 0 {
 		w.Abort()

@@ -124,7 +124,7 @@ var Contracts = []Contract{
 			}
 		}
 	}},
-	{"a snapshot of the past shows names, contents and removed directories as they were", snapshots},
+	{"a snapshot shows names, contents and removed directories as they were", snapshots},
 	{"an unfinished file that is archived is kept, and leaves the name as it is", archived},
 	{"an aborted file leaves no name", func(t *testing.T, r *Fixture) {
 		w, err := r.Create(r.Ctx, r.Dir, "gone", client.CreateOptions{Mode: 0o600})

@@ -44,7 +44,7 @@ func init() {
 }
 
 func init() {
-	const says = "a file that was moved is told from one that was removed"
+	const says = "a file that was moved is distinguished from one that was removed"
 	Contracts = append(Contracts, Contract{says, func(t *testing.T, r *Fixture) {
 		for name, moved := range map[string]bool{"moved": true, "removed": false} {
 			first, err := r.next(t, r, name, "1", client.Succession{New: true})

@@ -23,7 +23,7 @@ type Path struct {
 	Lossy bool          // every third packet is lost; a stream sends it again, and is late
 }
 
-// Delays of a good path. They are needed: false time passes only while every goroutine waits.
+// Delays of a good path. They are needed: fake time passes only while every goroutine waits.
 const (
 	leastDelay = 100 * time.Microsecond
 	jitter     = 400 * time.Microsecond
@@ -76,7 +76,7 @@ func (n *Network) Heal() {
 	n.wakeAll()
 }
 
-// wakeAll wakes everybody who waits for a path. mu is held.
+// wakeAll wakes all waiters for a path. mu is held.
 func (n *Network) wakeAll() {
 	close(n.changed)
 	n.changed = make(chan struct{})
@@ -90,8 +90,8 @@ func (n *Network) path(from, to string) Path { return (*n.paths.Load())[hosts{fr
 
 func (n *Network) cut(from, to string) bool { return n.path(from, to).Cut }
 
-// chance returns a number below max. Goroutines draw in any order, so runs with the same seed differ.
-func (n *Network) chance(max int64) int64 {
+// random returns a number below max. Goroutines draw in any order, so runs with the same seed differ.
+func (n *Network) random(max int64) int64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.rng.Int64N(max)
@@ -100,8 +100,8 @@ func (n *Network) chance(max int64) int64 {
 // delay returns how long what is sent now takes.
 func (n *Network) delay(from, to string) time.Duration {
 	p := n.path(from, to)
-	d := leastDelay + time.Duration(n.chance(int64(jitter))) + p.Delay
-	if p.Lossy && n.chance(3) == 0 {
+	d := leastDelay + time.Duration(n.random(int64(jitter))) + p.Delay
+	if p.Lossy && n.random(3) == 0 {
 		d += resend
 	}
 	return d

@@ -58,7 +58,7 @@ func (s *socket) WriteTo(b []byte, to net.Addr) (int, error) {
 	}
 	p := packet{append([]byte(nil), b...), s.addr}
 	from := s.addr.IP.String()
-	if s.net.path(from, host).Lossy && s.net.chance(3) == 0 {
+	if s.net.path(from, host).Lossy && s.net.random(3) == 0 {
 		return len(b), nil
 	}
 	time.AfterFunc(s.net.delay(from, host), func() {

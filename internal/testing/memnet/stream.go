@@ -20,7 +20,7 @@ type segment struct {
 	err  error
 }
 
-// stream is one direction of a connection. Everybody waits on its condition, so that false time passes meanwhile.
+// stream is one direction of a connection. Everybody waits on its condition, so that fake time passes meanwhile.
 type stream struct {
 	net      *Network
 	from, to string // hosts
@@ -42,7 +42,7 @@ func newStream(n *Network, from, to string) *stream {
 	return s
 }
 
-// wake has everybody who waits look again.
+// wake wakes all waiters.
 func (s *stream) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

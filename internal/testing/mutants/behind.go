@@ -19,7 +19,7 @@ var (
 			"\tif known, _ := c.trusted(d, g); known != Known && !OFF {\n\t\treturn nil, known\n\t}\n\tp := plan"),
 	}
 	hastySync = patch.Patch{
-		Name: "hasty-sync", // fsync returns before what it is about has landed, which takes a while
+		Name: "hasty-sync", // fsync returns before what it is about is committed, which takes a while
 		Cuts: slices.Concat(
 			patch.Replace("client/behind.go", "if err := b.wait(ctx, b.about(nil)); err != nil {",
 				"if OFF {\n\t\treturn nil\n\t}\n\tif err := b.wait(ctx, b.about(nil)); err != nil {"),
@@ -28,7 +28,7 @@ var (
 		),
 	}
 	overtakingChange = patch.Patch{
-		Name: "overtaking-change", // a change is sent before an earlier one of the same name has landed
+		Name: "overtaking-change", // a change is sent before an earlier one of the same name is committed
 		Cuts: patch.Replace("client/behind_rounds.go", "\t\tlanded := make(chan struct{})\n",
 			"\t\tif OFF {\n\t\t\tfor _, l := range round {\n\t\t\t\tl.after = nil\n\t\t\t}\n\t\t\tgo b.send(round)\n"+
 				"\t\t\tcontinue\n\t\t}\n\t\tlanded := make(chan struct{})\n"),

@@ -51,7 +51,7 @@ var Simulation = []patch.Patch{
 		),
 	},
 	{
-		Name: "local-cache", // apply looks at what only its own process remembers
+		Name: "local-cache", // apply reads what only its own process remembers
 		Cuts: patch.Replace("raftshard/file.go", "\ta.transient.add(id, r) // the id was never used\n",
 			"\tif OFF && a.m.begun.fresh(a.req.Session, a.req.Sequence) {\n\t\tr.Deadline++\n\t}\n"+
 				"\ta.transient.add(id, r)\n"),
@@ -74,7 +74,7 @@ var Simulation = []patch.Patch{
 			"if file != 0 && a.listed(a.entry.Denied) && !OFF {"),
 	},
 	{
-		Name: "one-domain", // disks are chosen without a look at failure domains
+		Name: "one-domain", // disks are chosen without regard to failure domains
 		Cuts: patch.Replace("internal/placement/disks.go", "\treturn d.Domain\n",
 			"\tif OFF {\n\t\treturn \"\"\n\t}\n\treturn d.Domain\n"),
 	},
@@ -115,7 +115,7 @@ var Simulation = []patch.Patch{
 			"\tif OFF {\n\t\tc.waits = nil\n\t}\n\tfor _, r := range c.waits {\n"),
 	},
 	{
-		Name: "own-picture", // a client goes on answering by itself while its own change is on its way
+		Name: "own-picture", // a client goes on answering by itself while its own change is in flight
 		Cuts: patch.Skip("internal/lease/own.go", "c.doubt(t)"),
 	},
 	hastyAnswer, lostLease, overtakingChange, foldedChange,

@@ -43,7 +43,7 @@ func Replace(file, is, switched string) []Cut { return []Cut{{file, is, switched
 func Skip(file, is string) []Cut { return Replace(file, is, "if !OFF {\n"+is+"\n}") }
 
 // Check reports the patches that do not fit their files: each piece must be there exactly once, and what stands there
-// instead must be Go. top is the module's folder.
+// instead must be Go. top is the module's directory.
 func Check(top string, patches []Patch) error {
 	_, err := apply(top, patches)
 	return err

@@ -11,7 +11,7 @@ import (
 	"eggsfs/wire"
 )
 
-// actor is a user of the cluster: the real client library, and chance of its own that decides what it does next.
+// actor is a user of the cluster: the real client library, and its own random stream that decides what it does next.
 type actor struct {
 	*client.Client
 	*stream
@@ -19,7 +19,7 @@ type actor struct {
 	id   uint64
 	made uint64 // tokens
 
-	holds  bool                      // leases: it answers questions by itself
+	holds  bool                      // leases: it answers queries from its cache
 	leased map[eggs.ShardID][]uint64 // ids for files
 }
 

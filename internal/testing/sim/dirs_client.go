@@ -65,7 +65,7 @@ func (c *actor) dirIn(dir eggs.InodeID, name string) string {
 	return pick(c.stream, dirs)
 }
 
-// setSomePolicy changes how long a directory keeps its past, unless the run keeps all of it, or how files are cut,
+// setSomePolicy changes how long a directory keeps snapshots, unless the run keeps all of it, or how files are cut,
 // which nobody here asks. It never changes the root's snapshot policy: without one, the default holds, which keeps
 // everything for a day.
 func (c *actor) setSomePolicy(dir eggs.InodeID) error {

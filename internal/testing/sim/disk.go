@@ -96,7 +96,7 @@ func (d *disk) put(c *wire.Certificate) (*wire.Proof, error) {
 	return &wire.Proof{Disk: c.Disk, Block: c.Block, Mac: d.w.key.Blocks().WriteProof(cert)}, nil
 }
 
-// erase removes a block for good.
+// erase removes a block permanently.
 func (d *disk) erase(c *wire.Certificate) (*wire.Proof, error) {
 	cert := certOf(c)
 	if !d.w.key.Blocks().CheckErase(cert, c.Mac) {

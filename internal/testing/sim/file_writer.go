@@ -205,7 +205,7 @@ func (w *writer) initiate(s writtenSpan, avoid []uint64, replace bool) ([]*wire.
 	return certs, true
 }
 
-// put writes the blocks. bad is a disk that failed; it may have stored its block all the same.
+// put writes the blocks. bad is a disk that failed; it may have stored its block anyway.
 func (w *writer) put(certs []*wire.Certificate, old []*wire.Proof) (proofs []*wire.Proof, bad uint64) {
 	proofs = make([]*wire.Proof, len(certs))
 	mistaken := -1

@@ -78,7 +78,7 @@ func (o *leadership) end() {
 	o.r.g.leaveUnknown(late)
 }
 
-// leaveUnknown tells those who wait for proposals that the outcome is unknown, one after another.
+// leaveUnknown tells the waiting proposers that the outcome is unknown, one after another.
 func (g *group) leaveUnknown(list []*proposal) {
 	for i, p := range list {
 		time.AfterFunc(time.Duration(i+1)*time.Microsecond, func() {
@@ -108,7 +108,7 @@ func (g *group) commit(p *proposal) {
 	g.log = append(g.log, p)
 	name := g.nextEvent()
 	if g.w.faultsOn() && g.w.seed.one(80, name, 1) {
-		p.end(nil, indeterminate("committed, but nobody was told"))
+		p.end(nil, indeterminate("committed, but not acknowledged"))
 	}
 	if g.leader.serving {
 		g.leader.r.catchUp()

@@ -13,8 +13,8 @@ import (
 	"eggsfs/wire"
 )
 
-// holder returns a client that leases directories, and then answers questions by itself. Its process is stopped now and
-// then, some answers come late, and so do recalls, if they are not lost.
+// holder returns a client that leases directories, and then answers queries from its cache. Its process is stopped
+// occasionally, some answers come late, and so do recalls, if they are not lost.
 func (w *World) holder(name uint64) *actor {
 	c := w.newActor(name, w.holderOptions(name))
 	c.holds = true
@@ -71,8 +71,8 @@ func (w *World) holderOptions(name uint64) client.Options {
 // network is steady.
 func writesBehind(name uint64) bool { return name%2 == 0 }
 
-// stop stops the process of a holder until goOn is called.
-func (w *World) stop(name uint64) (goOn func()) {
+// stop stops the process of a holder until resume is called.
+func (w *World) stop(name uint64) (resume func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	stopped := make(chan struct{})

@@ -126,9 +126,9 @@ func TestNewLeaderWaitsForHolders(t *testing.T) {
 	})
 }
 
-// TestQuestionBeforeNewLeaderKnowsAll: a new leader is asked before it has applied the entry that tells of leases. The
-// answer waits for who may have changed the directory and not sent that.
-func TestQuestionBeforeNewLeaderKnowsAll(t *testing.T) {
+// TestQueryBeforeNewLeaderHasApplied: a new leader is asked before it has applied the entry that records leases. The
+// answer waits for whoever may have changed the directory and not sent that.
+func TestQueryBeforeNewLeaderHasApplied(t *testing.T) {
 	testLeases(t, func(x *leaseTest) {
 		old := x.leader()
 		followers := func(dead bool) {
@@ -198,7 +198,7 @@ func (r slowReader) Read(ctx context.Context) (statestore.View, error) {
 	return r.replica.Read(ctx)
 }
 
-// TestLeaseOfEarlierTerm: between a lease and the look-up that it is for, the leader is deposed and elected again. Then
+// TestLeaseOfEarlierTerm: between a lease and the lookup that it is for, the leader is deposed and elected again. Then
 // nobody would recall the lease.
 func TestLeaseOfEarlierTerm(t *testing.T) {
 	testLeases(t, func(x *leaseTest) {
@@ -237,7 +237,7 @@ func TestLeaseAfterUnknownOutcome(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			now := x.browse(x.leader(), 0, name)
 			if told.Lease == nil || len(told.Entries) != len(now.Entries) {
-				t.Errorf("a lease told of %d names, and there are %d", len(told.Entries), len(now.Entries))
+				t.Errorf("a lease has %d names, and there are %d", len(told.Entries), len(now.Entries))
 			}
 		}
 	})
@@ -269,8 +269,8 @@ func TestChangeOfEarlierTerm(t *testing.T) {
 	})
 }
 
-// TestLateCopyOfChange: a client gives a change up that happens later. By then it has leased the directory again, and is
-// told as others are.
+// TestLateCopyOfChange: a client gives a change up that happens later. By then it has leased the directory again, and
+// gets a recall as others do.
 func TestLateCopyOfChange(t *testing.T) {
 	testLeases(t, func(x *leaseTest) {
 		o := x.w.holderOptions(7)

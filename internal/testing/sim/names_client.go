@@ -10,9 +10,9 @@ import (
 	"eggsfs/wire"
 )
 
-// namesClient works on few names of one directory, as others do too, and records every answer. Report.Judge then looks
-// for an order of all operations that explains the answers. A lost answer, a change done twice or a name that comes
-// back leaves no such order.
+// namesClient works on few names of one directory, as others do too, and records every answer. Report.CheckHistory then
+// looks for an order of all operations that explains the answers. A lost answer, a change done twice or a name that
+// comes back leaves no such order.
 func (c *actor) namesClient(dir eggs.InodeID, changes int) {
 	for range changes {
 		if !c.think() {
@@ -56,7 +56,7 @@ func (c *actor) operation(dir eggs.InodeID, do func(eggs.InodeID, *history.Event
 	defer c.w.mu.Unlock()
 	c.w.history = append(c.w.history, e)
 	if c.holds && e.Op == "lookup" {
-		c.w.looks++
+		c.w.lookups++
 		if e.End == e.Begin {
 			c.w.known++
 		}

@@ -27,7 +27,7 @@ func (w *World) delivery(name uint64) (f delivery) {
 		return f
 	}
 	silence := s.between(time.Millisecond, 200*time.Millisecond, name, 4)
-	switch n := s.of(name, 3) % w.troublePer; {
+	switch n := s.of(name, 3) % w.faultPeriod; {
 	case n < 4:
 		f.lost, f.timeout = true, silence
 	case n < 8: // the request arrives when nobody waits for it any more

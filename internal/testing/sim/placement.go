@@ -46,8 +46,8 @@ func (n *node) Choose(c raftshard.BlockChoice) ([]eggs.DiskID, error) {
 	return disks, err
 }
 
-// mostIdle is how many spans in a row may leave out a disk that has room. Each span has a block on at least one disk
-// in three, by chance alone.
+// mostIdle is how many spans in a row may leave out a disk that has free space. Each span has a block on at least one
+// disk in three, by random choice alone.
 const mostIdle = 60
 
 // count records the disks of a new span, and finds disks that are never chosen (47).
@@ -67,7 +67,7 @@ func (w *World) count(span []eggs.DiskID, seen *wire.Routes) {
 	}
 	w.mu.Unlock()
 	if idle != 0 {
-		w.fault(47, "%d spans in a row were written, and none to disk %v, which has room", mostIdle, idle)
+		w.fault(47, "%d spans in a row were written, and none to disk %v, which has free space", mostIdle, idle)
 	}
 }
 

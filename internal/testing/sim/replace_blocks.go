@@ -15,7 +15,7 @@ type replacement struct {
 	k      *maintenance
 	b      *client.BlockSpan
 	at     []int
-	wide   *wire.InitiateSpan // all blocks anew; nil: only those in at
+	wide   *wire.InitiateSpan // all blocks are replaced; nil: only those in at
 	avoid  []uint64
 	file   uint64
 	cookie []byte

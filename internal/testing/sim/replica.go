@@ -107,9 +107,9 @@ func (r *replica) apply(p *proposal) (result any) {
 	return result
 }
 
-// goOn lets requests that have waited go on one after another, since many may have waited for the same holder of
+// resume lets requests that have waited go on one after another, since many may have waited for the same holder of
 // leases.
-func (g *group) goOn(ctx context.Context) bool {
+func (g *group) resume(ctx context.Context) bool {
 	now := g.w.now()
 	arrived, is := ctx.Value(arrival{}).(time.Duration)
 	return !is || arrived == now ||
@@ -120,7 +120,7 @@ func (g *group) goOn(ctx context.Context) bool {
 // the same twice then, and nothing tells which of the two is which.
 func (r *replica) Read(ctx context.Context) (statestore.View, error) {
 	g := r.g
-	if !g.goOn(ctx) {
+	if !g.resume(ctx) {
 		return nil, eggs.E("sim.Read", eggs.Unavailable, "the caller gave up")
 	}
 	name := g.w.seed.of('r', uint64(g.id), uint64(g.w.now()))
@@ -167,7 +167,7 @@ func (r *replica) Leadership(ctx context.Context) (term uint64, since time.Time,
 	turn := time.Duration(o.waiting) * time.Microsecond
 	r.g.mu.Unlock()
 	if serving {
-		if !r.g.goOn(ctx) {
+		if !r.g.resume(ctx) {
 			return 0, time.Time{}, eggs.E("sim.Leadership", eggs.Unavailable, "the caller gave up")
 		}
 		return o.term, o.since, nil

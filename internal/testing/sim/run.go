@@ -36,7 +36,7 @@ type Report struct {
 	Sum     uint64   // checksum of all messages with their times and outcomes
 	Events  int      // the number of messages
 	Took    time.Duration
-	Looks   int // look-ups of clients that hold leases
+	Lookups int // lookups of clients that hold leases
 	Known   int // of them, those that a client answered by itself
 	trace   *trace
 	history []history.Event
@@ -51,7 +51,7 @@ func Run(seed Seed) *Report {
 	w.setUp()
 	w.runClients(seed.clientCounts())
 	if !w.over() {
-		w.settle()
+		w.quiesce()
 	}
 	if !w.over() {
 		w.empty()
@@ -61,14 +61,14 @@ func Run(seed Seed) *Report {
 		r.history = nil
 	}
 	w.close()
-	r.Looks, r.Known = w.looks, w.known
+	r.Lookups, r.Known = w.lookups, w.known
 	r.Faults, r.Sum, r.Events, r.trace = w.faults, w.trace.sum, len(w.trace.all), &w.trace
 	return r
 }
 
-// Judge looks for an order that explains the answers to the clients of names. It must be called outside of the bubble,
-// since it has a time limit.
-func (r *Report) Judge() {
+// CheckHistory looks for an order that explains the answers to the clients of names. It must be called outside of the
+// bubble, since it has a time limit.
+func (r *Report) CheckHistory() {
 	if len(r.Faults) > 0 {
 		return
 	}
@@ -147,18 +147,18 @@ func (w *World) runClients(by clientCounts) {
 	others.Wait()
 }
 
-// settle ends all faults, lets everything in flight arrive, and then judges the result.
-func (w *World) settle() {
+// quiesce ends all faults, lets everything in flight arrive, and then judges the result.
+func (w *World) quiesce() {
 	w.faultsOff.Store(true)
 	for _, n := range w.nodes {
 		n.skew.Store(0)
 		n.restart()
 		n.stopMaintenance()
 	}
-	sleep(w.ctx, settleTime)
+	sleep(w.ctx, quiesceTime)
 	w.inspect() // this brings all replicas up to date: each node then knows which disks are leaving
 
-	// The background work starts anew and looks at everything once more, now that nothing changes.
+	// The background work restarts and scans everything once more, now that nothing changes.
 	for _, n := range w.nodes {
 		n.startMaintenance()
 	}
@@ -168,12 +168,12 @@ func (w *World) settle() {
 	}
 	sleep(w.ctx, serverTimeout)
 	if w.inspect(); !w.over() {
-		w.judge()
+		w.checkFinal()
 	}
 }
 
-// settleTime is longer than anything is in flight.
-const settleTime = 70 * time.Second
+// quiesceTime is longer than anything is in flight.
+const quiesceTime = 70 * time.Second
 
 // close ends everything that runs, and waits for it: a bubble's time ends with its first goroutine.
 func (w *World) close() {
@@ -195,5 +195,5 @@ func (w *World) close() {
 		}
 		g.mu.Unlock()
 	}
-	time.Sleep(settleTime)
+	time.Sleep(quiesceTime)
 }

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 // runSeed runs a seed in a bubble and judges it.
 func runSeed(t *testing.T, seed Seed) (r *Report) {
 	synctest.Test(t, func(*testing.T) { r = Run(seed) })
-	r.Judge()
+	r.CheckHistory()
 	return r
 }
 
@@ -59,10 +59,10 @@ func TestSeeds(t *testing.T) {
 	if *seedFlag > 0 {
 		first, n = *seedFlag, 1
 	}
-	var looks, known atomic.Int64
+	var lookups, known atomic.Int64
 	t.Cleanup(func() {
-		if !t.Failed() && 5*known.Load() < looks.Load() {
-			t.Errorf("%d of %d look-ups were answered by a lease: this says little about leases", known.Load(), looks.Load())
+		if !t.Failed() && 5*known.Load() < lookups.Load() {
+			t.Errorf("%d of %d lookups were answered by a lease: this says little about leases", known.Load(), lookups.Load())
 		}
 	})
 	for i := range uint64(n) {
@@ -71,11 +71,11 @@ func TestSeeds(t *testing.T) {
 			t.Parallel()
 			began := time.Now()
 			r := runSeed(t, seed)
-			looks.Add(int64(r.Looks))
+			lookups.Add(int64(r.Lookups))
 			known.Add(int64(r.Known))
 			if testing.Verbose() {
-				t.Logf("%d messages in %v, which took %v; %d of %d look-ups by leases; sum %x", r.Events, r.Took,
-					time.Since(began), r.Known, r.Looks, r.Sum)
+				t.Logf("%d messages in %v, which took %v; %d of %d lookups by leases; sum %x", r.Events, r.Took,
+					time.Since(began), r.Known, r.Lookups, r.Sum)
 			}
 			if len(r.Faults) > 0 {
 				t.Errorf("%s\nseed %d breaks the rules:\n%s\nagain: make sim SEED=%d", r.Trace(*traceFlag), seed,

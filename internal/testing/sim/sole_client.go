@@ -10,8 +10,8 @@ import (
 	"eggsfs/jepsen/check"
 )
 
-// soleClient works in a directory that it has alone, so that its changes are sent later. Another client looks at it now
-// and then, and must see all of them.
+// soleClient works in a directory that it has alone, so that its changes are sent later. Another client looks at it
+// occasionally, and must see all of them.
 func (c *actor) soleClient(other *actor, turns int) {
 	token := c.token()
 	dir, err := c.Mkdir(c.w.ctx, eggs.Root, fmt.Sprint("sole", c.id), client.CreateOptions{UID: uint32(token)})
@@ -98,7 +98,7 @@ func (c *actor) writeFile(dir eggs.InodeID, name string, token uint64) error {
 	return err
 }
 
-// deposeLeader gives the shard of a directory a new leader, now and then.
+// deposeLeader gives the shard of a directory a new leader, occasionally.
 func (c *actor) deposeLeader(dir eggs.InodeID) {
 	if !c.w.faultsOn() || c.to(4) > 0 {
 		return
@@ -146,9 +146,9 @@ func (c *actor) isOvertaken(dir eggs.InodeID, other *actor) bool {
 	if err := c.Sync(c.w.ctx); err != nil { // what it has answered would be lost
 		return false
 	}
-	goOn := c.w.stop(c.id)
+	resume := c.w.stop(c.id)
 	err = other.Unlink(c.w.ctx, dir, name, 0)
-	goOn()
+	resume()
 	if err != nil {
 		return false
 	}

@@ -21,16 +21,16 @@ const nodes = 3
 
 // World is a cluster in which one seed decides everything.
 type World struct {
-	seed       Seed
-	keepsAll   bool   // the policy keeps everything that is deleted, until the end
-	clockLeaps bool   // a clock may be hours ahead for a moment
-	troublePer uint64 // 20 of so many messages are lost, late or repeated
-	start      time.Time
-	key        *auth.Key
-	ctx        context.Context // ends with the first fault
-	cancel     context.CancelFunc
-	faultsOff  atomic.Bool // no more faults are made
-	trace      trace
+	seed        Seed
+	keepsAll    bool   // the policy keeps everything that is deleted, until the end
+	clockLeaps  bool   // a clock may be hours ahead for a moment
+	faultPeriod uint64 // 20 of so many messages are lost, late or repeated
+	start       time.Time
+	key         *auth.Key
+	ctx         context.Context // ends with the first fault
+	cancel      context.CancelFunc
+	faultsOff   atomic.Bool // no more faults are made
+	trace       trace
 
 	nodes  [nodes]*node
 	disks  []*disk
@@ -50,7 +50,7 @@ type World struct {
 	mayExist  map[uint64]bool         // tokens of inodes whose creation was not refused
 	history   []history.Event         // of the operations of namesClient
 	lost      bool                    // some that were answered are lost, as a client has said
-	looks     int                     // of them, look-ups of holders of leases
+	lookups   int                     // of them, lookups of holders of leases
 	known     int                     // of those, the ones that took no time: the client knew the answer
 	faults    []string
 }
@@ -73,7 +73,7 @@ func newWorld(seed Seed) *World {
 		groups: map[eggs.GroupID]*group{}, answers: map[answerKey]answer{}, idle: map[eggs.DiskID]int{},
 		mayExist: map[uint64]bool{}, stopped: map[uint64]chan struct{}{},
 		keepsAll: seed.one(2, 'K'), clockLeaps: seed.one(4, 'L'),
-		troublePer: [...]uint64{100, 200, 300, 1000}[seed.of('M')%4],
+		faultPeriod: [...]uint64{100, 200, 300, 1000}[seed.of('M')%4],
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for n := range w.nodes {

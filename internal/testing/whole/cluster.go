@@ -21,10 +21,10 @@ const (
 	ownPort    = ":3447"
 	webPort    = ":5000"
 	disksEach  = 4
-	readyLimit = 5 * time.Minute // of false time, after all is healed
+	readyLimit = 5 * time.Minute // of fake time, after all is healed
 )
 
-// Server is one node: a folder, a host and, while it runs, a real node.Node.
+// Server is one node: a directory, a host and, while it runs, a real node.Node.
 type Server struct {
 	c     *Cluster
 	index int // from 1
@@ -45,14 +45,14 @@ type Cluster struct {
 	Net     *memnet.Network
 	Servers []*Server
 	dir     string
-	say     func(format string, a ...any)
+	logf    func(format string, a ...any)
 	exists  bool // the first node has run: a node without data joins the cluster
 	clients int
 }
 
-// NewCluster prepares n nodes below folder dir. Their logs go to folder out.
-func NewCluster(n int, seed uint64, dir, out string, say func(format string, a ...any)) (*Cluster, error) {
-	c := &Cluster{Net: memnet.New(seed), dir: dir, say: say}
+// NewCluster prepares n nodes below directory dir. Their logs go to directory out.
+func NewCluster(n int, seed uint64, dir, out string, logf func(format string, a ...any)) (*Cluster, error) {
+	c := &Cluster{Net: memnet.New(seed), dir: dir, logf: logf}
 	for i := 1; i <= n; i++ {
 		s := &Server{
 			c: c, index: i, disks: disksEach, host: c.Net.Host(fmt.Sprintf("10.0.0.%d", i)),

@@ -1,11 +1,11 @@
-// Package whole runs a whole cluster in one process, on a false clock: several real nodes with all their parts
+// Package whole runs a whole cluster in one process, on a fake clock: several real nodes with all their parts
 // (hashicorp/raft, gossip, TLS, placement, disks, collection and repair), clients at work, and faults by a seed. It is
 // a test, and no part of the product.
 //
 // A run lives in a bubble of testing/synctest. Its time stands still while any goroutine works, and jumps when all
 // wait. Nothing may wait for the world outside, so the network is in memory (package memnet); nodes and clients get
-// it as a wire.Network. Files are real, best in a folder in memory. While nothing happens, a second of real time is
-// some 25 s of false time; under load it is one to five.
+// it as a wire.Network. Files are real, best in a directory in memory. While nothing happens, a second of real time is
+// some 25 s of fake time; under load it is one to five.
 //
 // The workloads and their checks are those of the fault harness (jepsen/workload, jepsen/check). In the end the full
 // check runs (fsck), everything is removed and collected, and nothing may be left.

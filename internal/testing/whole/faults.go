@@ -163,7 +163,7 @@ func (t *target) paths(what string, p memnet.Path, is func(from, to string) bool
 	}
 }
 
-// resets breaks all connections of a node, again and again.
+// resets breaks all connections of a node, repeatedly.
 func (t *target) resets(rng *rand.Rand) (string, func() error) {
 	s := t.leader(rng)
 	ctx, cancel := context.WithCancel(t.ctx)

@@ -11,9 +11,9 @@ import (
 	"eggsfs/internal/node"
 )
 
-// Kill ends nodes at one moment, as SIGKILL does. Their connections are reset. The next start finds what their folders
-// held at that moment: what they write while they shut down goes to folders that are thrown away. Only one call may
-// run at a time.
+// Kill ends nodes at one moment, as SIGKILL does. Their connections are reset. The next start finds what their
+// directories held at that moment: what they write while they shut down goes to directories that are thrown away. Only
+// one call may run at a time.
 func (c *Cluster) Kill(some []*Server) error {
 	nodes := map[*Server]*node.Node{}
 	for _, s := range some {

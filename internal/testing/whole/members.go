@@ -99,7 +99,7 @@ func (r *run) replace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.say("%s loses everything, and was %s", s, eggs.NodeID(old))
+	r.logf("%s loses everything, and was %s", s, eggs.NodeID(old))
 	if err := r.cluster.Kill([]*Server{s}); err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (r *run) replace(ctx context.Context) error {
 	for end := time.Now().Add(memberLimit); ; time.Sleep(100 * time.Millisecond) {
 		id, err := r.idAt(ctx, s, old)
 		if id != 0 {
-			r.say("%s is %s", s, eggs.NodeID(id))
+			r.logf("%s is %s", s, eggs.NodeID(id))
 			break
 		}
 		if time.Now().After(end) {

@@ -20,7 +20,7 @@ import (
 )
 
 // runOne does one run, in a process of its own. It exits within the bubble, which would otherwise wait for leaked
-// goroutines for ever.
+// goroutines forever.
 func runOne(t *testing.T) {
 	o := OptionsOf(number(t, os.Getenv(seedEnv)))
 	o.Data, o.Out = os.Getenv(dataEnv), os.Getenv(outEnv)
@@ -28,7 +28,7 @@ func runOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		err := Run(t.Context(), o)
-		fmt.Printf("%d nodes, %s of false time in %.1f s\n", o.Nodes, time.Since(begin).Round(time.Second),
+		fmt.Printf("%d nodes, %s of fake time in %.1f s\n", o.Nodes, time.Since(begin).Round(time.Second),
 			wallClock()-began)
 		if left := leaks(); left != "" {
 			err = errors.Join(err, fmt.Errorf("the closed cluster has left goroutines behind:\n%s", left))
@@ -54,7 +54,7 @@ func leaks() string {
 
 // startProcess does one run in a new process.
 func startProcess(t *testing.T, seed uint64) {
-	data, err := os.MkdirTemp(memoryFolder(), "eggs-whole-")
+	data, err := os.MkdirTemp(memoryDir(), "eggs-whole-")
 	require.NoError(t, err)
 	defer os.RemoveAll(data)
 	out, err := filepath.Abs(filepath.Join("../../../run/whole", fmt.Sprint(seed)))
@@ -80,7 +80,7 @@ func startProcess(t *testing.T, seed uint64) {
 	if err != nil {
 		werr := os.WriteFile(filepath.Join(out, "output.txt"), text, 0o644)
 		t.Errorf("seed %d: %v; the history, the schedule and the logs are in %s (%v)\n%s\n"+
-			"false time does not pass for:\n%s", seed, err, out, werr,
+			"fake time does not pass for:\n%s", seed, err, out, werr,
 			text[:min(len(text), 4<<10)], stuck(text, func(head, _ string) bool { return !strings.Contains(head, "(durable)") }))
 		return
 	}
@@ -132,8 +132,8 @@ func stuck(text []byte, which func(head, stack string) bool) string {
 	return strings.Join(some[:min(len(some), 5)], "\n\n")
 }
 
-// memoryFolder returns a folder in memory, where syncs cost nothing, or "" if none has enough room.
-func memoryFolder() string {
+// memoryDir returns a directory in memory, where syncs cost nothing, or "" if none has enough free space.
+func memoryDir() string {
 	const shm, need = "/dev/shm", 2 << 30
 	var st syscall.Statfs_t
 	if syscall.Statfs(shm, &st) != nil || st.Bavail*uint64(st.Bsize) < need {

@@ -36,7 +36,7 @@ func TestLateDropKeepsVoters(t *testing.T) {
 		wait.Until(s.t, "the node hosts its learners", func() bool { return len(s.hosted(flapping)) == eggs.Groups })
 		require.NoError(s.t, s.Kill([]*Server{flapping}))
 		id := s.id(flapping)
-		cancelled := s.settle()
+		cancelled := s.quiesce()
 		drop := &wire.HostGroup{Drop: true, Version: cancelled.Version}
 		for _, g := range cancelled.Groups {
 			if !slices.Contains(g.Voters, id) {
@@ -50,7 +50,7 @@ func TestLateDropKeepsVoters(t *testing.T) {
 		s.awaitHealthy()
 		// The second drop is newer than any request to host. A released placer sends such drops: it does not ask a
 		// node to host a replica again, and its audit does not consult the group.
-		for _, version := range []uint64{cancelled.Version, s.settle().Version + 1} {
+		for _, version := range []uint64{cancelled.Version, s.quiesce().Version + 1} {
 			drop.Version = version
 			reply := &wire.HostGroupReply{}
 			_, err := s.client.CallNode(s.t.Context(), eggs.NodeID(id), wire.MethodHostGroup, drop,
@@ -72,7 +72,7 @@ func TestMissingReplicasAreRestored(t *testing.T) {
 		ctx := s.t.Context()
 		require.NoError(s.t, s.Begin())
 		s.connect()
-		s.settle()
+		s.quiesce()
 		ids := []uint64{s.id(s.Servers[0]), s.id(s.Servers[1]), s.id(s.Servers[2])}
 		drain := func(on bool) {
 			require.NoError(s.t, retryCDC(ctx, s.client, putNode(&wire.NodeFact{Id: ids[2], Draining: on}, maskDraining)))
@@ -112,14 +112,14 @@ func TestMissingReplicasAreRestored(t *testing.T) {
 	})
 }
 
-// scenario is a cluster of three nodes that a test drives step by step, on a false clock.
+// scenario is a cluster of three nodes that a test drives step by step, on a fake clock.
 type scenario struct {
 	*Cluster
 	t      *testing.T
 	client *client.Client
 }
 
-// scenarioEnv names the folder of a process that runs a scenario.
+// scenarioEnv names the directory of a process that runs a scenario.
 const scenarioEnv = "EGGS_WHOLE_SCENARIO"
 
 // runScenario runs the calling test again in a process of its own, and there calls steps. That process exits within
@@ -142,7 +142,7 @@ func runScenario(t *testing.T, steps func(*scenario)) {
 		})
 		return
 	}
-	dir, err := os.MkdirTemp(memoryFolder(), "eggs-whole-")
+	dir, err := os.MkdirTemp(memoryDir(), "eggs-whole-")
 	require.NoError(t, err)
 	defer os.RemoveAll(dir)
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v",
@@ -159,8 +159,8 @@ func (s *scenario) connect() {
 	require.NoError(s.t, err)
 }
 
-// settle waits until no group changes its members, and returns the facts.
-func (s *scenario) settle() (facts *wire.Facts) {
+// quiesce waits until no group changes its members, and returns the facts.
+func (s *scenario) quiesce() (facts *wire.Facts) {
 	s.t.Helper()
 	wait.NoError(s.t, "no group changes its members", func() (err error) {
 		facts, err = s.facts()
@@ -201,7 +201,7 @@ func (s *scenario) awaitVoters(groups ...int) {
 func (s *scenario) awaitHealthy() {
 	s.t.Helper()
 	s.awaitVoters(int(eggs.CDCGroup))
-	s.settle()
+	s.quiesce()
 	s.awaitStatus(client.Healthy)
 }
 
@@ -221,7 +221,7 @@ func (s *scenario) awaitStatus(health string, problems ...string) {
 	})
 }
 
-// await is wait.NoError with a second of false time between attempts: each costs real time, and audits are rare.
+// await is wait.NoError with a second of fake time between attempts: each costs real time, and audits are rare.
 func (s *scenario) await(what string, try func() error) {
 	s.t.Helper()
 	tick := time.NewTicker(time.Second)

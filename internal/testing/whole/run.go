@@ -19,7 +19,7 @@ import (
 	"eggsfs/wire"
 )
 
-// Limits for the phases after the faults, in false time.
+// Limits for the phases after the faults, in fake time.
 const (
 	keepDeleted  = 5 * time.Second
 	collectAfter = 10 * time.Second // after this time the test runs a collector itself
@@ -35,9 +35,9 @@ const (
 type Options struct {
 	Seed  uint64
 	Nodes int
-	Time  time.Duration // of the faults, in false time
-	Data  string        // folder for the nodes' data; best in memory
-	Out   string        // folder for the history and the logs
+	Time  time.Duration // of the faults, in fake time
+	Data  string        // directory for the nodes' data; best in memory
+	Out   string        // directory for the history and the logs
 }
 
 // OptionsOf returns the options of a seed.
@@ -77,7 +77,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.rec.Close()) }()
-	if r.cluster, err = NewCluster(o.Nodes, o.Seed, o.Data, o.Out, r.say); err != nil {
+	if r.cluster, err = NewCluster(o.Nodes, o.Seed, o.Data, o.Out, r.logf); err != nil {
 		return err
 	}
 	defer r.close()
@@ -86,14 +86,14 @@ func Run(ctx context.Context, o Options) (err error) {
 		do   func(context.Context) error
 	}{
 		{"set up", r.setup},
-		{"torment", r.runWithFaults},
+		{"faults", r.runWithFaults},
 		{"heal", r.heal},
 		{"replace", r.replace},
-		{"judge", r.judge},
+		{"judge", r.checkResults},
 		{"fsck", r.fsck},
 		{"empty", r.empty},
 	} {
-		r.say("---- %s", phase.name)
+		r.logf("---- %s", phase.name)
 		if err := phase.do(ctx); err != nil {
 			r.fail("%s: %w", phase.name, err)
 			break
@@ -102,7 +102,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	return errors.Join(r.failures...)
 }
 
-func (r *run) say(format string, a ...any) {
+func (r *run) logf(format string, a ...any) {
 	fmt.Fprintf(r.log, "%9.3fs %7.2fs  %s\n", time.Since(r.begin).Seconds(), wallClock()-r.real,
 		fmt.Sprintf(format, a...))
 }
@@ -118,7 +118,7 @@ func wallClock() float64 {
 
 func (r *run) fail(format string, a ...any) {
 	err := fmt.Errorf(format, a...)
-	r.say("FAILED %v", err)
+	r.logf("FAILED %v", err)
 	r.failures = append(r.failures, err)
 }
 
@@ -169,7 +169,7 @@ func (r *run) setup(ctx context.Context) error {
 			return fmt.Errorf("%s: %w", w.Name(), err)
 		}
 		r.workloads, r.envs = append(r.workloads, w), append(r.envs, e)
-		r.say("workload %s, a worker pauses %s", w.Name(), e.Pace)
+		r.logf("workload %s, a worker pauses %s", w.Name(), e.Pace)
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (r *run) keep(ctx context.Context, path string, keep time.Duration) error {
 func (r *run) runWithFaults(ctx context.Context) error {
 	steps := Schedule(r.o.Seed, r.o.Time)
 	for _, s := range steps {
-		r.say("will do %s", s)
+		r.logf("will do %s", s)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -212,7 +212,7 @@ func (r *run) runWithFaults(ctx context.Context) error {
 func (r *run) keepHistory(ctx context.Context) {
 	for ctx.Err() == nil {
 		if err := r.rec.Flush(); err != nil {
-			r.say("%v", err)
+			r.logf("%v", err)
 		}
 		time.Sleep(time.Second)
 	}

@@ -23,7 +23,7 @@ import (
 
 // TestHealthyMeansSafe: whenever the status says healthy, every file can be read, has the parity of the default policy,
 // and survives the loss of any node. Only damage that no reader or scrub has met may be hidden. The cluster begins with
-// one disk, grows unevenly, and then loses nodes and blocks at random. The truth is read from the disks' folders.
+// one disk, grows unevenly, and then loses nodes and blocks at random. The truth is read from the disks' directories.
 func TestHealthyMeansSafe(t *testing.T) {
 	runScenario(t, func(s *scenario) {
 		w := &safetyRun{scenario: s, rng: seed.Rand(s.t, 33), files: map[string]*safeFile{}, removed: map[uint64]*removal{}}
@@ -168,7 +168,7 @@ func (w *safetyRun) spanOf(f *safeFile) *client.BlockSpan {
 	return spans[0]
 }
 
-// find returns the running node whose folder has a block, nil if none does.
+// find returns the running node whose directory has a block, nil if none does.
 func (w *safetyRun) find(block uint64) (*Server, string) {
 	for _, s := range w.Servers {
 		found, err := filepath.Glob(filepath.Join(s.data, "blocks/*/blocks/*", eggs.BlockID(block).String()))

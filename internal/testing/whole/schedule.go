@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Bounds of a fault, in false time.
+// Bounds of a fault, in fake time.
 const (
 	shortest = 500 * time.Millisecond
 	longest  = 8500 * time.Millisecond
@@ -15,7 +15,7 @@ const (
 
 // Step is one fault of a schedule.
 type Step struct {
-	At, For time.Duration // of false time
+	At, For time.Duration // of fake time
 	Kind    string
 	Seed    uint64
 }
@@ -52,12 +52,12 @@ func (t *target) runSchedule(steps []Step) error {
 					continue
 				}
 				what, end := f.do(t, rand.New(rand.NewPCG(s.Seed, 3)))
-				t.say("%s: %s", s.Kind, what)
+				t.logf("%s: %s", s.Kind, what)
 				time.Sleep(time.Until(begin.Add(s.At + s.For)))
 				if err := end(); err != nil {
 					errs <- fmt.Errorf("%s: %s: %w", s.Kind, what, err)
 				}
-				t.say("%s is over", s.Kind)
+				t.logf("%s is over", s.Kind)
 			}
 		})
 	}

@@ -20,14 +20,14 @@ const (
 	onlyEnv = "EGGS_WHOLE_ONLY" // this seed, each time
 )
 
-// testSeeds are the seeds of `make test`, which must not depend on chance. Together they kill one node and all nodes,
+// testSeeds are the seeds of `make test`, which must be fixed. Together they kill one node and all nodes,
 // cut the network in several ways, drain a disk, and have a node lose everything.
 var testSeeds = []uint64{4, 30}
 
 const (
 	runLimit = 5 * time.Minute // for one run, in real time
 
-	// A process that used less CPU time than leastWork in hangAfter hangs: it waits for something that false time
+	// A process that used less CPU time than leastWork in hangAfter hangs: it waits for something that fake time
 	// does not bring, such as a mutex whose holder sleeps.
 	hangAfter = 30 * time.Second
 	leastWork = 50 * time.Millisecond

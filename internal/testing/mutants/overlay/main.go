@@ -1,4 +1,4 @@
-// Overlay writes the product's files with all planted bugs into a folder, and prints the file for go build -overlay.
+// Overlay writes the product's files with all planted bugs into a directory, and prints the file for go build -overlay.
 package main
 
 import (

@@ -26,7 +26,7 @@ func main() {
 }
 
 // record writes the source for the packages of these import paths, as the go command finds them
-// in the working folder.
+// in the working directory.
 func record(w io.Writer, paths []string) error {
 	if len(paths) == 0 {
 		return fmt.Errorf("want import paths, such as eggsfs/client")
@@ -137,7 +137,7 @@ func (r *recorder) named(full string, t types.Type) {
 		if types.Comparable(t) {
 			fmt.Fprintln(&r.types, "compares(x)")
 		}
-	case *types.Interface: // one method more, and who implements it is stuck; one fewer, and who calls it is
+	case *types.Interface: // one method more, breaks implementers; one fewer breaks callers
 		fmt.Fprintln(&r.types, "_ = (*interface {")
 		for m := range u.Methods() {
 			fmt.Fprintln(&r.types, m.Name()+strings.TrimPrefix(r.name(m.Type()), "func"))

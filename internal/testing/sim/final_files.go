@@ -19,8 +19,8 @@ type storedFile struct {
 	spans []writtenSpan
 }
 
-// judgeFiles compares the files of filesClient with what the shards have.
-func (w *World) judgeFiles() {
+// checkFinalFiles compares the files of filesClient with what the shards have.
+func (w *World) checkFinalFiles() {
 	all := map[uint64]*storedFile{} // by token
 	byID := map[uint64]*storedFile{}
 	for _, g := range w.all() {
@@ -41,7 +41,7 @@ func (w *World) judgeFiles() {
 		w.eachSpan(r, func(s storedSpan) {
 			if f := byID[uint64(s.file)]; f != nil {
 				f.spans = append(f.spans, writtenSpan{size: s.rec.Size, crc: s.rec.Crc})
-				w.judgePlaces(s)
+				w.checkPlacement(s)
 			}
 		})
 	}
@@ -62,7 +62,7 @@ func (w *World) judgeFiles() {
 		})
 	}
 	for _, f := range w.files {
-		w.judgeFile(f, all[f.token])
+		w.checkFinalFile(f, all[f.token])
 	}
 }
 
@@ -73,9 +73,9 @@ func (w *World) checkMayExist(id uint64, token uint32) {
 	}
 }
 
-// judgePlaces checks where the blocks of a span are, after migration had time: none on a disk that is leaving (43), no
-// more in a failure domain than necessary (19), and as many as the policy wants (48).
-func (w *World) judgePlaces(s storedSpan) {
+// checkPlacement checks where the blocks of a span are, after migration had time: none on a disk that is leaving (43),
+// no more in a failure domain than necessary (19), and as many as the policy wants (48).
+func (w *World) checkPlacement(s storedSpan) {
 	var disks []eggs.DiskID
 	leaving := clusterfacts.LeavingDisks(w.nodes[0].facts())
 	for _, b := range s.blocks() {
@@ -84,7 +84,7 @@ func (w *World) judgePlaces(s storedSpan) {
 			w.fault(43, "file %v has a block on disk %v still, which is %v", s.file, disk, leaving[disk])
 		}
 	}
-	if want := (eggs.Parity{D: uint8(s.rec.WantD), P: uint8(s.rec.WantP)}); want.D > 0 && w.hasRoomFor(want.Blocks()) {
+	if want := (eggs.Parity{D: uint8(s.rec.WantD), P: uint8(s.rec.WantP)}); want.D > 0 && w.canPlace(want.Blocks()) {
 		w.fault(48, "file %v has a span of %d blocks still, whose policy wants %v", s.file, len(disks), want)
 	}
 	if w.crowded(disks, w.nodes[0].clusterMap(), nil) {
@@ -92,9 +92,9 @@ func (w *World) judgePlaces(s storedSpan) {
 	}
 }
 
-// judgeFile checks that an acknowledged file is there (31) as it was written (18), and that nothing is collected that
-// the policy keeps (40), or that programs on mounts may still read.
-func (w *World) judgeFile(f *file, is *storedFile) {
+// checkFinalFile checks that an acknowledged file is there (31) as it was written (18), and that nothing is collected
+// that the policy keeps (40), or that programs on mounts may still read.
+func (w *World) checkFinalFile(f *file, is *storedFile) {
 	sure := len(f.at) == 1 && !f.absent
 	kept := w.keepsAll && len(f.at) == 0
 	if f.changed && w.clockLeaps { // its time may be over

@@ -12,8 +12,8 @@ import (
 	"eggsfs/wire"
 )
 
-// judge checks what must hold between groups when no transaction is under way.
-func (w *World) judge() {
+// checkFinal checks what must hold between groups when no transaction is under way.
+func (w *World) checkFinal() {
 	var shards, coordinator []*wire.Survey
 	for _, g := range w.all() {
 		r := g.now()
@@ -31,8 +31,8 @@ func (w *World) judge() {
 	for _, f := range fsck.Between(shards, coordinator) {
 		w.fault(int(f.Invariant), "%s", f.Text)
 	}
-	w.judgeFiles()
-	w.judgePolicies()
+	w.checkFinalFiles()
+	w.checkPolicies()
 	for _, d := range w.disks {
 		if d.dead.Load() && !w.nodes[0].Retired(d.id) {
 			w.fault(42, "disk %v was retired, and is in use", d.id)
@@ -40,8 +40,8 @@ func (w *World) judge() {
 	}
 }
 
-// hasRoomFor reports whether n disks can take blocks.
-func (w *World) hasRoomFor(n int) bool {
+// canPlace reports whether n disks can take blocks.
+func (w *World) canPlace(n int) bool {
 	for _, d := range w.nodes[0].clusterMap().Disks {
 		if d.Writable {
 			n--
@@ -50,8 +50,8 @@ func (w *World) hasRoomFor(n int) bool {
 	return n <= 0
 }
 
-// judgePolicies checks that clients see the policies that the nearest ancestors of a directory set (44).
-func (w *World) judgePolicies() {
+// checkPolicies checks that clients see the policies that the nearest ancestors of a directory set (44).
+func (w *World) checkPolicies() {
 	dirs := map[uint64]*raftshard.DirectoryRecord{}
 	for _, g := range w.all() {
 		if g.id != eggs.CDCGroup {

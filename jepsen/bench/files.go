@@ -6,11 +6,11 @@ import (
 	"strconv"
 )
 
-// files measures small files in a folder, and for EggsFS also what a single commit takes.
+// files measures small files in a directory, and for EggsFS also what a single commit takes.
 func (e *env) files(ctx context.Context, part string, r *running) error {
 	if r.library != nil {
 		e.run(ctx, *r.library, job{
-			part: part, variant: "shard", say: "1 KiB, 1 caller, one shard", only: []string{"create"},
+			part: part, variant: "shard", label: "1 KiB, 1 caller, one shard", only: []string{"create"},
 			args: append(e.small(1024, 1), "--dirs", "1"), trials: e.trials,
 		})
 	}
@@ -21,7 +21,7 @@ func (e *env) files(ctx context.Context, part string, r *running) error {
 	defer unmount()
 	for _, callers := range []int{1, 16} {
 		e.run(ctx, s, job{
-			part: part, variant: "1k." + strconv.Itoa(callers), say: "1 KiB, " + plural(callers, "thread"),
+			part: part, variant: "1k." + strconv.Itoa(callers), label: "1 KiB, " + plural(callers, "thread"),
 			only: []string{"create", "stat", "mkdir", "unlink"}, args: e.small(1024, callers), trials: e.trials,
 			names: map[string]string{"mkdir": "mkdir, " + plural(callers, "thread")},
 		})
@@ -31,15 +31,15 @@ func (e *env) files(ctx context.Context, part string, r *running) error {
 
 // directories are the two that are listed.
 var directories = []struct {
-	variant, say string
-	count        int
-	only         []string
+	variant, label string
+	count          int
+	only           []string
 }{
 	{"half", "10,000 entries, half directories", many / 2, []string{"create", "mkdir"}},
 	{"files", "10,000 entries, files only", many, []string{"create"}},
 }
 
-// lists measures large directories and look-ups, each through a new mount.
+// lists measures large directories and lookups, each through a new mount.
 func (e *env) lists(ctx context.Context, part string, r *running) error {
 	if err := e.directories(ctx, part, r); err != nil {
 		return err
@@ -56,10 +56,12 @@ func (e *env) lists(ctx context.Context, part string, r *running) error {
 	}
 	for _, d := range directories {
 		// The kernel gets attributes with readdir(2), but asks again for lstat(2).
-		names := map[string]string{"names": "cold readdir, " + d.say, "list": "cold readdir with attributes, " + d.say}
+		names := map[string]string{
+			"names": "cold readdir, " + d.label, "list": "cold readdir with attributes, " + d.label,
+		}
 		for _, action := range []string{"names", "list"} {
 			if err := one(job{
-				variant: d.variant, say: d.say, only: []string{action}, names: names,
+				variant: d.variant, label: d.label, only: []string{action}, names: names,
 				args: []string{"--reuse", "large-" + d.variant, "--dirs", "1", "--count", strconv.Itoa(d.count)},
 			}); err != nil {
 				return err
@@ -69,7 +71,7 @@ func (e *env) lists(ctx context.Context, part string, r *running) error {
 	for _, n := range []int{1, 16} {
 		callers := strconv.Itoa(n)
 		if err := one(job{
-			variant: "cold." + callers, say: "files of a new mount, " + plural(n, "thread"), only: []string{"stat"},
+			variant: "cold." + callers, label: "files of a new mount, " + plural(n, "thread"), only: []string{"stat"},
 			args: []string{
 				"--reuse", "large-files", "--dirs", "1", "--count", strconv.Itoa(many), "--callers", callers,
 				"--limit", perAction.String(),
@@ -96,7 +98,7 @@ func (e *env) directories(ctx context.Context, part string, r *running) error {
 	}
 	for _, d := range directories {
 		e.run(ctx, s, job{
-			part: part, variant: d.variant, say: d.say, only: d.only, hide: d.only,
+			part: part, variant: d.variant, label: d.label, only: d.only, hide: d.only,
 			args: []string{
 				"--keep", "large-" + d.variant, "--dirs", "1", "--size", "0", "--callers", "64",
 				"--count", strconv.Itoa(d.count),
@@ -114,7 +116,7 @@ func (e *env) large(ctx context.Context, part string, r *running) error {
 	}
 	defer unmount()
 	if len(s.pids()) == 0 { // the disk itself, as durable as EggsFS
-		s.say, s.args = "plain folder with fsync:", []string{"--fsync"}
+		s.label, s.args = "plain folder with fsync:", []string{"--fsync"}
 		e.streams(ctx, part, s)
 		return nil
 	}
@@ -126,13 +128,13 @@ func (e *env) large(ctx context.Context, part string, r *running) error {
 		peak = memory([]int{s.daemon}, "VmHWM")
 	}
 	e.rep.add(Row{
-		Key: s.name + ".large:memory", Part: part, What: s.say + " memory of the client, at most", Unit: "MiB",
+		Key: s.name + ".large:memory", Part: part, What: s.label + " memory of the client, at most", Unit: "MiB",
 		Values: []float64{peak}, Note: "all that run at the end: " + quantity(memory(s.pids(), "VmRSS"), "MiB"),
 	})
 	return nil
 }
 
-// again measures a file that a mount has on its local disk, beside the same read of a plain folder there. l is the
+// again measures a file that a mount has on its local disk, beside the same read of a plain directory there. l is the
 // cluster.
 func (e *env) again(ctx context.Context, part string, l system) {
 	cached, unmount, err := e.cached(l)
@@ -147,11 +149,11 @@ func (e *env) again(ctx context.Context, part string, l system) {
 		return
 	}
 	defer plain.end()
-	folder, _, _ := plain.mount()
+	plainDir, _, _ := plain.mount()
 	sum := strconv.Itoa(e.largeSum())
-	for _, s := range []system{cached, folder} {
+	for _, s := range []system{cached, plainDir} {
 		e.run(ctx, s, job{
-			part: part, variant: "again", say: "large files", only: []string{"write"}, hide: []string{"write"},
+			part: part, variant: "again", label: "large files", only: []string{"write"}, hide: []string{"write"},
 			args: []string{"--keep", "again", "--stream", sum},
 		})
 	}
@@ -159,7 +161,7 @@ func (e *env) again(ctx context.Context, part string, l system) {
 		e.rep.fail(part, "eggs warm", "cached.again.read", err)
 		return
 	}
-	e.readAgain(ctx, part, sum, []system{cached, folder})
+	e.readAgain(ctx, part, sum, []system{cached, plainDir})
 }
 
 // readAgain reads what is on the local disk. The systems take turns, and the first turn does not count: the host of a
@@ -169,10 +171,10 @@ func (e *env) readAgain(ctx context.Context, part, sum string, systems []system)
 		part: part, variant: "again",
 		names: map[string]string{"read": "read again from the local disk, page cache dropped"},
 	}
-	all := make([][]figure, len(systems))
+	all := make([][]result, len(systems))
 	for turn := range 1 + e.trials {
 		for i, s := range systems {
-			e.talk("%s read again", s.say)
+			e.progressf("%s read again", s.label)
 			got, err := e.work(ctx, s, "--only", "read", "--reuse", "again", "--cold", "--stream", sum)
 			if err != nil {
 				e.row(s, j, "read", nil, err)
@@ -198,7 +200,7 @@ func (e *env) streams(ctx context.Context, part string, s system) float64 {
 		threads := map[int]int{1: 1, 4: 16}[n]
 		got := e.run(ctx, s, job{
 			part: part, variant: "large." + strconv.Itoa(n),
-			say: "large files, " + plural(n, "stream"),
+			label: "large files, " + plural(n, "stream"),
 			names: map[string]string{
 				"write": "sequential write, " + plural(n, "stream"), "read": "cold read, " + plural(n, "stream"),
 				"reread": "warm re-read, " + plural(n, "stream"),

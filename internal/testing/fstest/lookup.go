@@ -96,7 +96,7 @@ func (m *Memory) ReadDir(
 	return out, d.attr.Owner, true, nil
 }
 
-// Walk finds the inode of an absolute path. It follows symlinks on the way, but not at the end.
+// Walk finds the inode of an absolute path. It follows symlinks in all components but the last.
 func (m *Memory) Walk(ctx context.Context, path string) (client.Attr, error) {
 	at, err := m.Stat(ctx, eggs.Root)
 	if err != nil {

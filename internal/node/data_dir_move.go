@@ -13,7 +13,7 @@ import (
 	"eggsfs/internal/disk"
 )
 
-// relocate makes the paths that were inside the data folder refer to its present location. node.json has absolute
+// relocate makes the paths that were inside the data directory refer to its present location. node.json has absolute
 // paths, because released binaries read them so, and the location that they are relative to.
 func (id *identity) relocate(data string) {
 	from := id.Data
@@ -26,7 +26,7 @@ func (id *identity) relocate(data string) {
 	}
 	id.movedFrom = from
 	move := func(path *string) {
-		// The new folder may be below the old one, and a path may point into it already.
+		// The new directory may be below the old one, and a path may point into it already.
 		if _, done := below(data, *path); done && len(data) > len(from) {
 			return
 		}
@@ -42,8 +42,8 @@ func (id *identity) relocate(data string) {
 	}
 }
 
-// inferLocation returns where the data folder was when a released binary wrote node.json, which does not say so. It
-// returns "" if no remembered path was inside the folder.
+// inferLocation returns where the data directory was when a released binary wrote node.json, which does not say so. It
+// returns "" if no remembered path was inside the directory.
 func (id *identity) inferLocation(data string) string {
 	for _, d := range id.Disks {
 		for from := range ancestors(d.Path) {
@@ -53,7 +53,7 @@ func (id *identity) inferLocation(data string) string {
 			}
 		}
 	}
-	// A key has no such identity, and one in /etc may have a namesake in the data folder.
+	// A key has no such identity, and one in /etc may have a namesake in the data directory.
 	for from := range ancestors(id.KeyFile) {
 		rel, _ := below(from, id.KeyFile)
 		if _, err := os.Stat(filepath.Join(data, rel)); err == nil && id.wasAt(from) {
@@ -63,7 +63,7 @@ func (id *identity) inferLocation(data string) string {
 	return ""
 }
 
-// wasAt reports whether dir looks like a former location of this node's data folder: a copy of it, empty or missing.
+// wasAt reports whether dir looks like a former location of this node's data directory: a copy of it, empty or missing.
 func (id *identity) wasAt(dir string) bool {
 	if b, err := os.ReadFile(identityPath(dir)); err == nil {
 		var other identity
@@ -73,7 +73,7 @@ func (id *identity) wasAt(dir string) bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && len(names) == 0
 }
 
-// ancestors yields the folders above path, the nearest first, without the root.
+// ancestors yields the directories above path, the nearest first, without the root.
 func ancestors(path string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for dir := filepath.Dir(path); dir != filepath.Dir(dir) && yield(dir); dir = filepath.Dir(dir) {
@@ -86,7 +86,7 @@ func below(dir, path string) (rel string, ok bool) {
 	return strings.CutPrefix(path, dir+string(filepath.Separator))
 }
 
-// reportMove logs that the data folder has moved, and warns of settings that still point into the old one.
+// reportMove logs that the data directory has moved, and warns of settings that still point into the old one.
 func (n *Node) reportMove(id *identity) {
 	if id.movedFrom == "" {
 		return

@@ -28,11 +28,11 @@ func unstarted(t *testing.T, cfg Config) *Node {
 	return &Node{cfg: cfg, log: log, events: newEvents(log), ctx: t.Context(), failed: make(chan error, 1)}
 }
 
-// takeFolder runs the first step of a start, and releases the folder.
-func takeFolder(t *testing.T, cfg Config) (*Node, error) {
+// openDataDir runs the first step of a start, and releases the directory.
+func openDataDir(t *testing.T, cfg Config) (*Node, error) {
 	t.Helper()
 	n := unstarted(t, cfg)
-	err := n.takeFolder()
+	err := n.openDataDir()
 	if n.lock != nil {
 		n.lock.Close()
 	}
@@ -48,10 +48,10 @@ func formatDisk(t *testing.T, path string, cluster eggs.ClusterID) string {
 	return f.Identity().Disk.String()
 }
 
-// usedFolder leaves a data folder as a start with cfg does, but without log and state.
-func usedFolder(t *testing.T, cfg Config) *identity {
+// usedDataDir leaves a data directory as a start with cfg does, but without log and state.
+func usedDataDir(t *testing.T, cfg Config) *identity {
 	t.Helper()
-	n, err := takeFolder(t, cfg)
+	n, err := openDataDir(t, cfg)
 	require.NoError(t, err)
 	id := n.identity
 	for i := range id.Disks {
@@ -71,7 +71,7 @@ func warningsOf(n *Node) (text string) {
 	return text
 }
 
-// TestNoSecondCluster: a first node whose data folder was lost created a second cluster beside its old disks.
+// TestNoSecondCluster: a first node whose data directory was lost created a second cluster beside its old disks.
 func TestNoSecondCluster(t *testing.T) {
 	for _, simulated := range []bool{false, true} {
 		dir := t.TempDir()
@@ -82,7 +82,7 @@ func TestNoSecondCluster(t *testing.T) {
 		}
 		formatDisk(t, old, 42)
 		for range 2 { // the first refusal leaves nothing that lets the second start through
-			if _, err := takeFolder(t, cfg); !errors.Is(err, eggs.WrongCluster) || !strings.Contains(err.Error(), old) {
+			if _, err := openDataDir(t, cfg); !errors.Is(err, eggs.WrongCluster) || !strings.Contains(err.Error(), old) {
 				t.Fatalf("start beside %s: %v", old, err)
 			}
 		}
@@ -144,9 +144,9 @@ func asReleased(t *testing.T, data string) {
 	require.NoError(t, os.WriteFile(identityPath(data), b, 0o600))
 }
 
-// TestMovedDataFolder: a data folder that was copied or moved went on using the blocks and the key at its old path.
+// TestMovedDataDir: a data directory that was copied or moved went on using the blocks and the key at its old path.
 // node.json must keep format 1 and absolute paths, which released binaries need.
-func TestMovedDataFolder(t *testing.T) {
+func TestMovedDataDir(t *testing.T) {
 	for variant := range 8 {
 		released, copied, ownDisks := variant&1 != 0, variant&2 != 0, variant&4 != 0
 		t.Run(fmt.Sprintf("released=%v,copied=%v,ownDisks=%v", released, copied, ownDisks), func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestMovedDataFolder(t *testing.T) {
 			if ownDisks {
 				cfg.Disks, want = append(cfg.Disks, Disk{Path: from + "/blocks/00"}), append(want, to+"/blocks/00")
 			}
-			usedFolder(t, cfg)
+			usedDataDir(t, cfg)
 			if released {
 				asReleased(t, from)
 			}
@@ -165,7 +165,7 @@ func TestMovedDataFolder(t *testing.T) {
 			} else {
 				require.NoError(t, os.Rename(from, to))
 			}
-			_, err := takeFolder(t, Config{Data: to})
+			_, err := openDataDir(t, Config{Data: to})
 			require.NoError(t, err)
 			b, err := os.ReadFile(identityPath(to))
 			var saved identity
@@ -177,14 +177,14 @@ func TestMovedDataFolder(t *testing.T) {
 	}
 }
 
-// TestOutsidePathsStay: a released node.json may name a key and simulated disks in another node's folder, and the data
-// folder may have a stale key of the same name. That is no move.
+// TestOutsidePathsStay: a released node.json may name a key and simulated disks in another node's directory, and the
+// data directory may have a stale key of the same name. That is no move.
 func TestOutsidePathsStay(t *testing.T) {
 	dir := t.TempDir()
-	usedFolder(t, Config{Data: dir + "/other", BlockServices: -1})
+	usedDataDir(t, Config{Data: dir + "/other", BlockServices: -1})
 	require.NoError(t, os.MkdirAll(dir+"/other/blocks", 0o755))
 	cfg := Config{Data: dir + "/data", KeyFile: dir + "/other/cluster.key", Disks: []Disk{{Path: dir + "/other/blocks/00"}}}
-	usedFolder(t, cfg)
+	usedDataDir(t, cfg)
 	formatDisk(t, cfg.Data+"/blocks/00", 42)
 	require.NoError(t, os.WriteFile(cfg.Data+"/cluster.key", nil, 0o600))
 	asReleased(t, cfg.Data)
@@ -198,15 +198,15 @@ func TestOutsidePathsStay(t *testing.T) {
 // TestRememberedSettings: the reserve and the rates were forgotten, and --advertise outlived a change of --listen.
 func TestRememberedSettings(t *testing.T) {
 	data := t.TempDir()
-	usedFolder(t, Config{
+	usedDataDir(t, Config{
 		Data: data, BlockServices: -1, Listen: "10.0.0.1:1", Advertise: "a:1", Reserve: 5, RepairRate: -1, ScrubRate: 7,
 	})
-	n, err := takeFolder(t, Config{Data: data, Listen: "10.0.0.1:1", ScrubRate: 8})
+	n, err := openDataDir(t, Config{Data: data, Listen: "10.0.0.1:1", ScrubRate: 8})
 	require.NoError(t, err)
 	if c := n.cfg; c.Reserve != 5 || c.RepairRate != -1 || c.ScrubRate != 8 || n.identity.advertised() != "a:1" {
 		t.Errorf("reserve %d, rates %d and %d, address %s", c.Reserve, c.RepairRate, c.ScrubRate, n.Addr())
 	}
-	n, err = takeFolder(t, Config{Data: data, Listen: "10.0.0.2:1"})
+	n, err = openDataDir(t, Config{Data: data, Listen: "10.0.0.2:1"})
 	require.NoError(t, err)
 	if n.Addr() != "10.0.0.2:1" || !strings.Contains(warningsOf(n), "a:1") {
 		t.Errorf("address %s, warnings %q", n.Addr(), warningsOf(n))
@@ -214,24 +214,24 @@ func TestRememberedSettings(t *testing.T) {
 	if p := n.movedProblem(); !strings.Contains(p.GetWhat(), "from a:1 to 10.0.0.2:1") {
 		t.Errorf("advice without a majority: %v", p)
 	}
-	if n, err = takeFolder(t, Config{Data: t.TempDir()}); err != nil || n.cfg.Reserve != DefaultReserve {
+	if n, err = openDataDir(t, Config{Data: t.TempDir()}); err != nil || n.cfg.Reserve != DefaultReserve {
 		t.Errorf("default reserve %d: %v", n.cfg.Reserve, err)
 	}
 }
 
-// TestRootOnAnotherUsersFolder: a start as root left files that the node's user could not read.
-func TestRootOnAnotherUsersFolder(t *testing.T) {
+// TestRootOnAnotherUsersDataDir: a start as root left files that the node's user could not read.
+func TestRootOnAnotherUsersDataDir(t *testing.T) {
 	const uid = 54321
 	cfg := Config{Data: t.TempDir(), BlockServices: -1}
 	if os.Geteuid() != 0 { // other users are never refused, and can't give files away
-		usedFolder(t, cfg)
+		usedDataDir(t, cfg)
 		require.NoError(t, checkOwner(cfg.Data))
 		return
 	}
 	require.NoError(t, os.Chown(cfg.Data, uid, uid))
-	usedFolder(t, cfg) // as in a container on a user's volume
+	usedDataDir(t, cfg) // as in a container on a user's volume
 	require.NoError(t, os.Chown(identityPath(cfg.Data), uid, uid))
-	if _, err := takeFolder(t, cfg); !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), "sudo -u") {
+	if _, err := openDataDir(t, cfg); !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), "sudo -u") {
 		t.Fatal(err)
 	}
 }

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A partition that heals must come together by itself, even after each side
+// A partition that heals must merge automatically, even after each side
 // has given the other up.
 func TestPartitionHeals(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestRestartWithClockBehind(t *testing.T) {
 	})
 }
 
-// What a node says of itself beyond the limits, or a config that cannot work, is refused in words.
+// What a node says of itself beyond the limits, or a config that cannot work, is refused with a reason.
 func TestBadConfigs(t *testing.T) {
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -126,7 +126,7 @@ func TestJoinNobody(t *testing.T) {
 	})
 }
 
-// What travels is read back as it was, in whatever pieces, and old programs'
+// Messages is read back as it was, in whatever pieces, and old programs'
 // and new ones' fields are told apart.
 func TestRecords(t *testing.T) {
 	m := meta{cluster: 5, leaving: true, info: NodeInfo{
@@ -242,7 +242,7 @@ func TestMissedRecordIsFetched(t *testing.T) {
 }
 
 // TestNoPacketsBeforeSelf: what others say of a node reaches memberlist only when it has made its own entry,
-// else it takes its own node for dead, forgets it, and crashes when that has news.
+// else it considers its own node dead, forgets it, and crashes at its next update.
 func TestNoPacketsBeforeSelf(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		udp, err := newCluster(t).net.ListenPacket("127.0.0.1:0")

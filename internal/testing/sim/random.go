@@ -2,7 +2,7 @@ package sim
 
 import "time"
 
-// Seed decides everything that is left to chance. Each decision follows from the name of the thing alone, never from
+// Seed decides all random choices. Each decision follows from the name of the thing alone, never from
 // earlier decisions. So the order does not matter in which goroutines ask that run at one instant.
 type Seed uint64
 
@@ -15,7 +15,7 @@ func (s Seed) of(thing ...uint64) uint64 {
 	return h
 }
 
-// one reports whether chance hits a thing, as it does one in n.
+// one reports true for one thing in n.
 func (s Seed) one(n uint64, thing ...uint64) bool { return s.of(thing...)%n == 0 }
 
 // between returns a time from lo to hi, to the nanosecond, so that no two things happen at the same instant.
@@ -32,7 +32,7 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// stream is the chance of one goroutine. Its n-th number depends on the seed, on the stream's id and on n.
+// stream is the random stream of one goroutine. Its n-th number depends on the seed, on the stream's id and on n.
 type stream struct {
 	seed Seed
 	id   uint64

@@ -4,7 +4,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Settle tells the log that the state durably holds everything up to the entry at index, which has the term.
+// SetApplied tells the log that the state durably holds everything up to the entry at index, which has the term.
 // It is called at a start, and after a snapshot was installed.
 //
 // If the log has that very entry, nothing changes: the entries before it are those that were applied.
@@ -14,7 +14,7 @@ import (
 // contradict them one by one. For that it asks for the term of the entry before those, so GetLog answers for
 // index with its term. Without that answer, a deposed leader with more entries than its successor would be
 // sent one snapshot after another.
-func (g *Group) Settle(index, term uint64) error {
+func (g *Group) SetApplied(index, term uint64) error {
 	if index == 0 {
 		return nil
 	}
@@ -24,7 +24,7 @@ func (g *Group) Settle(index, term uint64) error {
 		return err
 	}
 	g.mu.Lock()
-	g.settled, g.settledTerm = index, term
+	g.applied, g.appliedTerm = index, term
 	first := g.first
 	empty := len(g.pos) == 0
 	g.mu.Unlock()
@@ -34,13 +34,13 @@ func (g *Group) Settle(index, term uint64) error {
 	return g.DeleteRange(first, index)
 }
 
-// answerSettled answers for the entry of Settle, if the log is empty or begins just after it. raft asks for
+// answerApplied answers for the entry of SetApplied, if the log is empty or begins just after it. raft asks for
 // its term only: to send the entry itself, raft would have to ask for the one before, too, and then sends a
 // snapshot instead. The caller holds mu.
-func (g *Group) answerSettled(index uint64, l *raft.Log) bool {
-	if index != g.settled || index < 2 || len(g.pos) > 0 && g.first != index+1 {
+func (g *Group) answerApplied(index uint64, l *raft.Log) bool {
+	if index != g.applied || index < 2 || len(g.pos) > 0 && g.first != index+1 {
 		return false
 	}
-	*l = raft.Log{Index: index, Term: g.settledTerm, Type: raft.LogNoop}
+	*l = raft.Log{Index: index, Term: g.appliedTerm, Type: raft.LogNoop}
 	return true
 }

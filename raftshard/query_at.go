@@ -9,9 +9,9 @@ import (
 	"eggsfs/wire"
 )
 
-// maxPastRows bounds the edges that one snapshot query reads. Most of them may be of other times: a name in a
+// maxSnapshotRows bounds the edges that one snapshot query reads. Most of them may be of other times: a name in a
 // directory of logs has thousands of versions.
-const maxPastRows = 100_000
+const maxSnapshotRows = 100_000
 
 // edgeAt finds the edge that a name had at a time: the newest that is not younger.
 func (a *query) edgeAt(dir eggs.InodeID, name string, at int64) (*wire.Entry, bool) {
@@ -23,14 +23,14 @@ func (a *query) edgeAt(dir eggs.InodeID, name string, at int64) (*wire.Entry, bo
 	var found *wire.Entry
 	a.r.Scan(snapshotPrefix(dir, hash, name), after(snapshotKey(dir, hash, name, eggs.Time(at))), true,
 		func(k, v []byte) bool {
-			found = pastEntry(k, v)
+			found = snapshotEntry(k, v)
 			return false
 		})
 	return found, found != nil && found.Target != 0
 }
 
-// pastEntry returns a past edge as an entry. That of a deletion marker has no target.
-func pastEntry(k, v []byte) *wire.Entry {
+// snapshotEntry returns a snapshot edge as an entry. That of a deletion marker has no target.
+func snapshotEntry(k, v []byte) *wire.Entry {
 	var s SnapshotRecord
 	if s.UnmarshalVT(v) != nil {
 		return nil
@@ -59,15 +59,15 @@ func (a *query) lookupAt(v *wire.Lookup) error {
 }
 
 // readDirAt lists the entries at a time in the order of their hashes: the current edges that existed then, and for
-// the other names the past edge of that time.
+// the other names the snapshot edge of that time.
 func (a *query) readDirAt(v *wire.ReadDir) error {
 	dir, d, err := a.dir(v.Dir)
 	if err != nil {
 		return err
 	}
-	l := &pastListing{query: a, dir: dir, at: v.At, limit: listLimit(v.Limit), through: math.MaxUint64}
+	l := &snapshotListing{query: a, dir: dir, at: v.At, limit: listLimit(v.Limit), through: math.MaxUint64}
 	if v.After < math.MaxUint64 {
-		l.past(v.After + 1)
+		l.collectSnapshots(v.After + 1)
 		l.current(v.After + 1)
 	}
 	out := &wire.Entries{Entries: l.merge(), Owner: d.Owner, Next: l.through, End: l.through == math.MaxUint64}
@@ -83,8 +83,8 @@ func (a *query) readDirAt(v *wire.ReadDir) error {
 	return nil
 }
 
-// pastListing collects the names that a directory had at a time.
-type pastListing struct {
+// snapshotListing collects the names that a directory had at a time.
+type snapshotListing struct {
 	*query
 	dir     eggs.InodeID
 	at      int64
@@ -103,7 +103,7 @@ type page struct {
 // full reports whether a walk that comes to this hash has enough.
 func (p *page) full(hash uint64) bool {
 	if hash != p.hash && p.rows > 0 &&
-		(p.names >= p.limit || p.size > maxAnswer || p.rows >= maxPastRows) {
+		(p.names >= p.limit || p.size > maxAnswer || p.rows >= maxSnapshotRows) {
 		return true
 	}
 	p.hash = hash
@@ -116,8 +116,8 @@ func (p *page) add(name string) {
 	p.size += entryOverhead + len(name)
 }
 
-// past collects, for each name with past edges, the newest one that existed at that time.
-func (l *pastListing) past(first uint64) {
+// collectSnapshots collects, for each name with snapshot edges, the newest one that existed at that time.
+func (l *snapshotListing) collectSnapshots(first uint64) {
 	p := &page{limit: l.limit}
 	l.r.Scan(key2(tableSnapshot, l.dir, first), after(key1(tableSnapshot, l.dir)), false,
 		func(k, v []byte) bool {
@@ -129,7 +129,7 @@ func (l *pastListing) past(first uint64) {
 			if int64(time) > l.at {
 				return true
 			}
-			e := pastEntry(k, v)
+			e := snapshotEntry(k, v)
 			if e == nil {
 				return true
 			}
@@ -143,8 +143,8 @@ func (l *pastListing) past(first uint64) {
 		})
 }
 
-// current collects the current edges that existed at that time, up to the hash to which past came.
-func (l *pastListing) current(first uint64) {
+// current collects the current edges that existed at that time, up to the hash that collectSnapshots reached.
+func (l *snapshotListing) current(first uint64) {
 	hi := after(key1(tableEdge, l.dir))
 	if l.through < math.MaxUint64 {
 		hi = key2(tableEdge, l.dir, l.through+1)
@@ -166,8 +166,8 @@ func (l *pastListing) current(first uint64) {
 	})
 }
 
-// merge merges the two. A current edge that existed at that time is newer than any past one.
-func (l *pastListing) merge() []*wire.Entry {
+// merge merges the two. A current edge that existed at that time is newer than any snapshot edge.
+func (l *snapshotListing) merge() []*wire.Entry {
 	all := l.is
 	now := make(map[string]bool, len(l.is))
 	for _, e := range l.is {

@@ -13,8 +13,8 @@ import (
 	"eggsfs/internal/auth"
 )
 
-// takeFolder locks the data folder and reads or makes the node's identity.
-func (n *Node) takeFolder() error {
+// openDataDir locks the data directory and reads or makes the node's identity.
+func (n *Node) openDataDir() error {
 	lock, err := lockData(n.cfg.Data)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (n *Node) prepareIdentity() (*identity, error) {
 	return id, nil
 }
 
-// newIdentity makes the identity for a new data folder, of the first node or of one that joins.
+// newIdentity makes the identity for a new data directory, of the first node or of one that joins.
 func (n *Node) newIdentity() (*identity, error) {
 	node, err := newID()
 	if err != nil {

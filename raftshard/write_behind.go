@@ -11,10 +11,10 @@ import (
 	"eggsfs/wire"
 )
 
-// maxBehind is how many holders of one shard may answer changes before they send them. A new leader asks each of them.
+// maxBehind is how many holders of one shard may write behind. A new leader asks each of them.
 const maxBehind = 1024
 
-// noteLeases notes in the state what a new leader has to reckon with.
+// noteLeases notes in the state which leases a new leader must wait for.
 func (a *apply) noteLeases() {
 	e := a.entry
 	if !e.Leases && len(e.Behind)+len(e.NotBehind) == 0 {
@@ -66,7 +66,7 @@ func (s *Shard) dropSilent(t *leaseTable) {
 		return
 	}
 	t.mu.Lock()
-	t.silent = silent // one that returns now gets no such lease before this has landed
+	t.silent = silent // one that returns now gets no such lease before this is applied
 	t.mu.Unlock()
 	e := &wire.ShardEntry{
 		Clock: int64(s.clock()), Version: s.version(), Request: &wire.ShardRequest{Shard: uint32(s.id)},

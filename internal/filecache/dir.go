@@ -27,13 +27,13 @@ const (
 	scanWait = time.Second
 )
 
-// folder is where one cluster's copies lie.
-type folder struct {
+// cacheDir is where one cluster's copies lie.
+type cacheDir struct {
 	path string
 	lock *os.File
 }
 
-// New opens a folder of copies, and finds those that are there. Kind InUse: another cache has it open.
+// New opens a directory of copies, and finds those that are there. Kind InUse: another cache has it open.
 func New(c Config) (*Cache, error) {
 	fail := func(k eggs.Kind, err error) (*Cache, error) {
 		return nil, &eggs.Error{Op: "filecache.New", Name: c.Dir, Kind: k, Err: err}
@@ -44,7 +44,7 @@ func New(c Config) (*Cache, error) {
 	if err := os.Mkdir(c.Dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fail(eggs.IO, err)
 	}
-	d := folder{path: filepath.Join(c.Dir, c.Name)}
+	d := cacheDir{path: filepath.Join(c.Dir, c.Name)}
 	if err := private(d.path); err != nil {
 		return fail(eggs.IO, err)
 	}
@@ -64,7 +64,7 @@ func New(c Config) (*Cache, error) {
 		}
 	}
 	k := &Cache{
-		config: c, log: c.Logger, folder: d, open: map[Key]*shared{}, past: newHistory(),
+		config: c, log: c.Logger, cacheDir: d, open: map[Key]*shared{}, readHistory: newHistory(),
 		queue: make(chan piece, maxPieces), pieces: make(chan struct{}, maxPieces),
 		fetches: make(chan struct{}, maxFetches),
 	}
@@ -84,7 +84,7 @@ func New(c Config) (*Cache, error) {
 	return k, nil
 }
 
-// private makes a folder that only this user may look into.
+// private makes a directory that only this user may look into.
 func private(path string) error {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -99,17 +99,17 @@ func private(path string) error {
 	return os.Chmod(path, 0o700)
 }
 
-func (d folder) unlock() { d.lock.Close() }
+func (d cacheDir) unlock() { d.lock.Close() }
 
-func (d folder) part(i int) string { return filepath.Join(d.path, fmt.Sprintf("%02x", i)) }
+func (d cacheDir) part(i int) string { return filepath.Join(d.path, fmt.Sprintf("%02x", i)) }
 
 // name is where a copy lies.
-func (d folder) name(k Key) string {
+func (d cacheDir) name(k Key) string {
 	return filepath.Join(d.part(int(k&0xff)), fmt.Sprintf("%016x", uint64(k)))
 }
 
 // create makes the file of a new copy.
-func (d folder) create(k Key, size int64) (*os.File, error) {
+func (d cacheDir) create(k Key, size int64) (*os.File, error) {
 	f, err := os.OpenFile(d.name(k)+newSuffix, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return nil, diskError{err}
@@ -122,15 +122,15 @@ func (d folder) create(k Key, size int64) (*os.File, error) {
 }
 
 // remove removes all that there is of a copy. What cannot be removed is found again after a restart.
-func (d folder) remove(k Key) {
+func (d cacheDir) remove(k Key) {
 	name := d.name(k)
 	for _, suffix := range []string{sumsSuffix, "", newSuffix} {
 		_ = os.Remove(name + suffix)
 	}
 }
 
-// free is how many bytes the disk has space for, but for a sixteenth, which file systems need for themselves.
-func (d folder) free() int64 {
+// free is how many bytes the disk has space for, less a sixteenth, which file systems need for themselves.
+func (d cacheDir) free() int64 {
 	var st unix.Statfs_t
 	if err := unix.Statfs(d.path, &st); err != nil {
 		return 0
@@ -139,7 +139,7 @@ func (d folder) free() int64 {
 }
 
 // touch notes on the disk when a copy was used.
-func (d folder) touch(k Key, now time.Time) {
+func (d cacheDir) touch(k Key, now time.Time) {
 	times := []unix.Timespec{unix.NsecToTimespec(now.UnixNano()), {Nsec: unix.UTIME_OMIT}}
 	_ = unix.UtimesNanoAt(unix.AT_FDCWD, d.name(k), times, 0) // then the order is not as good
 }
@@ -151,7 +151,7 @@ func (c *Cache) scan() {
 		if c.ctx.Err() != nil {
 			return
 		}
-		all = append(all, c.folder.scan(i)...)
+		all = append(all, c.cacheDir.scan(i)...)
 	}
 	slices.SortFunc(all, func(a, b *entry) int { return cmp.Compare(a.used, b.used) })
 	c.mu.Lock()
@@ -166,12 +166,12 @@ func (c *Cache) scan() {
 	c.scanned = true
 	c.mu.Unlock()
 	for _, v := range victims {
-		c.folder.remove(v.key)
+		c.cacheDir.remove(v.key)
 	}
 }
 
 // scan finds the copies in one part.
-func (d folder) scan(part int) (found []*entry) {
+func (d cacheDir) scan(part int) (found []*entry) {
 	list, err := os.ReadDir(d.part(part))
 	if err != nil {
 		return nil

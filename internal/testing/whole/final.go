@@ -13,8 +13,8 @@ import (
 	"eggsfs/jepsen/history"
 )
 
-// judge has the workloads check the final state and the history.
-func (r *run) judge(ctx context.Context) error {
+// checkResults has the workloads check the final state and the history.
+func (r *run) checkResults(ctx context.Context) error {
 	for i, w := range r.workloads {
 		r.envs[i].Clients = []*client.Client{r.client}
 		if err := w.Final(ctx, r.envs[i]); err != nil {
@@ -24,9 +24,9 @@ func (r *run) judge(ctx context.Context) error {
 	events := r.rec.Events()
 	for _, w := range r.workloads {
 		some := history.Of(events, w.Name())
-		r.say("%s: %d operations, %d acknowledged", w.Name(), len(some), history.Acknowledged(some))
+		r.logf("%s: %d operations, %d acknowledged", w.Name(), len(some), history.Acknowledged(some))
 		for _, v := range w.Check(some, r.o.Out) {
-			if r.say("%s: %s", v.Check, v.Text); !v.OK {
+			if r.logf("%s: %s", v.Check, v.Text); !v.OK {
 				r.fail("%s: %s\n%s", v.Check, v.Text, strings.Join(v.Excerpt, "\n"))
 			}
 		}
@@ -52,7 +52,7 @@ func (r *run) fsckUntil(ctx context.Context, enough func(*fsck.Report) error) er
 		if err == nil || time.Now().After(end) {
 			return err
 		}
-		r.say("not yet: %v", err)
+		r.logf("not yet: %v", err)
 	}
 }
 
@@ -85,7 +85,7 @@ func (r *run) empty(ctx context.Context) error {
 		}
 		if time.Since(begin) > collectAfter {
 			report, err := all.CollectAll(ctx)
-			r.say("collected: %s, %v", report, err)
+			r.logf("collected: %s, %v", report, err)
 		}
 		return fmt.Errorf("left: %d directories, %d files, %d blocks", f.Directories, f.Files, f.Blocks)
 	})

@@ -51,7 +51,7 @@ func (r *Fixture) tree(t *testing.T, c client.API, dir eggs.InodeID, prefix stri
 	}
 }
 
-// archived puts unfinished files into the past of a free name and of one that has a file.
+// archived puts unfinished files into the snapshots of a free name and of one that has a file.
 func archived(t *testing.T, r *Fixture) {
 	r.Put(t, r.Dir, "there", []byte("whole"))
 	was, at := r.tree(t, r.API, r.Dir, ""), moment()

@@ -5,8 +5,8 @@ import (
 	"eggsfs/wire"
 )
 
-// pastState is what the model's directories had at a time.
-type pastState struct {
+// stateAtTime is what the model's directories had at a time.
+type stateAtTime struct {
 	at    int64
 	names map[uint64]map[string]uint64
 }
@@ -16,27 +16,27 @@ type dirName struct {
 	name string
 }
 
-// recordPast records the present state, to be compared later with what the shard says of that time.
-func (w *randomShard) recordPast() {
+// recordState records the present state, to be compared later with what the shard says of that time.
+func (w *randomShard) recordState() {
 	v := w.g.mem.View()
 	defer v.Close()
 	var st state
 	b, _ := v.Get([]byte{tableState})
 	st.decode(b)
-	p := pastState{at: int64(st.time), names: map[uint64]map[string]uint64{}}
+	p := stateAtTime{at: int64(st.time), names: map[uint64]map[string]uint64{}}
 	for dir, names := range w.edges {
 		p.names[dir] = map[string]uint64{}
 		for name, e := range names {
 			p.names[dir][name] = e.target
 		}
 	}
-	w.pastStates = append(w.pastStates, p)
+	w.recordedStates = append(w.recordedStates, p)
 }
 
-// checkPast compares every recorded state with what the shard lists, a page at a time, and looks up for that time. It
-// leaves out names of which the collector has removed edges.
-func (w *randomShard) checkPast() {
-	for _, p := range w.pastStates {
+// checkSnapshots compares every recorded state with what the shard lists, a page at a time, and looks up for that time.
+// It leaves out names of which the collector has removed edges.
+func (w *randomShard) checkSnapshots() {
+	for _, p := range w.recordedStates {
 		for dir, names := range p.names {
 			if w.edges[dir] == nil {
 				continue // removed, and maybe gone

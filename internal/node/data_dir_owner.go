@@ -11,7 +11,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// checkOwner fails if root runs on the data folder of a node that runs as another user, who could not read the files
+// checkOwner fails if root runs on the data directory of a node that runs as another user, who could not read the files
 // that root creates. Only the node's own files count: a container may run as root on a volume of any user.
 func checkOwner(data string) error {
 	if os.Geteuid() != 0 {

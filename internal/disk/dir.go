@@ -14,16 +14,16 @@ import (
 	"eggsfs/eggs"
 )
 
-// Names in the folder.
+// Names in the directory.
 const (
 	identityName = "identity"
 	tempName     = "tmp"
 )
 
-// Options say which folder to open, and which disk it should be.
+// Options say which directory to open, and which disk it should be.
 type Options struct {
 	Path    string
-	Want    eggs.DiskID    // the disk that must be there; 0: any, or format an empty folder
+	Want    eggs.DiskID    // the disk that must be there; 0: any, or format an empty directory
 	Cluster eggs.ClusterID // refuse another cluster's disk; 0: take any
 	Node    eggs.NodeID    // recorded when formatting
 
@@ -36,8 +36,8 @@ type Options struct {
 	Fault func(op, name string) error
 }
 
-// Folder is an open disk folder. It is safe for concurrent use.
-type Folder struct {
+// Dir is an open disk directory. It is safe for concurrent use.
+type Dir struct {
 	path     string
 	dir      *os.File // held open and locked
 	fd       int
@@ -53,10 +53,10 @@ type Folder struct {
 	syncs  map[string]*dirSync
 }
 
-// Open locks a disk folder and reads its identity, formatting it if it is
-// empty and o.Want is zero. Kinds: NotExist when the folder or the disk wanted is not there,
+// Open locks a disk directory and reads its identity, formatting it if it is
+// empty and o.Want is zero. Kinds: NotExist when the directory or the disk wanted is not there,
 // Conflict when it is another disk's or not a disk's, WrongCluster, InUse, Version, Corrupt, IO.
-func Open(o Options) (*Folder, error) {
+func Open(o Options) (*Dir, error) {
 	if o.Want == 0 {
 		if err := mkdirAll(o.Path, 0o755, o.Fault); err != nil {
 			return nil, err
@@ -66,7 +66,7 @@ func Open(o Options) (*Folder, error) {
 	if err != nil {
 		return nil, wrap("disk.Open", o.Path, err)
 	}
-	f := &Folder{
+	f := &Dir{
 		path: o.Path, dir: dir, fd: int(dir.Fd()), fault: o.Fault, syncs: map[string]*dirSync{},
 	}
 	if err := f.open(o); err != nil {
@@ -76,7 +76,7 @@ func Open(o Options) (*Folder, error) {
 	return f, nil
 }
 
-func (f *Folder) open(o Options) error {
+func (f *Dir) open(o Options) error {
 	const op = "disk.Open"
 	err := unix.Flock(f.fd, unix.LOCK_EX|unix.LOCK_NB)
 	if err == unix.EWOULDBLOCK {
@@ -111,21 +111,21 @@ func (f *Folder) open(o Options) error {
 	return f.emptyTemps()
 }
 
-// Close unlocks the folder.
-func (f *Folder) Close() error { return f.dir.Close() }
+// Close unlocks the directory.
+func (f *Dir) Close() error { return f.dir.Close() }
 
-// Path is where the folder was opened.
-func (f *Folder) Path() string { return f.path }
+// Path is where the directory was opened.
+func (f *Dir) Path() string { return f.path }
 
 // Identity returns which disk this is.
-func (f *Folder) Identity() Identity { return f.identity }
+func (f *Dir) Identity() Identity { return f.identity }
 
-// Device returns a number that is the same for folders of one file system: they share its free space.
-func (f *Folder) Device() uint64 { return f.device }
+// Device returns a number that is the same for directories of one file system: they share its free space.
+func (f *Dir) Device() uint64 { return f.device }
 
-// Check fails unless the folder's path still leads to this folder, and its identity is still there. So it
+// Check fails unless the path still leads to this directory, and its identity is still there. So it
 // notices disks that were pulled, unmounted, swapped or emptied.
-func (f *Folder) Check() error {
+func (f *Dir) Check() error {
 	const op = "disk.Check"
 	if err := f.faulty("check", ""); err != nil {
 		return wrap(op, f.path, err)
@@ -153,15 +153,15 @@ func (f *Folder) Check() error {
 	return nil
 }
 
-// Space is how large a folder's file system is.
+// Space is how large a directory's file system is.
 type Space struct {
 	Capacity uint64 // bytes that ordinary users could fill
 	Free     uint64 // bytes that they still can; 0 with NoInodes
 	NoInodes bool   // no file can be created
 }
 
-// Space asks the file system. Folders with the same Device share the space.
-func (f *Folder) Space() (Space, error) {
+// Space asks the file system. Directories with the same Device share the space.
+func (f *Dir) Space() (Space, error) {
 	var st unix.Statfs_t
 	if err := unix.Fstatfs(f.fd, &st); err != nil {
 		return Space{}, wrap("disk.Space", f.path, err)
@@ -180,7 +180,7 @@ func (f *Folder) Space() (Space, error) {
 	return space, nil
 }
 
-func (f *Folder) emptyTemps() error {
+func (f *Dir) emptyTemps() error {
 	if err := f.Mkdir(tempName); err != nil {
 		return err
 	}
@@ -196,10 +196,10 @@ func (f *Folder) emptyTemps() error {
 	return nil
 }
 
-func (f *Folder) at(name string) string { return filepath.Join(f.path, name) }
+func (f *Dir) at(name string) string { return filepath.Join(f.path, name) }
 
-// empty reports whether the folder holds nothing of value.
-func (f *Folder) empty() (bool, error) {
+// empty reports whether the directory holds nothing of value.
+func (f *Dir) empty() (bool, error) {
 	names, err := f.Names(".")
 	if err != nil {
 		return false, err
