@@ -22,13 +22,10 @@ func TestReadsAndWritesUnderFaults(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		secs, _ := strconv.Atoi(os.Getenv("EGGS_CHAOS_SECONDS"))
 		secs = max(secs, 4)
-		c := newTestCluster(t, 3, 6, func(cfg *Config) {
+		c := startTestCluster(t, 3, 6, func(cfg *Config) {
 			cfg.Timers.Stabilize = 300 * time.Millisecond
 			cfg.Truncate = TruncateLimits{Limit: 256 << 10, Tail: 32 << 10}
 		})
-		c.startAll()
-		c.begin()
-		c.writable()
 		x := &chaos{c: c, over: make(chan struct{})}
 		for i, n := range c.nodes {
 			x.hosts[i].Store(n.host)

@@ -26,10 +26,7 @@ import (
 // fresh connection or after a proper greeting, cost a connection and no more.
 func TestGarbageClosesTheConnectionAndNothingElse(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 3, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 3, nil)
 		target := c.nodes[0]
 		good := greeting{version: uint16(wire.MaxVersion), cluster: testClusterID, from: 77, to: target.id}
 		for name, bytes := range garbage(good) {
@@ -177,10 +174,7 @@ func TestGreetingMustAgreeWithTLS(t *testing.T) {
 // An append too large for one frame is sent in several, and only the whole counts.
 func TestLargeAppendsTravelInPieces(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 1, nil)
 		l := c.leader(0).host.Group(0)
 		big := bytes.Repeat([]byte("x"), MaxEntry-10)
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

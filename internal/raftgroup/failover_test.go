@@ -21,10 +21,7 @@ import (
 // survivors alike, and go back to it, not before Timers.Stabilize has passed.
 func TestKilledNodeFailsOverAndBack(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Stabilize = 500 * time.Millisecond })
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Stabilize = 500 * time.Millisecond })
 		dead := c.nodes[1]
 		start := time.Now()
 		dead.stop()
@@ -49,10 +46,7 @@ func TestKilledNodeFailsOverAndBack(t *testing.T) {
 // shows nobody what is out of date.
 func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 12, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 12, nil)
 		const g = eggs.GroupID(4)
 		old := c.leader(g)
 		require.NoError(t, c.put(g, "k=old", wait.Limit))
@@ -122,10 +116,7 @@ func TestCutOffLeaderIsDeposedAndServesNothingStale(t *testing.T) {
 // other's leaders forever: nobody but one of them considers any node dead.
 func TestPartialPartitionDeposesNoLeader(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 30, func(cfg *Config) { cfg.Timers.Stabilize = time.Minute })
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 30, func(cfg *Config) { cfg.Timers.Stabilize = time.Minute })
 		terms := func() (sum uint64) {
 			_, ts := c.nodes[2].host.Leaders()
 			for _, x := range ts {
@@ -154,10 +145,7 @@ func TestPartialPartitionDeposesNoLeader(t *testing.T) {
 // notice a few milliseconds, and nothing is left Indeterminate.
 func TestHandoverLosesNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 60, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 60, nil)
 		ctx, cancel := context.WithCancel(context.Background())
 		var all sync.WaitGroup
 		var mu sync.Mutex
@@ -201,10 +189,7 @@ func TestHandoverLosesNothing(t *testing.T) {
 // Leaderships that are not where they belong go there, all of them, soon.
 func TestBalance(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Stabilize = time.Second })
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 60, func(cfg *Config) { cfg.Timers.Stabilize = time.Second })
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 		defer cancel()
 		var all sync.WaitGroup
@@ -232,10 +217,7 @@ func TestBalance(t *testing.T) {
 // Two of five may fail at one instant: three are a majority of every group.
 func TestFiveNodesLoseTwo(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 5, 50, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 5, 50, nil)
 		start := time.Now()
 		var all sync.WaitGroup
 		for _, x := range c.nodes[1:3] {
@@ -287,10 +269,7 @@ func TestSuccessionOfTwo(t *testing.T) {
 // A node whose clock is wrong must not lead while others can.
 func TestAbstainingNodeLeadsNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Stabilize = 300 * time.Millisecond })
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Stabilize = 300 * time.Millisecond })
 		c.nodes[0].host.Abstain(true)
 		wait.Until(t, "no leaderships", func() bool { return c.spread()[1] == 0 })
 		c.writable()
@@ -332,10 +311,7 @@ func TestLateAnswerTakesNoReportBack(t *testing.T) {
 // read.go, which has raft send an entry when a voter is of another term.
 func TestDeposedLeaderOfReaders(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 3, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 3, nil)
 		const g = eggs.GroupID(1)
 		require.NoError(t, c.put(g, "k=v", wait.Limit))
 		old := c.leader(g)

@@ -44,10 +44,7 @@ func TestFlaps(t *testing.T) {
 // second time in a row it does not, so that a third time stops no group.
 func TestFlappingNodeLeadsNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Stabilize = 300 * time.Millisecond })
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Stabilize = 300 * time.Millisecond })
 		balanced := func() bool {
 			s := c.spread()
 			return s[1] == 4 && s[2] == 4 && s[3] == 4

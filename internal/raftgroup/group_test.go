@@ -37,10 +37,7 @@ func TestAllGroupsStartSoonAndSpread(t *testing.T) {
 // gave up while it waited was never in a log, and must not get into one later.
 func TestWaitingProposalIsWithdrawn(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 3, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 3, nil)
 		const g = eggs.GroupID(1)
 		old := c.leader(g)
 		c.net.isolate(old.id, true)

@@ -145,6 +145,16 @@ func newTestCluster(t *testing.T, n, groups int, tune func(*Config)) *testCluste
 	return c
 }
 
+// startTestCluster is newTestCluster with all nodes started and every group writable.
+func startTestCluster(t *testing.T, n, groups int, tune func(*Config)) *testCluster {
+	t.Helper()
+	c := newTestCluster(t, n, groups, tune)
+	c.startAll()
+	c.begin()
+	c.writable()
+	return c
+}
+
 func (c *testCluster) addNode() *testNode {
 	x := &testNode{c: c, id: eggs.NodeID(len(c.nodes) + 1), dir: c.t.TempDir()}
 	c.nodes = append(c.nodes, x)
@@ -336,10 +346,7 @@ func (x *testNode) get(g eggs.GroupID, key string, limit time.Duration) (string,
 // each node. A caller that stops waiting leaves no state behind that the store would keep forever.
 func TestViewAt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 1, nil)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		gone, leave := context.WithCancel(ctx)

@@ -71,10 +71,7 @@ func TestGrowFromOneToThree(t *testing.T) {
 // What a change of members refuses, and that repeating one changes nothing.
 func TestMembershipRules(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 1, nil)
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		l := c.leader(0)
@@ -127,12 +124,9 @@ func TestMembershipRules(t *testing.T) {
 // snapshot over the transport, and afterwards follows as any other.
 func TestSnapshotReachesAnEmptyNode(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 4, func(cfg *Config) {
+		c := startTestCluster(t, 3, 4, func(cfg *Config) {
 			cfg.Truncate = TruncateLimits{Limit: 256 << 10, Tail: 32 << 10}
 		})
-		c.startAll()
-		c.begin()
-		c.writable()
 		late := c.addNode()
 		var all sync.WaitGroup
 		value := make([]byte, 4000)
@@ -208,10 +202,7 @@ func (c *testCluster) sameState() {
 // such voters left a group without a majority.
 func TestPromoteNeedsReplica(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 1, nil)
 		leader := c.leader(0)
 		g, former := leader.host.Group(0), c.nodes[int(leader.id)%len(c.nodes)]
 		wait.Until(t, "the follower has the log", func() bool { return g.Lag(former.id) == 0 })
@@ -232,10 +223,7 @@ func TestPromoteNeedsReplica(t *testing.T) {
 // node that the next leader still counted as a voter.
 func TestRepeatedChangeWaitsForCommit(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timers.Silent = wait.Limit })
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timers.Silent = wait.Limit })
 		leader := c.leader(0)
 		g, follower := leader.host.Group(0), c.nodes[int(leader.id)%len(c.nodes)]
 		c.net.isolate(leader.id, true)
@@ -256,10 +244,7 @@ func TestRepeatedChangeWaitsForCommit(t *testing.T) {
 // A suspended replica acknowledges nothing, and catches up after it is resumed.
 func TestSuspend(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 2, 1, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 2, 1, nil)
 		follower := c.nodes[int(c.leader(0).id)%len(c.nodes)]
 		resume := follower.host.Group(0).Suspend()
 		if err := c.put(0, "k=1", 100*time.Millisecond); err == nil {

@@ -8,10 +8,7 @@ import (
 // The receiver of a snapshot needs the log from where it is, which moves on, until it has caught up.
 func TestNeededLog(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 1, 1, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 1, 1, nil)
 		h := c.nodes[0].host
 		g := h.Group(0)
 		for range promoteLag + 20 {

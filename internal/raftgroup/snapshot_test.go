@@ -17,10 +17,7 @@ import (
 // log begins later. It never sees one.
 func TestOlderSnapshotIsSkipped(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 1, 1, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 1, 1, nil)
 		h := c.nodes[0].host
 		g := h.Group(0)
 		for _, term := range []uint64{g.raft.CurrentTerm(), g.raft.CurrentTerm() + 1} {

@@ -48,7 +48,7 @@ func TestStalledNodeLosesLeaderships(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var full atomic.Bool
 		fatal := make(chan error, 1000)
-		c := newTestCluster(t, 3, 3, func(cfg *Config) {
+		c := startTestCluster(t, 3, 3, func(cfg *Config) {
 			cfg.Timers.Stabilize = 300 * time.Millisecond
 			if cfg.Node == 1 {
 				cfg.state = statestore.Options{FS: fullFS{vfs.Default, &full}, Retry: 10 * time.Millisecond}
@@ -56,9 +56,6 @@ func TestStalledNodeLosesLeaderships(t *testing.T) {
 				cfg.Fatal = func(err error) { fatal <- err }
 			}
 		})
-		c.startAll()
-		c.begin()
-		c.writable()
 		one := c.nodes[0]
 		leads := func(n int) func() bool { return func() bool { return c.spread()[1] == n } }
 		told := func(kind eggs.Kind, text string) {
@@ -100,10 +97,7 @@ func TestStalledNodeLosesLeaderships(t *testing.T) {
 // checked again: the leader answered Unavailable forever.
 func TestQuorumIsRechecked(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, nil)
-		c.startAll()
-		c.begin()
-		c.writable()
+		c := startTestCluster(t, 3, 1, nil)
 		c.leader(0).host.Group(0).noQuorum.Store(true)
 		require.NoError(t, c.put(0, "k=v", time.Minute))
 	})
