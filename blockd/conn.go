@@ -195,6 +195,24 @@ func checkSize(size uint32) error {
 	return nil
 }
 
+// authorize reads a certificate for a whole block, and verifies its size and its MAC.
+func (c *conn) authorize(
+	op string, wc *wire.Certificate, ok func(auth.BlockCert, []byte) bool,
+) (auth.BlockCert, error) {
+	cert, err := certOf(wc)
+	if err != nil {
+		return cert, err
+	}
+	if err := checkSize(cert.Size); err != nil {
+		return cert, err
+	}
+	if !ok(cert, wc.Mac) {
+		return cert, forbidden(op, cert)
+	}
+	c.known = true
+	return cert, nil
+}
+
 // forbidden returns the error for a wrong certificate.
 func forbidden(op string, cert auth.BlockCert) error {
 	return &eggs.Error{

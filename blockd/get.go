@@ -140,17 +140,10 @@ func (s *service) readError(id eggs.BlockID, err error) error {
 
 // check reads a whole block and verifies data, header and table.
 func (c *conn) check(wc *wire.Certificate) error {
-	cert, err := certOf(wc)
+	cert, err := c.authorize("blockd.Check", wc, c.server.config.Auth.CheckRead)
 	if err != nil {
 		return err
 	}
-	if err := checkSize(cert.Size); err != nil {
-		return err
-	}
-	if !c.server.config.Auth.CheckRead(cert, wc.Mac) {
-		return forbidden("blockd.Check", cert)
-	}
-	c.known = true
 	s, err := c.server.begin(wc.Disk, false)
 	if err != nil {
 		return c.fail(err, 0)

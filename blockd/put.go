@@ -20,17 +20,10 @@ const directBytes = transferBytes
 
 // put receives a block and answers with a proof. See the package comment for the order.
 func (c *conn) put(wc *wire.Certificate) error {
-	cert, err := certOf(wc)
+	cert, err := c.authorize("blockd.Put", wc, c.server.config.Auth.CheckWrite)
 	if err != nil {
 		return err
 	}
-	if err := checkSize(cert.Size); err != nil {
-		return err
-	}
-	if !c.server.config.Auth.CheckWrite(cert, wc.Mac) {
-		return forbidden("blockd.Put", cert)
-	}
-	c.known = true
 	left := tableSize(cert.Size) + int64(cert.Size)
 	s, err := c.server.begin(wc.Disk, true)
 	if err != nil {

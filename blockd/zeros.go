@@ -13,17 +13,10 @@ var zeroPage = crc32.Checksum(make([]byte, pageSize), castagnoli)
 // putZeros writes a block of zeros, of which nothing is sent. Its file is like that of any other block, but
 // the data is a hole, which takes no space and reads as zeros.
 func (c *conn) putZeros(wc *wire.Certificate) error {
-	cert, err := certOf(wc)
+	cert, err := c.authorize("blockd.PutZeros", wc, c.server.config.Auth.CheckWrite)
 	if err != nil {
 		return err
 	}
-	if err := checkSize(cert.Size); err != nil {
-		return err
-	}
-	if !c.server.config.Auth.CheckWrite(cert, wc.Mac) {
-		return forbidden("blockd.PutZeros", cert)
-	}
-	c.known = true
 	s, err := c.server.begin(wc.Disk, true)
 	if err != nil {
 		return c.fail(err, 0)
