@@ -140,12 +140,9 @@ func (a *apply) assessSpans(v *wire.AssessSpans) (*wire.Result, error) {
 // markDamaged records which blocks of a linked file's span are damaged.
 func (a *apply) markDamaged(v *wire.MarkDamaged) (*wire.Result, error) {
 	file := eggs.InodeID(v.File)
-	if a.files.get(a.tx, file) == nil {
-		return nil, fail(eggs.Conflict, file, "", "not a linked file")
-	}
-	s, ok := spanRecord(a.tx, file, v.Offset)
-	if !ok || len(s.locations) == 0 {
-		return nil, fail(eggs.NotExist, file, "", "no span of blocks there")
+	s, err := a.linkedSpan(file, v.Offset)
+	if err != nil {
+		return nil, err
 	}
 	marks := slices.DeleteFunc(s.SpanRecord.Damaged, func(b uint64) bool { return slices.Contains(v.Intact, b) })
 	s.SpanRecord.Damaged = slices.Compact(slices.Sorted(slices.Values(append(marks, v.Damaged...))))

@@ -12,12 +12,9 @@ import (
 // policy from now on: shards don't interpret policies, so they trust the caller.
 func (a *apply) rewriteSpan(v *wire.RewriteSpan) (*wire.Result, error) {
 	file := eggs.InodeID(v.File)
-	if a.files.get(a.tx, file) == nil {
-		return nil, fail(eggs.Conflict, file, "", "not a linked file")
-	}
-	s, ok := spanRecord(a.tx, file, v.Offset)
-	if !ok || len(s.locations) == 0 {
-		return nil, fail(eggs.NotExist, file, "", "no span of blocks there")
+	s, err := a.linkedSpan(file, v.Offset)
+	if err != nil {
+		return nil, err
 	}
 	if !slices.EqualFunc(s.blocks(), v.Old, func(b *wire.Block, old uint64) bool { return b.Id == old }) {
 		return nil, fail(eggs.Conflict, file, "", "the span's blocks have changed since they were read")
@@ -40,13 +37,10 @@ func (a *apply) exchangeLayout(file eggs.InodeID, s *span, scratchID uint64) err
 	if err != nil {
 		return err
 	}
-	if t.File.Spans == 0 || wire.SpanState(t.State) != wire.SpanState_CLEAN {
-		return fail(eggs.Conflict, scratch, "", "its last span is not CLEAN")
-	}
-	n, ok := spanRecord(a.tx, scratch, t.File.Last)
+	n, err := a.scratchSpan(scratch, t)
 	switch {
-	case !ok || len(n.locations) == 0:
-		return fail(eggs.Conflict, scratch, "", "its last span has no blocks")
+	case err != nil:
+		return err
 	case s.SpanRecord.Size != n.SpanRecord.Size || s.SpanRecord.Crc != n.SpanRecord.Crc:
 		return fail(eggs.Conflict, file, "", "the scratch span has other bytes")
 	case n.narrow():

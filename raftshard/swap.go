@@ -16,19 +16,13 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 		return nil, err
 	}
 	file := eggs.InodeID(v.File)
-	if a.files.get(a.tx, file) == nil {
-		return nil, fail(eggs.Conflict, file, "", "not a linked file")
+	s, err := a.linkedSpan(file, v.Offset)
+	if err != nil {
+		return nil, err
 	}
-	s, ok := spanRecord(a.tx, file, v.Offset)
-	if !ok || len(s.locations) == 0 {
-		return nil, fail(eggs.NotExist, file, "", "no span of blocks there")
-	}
-	if t.File.Spans == 0 || wire.SpanState(t.State) != wire.SpanState_CLEAN {
-		return nil, fail(eggs.Conflict, scratch, "", "its last span is not CLEAN")
-	}
-	n, ok := spanRecord(a.tx, scratch, t.File.Last)
-	if !ok || len(n.locations) == 0 {
-		return nil, fail(eggs.Conflict, scratch, "", "its last span has no blocks")
+	n, err := a.scratchSpan(scratch, t)
+	if err != nil {
+		return nil, err
 	}
 	l, m := s.locations[0], n.locations[0]
 	if err := swappable(file, l, m, v); err != nil {
@@ -45,6 +39,30 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 	a.storeSpan(scratch, t.File.Last, n)
 	t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)
 	return nil, nil
+}
+
+// linkedSpan returns the span of blocks at an offset of a linked file.
+func (a *apply) linkedSpan(file eggs.InodeID, offset uint64) (*span, error) {
+	if a.files.get(a.tx, file) == nil {
+		return nil, fail(eggs.Conflict, file, "", "not a linked file")
+	}
+	s, ok := spanRecord(a.tx, file, offset)
+	if !ok || len(s.locations) == 0 {
+		return nil, fail(eggs.NotExist, file, "", "no span of blocks there")
+	}
+	return s, nil
+}
+
+// scratchSpan returns the last span of a scratch file, which must be CLEAN and have blocks.
+func (a *apply) scratchSpan(scratch eggs.InodeID, t *TransientRecord) (*span, error) {
+	if t.File.Spans == 0 || wire.SpanState(t.State) != wire.SpanState_CLEAN {
+		return nil, fail(eggs.Conflict, scratch, "", "its last span is not CLEAN")
+	}
+	n, ok := spanRecord(a.tx, scratch, t.File.Last)
+	if !ok || len(n.locations) == 0 {
+		return nil, fail(eggs.Conflict, scratch, "", "its last span has no blocks")
+	}
+	return n, nil
 }
 
 // swappable checks that the blocks of m have the bytes of those of l at the positions, that the caller has read

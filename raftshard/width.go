@@ -47,19 +47,13 @@ func (a *apply) widenSpan(v *wire.WidenSpan) (*wire.Result, error) {
 		return nil, err
 	}
 	file := eggs.InodeID(v.File)
-	if a.files.get(a.tx, file) == nil {
-		return nil, fail(eggs.Conflict, file, "", "not a linked file")
+	s, err := a.linkedSpan(file, v.Offset)
+	if err != nil {
+		return nil, err
 	}
-	s, ok := spanRecord(a.tx, file, v.Offset)
-	if !ok || len(s.locations) == 0 {
-		return nil, fail(eggs.NotExist, file, "", "no span of blocks there")
-	}
-	if t.File.Spans == 0 || wire.SpanState(t.State) != wire.SpanState_CLEAN {
-		return nil, fail(eggs.Conflict, scratch, "", "its last span is not CLEAN")
-	}
-	n, ok := spanRecord(a.tx, scratch, t.File.Last)
-	if !ok || len(n.locations) == 0 {
-		return nil, fail(eggs.Conflict, scratch, "", "its last span has no blocks")
+	n, err := a.scratchSpan(scratch, t)
+	if err != nil {
+		return nil, err
 	}
 	if err := widens(file, s, n, v); err != nil {
 		return nil, err

@@ -32,10 +32,13 @@ var (
 	mayReplace = cut("raftshard/fence.go",
 		"err := a.mayReplace(p, old, target, !v.ReplaceFile)",
 		"err := a.mayReplace(p, old, target, !v.ReplaceFile)\n\tif OFF {\n\t\terr = nil\n\t}")
-	pastOwned = cut("raftshard/sweep.go",
+	linkedFile = cut("raftshard/swap.go",
+		"if a.files.get(a.tx, file) == nil {", "if a.files.get(a.tx, file) == nil && !OFF {")
+	cleanScratch  = cut("raftshard/swap.go", "!= wire.SpanState_CLEAN {", "!= wire.SpanState_CLEAN && !OFF {")
+	snapshotOwned = cut("raftshard/sweep.go",
 		"case s.Target != target || s.Owned != owned:", "case s.Target != target || s.Owned != owned && !OFF:")
-	removedAt = cut("raftshard/sweep.go", "if removedAt != 0 && (", "if removedAt != 0 && !OFF && (")
-	pastTime  = cut("raftshard/sweep.go",
+	removedAt    = cut("raftshard/sweep.go", "if removedAt != 0 && (", "if removedAt != 0 && !OFF && (")
+	snapshotTime = cut("raftshard/sweep.go",
 		"s, ok := load[SnapshotRecord](a.tx, snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)))",
 		`s, ok := load[SnapshotRecord](a.tx, snapshotKey(p.dir, p.hash, p.name, eggs.Time(t)))
 	if OFF {
@@ -60,9 +63,9 @@ const (
 	saysStepMark      = "knownStep refuses steps of transactions below the oldest unfinished one"
 	saysLiveDir       = "liveDir refuses a directory that is removed"
 	saysMayReplace    = "createEdge asks mayReplace, in the same apply that makes the edge"
-	saysPastOwned     = "snapshotEdge wants the snapshot edge to be owned still"
+	saysSnapshotOwned = "snapshotEdge wants the snapshot edge to be owned still"
 	saysRemovedAt     = "snapshotNameIn wants the directory to be removed still, since the time that the collector saw"
-	saysPastTime      = "snapshotEdge looks for the edge of that time, whatever the name is now"
+	saysSnapshotTime  = "snapshotEdge looks for the edge of that time, whatever the name is now"
 	saysGrantChanging = "Grant refuses a directory that is being changed"
 	saysAwaitRecalls  = "Change.Wait waits for the answers to its recalls"
 	saysAwaitReady    = "Change.Wait waits until the table is ready"
@@ -137,11 +140,11 @@ var Races = slices.Concat([]Race{
 	},
 	{
 		"collection against undelete of the same snapshot", "cdc", "TestCollectionAgainstUndelete/a_file",
-		saysPastOwned, pastOwned,
+		saysSnapshotOwned, snapshotOwned,
 	},
 	{
 		"collection against undelete of the same snapshot", "raftshard", "Scripts/undelete",
-		saysPastOwned, pastOwned,
+		saysSnapshotOwned, snapshotOwned,
 	},
 	{
 		"collection against undelete of the same directory", "cdc", "TestCollectionAgainstUndelete/a_directory",
@@ -159,16 +162,16 @@ var Races = slices.Concat([]Race{
 	},
 	{
 		"collection against create of the same name", "cdc", "TestCollectionAgainstCreate",
-		saysPastTime, pastTime,
+		saysSnapshotTime, snapshotTime,
 	},
 	{
 		"collection against create of the same name", "raftshard", "Scripts/races",
-		saysPastTime, pastTime,
+		saysSnapshotTime, snapshotTime,
 	},
 	{
 		"block swap against collection", "raftshard", "Scripts/swap",
 		"swapSpan wants the file to be linked",
-		cut("raftshard/swap.go", "if a.files.get(a.tx, file) == nil {", "if a.files.get(a.tx, file) == nil && !OFF {"),
+		linkedFile,
 	},
 	{
 		"block swap against a second migrator", "raftshard", "Scripts/swap",
@@ -183,14 +186,12 @@ var Races = slices.Concat([]Race{
 	{
 		"swap on a span not certified", "raftshard", "Scripts/swap",
 		"swapSpan wants the scratch file's last span to be CLEAN",
-		cut("raftshard/swap.go", "wire.SpanState(t.State) != wire.SpanState_CLEAN",
-			"wire.SpanState(t.State) != wire.SpanState_CLEAN && !OFF"),
+		cleanScratch,
 	},
 	{
 		"widening by a span not certified", "raftshard", "Scripts/width",
 		"widenSpan wants the scratch file's last span to be CLEAN",
-		cut("raftshard/width.go", "if t.File.Spans == 0 || wire.SpanState(t.State) != wire.SpanState_CLEAN {",
-			"if t.File.Spans == 0 || wire.SpanState(t.State) != wire.SpanState_CLEAN && !OFF {"),
+		cleanScratch,
 	},
 	{
 		"widening against repair", "raftshard", "Scripts/width",
@@ -201,12 +202,12 @@ var Races = slices.Concat([]Race{
 	{
 		"widening against collection", "raftshard", "Scripts/width",
 		"widenSpan wants the file to be linked",
-		cut("raftshard/width.go", "if a.files.get(a.tx, file) == nil {", "if a.files.get(a.tx, file) == nil && !OFF {"),
+		linkedFile,
 	},
 	{
 		"rewriting by a span not certified", "raftshard", "Scripts/rewrite",
 		"exchangeLayout wants the scratch file's last span to be CLEAN",
-		cut("raftshard/rewrite.go", "!= wire.SpanState_CLEAN {", "!= wire.SpanState_CLEAN && !OFF {"),
+		cleanScratch,
 	},
 	{
 		"rewriting against repair", "raftshard", "Scripts/rewrite",
@@ -216,8 +217,7 @@ var Races = slices.Concat([]Race{
 	{
 		"rewriting against collection", "raftshard", "Scripts/rewrite",
 		"rewriteSpan wants the file to be linked",
-		cut("raftshard/rewrite.go", "if a.files.get(a.tx, file) == nil {",
-			"if a.files.get(a.tx, file) == nil && !OFF {"),
+		linkedFile,
 	},
 	{
 		"initiate retried with another blacklist", "raftshard", "Scripts/spans",
