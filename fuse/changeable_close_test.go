@@ -11,10 +11,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/spool"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/vfs"
 )
 
 // TestCloseBesideLogger: close(2) publishes a line though another program keeps the log open. The line was on this mount
@@ -45,9 +45,7 @@ func TestOpenLog(t *testing.T) {
 	}
 	slow := r.create("slow") // a copy whose first bytes are on their way
 	defer slow.Close()
-	for _, d := range r.m.fs.drafts.changeable() {
-		d.publishLog()
-	}
+	r.m.fs.vfs.Poll()
 	r.absent("slow")
 	r.reads("log", "line\n")
 	r.absent("other")
@@ -57,7 +55,7 @@ func TestOpenLog(t *testing.T) {
 // sends such a line in two pieces when it does not have the page. Another program's close published the first piece
 // alone, and the other mount's line came between the two.
 func TestLongLines(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.followEvery = 10 * time.Millisecond })
+	r := newChangeable(t, func(c *Config) { c.pollInterval = 10 * time.Millisecond })
 	r.sh(`for m in "$D" "$O"; do for p in 1 2 3; do
 		( for i in $(seq 60); do printf '%0700d\n' $p >> "$m/log" || exit 1; done ) & done; done
 		for j in $(jobs -p); do wait $j; done
@@ -119,7 +117,7 @@ func TestUnknownAppend(t *testing.T) {
 }
 
 // failingSync is a client that has lost a change which it had answered.
-type failingSync struct{ client.API }
+type failingSync struct{ vfs.Backend }
 
 func (failingSync) Sync(context.Context) error { return eggs.IO }
 
@@ -158,9 +156,10 @@ func TestLostChangeStaysLost(t *testing.T) {
 	r.before("Close", func() error { return eggs.NoSpace })
 	r.errno("fsync", f.Sync(), syscall.ENOSPC)
 	r.sh(`true`) // a child closes the descriptor
-	d := r.m.fs.drafts.changeable()[0]
-	r.m.fs.joinShared(d.node).release(&handle{}) // a reader comes and goes
-	_, err := f.WriteString("tail")
+	reader, err := r.m.fs.vfs.Open(r.Context(), vfs.Caller{}, r.version("f"), unix.O_RDONLY)
+	r.ok(err)
+	reader.Release() // close(2) would not wait for this
+	_, err = f.WriteString("tail")
 	r.errno("write", err, syscall.ENOSPC)
 	f.Close()
 	r.reads("f", "old")
@@ -168,20 +167,20 @@ func TestLostChangeStaysLost(t *testing.T) {
 
 // afterRename is a client that has something happen between a rename and its answer.
 type afterRename struct {
-	client.API
+	vfs.Backend
 	do func()
 }
 
 func (c afterRename) Rename(ctx context.Context, a eggs.InodeID, from string, b eggs.InodeID, to string, _ bool) error {
 	defer c.do()
-	return c.API.Rename(ctx, a, from, b, to, false)
+	return c.Backend.Rename(ctx, a, from, b, to, false)
 }
 
 // TestOpenDuringRename: a file that is opened while this mount renames it is not taken for the one that it replaces.
 func TestOpenDuringRename(t *testing.T) {
 	path, opened := make(chan string, 1), make(chan *os.File, 1)
 	r := newChangeable(t, func(c *Config) {
-		c.Client = afterRename{c.Client, func() {
+		c.Client = afterRename{c.Client.(vfs.Backend), func() {
 			f, _ := os.OpenFile(<-path, os.O_WRONLY|os.O_APPEND, 0)
 			opened <- f
 		}}

@@ -1,8 +1,10 @@
 package fuse
 
 import (
+	"cmp"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -36,7 +38,7 @@ func (r *testMount) write(f *os.File, s string) {
 // shows checks what an open file has.
 func (r *testMount) shows(f *os.File, want string) {
 	r.Helper()
-	got, err := io.ReadAll(io.NewSectionReader(f, 0, maxSize))
+	got, err := io.ReadAll(io.NewSectionReader(f, 0, math.MaxInt64))
 	if err != nil || string(got) != want {
 		r.Fatalf("the open file has %q, %v; want %q", clip(string(got)), err, clip(want))
 	}
@@ -57,7 +59,7 @@ func (r *testMount) before(op string, do func() error) {
 func (r *testMount) succeed(name, more string) error {
 	o, next := createMode(0o644), client.Succession{}
 	if e, err := r.mem.Lookup(r.Context(), eggs.Root, name); err == nil {
-		more, o.Mode, next.First = r.content(e.Target)+more, e.Attr.Mode, nodeOf(e.Attr)
+		more, o.Mode, next.First = r.content(e.Target)+more, e.Attr.Mode, cmp.Or(e.Attr.First, e.Target)
 	}
 	w, err := r.mem.Create(r.Context(), eggs.Root, name, o)
 	if err != nil {
@@ -193,7 +195,7 @@ func TestPolicyWhileOpen(t *testing.T) {
 func TestPolicyTakenBack(t *testing.T) {
 	r := newChangeable(t)
 	r.sh(`echo old > f; cat f; echo old > g`)
-	r.eventually("the files are closed", r.m.fs.drafts.empty)
+	r.eventually("the files are closed", r.allClosed)
 	r.sh(`echo new > "$O/f"`)
 	r.open("g", os.O_RDONLY)
 	r.allowChanges(false)
@@ -250,7 +252,7 @@ func TestStreamKept(t *testing.T) {
 	r.write(f, strings.Repeat("s", 2*spool.MinMemory))
 	_, err := f.WriteAt([]byte("x"), 0)
 	r.ok(errors.Join(err, r.succeed("f", "more")))
-	r.m.fs.drafts.changeable()[0].keepBase(t.Context())
+	r.m.fs.vfs.Poll()
 	r.ok(f.Truncate(0))
 	_, err = f.WriteAt([]byte("new"), 0)
 	r.ok(errors.Join(err, f.Close()))
@@ -273,27 +275,5 @@ func TestStaleNodeIsLookedUpAgain(t *testing.T) {
 	r.ok(unix.Statx(unix.AT_FDCWD, r.path("log"), unix.AT_STATX_FORCE_SYNC, unix.STATX_SIZE, &st))
 	if !injected.Load() || st.Size != 5 {
 		t.Fatalf("fault injected: %v, size %d; want true and 5", injected.Load(), st.Size)
-	}
-}
-
-// TestChangeableByNameOfVersion: a file is changeable even if the name cache has only its newest version. Otherwise it
-// was opened as a write-once file, and appending to it failed with EROFS.
-func TestChangeableByNameOfVersion(t *testing.T) {
-	r := newChangeable(t)
-	r.ok(r.succeed("log", "one\n"))
-	r.ok(r.succeed("log", "two\n"))
-	var st unix.Stat_t
-	r.ok(unix.Stat(r.path("log"), &st))
-	f, node := r.m.fs, eggs.InodeID(st.Ino)
-	for other := node + 1000; ; other++ {
-		if _, cached := f.names.get(node); !cached {
-			break
-		}
-		if f.names.set(other) == f.names.set(node) {
-			f.names.put(other, dentry{eggs.Root, "other"})
-		}
-	}
-	if at, is, err := f.isChangeable(r.Context(), node, true); !is || at.name != "log" || err != nil {
-		t.Fatalf("isChangeable: %q, %v, %v; want log, true", at.name, is, err)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
@@ -23,7 +22,7 @@ import (
 // newChangeable mounts a file system twice whose files may change.
 func newChangeable(t *testing.T, change ...func(*Config)) *testMount {
 	t.Helper()
-	r := newTestMount(t, append([]func(*Config){func(c *Config) { c.followEvery = time.Hour }}, change...)...)
+	r := newTestMount(t, append([]func(*Config){func(c *Config) { c.pollInterval = time.Hour }}, change...)...)
 	r.allowChanges(true)
 	return r
 }
@@ -259,24 +258,6 @@ func TestListedInode(t *testing.T) {
 		test $(python3 -c 'import os; print(next(os.scandir()).inode())') = $(stat -c %i f)`)
 }
 
-// TestTruncateNeedsNoPages: the kernel writes no pages while it changes a file's size, so that it can't drop a dirty
-// one. The answer must not wait for that.
-func TestTruncateNeedsNoPages(t *testing.T) {
-	r := newChangeable(t)
-	r.sh(`echo line > f`)
-	r.eventually("the file is closed", r.m.fs.drafts.empty)
-	r.open("f", os.O_RDONLY)
-	d := r.m.fs.drafts.changeable()[0]
-	d.settling.Lock()
-	defer d.settling.Unlock()
-	var in gofuse.SetAttrIn
-	in.NodeId, in.Valid, in.Size = uint64(d.node), gofuse.FATTR_SIZE, 2
-	done := make(chan gofuse.Status, 1)
-	go func() { done <- r.m.fs.SetAttr(nil, &in, &gofuse.AttrOut{}) }()
-	r.eventually("the truncate is answered", func() bool { return len(done) > 0 })
-	r.reads("f", "li")
-}
-
 // TestMappedBaseKept: a program that has a file mapped goes on with its version when the collector has taken that.
 // Another program had opened the file first, and had read its pages.
 func TestMappedBaseKept(t *testing.T) {
@@ -284,12 +265,10 @@ func TestMappedBaseKept(t *testing.T) {
 	want := bytes.Repeat([]byte("a"), 20_000)
 	r.ok(os.WriteFile(r.other("f"), want, 0o644))
 	r.shows(r.open("f", os.O_RDONLY), string(want))
-	d := r.m.fs.drafts.changeable()[0]
-	base := d.info().id
+	base := r.version("f")
 	finish := r.keepMapped("f")
 	r.ok(r.succeed("f", "more"))
-	r.ok(d.catchUp(t.Context()))
-	d.keepBase(t.Context())
+	r.m.fs.vfs.Poll()
 	r.mem.SetHook(func(c fstest.Call) error {
 		if c.Inode == base {
 			return eggs.NotExist

@@ -12,7 +12,7 @@ import (
 
 // Config says what to mount where. Zero values mean the defaults.
 type Config struct {
-	Client     client.API
+	Client     client.API // must implement vfs.Backend, as a *client.Client does
 	Mountpoint string
 	Root       eggs.InodeID // the directory to show; default the file system's root
 	FsName     string       // the first column of df; default "eggsfs"
@@ -57,7 +57,7 @@ type Config struct {
 	SpillMax    int64  // bytes of all of them together, then ENOSPC; default 64 GiB
 
 	// ChangeMax is the size in bytes up to which a changeable file may be opened for a change; default 256 MiB. Each
-	// change sends the file anew.
+	// change sends the whole file again.
 	ChangeMax int64
 
 	CacheDir  string         // where copies of files lie that are read again; default none
@@ -65,7 +65,7 @@ type Config struct {
 	Cluster   eggs.ClusterID // whose files they are: several clusters may share the folder
 
 	noPassthrough bool          // for tests: the kernel reads no copies by itself, as if the user was not root
-	followEvery   time.Duration // for tests that decide themselves when a log is published
+	pollInterval  time.Duration // for tests that decide themselves when a log is published
 	shutdownLimit time.Duration // for tests of a cluster that does not answer
 	blind         bool          // for tests: find out nothing about processes, as if they might not be looked at
 }
@@ -75,8 +75,6 @@ const (
 
 	// maxWrite is the largest read or write the kernel sends: its own bound.
 	maxWrite = mib
-	// maxSize is the size of the largest file: the kernel's own limit.
-	maxSize = 1<<63 - 1
 	// defaultReadAhead keeps several of the largest reads in flight.
 	defaultReadAhead = 4 * mib
 )

@@ -26,7 +26,7 @@ func (m *Mounted) openAbortFile() (*os.File, error) {
 	if !m.attached() {
 		return nil, fmt.Errorf("%s is not mounted", m.path)
 	}
-	name := fmt.Sprintf("%d/abort", m.fs.major<<20|m.fs.minor) // the kernel's own encoding of the device
+	name := fmt.Sprintf("%d/abort", m.fs.procs.Major<<20|m.fs.procs.Minor) // the kernel's own encoding of the device
 	file, err := os.OpenFile(controlDir+"/"+name, os.O_WRONLY, 0)
 	if err == nil {
 		return file, nil
@@ -78,6 +78,6 @@ func (m *Mounted) abort() bool {
 
 // attached reports whether the mount is the topmost one at its mount point. After umount -l another may be there.
 func (m *Mounted) attached() bool {
-	top := topMount(m.path)
-	return top != nil && top.FSType == FSType && top.Major == int(m.fs.major) && top.Minor == int(m.fs.minor)
+	top, dev := topMount(m.path), m.fs.procs
+	return top != nil && top.FSType == FSType && top.Major == int(dev.Major) && top.Minor == int(dev.Minor)
 }

@@ -2,246 +2,175 @@ package fuse
 
 import (
 	"syscall"
+	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
-	"golang.org/x/sys/unix"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
 )
 
-// Mkdir makes a directory.
-func (f *fileSystem) Mkdir(
-	_ <-chan struct{}, in *gofuse.MkdirIn, name string, out *gofuse.EntryOut,
-) gofuse.Status {
-	dir := f.inode(in.NodeId)
-	o := f.options(&in.InHeader, in.Mode)
-	if f.inherits(dir) {
-		o.Mode |= modeSetGID
-	}
-	a, err := f.client.Mkdir(f.ctx, dir, name, o)
+// replyEntry encodes the answer to a request that finds or creates a name.
+func (f *fileSystem) replyEntry(out *gofuse.EntryOut, e *vfs.Entry, err error) gofuse.Status {
 	if err != nil {
 		return statusOf(err)
 	}
-	f.client.Prepare(a.ID)
-	f.names.put(a.ID, dentry{dir, name})
-	f.entry(out, &a)
+	out.SetEntryTimeout(e.NameTimeout)
+	if e.ID != 0 { // node 0 says that the name is absent
+		f.fillAttr(&out.Attr, &e.Attr)
+		out.NodeId, out.Generation = f.node(e.ID), 1
+		out.SetAttrTimeout(e.Timeout)
+	}
 	return gofuse.OK
 }
 
-// Symlink makes a symlink.
+// Lookup finds a name.
+func (f *fileSystem) Lookup(
+	cancel <-chan struct{}, in *gofuse.InHeader, name string, out *gofuse.EntryOut,
+) gofuse.Status {
+	defer f.observe(opLookup, time.Now())
+	ctx, done := f.interruptible(cancel, in.Pid)
+	defer done()
+	if name == snapshotDirName || inSnapshot(in.NodeId) {
+		return statusOf(f.lookupSnapshot(ctx, in.NodeId, name, out))
+	}
+	e, err := f.vfs.Lookup(ctx, callerOf(in, false), f.inode(in.NodeId), name)
+	st := f.replyEntry(out, &e, err)
+	if st.Ok() {
+		f.passthrough.shown(out)
+	}
+	return st
+}
+
+// Forget says that the kernel has forgotten a node.
+func (f *fileSystem) Forget(node, lookups uint64) {
+	if inSnapshot(node) {
+		f.snapshots.forget(node, lookups)
+	} else {
+		f.vfs.Forget(eggs.InodeID(node), lookups)
+	}
+}
+
+// Mkdir creates a directory.
+func (f *fileSystem) Mkdir(_ <-chan struct{}, in *gofuse.MkdirIn, name string, out *gofuse.EntryOut) gofuse.Status {
+	return f.mutate(opMkdir, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		e, err := f.vfs.Mkdir(callerOf(&in.InHeader, false), dir, name, in.Mode)
+		return f.replyEntry(out, &e, err)
+	})
+}
+
+// Symlink creates a symlink.
 func (f *fileSystem) Symlink(
 	_ <-chan struct{}, in *gofuse.InHeader, target, name string, out *gofuse.EntryOut,
 ) gofuse.Status {
-	dir := f.inode(in.NodeId)
-	a, err := f.client.Symlink(f.ctx, dir, name, target, f.options(in, 0o777))
-	if err != nil {
-		return statusOf(err)
-	}
-	f.entry(out, &a)
-	return gofuse.OK
+	return f.mutate(opSymlink, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		e, err := f.vfs.Symlink(callerOf(in, false), dir, name, target)
+		return f.replyEntry(out, &e, err)
+	})
 }
 
-// Mknod makes an empty file, and publishes it at once, since there is no close to wait for.
-func (f *fileSystem) Mknod(
-	_ <-chan struct{}, in *gofuse.MknodIn, name string, out *gofuse.EntryOut,
-) gofuse.Status {
-	if t := in.Mode & syscall.S_IFMT; t != syscall.S_IFREG && t != 0 {
-		return gofuse.EPERM
-	}
-	at := dentry{f.inode(in.NodeId), name}
-	o := f.options(&in.InHeader, in.Mode)
-	o.Exclusive = true
-	w, err := f.client.Create(f.ctx, at.dir, at.name, o)
-	if err == nil {
-		if _, err = w.Close(f.ctx); err != nil {
-			w.Abort()
+// Mknod creates an empty regular file.
+func (f *fileSystem) Mknod(_ <-chan struct{}, in *gofuse.MknodIn, name string, out *gofuse.EntryOut) gofuse.Status {
+	return f.mutate(unmeasured, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		if t := in.Mode & syscall.S_IFMT; t != syscall.S_IFREG && t != 0 {
+			return gofuse.EPERM
 		}
-	}
-	var a client.Attr
-	if err == nil {
-		a, err = f.client.Stat(f.ctx, w.ID())
-	}
-	if err != nil {
-		return statusOf(err)
-	}
-	f.names.put(a.ID, at)
-	f.entry(out, &a)
-	return gofuse.OK
+		e, err := f.vfs.Mknod(callerOf(&in.InHeader, false), dir, name, in.Mode)
+		return f.replyEntry(out, &e, err)
+	})
 }
 
 // Link is refused, since a file has one name.
 func (f *fileSystem) Link(<-chan struct{}, *gofuse.LinkIn, string, *gofuse.EntryOut) gofuse.Status {
+	defer f.observe(opLink, time.Now())
 	return gofuse.EPERM
 }
 
-// Unlink removes a name: a draft's, a finished file's, or both.
+// Unlink removes the name of a file or symlink.
 func (f *fileSystem) Unlink(_ <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
-	at := dentry{f.inode(in.NodeId), name}
-	d, over := f.drafts.visible(at, in.Pid)
-	locked, err := f.lockDrafts([]dentry{at}, d)
-	defer locked.unlock()
-	if err != nil {
-		return statusOf(err)
-	}
-	if d != nil && !over && d.id == 0 {
-		f.drafts.unlinkAll(at, nil)
-		f.openFiles.moved(at, dentry{})
-		return gofuse.OK
-	}
-	err = f.client.Unlink(f.ctx, at.dir, name, 0)
-	if err != nil && (d == nil || eggs.KindOf(err) != eggs.NotExist) {
-		return statusOf(err)
-	}
-	f.drafts.unlinkAll(at, nil)
-	f.openFiles.moved(at, dentry{})
-	return gofuse.OK
+	return f.mutate(opUnlink, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		return statusOf(f.vfs.Unlink(callerOf(in, false), dir, name))
+	})
 }
 
-// Rmdir removes an empty directory; one in which this mount is making a file is not empty.
+// Rmdir removes an empty directory.
 func (f *fileSystem) Rmdir(cancel <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
-	dir := f.inode(in.NodeId)
-	if st := f.noDrafts(cancel, in.Pid, dentry{dir, name}, dir); !st.Ok() {
-		return st
-	}
-	return statusOf(f.client.Rmdir(f.ctx, dir, name))
+	return f.mutate(opRmdir, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		if name == snapshotDirName {
+			return gofuse.EROFS
+		}
+		ctx, done := f.interruptible(cancel, in.Pid)
+		defer done()
+		return statusOf(f.vfs.Rmdir(ctx, dir, name))
+	})
 }
 
-// noDrafts answers ENOTEMPTY when this mount is making a file in the directory that at names, unless that directory is
-// other. It asks the cluster only when there is a draft that may be in it.
-func (f *fileSystem) noDrafts(cancel <-chan struct{}, pid uint32, at dentry, other eggs.InodeID) gofuse.Status {
-	if !f.drafts.newOutside(at.dir, other) {
-		return gofuse.OK
-	}
-	ctx, done := f.interruptible(cancel, pid)
-	defer done()
-	e, err := f.client.Lookup(ctx, at.dir, at.name)
-	if err != nil {
-		return statusOf(err)
-	}
-	if len(f.drafts.newIn(e.Target)) > 0 {
-		return gofuse.Status(syscall.ENOTEMPTY)
+// Rename moves a name, or exchanges two.
+func (f *fileSystem) Rename(cancel <-chan struct{}, in *gofuse.RenameIn, from, to string) gofuse.Status {
+	return f.mutate(opRename, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		if inSnapshot(in.Newdir) || from == snapshotDirName || to == snapshotDirName {
+			return gofuse.EROFS
+		}
+		ctx, done := f.interruptible(cancel, in.Pid)
+		defer done()
+		return statusOf(f.vfs.Rename(ctx, callerOf(&in.InHeader, false), dir, from, f.inode(in.Newdir), to, in.Flags))
+	})
+}
+
+// OpenDir opens a directory.
+func (f *fileSystem) OpenDir(_ <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
+	if n := f.snapshots.get(in.NodeId); n != nil {
+		out.Fh = f.handles.add(handle{snapshot: f.newSnapshotListing(n)})
+	} else {
+		out.Fh = f.handles.add(handle{dir: f.vfs.OpenDir(f.inode(in.NodeId))})
 	}
 	return gofuse.OK
 }
 
-// Rename renames a finished file or a directory, or the name that a draft will have.
-func (f *fileSystem) Rename(
-	cancel <-chan struct{}, in *gofuse.RenameIn, oldName, newName string,
+// ReleaseDir closes it.
+func (f *fileSystem) ReleaseDir(in *gofuse.ReleaseIn) {
+	if dir := f.handles.remove(in.Fh).dir; dir != nil {
+		dir.Close()
+	}
+}
+
+// FsyncDir returns when all names that this mount has changed are durable. Without write-behind they already are.
+func (f *fileSystem) FsyncDir(<-chan struct{}, *gofuse.FsyncIn) gofuse.Status {
+	return f.gated(unmeasured, func() gofuse.Status { return statusOf(f.vfs.Sync()) })
+}
+
+// ReadDir lists names.
+func (f *fileSystem) ReadDir(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
+	return f.readDir(cancel, in, out.AddDirEntry, nil)
+}
+
+// ReadDirPlus lists names with their attributes, except in a snapshot, where each would cost a lookup.
+func (f *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
+	var last *gofuse.EntryOut
+	add := func(e gofuse.DirEntry) bool {
+		last = out.AddDirLookupEntry(e)
+		return last != nil
+	}
+	return f.readDir(cancel, in, add, func(e vfs.Entry) { f.replyEntry(last, &e, nil) })
+}
+
+func (f *fileSystem) readDir(
+	cancel <-chan struct{}, in *gofuse.ReadIn, add func(gofuse.DirEntry) bool, found func(vfs.Entry),
 ) gofuse.Status {
-	from, to := dentry{f.inode(in.NodeId), oldName}, dentry{f.inode(in.Newdir), newName}
-	noReplace := in.Flags&unix.RENAME_NOREPLACE != 0
-	switch in.Flags {
-	case 0, unix.RENAME_NOREPLACE:
-	case unix.RENAME_EXCHANGE:
-		return f.exchange(from, to, in.Pid)
+	defer f.observe(opReadDir, time.Now())
+	ctx, done := f.interruptible(cancel, in.Pid)
+	defer done()
+	encode := func(e vfs.DirEntry) bool {
+		return add(gofuse.DirEntry{Name: e.Name, Ino: f.node(e.Node), Mode: typeBits(e.Node), Off: e.Offset})
+	}
+	switch h := f.handles.get(in.Fh); {
+	case h.snapshot != nil:
+		return statusOf(h.snapshot.read(ctx, in.Offset, add))
+	case h.dir == nil:
+		return gofuse.EBADF
+	case found == nil:
+		return statusOf(h.dir.Read(ctx, in.Offset, encode))
 	default:
-		return gofuse.EINVAL
+		return statusOf(h.dir.ReadPlus(ctx, in.Offset, encode, found))
 	}
-	if len(newName) > eggs.MaxName {
-		return gofuse.Status(syscall.ENAMETOOLONG)
-	}
-	d, over := f.drafts.visible(from, in.Pid)
-	other, _ := f.drafts.visible(to, in.Pid)
-	if noReplace && other != nil && other != d {
-		return gofuse.Status(syscall.EEXIST)
-	}
-	locked, err := f.lockDrafts([]dentry{from, to}, d, other)
-	defer locked.unlock()
-	if err != nil {
-		return statusOf(err)
-	}
-	if d != nil {
-		if s := d.info(); (!over || d.changeable.Load()) && s.id == 0 && s.unpublished && s.at == from {
-			return f.renameDraft(cancel, in.Pid, d, to, noReplace)
-		}
-	}
-	if st := f.noDrafts(cancel, in.Pid, to, from.dir); !st.Ok() && st != gofuse.ENOENT {
-		return st // a directory that is not empty is not replaced
-	}
-	err = f.client.Rename(f.ctx, from.dir, oldName, to.dir, newName, noReplace)
-	if err != nil {
-		return statusOf(err)
-	}
-	if f.config.FileTimeout > 0 { // otherwise the kernel's next look-up notes the name
-		if e, err := f.client.Lookup(f.ctx, to.dir, to.name); err == nil && e.Attr != nil && !e.Target.IsDir() {
-			f.noteName(e.Attr, to)
-		}
-	}
-	if from != to {
-		f.drafts.moved(from, to, locked)
-		f.openFiles.moved(from, to)
-	}
-	return gofuse.OK
-}
-
-// exchange swaps what two names have. Between two directories that would have to be atomic over two shards, which is
-// not supported; and a file that is still being made cannot be exchanged.
-func (f *fileSystem) exchange(a, b dentry, pid uint32) gofuse.Status {
-	if a.dir != b.dir {
-		return gofuse.EXDEV
-	}
-	for _, at := range []dentry{a, b} {
-		if d, _ := f.drafts.visible(at, pid); d != nil && d.info().unpublished {
-			return gofuse.EBUSY
-		}
-	}
-	locked, err := f.lockDrafts([]dentry{a, b})
-	defer locked.unlock()
-	if err == nil {
-		err = f.client.Exchange(f.ctx, a.dir, a.name, b.name)
-	}
-	if err != nil {
-		return statusOf(err)
-	}
-	if a != b {
-		f.drafts.exchanged(a, b)
-		f.openFiles.exchanged(a, b)
-	}
-	return gofuse.OK
-}
-
-// renameDraft changes the name that a draft of a new name will get. Other mounts see neither the old name nor the new
-// one before it is published. io is held.
-func (f *fileSystem) renameDraft(
-	cancel <-chan struct{}, pid uint32, d *draft, to dentry, noReplace bool,
-) gofuse.Status {
-	ctx, done := f.interruptible(cancel, pid)
-	defer done()
-	e, err := f.client.Lookup(ctx, to.dir, to.name)
-	there := err == nil
-	if err != nil && eggs.KindOf(err) != eggs.NotExist {
-		return statusOf(err)
-	}
-	if there && e.Target.IsDir() {
-		return gofuse.EISDIR
-	}
-	if noReplace && there {
-		return gofuse.Status(syscall.EEXIST)
-	}
-	changeable, err := f.mayChange(ctx, to.dir)
-	if err == nil && noReplace {
-		if err := d.reserve(ctx, to); err != nil {
-			return statusOf(err)
-		}
-	}
-	if s := d.info(); err == nil && s.replaces && d.changeable.Load() { // what it had displaced must not come back
-		err = f.client.Unlink(f.ctx, s.at.dir, s.at.name, 0)
-	}
-	if err != nil && eggs.KindOf(err) != eggs.NotExist {
-		return statusOf(err)
-	}
-	if !noReplace {
-		d.unreserve()
-	}
-	f.drafts.unlinkAll(to, d)
-	f.openFiles.moved(d.info().at, to)
-	ds := f.drafts
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	ds.move(d, to)
-	d.replaces = there
-	d.change.displaces = true
-	d.changeable.Store(changeable)
-	return gofuse.OK
 }

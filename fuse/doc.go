@@ -1,175 +1,28 @@
-// Package fuse is a mount: it turns the kernel's FUSE requests into calls of package client. It knows nothing of
-// shards, spans or blocks.
+// Package fuse mounts the file system. A handler decodes a request of the kernel, calls package vfs once, and encodes
+// the answer. vfs has the rules for open files, publishing, write conflicts and locks.
 //
-// An inode's id is also the kernel's node id, so the mount keeps state only for inodes that are open or have changed.
-// There are three exceptions: the directory at the mount point is node 1, later versions of a changeable file share the
-// node of the first one, and entries below a .snapshot directory have nodes of their own.
-//
-// # Files under construction
-//
-// A finished file never changes, and its id never means other content. So the kernel keeps its pages for ever
-// (FOPEN_KEEP_CACHE), and writing to it is EROFS. An empty file is an exception: it has no content that could change,
-// and lock files need to keep their inode.
-//
-// What a program does to a file between its creation and its close is done to a draft. A draft begins with CREATE, or
-// with an OPEN that truncates or fills an empty file. close(2) publishes it, whole and durable, and waits for that. A
-// finished file that is opened for writing may be truncated to nothing before it is written. That begins a draft, too.
-// A write before that is EROFS, and so is opening the file to append to it.
-//
-// The content of a draft is a spool.File: in memory while it is small (Config.FileMemory, Config.TotalMemory), then
-// streamed to the cluster, or kept in a local overlay if it is not written sequentially.
-//
-// # The publishing rule
-//
-// The kernel sends FLUSH at every close(2) of every duplicate of a descriptor, and RELEASE after the last one,
-// asynchronously. A draft is published when its last writer closes it. Its state (state.go) decides what an event does:
-//
-//	              write         truncate      close         crash         last close    release
-//	finished      EROFS         dirty         finished      finished      finished      finished
-//	clean         dirty         dirty         clean         clean         clean         clean
-//	dirty         dirty         dirty         acknowledged  torn          publish       publish
-//	torn          dirty         dirty         acknowledged  torn          publish       torn
-//	acknowledged  acknowledged  acknowledged  acknowledged  acknowledged  publish       publish
-//
-// The states:
-//
-//	finished      it is a published file with content, which nobody has truncated yet
-//	clean         all that was written is published
-//	dirty         something was written that is not published
-//	torn          a writer crashed, and may have left the content half written
-//	acknowledged  close(2) has told a writer that its content is safe
-//
-// The events:
-//
-//	write         the content changes
-//	truncate      the file is truncated to nothing
-//	close         a writer closes it, and others have it open still
-//	crash         a writer is killed, or ends by a fault
-//	last close    the last writer closes it
-//	release       somebody who never wrote closes it last, or RELEASE comes without a FLUSH
-//
-// After "publish" the file is clean. So when a writer crashes, its content is not published by a child that only
-// inherited the file and closes it; a later write makes the file good again. And content that close(2) has acknowledged
-// is published, even if another writer crashes.
-//
-// SIGINT, SIGTERM, SIGHUP, SIGPIPE and time limits ask a program to end. That is no crash: the file is published as it
-// is at that moment.
-//
-// Who has the file open still is found in /proc/PID/fd (holders.go): of the process that closes it, of those that
-// wrote, and of the ancestors of the closing process up to the one that opened the file. A child that inherited the
-// descriptor and did not write delays nothing. An exception is an empty file, which a shell may open for a child to
-// fill: it is held by a child that keeps the descriptor when it executes a program.
-//
-// Reading /proc/PID/maps, stat or fd of another process can wait for that process, which may be waiting for the mount.
-// A request does so only through procfs.Query, which abandons a blocked read.
-//
-// Where nothing can be known, every close publishes: when the process is in another pid namespace, or may not be looked
-// at. The close that execve(2) makes of a close-on-exec descriptor publishes nothing, since nobody can look at the
-// process until that close is answered (closer.go).
-//
-// RELEASE publishes what no FLUSH did, such as what was written through a mapping that outlived its descriptor. A write
-// after a publish starts a new version from the published bytes, which is published by the same rule. So no program
-// gets EROFS on a descriptor by which it created a file.
-//
-// fsync(2) makes what was written durable as an unfinished file of the cluster, which has no name. The cluster keeps it
-// for two hours if the mount dies. The content of a torn file, and of one that is open when the mount ends, becomes a
-// past version of its name, marked as unfinished (unfinished.go).
+// An inode's id is also the kernel's node id. There are four exceptions: the directory at the mount point is node 1,
+// later versions of a changeable file share the node of the first one, entries below a .snapshot directory have nodes
+// of their own, and a file that is read by passthrough has a second node for writers.
 //
 // # Shutdown
 //
 // Mounted.Unmount does not wait for programs or for the kernel's connection, which a bind mount keeps alive. It
 // detaches the mount and closes a gate (gate.go) that refuses reads and changes with ENOTCONN. That includes FLUSH, so
-// that a file which lacks a refused write is not published as complete. Then it saves each draft (shutdown.go):
-//
-//  1. The kernel writes back the dirty pages of mappings.
-//  2. A changeable file, or one in the state acknowledged, is published.
-//  3. A name that O_EXCL reserved is released.
-//  4. Content that is still unpublished becomes an unfinished version.
-//
-// Last it waits for write-behind and aborts the connection (connection.go). When umount(8) ends the connection, the
-// same steps run, except the first.
-//
-// # Files that may change
-//
-// Below a directory with the policy files=changeable, a program may open a finished file and write to it
-// (changeable.go). Each id's content stays as it is there, too: what is published is a new version. But on a mount all
-// versions of a file have the node of the first one (versions.go), and so its inode number, its pages and its locks.
-// All handles of the file share one draft, readers' too. Whoever opens it sees what was written last on this mount, as
-// on a local disk. Other mounts see each version whole, from a close or fsync(2) on.
-//
-// The rule above holds, with three exceptions. No file is torn: what a killed program had written is published. Each
-// program's close publishes what was written, though the file may stay open or mapped for days. And what is appended to
-// a log that stays open is published every few seconds.
-//
-// A draft without changes follows what other mounts publish: when the kernel asks for attributes or opens the file, and
-// every few seconds (refresh.go, follow.go). The kernel's pages go first (pages.go). Otherwise it would show the end of
-// its last page as zeros once the file is longer. A program that has the file mapped for writing keeps the version that
-// it began with.
-//
-// A draft knows its file by the first version. Its name is checked whenever it matters (locate.go). A file that another
-// mount has removed, or moved to a directory in which this one has not found it, is an orphan: its changes end in the
-// past of the old name. Another mount's changes of attributes are merged, and this mount's are applied to the published
-// version at once (attr_merge.go). Both hold for write-once files, too.
-//
-// The policy may come or go while a file is open (policy.go). Drafts and readers of a write-once file become those of a
-// changeable one when it changes.
-//
-// A change may be outrun by another mount's (outrun.go). What was only appended is put behind the newer content. Other
-// changes take the name, whole, and the other mount's version is in the past. A program that holds a lock then gets
-// ESTALE of fsync(2) or close(2), since locks hold on one mount only.
-//
-// # Names
-//
-// This mount finds a draft by its name before it is published. Other mounts do not. Everybody on this mount sees a
-// draft of a new name. A draft that will replace a finished file is seen by the process that writes it and its
-// descendants; everybody else sees the old file until the close.
-//
-// An OPEN with O_TRUNC of a finished file with content makes a draft under a new id, and answers ESTALE. The kernel
-// then looks the name up again, gets the new id, and opens that (otrunc.go). So the old file's pages stay valid, and
-// those who have it open go on reading it.
-//
-// In three cases the next version gets the old node: when the file is opened by /proc/PID/fd, where no name is looked
-// up; when it is truncated after its OPEN; and when several callers of other pid namespaces, which nothing tells apart,
-// overwrite it at once. Whoever opens such a node to read gets the old bytes, past the kernel's pages. Whoever has it
-// open already may read the new ones.
-//
-// Time-outs of names and attributes are 0 for files and for absent names, and 1 s for directories. The attributes in
-// the answer to a look-up are valid for one tick of the kernel's clock, so that one stat(2) asks once. The name is
-// asked for again every time.
-//
-// A question that the kernel asks again costs no request while the client leases the directory (internal/lease).
-//
-// With client.Config.WriteBehind small files and changes of names are answered before they are durable. The mount
-// leaves that to the client. It waits for all of them at fsync(2) of a file or a directory, and at the close of a file
-// for which fsync(2) was called.
+// that a file which lacks a refused write is not published as complete. Then vfs saves the open files, and Unmount
+// aborts the connection (connection.go). When umount(8) ends the connection, the open files are saved, too, but dirty
+// pages of mappings can no longer be written back.
 //
 // # Snapshots
 //
 // Every directory has a directory .snapshot, which no listing shows. A name in it is a time, and is the directory as it
 // was then, by client.At (snapshotdir.go). Below it each name has a node of its own, which is remembered as long as the
 // kernel knows it. The reason: a request names nothing but a node, and the same file may be changed under its present
-// name. No program can make a name .snapshot on a mount.
+// name. No program can create a name .snapshot on a mount.
 //
-// # Copies on a local disk
+// # Local disk cache
 //
-// With Config.CacheDir the mount has a cache (internal/filecache), through which all finished files are read. A copy
-// that is trusted is given to the kernel, where it allows that. The kernel then reads it without the daemon
+// With Config.CacheDir the mount has a cache (cache.go, internal/filecache), through which all published files are
+// read. A verified copy is given to the kernel, where it allows that. The kernel then reads it without the daemon
 // (passthrough.go).
-//
-// # Locks of programs
-//
-// The daemon keeps the locks of flock(2) and fcntl(2), for this mount only. They belong to a name and not to an inode
-// (open_files.go), since a lock file that is overwritten gets another inode. So all versions that are open by one name
-// have the same locks. A rename takes them along. A file that is put in the place of another one has its own.
-//
-// A lock of fcntl(2) ends with the FLUSH of its process, after what was written is published. So every close sends a
-// FLUSH, also of a file that is only read. A lock of flock(2) ends with RELEASE, which comes after close(2) has
-// returned. A request for a lock that does not wait, and meets one whose file was closed in the last second, is
-// answered as soon as that close proves to be the last one, or after a tenth of a second.
-//
-// # The order of mutexes
-//
-// draft.settling (held while the kernel drops pages), then draft.io (content and publishing; held across the network;
-// of several drafts in the order of their nodes), then drafts.mu (names and states; held for moments), then draft.meta
-// (attributes; held for moments).
 package fuse

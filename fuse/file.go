@@ -1,189 +1,182 @@
 package fuse
 
 import (
-	"cmp"
-	"io"
+	"slices"
+	"syscall"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
 )
 
-// Read reads from a finished file or a draft.
-func (f *fileSystem) Read(
-	_ <-chan struct{}, in *gofuse.ReadIn, buf []byte,
-) (gofuse.ReadResult, gofuse.Status) {
-	h := f.handles.get(in.Fh)
+// Create creates a file and opens it.
+func (f *fileSystem) Create(
+	cancel <-chan struct{}, in *gofuse.CreateIn, name string, out *gofuse.CreateOut,
+) gofuse.Status {
+	return f.mutate(opCreate, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		ctx, done := f.interruptible(cancel, in.Pid)
+		defer done()
+		e, h, err := f.vfs.Create(ctx, callerOf(&in.InHeader, false), dir, name, in.Flags, in.Mode)
+		st := f.replyEntry(&out.EntryOut, &e, err)
+		if st.Ok() {
+			f.passthrough.shown(&out.EntryOut)
+			f.passthrough.begin(out.NodeId, in.Flags|unix.O_TRUNC, in.Pid)
+			f.replyOpen(&out.OpenOut, out.NodeId, in.Flags, h)
+		}
+		return st
+	})
+}
+
+// Open opens a file.
+func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
+	return f.gated(opOpen, func() gofuse.Status {
+		if !f.passthrough.begin(in.NodeId, in.Flags, in.Pid) {
+			return gofuse.Status(syscall.ESTALE)
+		}
+		h, err := f.open(cancel, in)
+		if err != nil {
+			f.passthrough.end(in.NodeId)
+			return statusOf(err)
+		}
+		if f.replyOpen(out, in.NodeId, in.Flags, h); out.OpenFlags&gofuse.FOPEN_PASSTHROUGH != 0 {
+			f.measures.openedByKernel.Add(1)
+		}
+		return gofuse.OK
+	})
+}
+
+func (f *fileSystem) open(cancel <-chan struct{}, in *gofuse.OpenIn) (*vfs.Handle, error) {
+	if n := f.snapshots.get(in.NodeId); n != nil {
+		return f.vfs.OpenSnapshot(eggs.InodeID(in.NodeId), n.id, in.Flags)
+	}
+	ctx, done := f.interruptible(cancel, in.Pid)
+	defer done()
+	return f.vfs.Open(ctx, callerOf(&in.InHeader, in.Mode&gofuse.OPEN_KILL_SUIDGID != 0), f.inode(in.NodeId), in.Flags)
+}
+
+// replyOpen gives the kernel a handle, and tells it how to cache the file.
+func (f *fileSystem) replyOpen(out *gofuse.OpenOut, node uint64, flags uint32, h *vfs.Handle) {
+	out.Fh = f.handles.add(handle{file: h})
+	switch {
+	case h.DirectIO():
+		out.OpenFlags = gofuse.FOPEN_DIRECT_IO
+	case h.KeepCache():
+		out.OpenFlags = gofuse.FOPEN_KEEP_CACHE
+	}
+	f.passthrough.opened(node, flags, h, out)
+}
+
+// Read checks the gate after the read, too, because the shutdown does not wait for reads before it frees a file.
+func (f *fileSystem) Read(_ <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
+	if f.gate.closed.Load() {
+		return nil, refused
+	}
+	defer f.observe(opRead, time.Now())
+	h := f.handles.get(in.Fh).file
 	if h == nil {
 		return nil, gofuse.EBADF
 	}
-	switch d, err := f.draftFor(h); {
+	n, view, err := h.Read(buf, int64(in.Offset))
+	var result gofuse.ReadResult = viewResult{view}
+	if view == nil {
+		result = gofuse.ReadResultData(buf[:n])
+	}
+	switch {
+	case f.gate.closed.Load():
+		result.Done()
+		return nil, refused
 	case err != nil:
 		return nil, statusOf(err)
-	case d != nil:
-		n, err := d.read(buf, int64(in.Offset), h.mayWrite())
-		if err != nil {
-			return nil, statusOf(err)
-		}
-		return gofuse.ReadResultData(buf[:n]), gofuse.OK
 	}
-	if h.reader == nil {
-		return nil, gofuse.EBADF
-	}
-	switch v, err := h.reader.view(buf, int64(in.Offset)); {
-	case err != nil:
-		return nil, statusOf(err)
-	case v != nil:
-		return viewResult{v}, gofuse.OK
-	}
-	n, err := h.reader.ReadAt(buf, int64(in.Offset))
-	if err != nil && err != io.EOF { // not errors.Is: a lost connection is no end of a file
-		return nil, statusOf(err)
-	}
-	return gofuse.ReadResultData(buf[:n]), gofuse.OK
+	f.measures.read.Add(uint64(result.Size()))
+	return result, gofuse.OK
 }
 
-// Write writes to a draft, or starts the next version of what was published of it.
-func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (uint32, gofuse.Status) {
-	h := f.handles.get(in.Fh)
-	if h == nil || h.draft == nil {
-		return 0, gofuse.EBADF
-	}
-	appends := in.Flags&unix.O_APPEND != 0 && in.WriteFlags&gofuse.WRITE_CACHE == 0
-	by := origin{h, in.Pid, in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0}
-	if err := h.draft.write(by, data, int64(in.Offset), appends); err != nil {
-		return 0, statusOf(err)
-	}
-	// The kernel follows a synchronous write by FSYNC, unless the file is open with FOPEN_DIRECT_IO.
-	if in.Flags&unix.O_DSYNC != 0 && in.WriteFlags&gofuse.WRITE_CACHE == 0 && h.direct.Load() {
-		if err := h.draft.makeDurable(); err != nil {
-			return 0, statusOf(err)
+// viewResult hands a view to the kernel.
+type viewResult struct{ view *client.View }
+
+func (r viewResult) Size() int { return r.view.Len() }
+func (r viewResult) Done()     { r.view.Release() }
+
+// Slices has the library write them with one call.
+func (r viewResult) Slices() ([][]byte, gofuse.Status) { return r.view.Slices, gofuse.OK }
+
+func (r viewResult) Bytes([]byte) ([]byte, gofuse.Status) {
+	return slices.Concat(r.view.Slices...), gofuse.OK
+}
+
+// Write admits the kernel's writeback of mapped pages during the shutdown, too.
+func (f *fileSystem) Write(_ <-chan struct{}, in *gofuse.WriteIn, data []byte) (n uint32, st gofuse.Status) {
+	writeback := in.WriteFlags&gofuse.WRITE_CACHE != 0
+	write := func() gofuse.Status {
+		defer f.observe(opWrite, time.Now())
+		h := f.handles.get(in.Fh).file
+		if h == nil {
+			return gofuse.EBADF
 		}
+		c := callerOf(&in.InHeader, in.WriteFlags&gofuse.WRITE_KILL_SUIDGID != 0)
+		err := h.Write(c, data, int64(in.Offset), in.Flags, writeback)
+		if err == vfs.ErrNotWritable {
+			return gofuse.EBADF
+		}
+		return statusOf(err)
 	}
-	h.draft.settlePagesSoon() // the kernel holds the last page until it has this answer
+	if writeback {
+		st = write()
+	} else {
+		st = f.gate.run(write)
+	}
+	if !st.Ok() {
+		return 0, st
+	}
+	f.measures.written.Add(uint64(len(data)))
 	return uint32(len(data)), gofuse.OK
 }
 
-// Flush is a close(2) of one descriptor.
+// Flush is the close(2) of one descriptor. The shutdown refuses it: a file that lacks a refused write must not be
+// published as complete.
 func (f *fileSystem) Flush(_ <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
-	h := f.handles.get(in.Fh)
-	if h == nil || h.inode == nil {
-		return gofuse.OK
-	}
-	h.closed.Store(time.Now().UnixNano())
-	defer f.locks.closed(h.inode.name, in.LockOwner) // after the publish, for the next holder of the lock
-	if h.draft == nil || !h.publishes {
-		return gofuse.OK
-	}
-	defer h.draft.settlePages()
-	return statusOf(h.draft.flush(h, in.Pid))
-}
-
-// Release is the end of an open file description.
-func (f *fileSystem) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
-	h := f.handles.remove(in.Fh)
-	if h == nil {
-		return
-	}
-	f.passthrough.end(in.NodeId)
-	h.closed.Store(releasing)
-	if d := cmp.Or(h.draft, h.joined.Load()); d != nil {
-		d.release(h)
-	}
-	if h.reader != nil {
-		h.reader.Close()
-	}
-	if h.inode != nil {
-		f.locks.released(h)
-		f.openFiles.remove(h.inode)
-	}
-}
-
-// Fsync makes what was written durable. It has no name before its close, but survives the writer, the mount and the
-// machine for two hours: "eggs undelete --unfinished" lists it and brings it back. A changeable file gets its next
-// version, unless it is a stream that is too large to be sent anew each time.
-func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
-	h := f.handles.get(in.Fh)
-	if h == nil {
-		return statusOf(f.sync())
-	}
-	switch d, err := f.draftFor(h); {
-	case err != nil:
-		return statusOf(err)
-	case d != nil:
-		return statusOf(d.makeDurable())
-	}
-	return statusOf(f.sync())
-}
-
-// makeDurable does the work of Fsync for a draft.
-func (d *draft) makeDurable() error {
-	defer d.settlePages()
-	d.io.Lock()
-	defer d.io.Unlock()
-	if d.err != nil {
-		return d.err
-	}
-	d.durable = true
-	switch {
-	case !d.state.unpublished():
-		return d.fs.sync()
-	case d.changeable.Load() && (!d.body.Streaming() || d.body.Size() <= d.fs.config.ChangeMax):
-		return d.publish()
-	}
-	return d.fsync()
-}
-
-// sync waits for changes that have returned and are not durable yet.
-func (f *fileSystem) sync() error {
-	if s, ok := f.config.Client.(client.Syncer); ok {
-		return s.Sync(f.ctx)
-	}
-	return nil
-}
-
-// Fallocate makes a file longer, or a part of it zeros. It reserves no space: every write goes to new blocks.
-func (f *fileSystem) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse.Status {
-	h := f.handles.get(in.Fh)
-	if h == nil || h.draft == nil {
-		return gofuse.EROFS
-	}
-	const known = unix.FALLOC_FL_KEEP_SIZE | unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
-	if in.Mode&^known != 0 || in.Offset+in.Length > maxSize || in.Offset+in.Length < in.Offset {
-		return gofuse.ENOTSUP
-	}
-	return statusOf(h.draft.allocate(h, in))
-}
-
-func (d *draft) allocate(h *handle, in *gofuse.FallocateIn) error {
-	by := origin{h, in.Pid, in.Uid != 0} // this request has no flag for the caller's privilege
-	if in.Mode&(unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_ZERO_RANGE) != 0 {
-		if err := d.zero(by, int64(in.Offset), int64(in.Length)); err != nil {
-			return err
+	return f.gated(opFlush, func() gofuse.Status {
+		if h := f.handles.get(in.Fh).file; h != nil {
+			return statusOf(h.Flush(callerOf(&in.InHeader, false), in.LockOwner))
 		}
-	}
-	end := int64(in.Offset + in.Length)
-	d.io.Lock()
-	size := d.body.Size()
-	d.io.Unlock()
-	if in.Mode&unix.FALLOC_FL_KEEP_SIZE == 0 && end > size {
-		return d.truncate(by, end)
-	}
-	return nil
+		return gofuse.OK
+	})
 }
 
-func (d *draft) zero(by origin, off, n int64) error {
-	d.io.Lock()
-	defer d.io.Unlock()
-	if err := d.beginChange(by, onWrite); err != nil {
-		return err
-	}
-	d.change.appended, d.activity.inPlace = false, true
-	if err := d.body.Zero(off, n); err != nil {
-		return d.failWrite(err)
-	}
-	d.contentChanged()
-	return nil
+// Release is the end of an open file description. The shutdown drops it for the same reason, and ends the file itself.
+func (f *fileSystem) Release(_ <-chan struct{}, in *gofuse.ReleaseIn) {
+	f.gated(unmeasured, func() gofuse.Status {
+		if h := f.handles.remove(in.Fh).file; h != nil {
+			f.passthrough.end(in.NodeId)
+			h.Release()
+		}
+		return gofuse.OK
+	})
+}
+
+// Fsync makes what was written durable.
+func (f *fileSystem) Fsync(_ <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
+	return f.gated(opFsync, func() gofuse.Status {
+		if h := f.handles.get(in.Fh).file; h != nil {
+			return statusOf(h.Fsync())
+		}
+		return statusOf(f.vfs.Sync())
+	})
+}
+
+// Fallocate extends a file, or zeroes a range of it.
+func (f *fileSystem) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse.Status {
+	return f.gated(unmeasured, func() gofuse.Status {
+		h := f.handles.get(in.Fh).file
+		if h == nil {
+			return gofuse.EROFS
+		}
+		c := callerOf(&in.InHeader, in.Uid != 0) // this request has no flag for the caller's privilege
+		return statusOf(h.Allocate(c, in.Mode, int64(in.Offset), int64(in.Length)))
+	})
 }

@@ -1,76 +1,61 @@
 package fuse
 
 import (
-	"context"
 	"log/slog"
 	"sync"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/filecache"
 	"eggsfs/internal/procfs"
 	"eggsfs/internal/spool"
+	"eggsfs/internal/vfs"
 )
 
 // fileSystem answers the kernel.
 type fileSystem struct {
 	gofuse.RawFileSystem // answers ENOSYS to what is not here; the kernel then does it itself, or not at all
 
-	client client.API // it may be traced: what a client can do besides is asked of config.Client
+	vfs    *vfs.FS
+	client vfs.Backend
 	config Config
 	log    *slog.Logger
-	root   eggs.InodeID
 	limits spool.Limits
-	forks  *procfs.ForkCounter
+	procs  *procfs.Inspector
+	server *gofuse.Server // nil until the mount answers
 
-	server       *gofuse.Server // nil until the mount answers
-	major, minor uint32         // the device of the mount
-	blind        bool           // the device is not known, so processes cannot be searched for open files
-
-	ctx    context.Context
-	cancel context.CancelFunc
-
-	drafts         *drafts
 	handles        handles
-	names          nameCache
-	openFiles      *openFiles
-	locks          locks
-	setgid         setgidDirs
 	interruptibles interruptibles
 	snapshots      snapshotNodes
-	copies         *filecache.Cache // nil: the mount has none
+	cache          *filecache.Cache // nil: the mount has none
+	cacheErr       error            // why not, if Config.CacheDir asks for one
 	passthrough    passthrough
-	measures       *measures // nil: nobody wants to know
-	stalePages     sync.Map  // eggs.InodeID → true: the kernel may have pages of a later version under this id
-	versions       versions
+	measures       measures
 
 	gate     gate
-	shutdown func() error // saveAll, run once
-	outcome  outcome
+	shutdown func() error // vfs.Shutdown, run once
 }
 
-func newFileSystem(c Config) *fileSystem {
-	ctx, cancel := context.WithCancel(context.Background())
+func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
+	if c.Debug {
+		backend = traced{backend, c.Logger}
+	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),
-		client:        c.Client, config: c, log: c.Logger, root: c.Root,
+		client:        backend, config: c, log: c.Logger, procs: procfs.NewInspector(),
 		limits: spool.Limits{
 			FileMemory: c.FileMemory, TotalMemory: c.TotalMemory, SpillDir: c.SpillDir, SpillMax: c.SpillMax,
 		},
-		forks: procfs.OpenForkCounter(),
-		ctx:   ctx, cancel: cancel,
-		drafts: newDrafts(), openFiles: newOpenFiles(),
-		outcome: outcome{unsaved: map[*draft]bool{}, losses: map[*draft]error{}},
 	}
-	f.shutdown = sync.OnceValue(f.saveAll)
-	if c.Debug {
-		f.client = traced{c.Client, c.Logger}
-	}
-	if c.Measure {
-		f.measures = &measures{}
-	}
+	f.openCache()
+	f.vfs = vfs.New(vfs.Config{
+		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,
+		Limits: &f.limits, ChangeMax: c.ChangeMax, Cache: f.cache,
+		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,
+		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,
+	})
+	f.shutdown = sync.OnceValue(func() error { return f.vfs.Shutdown(f.gate.close) })
 	return f
 }
 
@@ -80,7 +65,7 @@ func (f *fileSystem) String() string { return "eggsfs" }
 func (f *fileSystem) inode(node uint64) eggs.InodeID {
 	switch {
 	case node == gofuse.FUSE_ROOT_ID:
-		return f.root
+		return f.config.Root
 	case isSecondNode(node):
 		return eggs.MakeInodeID(eggs.KindFile, node)
 	}
@@ -89,8 +74,39 @@ func (f *fileSystem) inode(node uint64) eggs.InodeID {
 
 // node is the kernel's number of an inode, which stat(2) shows too.
 func (f *fileSystem) node(id eggs.InodeID) uint64 {
-	if id == f.root {
+	if id == f.config.Root {
 		return gofuse.FUSE_ROOT_ID
 	}
 	return uint64(id)
+}
+
+func callerOf(in *gofuse.InHeader, clearSetID bool) vfs.Caller {
+	return vfs.Caller{PID: in.Pid, UID: in.Uid, GID: in.Gid, ClearSetID: clearSetID}
+}
+
+// OnUnmount is called after the last request. After umount -f, or if the kernel dropped a RELEASE, files are still
+// open.
+func (f *fileSystem) OnUnmount() {
+	_ = f.shutdown() // Mounted.Unmount returns the error
+	f.closeCache()
+}
+
+// InvalidatePages implements vfs.Kernel.
+func (f *fileSystem) InvalidatePages(id eggs.InodeID) {
+	nodes := []uint64{f.node(id)}
+	if second := secondNode(nodes[0]); f.passthrough.server != nil && isSecondNode(second) {
+		nodes = append(nodes, second)
+	}
+	for _, node := range nodes {
+		st := f.server.InodeNotify(node, 0, 0)
+		// During the shutdown the kernel may have disconnected.
+		if !st.Ok() && st != gofuse.ENOENT && st != gofuse.ENODEV && !f.gate.closed.Load() {
+			f.log.Warn("the kernel may show an old version", "inode", id, "err", st)
+		}
+	}
+}
+
+// StorePage implements vfs.Kernel.
+func (f *fileSystem) StorePage(id eggs.InodeID, off int64, p []byte) {
+	f.server.InodeNotifyStoreCache(f.node(id), off, p) // it fails for a node that is forgotten
 }

@@ -5,27 +5,16 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
 )
-
-// blocks is st_blocks, in which holes do not count.
-func blocks(a *client.Attr) uint64 { return uint64(a.Room()+511) / 512 }
-
-// mayHaveDirtyPages reports whether the kernel may hold data that a program wrote through a mapping, even in a hole.
-func (f *fileSystem) mayHaveDirtyPages(node eggs.InodeID) bool {
-	d := f.drafts.node(node)
-	return d != nil && d.mappable.Load()
-}
 
 // Lseek answers SEEK_DATA and SEEK_HOLE.
 func (f *fileSystem) Lseek(cancel <-chan struct{}, in *gofuse.LseekIn, out *gofuse.LseekOut) gofuse.Status {
-	mapped := f.mayHaveDirtyPages(f.inode(in.NodeId))
-	a, err := f.attrOf(cancel, &in.InHeader)
+	a, err := f.stat(cancel, &in.InHeader, f.vfs.StatHoles)
+	if f.gate.closed.Load() { // checked afterwards, as in Read
+		return refused
+	}
 	if err != nil {
 		return statusOf(err)
-	}
-	if d := f.drafts.node(f.inode(in.NodeId)); mapped || d != nil && d.info().unpublished {
-		a.Holes = nil // it may be written to anywhere
 	}
 	to, ok := seek(a.Size, a.Holes, int64(in.Offset), in.Whence == unix.SEEK_DATA)
 	if !ok {

@@ -29,7 +29,7 @@ const reapEvery = 200 * time.Millisecond
 
 // interruptible returns a context for a request that changes nothing. done must be called.
 func (f *fileSystem) interruptible(signal <-chan struct{}, pid uint32) (ctx context.Context, done func()) {
-	ctx, cancel := context.WithCancel(f.ctx)
+	ctx, cancel := context.WithCancel(f.vfs.Context())
 	w := &pendingRequest{time.Now(), pid, signal, cancel}
 	f.interruptibles.mu.Lock()
 	if f.interruptibles.list == nil {
@@ -51,7 +51,7 @@ func (f *fileSystem) cancelDying() {
 	defer tick.Stop()
 	for {
 		select {
-		case <-f.ctx.Done():
+		case <-f.vfs.Context().Done():
 			return
 		case now := <-tick.C:
 			for _, w := range f.signalled(now) {

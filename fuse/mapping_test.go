@@ -13,6 +13,8 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/procfs"
+	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/vfs"
 )
 
 // mapPrelude gives a Python program mmap(2) without the duplicate descriptor that its own module keeps, and pause.
@@ -68,14 +70,6 @@ func (p *pausedProgram) awaitPause() {
 	p.r.ok(err)
 }
 
-// draftOf returns the draft of a file that is open on the first mount.
-func (r *testMount) draftOf(name string) *draft {
-	r.Helper()
-	var st unix.Stat_t
-	r.ok(unix.Stat(r.path(name), &st))
-	return r.m.fs.drafts.node(r.m.fs.inode(st.Ino))
-}
-
 // TestTruncateDuringMmap: truncate(2) returns while a process that may have the file mapped holds its memory lock and
 // waits for writeback. The handler read /proc/PID/maps, which needs that lock, and the kernel suspends the file's
 // writeback until the handler returns. Here the test suspends the writeback of a second file, to fix the order.
@@ -90,9 +84,8 @@ ctypes.memset(at, 1, 1)
 pause()
 mmap(g, 4, at)`)
 	r.ok(r.succeed("f", "new\n"))
-	g := r.draftOf("g")
-	g.io.Lock()
-	defer g.io.Unlock()
+	g := r.version("g")
+	defer r.block(func(c fstest.Call) bool { return c.Inode == g })()
 	p.resume()
 	r.eventually("mmap(2) waits", func() bool { return procfs.SyscallOf(uint32(p.cmd.Process.Pid)) == unix.SYS_MMAP })
 	done := make(chan error, 1)
@@ -146,10 +139,10 @@ pause()`)
 }
 
 // allHoles is a client whose files consist of one hole.
-type allHoles struct{ client.API }
+type allHoles struct{ vfs.Backend }
 
 func (c allHoles) Stat(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
-	a, err := c.API.Stat(ctx, id)
+	a, err := c.Backend.Stat(ctx, id)
 	a.Holes = []client.Hole{{Size: a.Size}}
 	return a, err
 }
@@ -157,7 +150,7 @@ func (c allHoles) Stat(ctx context.Context, id eggs.InodeID) (client.Attr, error
 // TestMappedHoleIsData: SEEK_DATA and st_blocks do not hide what a mapping has written into a hole while the pages are
 // still in the kernel. cp and tar copied zeros.
 func TestMappedHoleIsData(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.Client = allHoles{c.Client} })
+	r := newChangeable(t, func(c *Config) { c.Client = allHoles{c.Client.(vfs.Backend)} })
 	r.ok(r.succeed("f", string(make([]byte, 8<<10))))
 	fd := int(r.open("f", os.O_RDONLY).Fd())
 	_, err := unix.Seek(fd, 0, unix.SEEK_DATA)

@@ -4,14 +4,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	gofuse "github.com/hanwen/go-fuse/v2/fuse"
-
 	"eggsfs/internal/metrics"
 )
 
-// The requests of the kernel that are measured. Locks are not: they may wait for hours.
+// operation is a kind of request that is measured. Locks are not: they may wait for hours.
+type operation int
+
 const (
-	opLookup = iota
+	opLookup operation = iota
 	opGetAttr
 	opSetAttr
 	opCreate
@@ -32,6 +32,7 @@ const (
 	opSetXattr
 	opStatFS
 	operations
+	unmeasured
 )
 
 var operationNames = [operations]string{
@@ -39,19 +40,19 @@ var operationNames = [operations]string{
 	"unlink", "rename", "link", "symlink", "readlink", "getxattr", "setxattr", "statfs",
 }
 
-// measures are what a mount counts, if Config.Measure is set.
+// measures are what a mount counts.
 type measures struct {
-	took                                   [operations]metrics.Durations
-	read, written                          atomic.Uint64 // bytes
-	cacheHits, cacheMisses, openedByKernel atomic.Uint64
+	took           [operations]metrics.Durations
+	read, written  atomic.Uint64 // bytes
+	openedByKernel atomic.Uint64
 }
 
 // Measure gives what the mount has done, if Config.Measure is set.
 func (m *Mounted) Measure(to metrics.Sink) {
-	all := m.fs.measures
-	if all == nil {
+	if !m.fs.config.Measure {
 		return
 	}
+	all, stats := &m.fs.measures, m.fs.vfs.Stats()
 	for i := range all.took {
 		if c := all.took[i].Counts(); c.Total() > 0 {
 			to.Durations(metrics.MountTime, c, operationNames[i])
@@ -59,84 +60,16 @@ func (m *Mounted) Measure(to metrics.Sink) {
 	}
 	to.Value(metrics.MountRead, float64(all.read.Load()))
 	to.Value(metrics.MountWritten, float64(all.written.Load()))
-	if m.fs.copies != nil {
-		to.Value(metrics.MountCacheHits, float64(all.cacheHits.Load()))
-		to.Value(metrics.MountCacheMiss, float64(all.cacheMisses.Load()))
+	if m.fs.cache != nil {
+		to.Value(metrics.MountCacheHits, float64(stats.CacheHits))
+		to.Value(metrics.MountCacheMiss, float64(stats.CacheMisses))
 		to.Value(metrics.MountCacheOpens, float64(all.openedByKernel.Load()))
 	}
 }
 
-// measured answers the kernel, and measures that.
-type measured struct {
-	withSnapshots
-	all *measures
-}
-
-// handler is what answers the kernel.
-func (f *fileSystem) handler() gofuse.RawFileSystem {
-	if f.measures == nil {
-		return withSnapshots{f}
+// observe records the latency of a request, if Config.Measure is set.
+func (f *fileSystem) observe(op operation, begin time.Time) {
+	if f.config.Measure && op != unmeasured {
+		f.measures.took[op].Observe(time.Since(begin))
 	}
-	return measured{withSnapshots{f}, f.measures}
-}
-
-func (f measured) end(op int, begin time.Time) { f.all.took[op].Observe(time.Since(begin)) }
-
-func (f measured) Lookup(
-	cancel <-chan struct{}, in *gofuse.InHeader, name string, out *gofuse.EntryOut,
-) gofuse.Status {
-	defer f.end(opLookup, time.Now())
-	return f.withSnapshots.Lookup(cancel, in, name, out)
-}
-
-func (f measured) GetAttr(cancel <-chan struct{}, in *gofuse.GetAttrIn, out *gofuse.AttrOut) gofuse.Status {
-	defer f.end(opGetAttr, time.Now())
-	return f.withSnapshots.GetAttr(cancel, in, out)
-}
-
-func (f measured) SetAttr(cancel <-chan struct{}, in *gofuse.SetAttrIn, out *gofuse.AttrOut) gofuse.Status {
-	defer f.end(opSetAttr, time.Now())
-	return f.withSnapshots.SetAttr(cancel, in, out)
-}
-
-func (f measured) Create(
-	cancel <-chan struct{}, in *gofuse.CreateIn, name string, out *gofuse.CreateOut,
-) gofuse.Status {
-	defer f.end(opCreate, time.Now())
-	return f.withSnapshots.Create(cancel, in, name, out)
-}
-
-func (f measured) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
-	defer f.end(opOpen, time.Now())
-	st := f.withSnapshots.Open(cancel, in, out)
-	if st.Ok() && out.OpenFlags&gofuse.FOPEN_PASSTHROUGH != 0 {
-		f.all.openedByKernel.Add(1)
-	}
-	return st
-}
-
-func (f measured) Read(cancel <-chan struct{}, in *gofuse.ReadIn, buf []byte) (gofuse.ReadResult, gofuse.Status) {
-	defer f.end(opRead, time.Now())
-	r, st := f.withSnapshots.Read(cancel, in, buf)
-	if r != nil {
-		f.all.read.Add(uint64(r.Size()))
-	}
-	return r, st
-}
-
-func (f measured) Write(cancel <-chan struct{}, in *gofuse.WriteIn, data []byte) (uint32, gofuse.Status) {
-	defer f.end(opWrite, time.Now())
-	n, st := f.withSnapshots.Write(cancel, in, data)
-	f.all.written.Add(uint64(n))
-	return n, st
-}
-
-func (f measured) Flush(cancel <-chan struct{}, in *gofuse.FlushIn) gofuse.Status {
-	defer f.end(opFlush, time.Now())
-	return f.withSnapshots.Flush(cancel, in)
-}
-
-func (f measured) Fsync(cancel <-chan struct{}, in *gofuse.FsyncIn) gofuse.Status {
-	defer f.end(opFsync, time.Now())
-	return f.withSnapshots.Fsync(cancel, in)
 }

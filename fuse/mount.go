@@ -21,13 +21,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
 )
 
 // FSType is the type in /proc/mounts.
 const FSType = "fuse.eggsfs"
 
-// disconnectLimit is how long Unmount waits for requests to return after it has aborted the connection.
-const disconnectLimit = 5 * time.Second
+const (
+	// detachLimit is how long Unmount waits for the mount to be detached after it has saved the open files.
+	detachLimit = 2 * time.Second
+	// disconnectLimit is how long Unmount waits for requests to return after it has aborted the connection.
+	disconnectLimit = 5 * time.Second
+)
 
 // Mounted is a mount that answers.
 type Mounted struct {
@@ -38,7 +43,6 @@ type Mounted struct {
 	end    sync.Once
 	endErr error
 
-	cacheErr  error
 	abortFile *os.File // aborts the connection; nil if abortErr says why not
 	abortErr  error
 }
@@ -51,6 +55,10 @@ func Mount(c Config) (*Mounted, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
+	backend, ok := c.Client.(vfs.Backend)
+	if !ok {
+		return nil, eggs.E("fuse.Mount", eggs.Invalid, "the client lacks methods that a mount needs")
+	}
 	path, err := mountpoint(c.Mountpoint)
 	if err != nil {
 		return nil, err
@@ -58,32 +66,30 @@ func Mount(c Config) (*Mounted, error) {
 	if err := clearDead(path, c.Logger); err != nil {
 		return nil, err
 	}
-	f := newFileSystem(c)
-	cacheErr := f.openCopies(&c)
+	f := newFileSystem(c, backend)
 	server, err := serve(f, path, &c)
 	if err != nil {
-		f.closeCopies()
-		f.cancel()
-		f.forks.Close()
+		f.closeCache()
+		f.vfs.Close()
+		f.procs.Close()
 		return nil, &eggs.Error{Op: "fuse.Mount", Name: path, Kind: eggs.IO, Err: err}
 	}
 	f.server = server
-	m := &Mounted{fs: f, server: server, path: path, served: make(chan struct{}), cacheErr: cacheErr}
-	if f.copies != nil && !c.noPassthrough {
+	m := &Mounted{fs: f, server: server, path: path, served: make(chan struct{})}
+	if f.cache != nil && !c.noPassthrough {
 		f.passthrough.log, f.passthrough.nodes = c.Logger, map[uint64]*openNode{}
 		f.passthrough.server = server
 	}
 	if err := f.findDevice(path); err != nil {
-		f.blind = true
+		f.procs.Blind = true
 		c.Logger.Warn("the mount's device is not known: files are published at every close", "err", err)
 	}
 	m.abortFile, m.abortErr = m.openAbortFile()
 	readAheadErr := f.setReadAhead(c.ReadAhead)
 	go f.cancelDying()
-	go f.follow()
 	go func() {
 		server.Serve()
-		f.forks.Close()
+		f.procs.Close()
 		close(m.served)
 	}()
 	if err := cmp.Or(server.WaitMount(), readAheadErr); err != nil {
@@ -135,7 +141,7 @@ func newServer(f *fileSystem, path string, o *gofuse.MountOptions) (*gofuse.Serv
 	newServerMu.Lock()
 	defer newServerMu.Unlock()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(readers))
-	return gofuse.NewServer(gated{f.handler(), f}, path, o)
+	return gofuse.NewServer(f, path, o)
 }
 
 func options(c *Config) gofuse.MountOptions {
@@ -253,15 +259,15 @@ func (f *fileSystem) findDevice(path string) error {
 	if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, unix.STATX_INO, &st); err != nil {
 		return err
 	}
-	f.major, f.minor = st.Dev_major, st.Dev_minor
-	f.blind = f.config.blind
+	f.procs.Major, f.procs.Minor = st.Dev_major, st.Dev_minor
+	f.procs.Blind = f.config.blind
 	return nil
 }
 
 // setReadAhead sets the kernel's read-ahead, which only root may do. It is no error if the default, which 0 asks for,
 // cannot be set: reading is only slower then.
 func (f *fileSystem) setReadAhead(bytes int) error {
-	path := fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", f.major, f.minor)
+	path := fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", f.procs.Major, f.procs.Minor)
 	err := os.WriteFile(path, []byte(strconv.Itoa(cmp.Or(bytes, defaultReadAhead)>>10)), 0o644)
 	switch {
 	case err != nil && bytes != 0:
@@ -273,7 +279,7 @@ func (f *fileSystem) setReadAhead(bytes int) error {
 }
 
 // CacheError says why the mount has no cache, though Config.CacheDir asks for one.
-func (m *Mounted) CacheError() error { return m.cacheErr }
+func (m *Mounted) CacheError() error { return m.fs.cacheErr }
 
 // Path is the mount point, absolute.
 func (m *Mounted) Path() string { return m.path }
@@ -284,7 +290,7 @@ func (m *Mounted) Wait() { <-m.served }
 // Done is closed when the mount has ended.
 func (m *Mounted) Done() <-chan struct{} { return m.served }
 
-// Unmount detaches the mount, saves open files (shutdown.go) and aborts the connection to the kernel. It does not wait
+// Unmount detaches the mount, saves open files and aborts the connection to the kernel. It does not wait
 // for programs that still use the mount, here or through a bind mount: they get ENOTCONN.
 //
 // The error names each file that lost data. Unmount returns it also after umount(8) has ended the mount.
@@ -296,15 +302,18 @@ func (m *Mounted) Unmount() error {
 		var err error
 		select {
 		case err = <-detached:
-		case <-time.After(cancelLimit):
-			err = errTooLate
+		case <-time.After(detachLimit):
+			err = vfs.ErrTooLate
 		}
 		if err != nil {
 			err = &eggs.Error{Op: "fuse.Unmount", Name: m.path, Kind: eggs.IO, Err: err}
 		}
 		m.endErr = errors.Join(lost, err)
 		if m.abort() {
-			waitFor(m.served, disconnectLimit)
+			select {
+			case <-m.served:
+			case <-time.After(disconnectLimit):
+			}
 		}
 	})
 	return m.endErr

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
 )
 
 // passthrough has the kernel read copies on the local disk by itself.
@@ -108,7 +109,7 @@ func (p *passthrough) shown(out *gofuse.EntryOut) {
 }
 
 // opened decides how the kernel reads an open file that begin has counted.
-func (p *passthrough) opened(node uint64, h *handle, out *gofuse.OpenOut) {
+func (p *passthrough) opened(node uint64, flags uint32, h *vfs.Handle, out *gofuse.OpenOut) {
 	if p.server == nil {
 		return
 	}
@@ -119,28 +120,30 @@ func (p *passthrough) opened(node uint64, h *handle, out *gofuse.OpenOut) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := p.nodes[node]
-	if n.backing == 0 && !p.register(n, node, h, out) {
+	content, _ := h.Cached()
+	if n.backing == 0 && !p.register(n, node, flags, h) {
 		return
 	}
 	out.BackingID, out.OpenFlags = n.backing, gofuse.FOPEN_PASSTHROUGH
 	switch {
-	case h.reader == nil || h.reader.id != n.content: // another version: read and written through the daemon
+	case content != n.content: // another version: read and written through the daemon
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO
-		h.direct.Store(true)
+		h.SetDirectIO()
 		n.second = true
-	case h.flags&unix.O_DIRECT != 0:
+	case flags&unix.O_DIRECT != 0:
 		out.OpenFlags |= gofuse.FOPEN_DIRECT_IO
 	}
 }
 
 // register gives the kernel a copy, if there is one that may be read without a check. mu is held. With O_DIRECT the
 // disk would want reads to be aligned, and a mount does not.
-func (p *passthrough) register(n *openNode, node uint64, h *handle, out *gofuse.OpenOut) bool {
-	if n.handles > 1 || h.reader == nil || h.reader.copy == nil || out.OpenFlags&gofuse.FOPEN_DIRECT_IO != 0 ||
-		h.flags&unix.O_DIRECT != 0 || secondNode(node) == gofuse.FUSE_ROOT_ID {
+func (p *passthrough) register(n *openNode, node uint64, flags uint32, h *vfs.Handle) bool {
+	content, cached := h.Cached()
+	if n.handles > 1 || cached == nil || h.DirectIO() ||
+		flags&unix.O_DIRECT != 0 || secondNode(node) == gofuse.FUSE_ROOT_ID {
 		return false
 	}
-	file := h.reader.copy.Trusted()
+	file := cached.Trusted()
 	if file == nil {
 		return false
 	}
@@ -149,6 +152,6 @@ func (p *passthrough) register(n *openNode, node uint64, h *handle, out *gofuse.
 		p.log.Debug("the daemon reads a copy, and not the kernel", "err", errno)
 		return false
 	}
-	n.backing, n.content = id, h.reader.id
+	n.backing, n.content = id, content
 	return true
 }

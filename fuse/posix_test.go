@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/procfs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/vfs"
 )
 
 // The FUSE library's own tests of POSIX behaviour must hold, apart from those that ask for what EggsFS refuses on
@@ -50,7 +51,7 @@ func TestPosix(t *testing.T) {
 
 // hanging is a file system whose look-ups of one name never end.
 type hanging struct {
-	client.API
+	vfs.Backend
 	asked *atomic.Bool
 }
 
@@ -60,13 +61,13 @@ func (h hanging) Lookup(ctx context.Context, dir eggs.InodeID, name string) (cli
 		<-ctx.Done()
 		return client.Entry{}, eggs.E("test", eggs.Canceled, "")
 	}
-	return h.API.Lookup(ctx, dir, name)
+	return h.Backend.Lookup(ctx, dir, name)
 }
 
 // A process that is killed does not wait for a cluster that is away.
 func TestKilledWhileWaiting(t *testing.T) {
 	var asked atomic.Bool
-	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client, &asked} })
+	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client.(vfs.Backend), &asked} })
 	c := exec.Command("stat", r.path("hang"))
 	r.ok(c.Start())
 	r.eventually("the look-up has arrived", asked.Load)
@@ -136,7 +137,7 @@ func TestDeadMountIsReplaced(t *testing.T) {
 
 // Ctrl-C ends a program that opens a file while the cluster is away, also one that has a handler for it.
 func TestInterruptedWhileOpening(t *testing.T) {
-	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client, new(atomic.Bool)} })
+	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client.(vfs.Backend), new(atomic.Bool)} })
 	tool(t, "python3", "python3")
 	c := exec.Command("python3", "-c", `
 import signal

@@ -22,7 +22,7 @@ func TestPrograms(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := newChangeable(t, func(c *Config) { c.followEvery = followEvery })
+			r := newChangeable(t, func(c *Config) { c.pollInterval = 0 })
 			t.Setenv("TMP", t.TempDir())
 			r.sh(string(script))
 		})

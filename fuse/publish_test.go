@@ -4,72 +4,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"strings"
 	"syscall"
 	"testing"
 )
-
-// The publishing rule is the same here, in the code and in the package comment, row by row.
-func TestPublishingRule(t *testing.T) {
-	const rule = `
-              write         truncate      close         crash         last close    release
-finished      EROFS         dirty         finished      finished      finished      finished
-clean         dirty         dirty         clean         clean         clean         clean
-dirty         dirty         dirty         acknowledged  torn          publish       publish
-torn          dirty         dirty         acknowledged  torn          publish       torn
-acknowledged  acknowledged  acknowledged  acknowledged  acknowledged  publish       publish
-`
-	doc, err := os.ReadFile("doc.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := strings.ReplaceAll(rule, "\n", "\n//\t"); !strings.Contains(string(doc), strings.TrimSuffix(want, "//\t")) {
-		t.Error("the package comment has another table")
-	}
-	rows := strings.Split(strings.Trim(rule, "\n"), "\n")[1:]
-	if len(rows) != len(transitions) {
-		t.Fatalf("the code has %d states, want %d", len(transitions), len(rows))
-	}
-	for s, row := range rows {
-		is := state(s).String()
-		for _, next := range transitions[s] {
-			is += " " + next.String()
-		}
-		if want := strings.Join(strings.Fields(row), " "); is != want {
-			t.Errorf("the code says %q, want %q", is, want)
-		}
-	}
-}
-
-// A file that is to be published stays dirty until that succeeds, so that the next close tries again.
-func TestPublishNow(t *testing.T) {
-	ds := newDrafts()
-	d := &draft{fs: &fileSystem{drafts: ds}}
-	ds.add(d)
-	for _, step := range []struct {
-		event   event
-		becomes state
-		publish bool
-	}{
-		{onWrite, dirty, false},
-		{onCrash, torn, false},
-		{onRelease, torn, false},
-		{onWrite, dirty, false},
-		{onLastClose, dirty, true},
-		{onClose, acknowledged, false},
-		{onCrash, acknowledged, false},
-		{onRelease, dirty, true},
-	} {
-		if publish := d.on(step.event); publish != step.publish || d.state != step.becomes || ds.unpublished != 1 {
-			t.Fatalf("event %d: %s, published %v, %d unpublished; want %s, %v, 1",
-				step.event, d.state, publish, ds.unpublished, step.becomes, step.publish)
-		}
-	}
-	ds.setState(d, clean)
-	if d.on(onRelease) || ds.unpublished != 0 {
-		t.Errorf("a published file is published again, or counts as unpublished (%d)", ds.unpublished)
-	}
-}
 
 // A forked child, such as a worker of a pool or a server, has its parent's files open as long as it lives. That may be
 // hours. A file that the parent had closed was neither durable nor visible until then, and lost with the mount.

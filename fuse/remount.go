@@ -68,13 +68,10 @@ func (r *Running) ReadSettings() (settings map[string]string, err error) {
 // getSettings answers a request for settingsXattr.
 func (f *fileSystem) getSettings(dest []byte) (uint32, gofuse.Status) {
 	value, err := json.Marshal(f.config.Settings)
-	switch {
-	case err != nil:
+	if err != nil {
 		return 0, statusOf(fmt.Errorf("encode settings: %w", err))
-	case len(dest) < len(value):
-		return uint32(len(value)), gofuse.ERANGE
 	}
-	return uint32(copy(dest, value)), gofuse.OK
+	return replyBytes(dest, value)
 }
 
 // Remount makes the mount allow what r.Config says.

@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/vfs"
 )
 
 // openWith opens a file of the first mount, writes to it, and leaves it open.
@@ -37,7 +38,7 @@ func (r *testMount) wantUnfinished(name, want string) {
 // failingMount replaces the first mount by one whose Unmount may fail.
 func (r *testMount) failingMount(c Config) {
 	r.Helper()
-	c.Mountpoint, c.followEvery = r.TempDir(), time.Hour
+	c.Mountpoint, c.pollInterval = r.TempDir(), time.Hour
 	m, err := Mount(c)
 	r.ok(err)
 	r.Cleanup(func() { _ = m.Unmount() })
@@ -94,10 +95,10 @@ func TestShutdownWritesBackMappedPages(t *testing.T) {
 
 // A file that the kernel reads from the cache is mapped through its second node. The shutdown saves those pages, too.
 func TestShutdownWritesBackSecondNode(t *testing.T) {
-	r := newTestMount(t, withCache(t, true), func(c *Config) { c.followEvery = time.Hour })
+	r := newTestMount(t, withCache(t, true), func(c *Config) { c.pollInterval = time.Hour })
 	old := fstest.Pattern(copySize, 1)
 	r.ok(os.WriteFile(r.path("f"), old, 0o644))
-	r.eventually("the first draft has ended", r.m.fs.drafts.empty)
+	r.eventually("the first draft has ended", r.allClosed)
 	r.warm("f")
 	r.open("f", os.O_RDONLY)
 	r.allowChanges(true)
@@ -184,20 +185,20 @@ func TestShutdownRefusesChanges(t *testing.T) {
 
 // unreserving records the names that are released by a call that waits for the cluster.
 type unreserving struct {
-	client.API
+	vfs.Backend
 	names *sync.Map
 }
 
 type unreservingWriter struct {
-	client.Writer
+	vfs.Writer
 	record func()
 }
 
 func (u unreserving) Create(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (client.Writer, error) {
-	w, err := u.API.Create(ctx, dir, name, o)
-	return unreservingWriter{w, func() { u.names.Store(name, true) }}, err
+	w, err := u.Backend.Create(ctx, dir, name, o)
+	return unreservingWriter{w.(vfs.Writer), func() { u.names.Store(name, true) }}, err
 }
 
 func (w unreservingWriter) Unreserve() {
@@ -208,7 +209,7 @@ func (w unreservingWriter) Unreserve() {
 // A name that O_EXCL has reserved is free when Unmount returns. Abort alone releases it in the background, too late.
 func TestShutdownReleasesReservedNames(t *testing.T) {
 	var released sync.Map
-	r := newTestMount(t, func(c *Config) { c.Client = unreserving{c.Client, &released} })
+	r := newTestMount(t, func(c *Config) { c.Client = unreserving{c.Client.(vfs.Backend), &released} })
 	r.openWith("f", os.O_WRONLY|os.O_EXCL, "")
 	r.ok(r.m.Unmount())
 	if _, ok := released.Load("f"); !ok {
@@ -233,14 +234,12 @@ func TestShutdownNamesLostFiles(t *testing.T) {
 
 // An operation that never returns, and ignores its context, does not keep the mount from ending.
 func TestShutdownHasTimeLimit(t *testing.T) {
-	t.Parallel() // it waits out cancelLimit
-	r := newTestMount(t)
-	r.failingMount(Config{Client: r.mem, shutdownLimit: time.Millisecond})
+	t.Parallel() // it waits two seconds for canceled operations
+	r := newChangeable(t)
+	r.failingMount(Config{Client: r.mem, shutdownLimit: 500 * time.Millisecond})
 	r.openWith("stuck", os.O_WRONLY, "half")
-	d := r.m.fs.drafts.all()[0]
-	d.io.Lock()
-	defer d.io.Unlock()
-	if err := r.m.Unmount(); err == nil || !strings.Contains(err.Error(), "save stuck: "+errTooLate.Error()) {
+	defer r.block(func(c fstest.Call) bool { return c.Op == "Close" })()
+	if err := r.m.Unmount(); err == nil || !strings.Contains(err.Error(), "save stuck: "+vfs.ErrTooLate.Error()) {
 		t.Errorf("Unmount: %v", err)
 	}
 }

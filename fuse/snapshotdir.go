@@ -6,10 +6,10 @@ import (
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
-	"golang.org/x/sys/unix"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
 )
 
 // snapshotDirName is a directory that every directory has and none lists. A name in it is a time, and is the directory
@@ -20,6 +20,8 @@ const snapshotDirName = ".snapshot"
 // of its own: the kernel does not say by which name it means an inode, and the same file may be changed under its
 // present name.
 const snapshotBit = 1 << 63
+
+func inSnapshot(node uint64) bool { return node&snapshotBit != 0 }
 
 // snapshotTimeout is how long the kernel may use names and attributes of a snapshot without asking. They do not change,
 // but the collector removes them. ".snapshot/1h" follows the clock in such steps.
@@ -48,7 +50,7 @@ type snapshotNodes struct {
 }
 
 func (s *snapshotNodes) get(node uint64) *snapshotNode {
-	if node&snapshotBit == 0 {
+	if !inSnapshot(node) {
 		return nil
 	}
 	s.mu.Lock()
@@ -109,36 +111,35 @@ func (n *snapshotNode) ino() uint64 {
 	return snapshotBit | uint64(n.id)
 }
 
-func (f *fileSystem) fillSnapshot(out *gofuse.Attr, n *snapshotNode, a *client.Attr) {
-	f.fillAttr(out, a)
-	out.Ino = n.ino()
+// fillSnapshot fetches and encodes the attributes of a node.
+func (f *fileSystem) fillSnapshot(ctx context.Context, out *gofuse.Attr, n *snapshotNode) error {
+	a, err := n.stat(ctx)
+	if err == nil {
+		f.fillAttr(out, new(vfs.NewAttr(&a, snapshotTimeout)))
+		out.Ino = n.ino()
+	}
+	return err
 }
 
 // lookupSnapshot finds a name below a snapshot node, or the .snapshot directory of an ordinary one.
-func (f *fileSystem) lookupSnapshot(
-	cancel <-chan struct{}, in *gofuse.InHeader, name string, out *gofuse.EntryOut,
-) gofuse.Status {
-	ctx, done := f.interruptible(cancel, in.Pid)
-	defer done()
-	next, err := f.snapshotChild(ctx, in.NodeId, name)
+func (f *fileSystem) lookupSnapshot(ctx context.Context, parent uint64, name string, out *gofuse.EntryOut) error {
+	next, err := f.snapshotChild(ctx, parent, name)
 	if err != nil {
-		return statusOf(err)
+		return err
 	}
-	a, err := next.stat(ctx)
-	if err != nil {
-		return statusOf(err)
+	if err := f.fillSnapshot(ctx, &out.Attr, next); err != nil {
+		return err
 	}
-	f.fillSnapshot(&out.Attr, next, &a)
 	out.NodeId, out.Generation = f.snapshots.put(next), 1
 	out.SetEntryTimeout(snapshotTimeout)
 	out.SetAttrTimeout(snapshotTimeout)
-	return gofuse.OK
+	return nil
 }
 
 // snapshotChild returns the node of a name, which put has not counted yet.
 func (f *fileSystem) snapshotChild(ctx context.Context, parent uint64, name string) (*snapshotNode, error) {
 	next := &snapshotNode{key: snapshotKey{parent, name}}
-	if parent&snapshotBit == 0 {
+	if !inSnapshot(parent) {
 		next.id = f.inode(parent)
 		return next, nil
 	}
@@ -160,18 +161,4 @@ func (f *fileSystem) snapshotChild(ctx context.Context, parent uint64, name stri
 	e, err := n.tree.Lookup(ctx, n.id, name)
 	next.id, next.tree = e.Target, n.tree
 	return next, err
-}
-
-// openSnapshot opens a file of a snapshot for reading.
-func (f *fileSystem) openSnapshot(n *snapshotNode, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
-	if in.Flags&unix.O_ACCMODE != unix.O_RDONLY || in.Flags&unix.O_TRUNC != 0 {
-		return gofuse.EROFS
-	}
-	out.Fh = f.handles.add(&handle{
-		node: eggs.InodeID(in.NodeId), flags: in.Flags,
-		reader: f.openReader(n.id),
-		inode:  f.openFiles.add(eggs.InodeID(in.NodeId), dentry{}, false),
-	})
-	out.OpenFlags = gofuse.FOPEN_KEEP_CACHE
-	return gofuse.OK
 }

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
 )
 
 // suggestedTimes are the names that a listing of a .snapshot directory shows, as far as the policy reaches back.
@@ -33,7 +34,7 @@ func (f *fileSystem) newSnapshotListing(n *snapshotNode) *snapshotListing {
 		if n.tree == nil {
 			return f.timesOf(ctx, n.id, after)
 		}
-		entries, _, end, err := n.tree.ReadDir(ctx, n.id, after, firstPage, false)
+		entries, _, end, err := n.tree.ReadDir(ctx, n.id, after, vfs.FirstPage, false)
 		return entries, end, err
 	}
 	return l
@@ -49,7 +50,7 @@ func (f *fileSystem) timesOf(ctx context.Context, dir eggs.InodeID, after uint64
 	now := time.Now()
 	for i, name := range suggestedTimes {
 		at, _, err := eggs.ParseTime(name, now)
-		e := client.Entry{Name: name, Target: dir, Cursor: uint64(afterDotDot + 1 + i)}
+		e := client.Entry{Name: name, Target: dir, Cursor: uint64(vfs.AfterDotDot + 1 + i)}
 		if err == nil && e.Cursor > after && p.Snapshot.Until(at) >= eggs.TimeOf(now) {
 			all = append(all, e)
 		}
@@ -57,7 +58,7 @@ func (f *fileSystem) timesOf(ctx context.Context, dir eggs.InodeID, after uint64
 	return all, true, nil
 }
 
-// read adds names from an offset on; see afterDot for what offsets are.
+// read adds names from an offset on; see vfs.AfterDotDot for what offsets are.
 func (l *snapshotListing) read(ctx context.Context, offset uint64, add func(e gofuse.DirEntry) bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +78,7 @@ func (l *snapshotListing) read(ctx context.Context, offset uint64, add func(e go
 		for i, e := range l.rest {
 			off := e.Cursor
 			if i+1 < len(l.rest) && l.rest[i+1].Cursor == off {
-				off-- // see readDir
+				off-- // as in vfs.Dir
 			}
 			ino := snapshotBit | uint64(e.Target)
 			if !add(gofuse.DirEntry{Name: e.Name, Ino: ino, Mode: typeBits(e.Target), Off: off}) {

@@ -65,10 +65,10 @@ func TestSnapshotDirectories(t *testing.T) {
 
 // The mount forgets a snapshot node when the kernel has forgotten it. Until then a name keeps its node.
 func TestSnapshotNodesEnd(t *testing.T) {
-	c := Config{Client: fstest.NewMemory()}
+	var c Config
 	c.setDefaults()
-	f := withSnapshots{newFileSystem(c)}
-	defer f.cancel()
+	f := newFileSystem(c, fstest.NewMemory())
+	defer f.vfs.Close()
 	look := func(parent uint64, name string) uint64 {
 		t.Helper()
 		var out gofuse.EntryOut

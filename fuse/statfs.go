@@ -1,7 +1,7 @@
 package fuse
 
 import (
-	"context"
+	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
@@ -9,23 +9,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// quotas returns those that hold for a node; a file's are those of the directory where it was seen last.
-func (f *fileSystem) quotas(ctx context.Context, node uint64) ([]client.Quota, error) {
-	if node&snapshotBit != 0 {
-		return nil, nil
-	}
-	dir := f.inode(node)
-	if !dir.IsDir() {
-		at, ok := f.names.get(dir)
-		if !ok {
-			return nil, nil
-		}
-		dir = at.dir
-	}
-	return f.client.Quotas(ctx, dir)
-}
-
-// narrow has df(1) show a quota instead of the cluster, or of another quota, if it leaves less room.
+// narrow has df(1) show a quota instead of the cluster, or of another quota, if it leaves less free space.
 func narrow(out *gofuse.StatfsOut, q client.Quota) {
 	free := uint64(max(q.MaxBytes-q.Used.Bytes, 0)) / uint64(out.Bsize)
 	if q.MaxBytes > 0 && free <= out.Bavail {
@@ -38,8 +22,9 @@ func narrow(out *gofuse.StatfsOut, q client.Quota) {
 	}
 }
 
-// StatFs reports the room for content, in the whole cluster or, where a quota leaves less, under that.
+// StatFs reports the space for content: of the whole cluster, or of a quota that leaves less.
 func (f *fileSystem) StatFs(cancel <-chan struct{}, in *gofuse.InHeader, out *gofuse.StatfsOut) gofuse.Status {
+	defer f.observe(opStatFS, time.Now())
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	s, err := f.client.StatFS(ctx)
@@ -55,7 +40,10 @@ func (f *fileSystem) StatFs(cancel <-chan struct{}, in *gofuse.InHeader, out *go
 	out.Blocks = uint64(float64(s.Capacity) / per / unit)
 	out.Bfree = uint64(float64(s.Free) / per / unit)
 	out.Bavail = out.Bfree
-	quotas, err := f.quotas(ctx, in.NodeId)
+	if inSnapshot(in.NodeId) {
+		return gofuse.OK
+	}
+	quotas, err := f.vfs.Quotas(ctx, f.inode(in.NodeId))
 	for _, q := range quotas {
 		narrow(out, q)
 	}

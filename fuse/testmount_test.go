@@ -157,6 +157,29 @@ func (r *testMount) mount(mem client.API, change ...func(*Config)) (*Mounted, st
 	return m, dir
 }
 
+// allClosed reports whether the first mount has released all files that were written or are changeable.
+func (r *testMount) allClosed() bool { return r.m.fs.vfs.Stats().Files == 0 }
+
+// block makes matching calls wait until the function that it returns is called.
+func (r *testMount) block(match func(fstest.Call) bool) (unblock func()) {
+	done := make(chan struct{})
+	r.mem.SetHook(func(c fstest.Call) error {
+		if match(c) {
+			<-done
+		}
+		return nil
+	})
+	return func() { close(done) }
+}
+
+// version returns the file that has a name in the root.
+func (r *testMount) version(name string) eggs.InodeID {
+	r.Helper()
+	e, err := r.mem.Lookup(r.Context(), eggs.Root, name)
+	r.ok(err)
+	return e.Target
+}
+
 // enter has a command run in the first mount. A shell goes there: until a new process runs its program, it holds up the
 // garbage collector of this one, and with it the mount that it waits for.
 func (r *testMount) enter(c *exec.Cmd) {

@@ -7,11 +7,12 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
 )
 
 // traced logs every request to the cluster, for --debug. It does not log reads and writes of content, but publishes.
 type traced struct {
-	client.API
+	vfs.Backend
 	log *slog.Logger
 }
 
@@ -28,92 +29,92 @@ func (t traced) done(op string, id eggs.InodeID, name string, start time.Time, e
 
 func (t traced) Lookup(ctx context.Context, dir eggs.InodeID, name string) (e client.Entry, err error) {
 	defer t.done("lookup", dir, name, time.Now(), &err)
-	return t.API.Lookup(ctx, dir, name)
+	return t.Backend.Lookup(ctx, dir, name)
 }
 
 func (t traced) Stat(ctx context.Context, id eggs.InodeID) (a client.Attr, err error) {
 	defer t.done("stat", id, "", time.Now(), &err)
-	return t.API.Stat(ctx, id)
+	return t.Backend.Stat(ctx, id)
 }
 
 func (t traced) StatMany(ctx context.Context, ids []eggs.InodeID) (a []client.Attr, err error) {
 	defer t.done("stat many", 0, "", time.Now(), &err)
-	return t.API.StatMany(ctx, ids)
+	return t.Backend.StatMany(ctx, ids)
 }
 
 func (t traced) ReadDir(
 	ctx context.Context, dir eggs.InodeID, after uint64, limit int, attrs bool,
 ) (list []client.Entry, owner eggs.InodeID, end bool, err error) {
 	defer t.done("readdir", dir, "", time.Now(), &err)
-	return t.API.ReadDir(ctx, dir, after, limit, attrs)
+	return t.Backend.ReadDir(ctx, dir, after, limit, attrs)
 }
 
 func (t traced) Mkdir(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (a client.Attr, err error) {
 	defer t.done("mkdir", dir, name, time.Now(), &err)
-	return t.API.Mkdir(ctx, dir, name, o)
+	return t.Backend.Mkdir(ctx, dir, name, o)
 }
 
 func (t traced) Rmdir(ctx context.Context, dir eggs.InodeID, name string) (err error) {
 	defer t.done("rmdir", dir, name, time.Now(), &err)
-	return t.API.Rmdir(ctx, dir, name)
+	return t.Backend.Rmdir(ctx, dir, name)
 }
 
 func (t traced) Unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) (err error) {
 	defer t.done("unlink", dir, name, time.Now(), &err)
-	return t.API.Unlink(ctx, dir, name, target)
+	return t.Backend.Unlink(ctx, dir, name, target)
 }
 
 func (t traced) Symlink(
 	ctx context.Context, dir eggs.InodeID, name, target string, o client.CreateOptions,
 ) (a client.Attr, err error) {
 	defer t.done("symlink", dir, name, time.Now(), &err)
-	return t.API.Symlink(ctx, dir, name, target, o)
+	return t.Backend.Symlink(ctx, dir, name, target, o)
 }
 
 func (t traced) Exchange(ctx context.Context, dir eggs.InodeID, a, b string) (err error) {
 	defer t.done("exchange", dir, a, time.Now(), &err)
-	return t.API.Exchange(ctx, dir, a, b)
+	return t.Backend.Exchange(ctx, dir, a, b)
 }
 
 func (t traced) Rename(
 	ctx context.Context, fromDir eggs.InodeID, from string, toDir eggs.InodeID, to string, noReplace bool,
 ) (err error) {
 	defer t.done("rename", fromDir, from, time.Now(), &err)
-	return t.API.Rename(ctx, fromDir, from, toDir, to, noReplace)
+	return t.Backend.Rename(ctx, fromDir, from, toDir, to, noReplace)
 }
 
 func (t traced) SetAttr(ctx context.Context, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error) {
 	defer t.done("setattr", id, "", time.Now(), &err)
-	return t.API.SetAttr(ctx, id, s)
+	return t.Backend.SetAttr(ctx, id, s)
 }
 
 func (t traced) SetXattr(
 	ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool,
 ) (err error) {
 	defer t.done("setxattr", id, name, time.Now(), &err)
-	return t.API.SetXattr(ctx, id, name, value, create, replace)
+	return t.Backend.SetXattr(ctx, id, name, value, create, replace)
 }
 
 func (t traced) RemoveXattr(ctx context.Context, id eggs.InodeID, name string) (err error) {
 	defer t.done("removexattr", id, name, time.Now(), &err)
-	return t.API.RemoveXattr(ctx, id, name)
+	return t.Backend.RemoveXattr(ctx, id, name)
 }
 
 func (t traced) Create(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (w client.Writer, err error) {
 	defer t.done("create", dir, name, time.Now(), &err)
-	return t.API.Create(ctx, dir, name, o)
+	return t.Backend.Create(ctx, dir, name, o)
 }
 
 func (t traced) Open(ctx context.Context, id eggs.InodeID) (r client.Reader, err error) {
 	defer t.done("open", id, "", time.Now(), &err)
-	return t.API.Open(ctx, id)
+	return t.Backend.Open(ctx, id)
 }
 
 func (t traced) StatFS(ctx context.Context) (s client.StatFS, err error) {
 	defer t.done("statfs", 0, "", time.Now(), &err)
-	return t.API.StatFS(ctx)
+	return t.Backend.StatFS(ctx)
 }

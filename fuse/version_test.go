@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
 )
 
 // What becomes of a finished file, of its name and of what the kernel knows of both, while its next version is made.
@@ -185,7 +186,7 @@ func TestOwnChangesAreSeen(t *testing.T) {
 func TestListedWhilePublished(t *testing.T) {
 	r := newTestMount(t)
 	r.ok(os.Mkdir(r.path("d"), 0o755))
-	for i := range 3 * firstPage {
+	for i := range 3 * vfs.FirstPage {
 		r.ok(os.WriteFile(r.path(fmt.Sprintf("d/%d", i)), nil, 0o644))
 	}
 	var files []*os.File

@@ -329,7 +329,8 @@ func (a *apply) choice() *wire.Choice {
 	{
 		"fork/exec duplicating an open file", "fuse", "TestChildEndsWhileParentWrites",
 		"draft.closed publishes nothing while somebody holds the file",
-		cut("fuse/close.go", "if c.held != nobody {", "if c.held != nobody && !OFF {"),
+		cut("internal/vfs/close.go", "if c.Held != procfs.Nobody {",
+			"if c.Held != procfs.Nobody && !OFF {"),
 	},
 	{
 		"two writers of one name", "raftshard", "Scripts/races",

@@ -120,10 +120,15 @@ var Rules = []Rule{
 	{"internal/spool", []string{"eggs", "client"}, "the bytes of an open file; it knows neither FUSE nor names"},
 	{"internal/mountctl", nil, "what the command line asks a mount; standard library and x/sys"},
 	{
+		"internal/vfs",
+		[]string{"eggs", "client", "internal/filecache", "internal/procfs", "internal/spool"},
+		"the semantics of a mount; it knows no FUSE library",
+	},
+	{
 		"fuse",
 		[]string{
 			"eggs", "client", "internal/filecache", "internal/mountctl", "internal/metrics", "internal/procfs",
-			"internal/spool",
+			"internal/spool", "internal/vfs",
 		},
 		"uses client, and never wire",
 	},

@@ -1,10 +1,6 @@
 package spool
 
-import (
-	"io"
-
-	"eggsfs/client"
-)
+import "io"
 
 // SetBase makes an empty file an overlay on size bytes of base. If base is an io.Closer, it is closed on release.
 func (f *File) SetBase(base io.ReaderAt, size int64) {
@@ -29,7 +25,7 @@ func (f *File) HasBase() bool { return f.over != nil && f.over.base != nil }
 
 // AdoptWriter takes ownership of w if it is the base, and reports whether it did. The writer is aborted when the base
 // is released.
-func (f *File) AdoptWriter(w client.Writer) bool {
+func (f *File) AdoptWriter(w Writer) bool {
 	if f.over == nil || f.over.base != w {
 		return false
 	}
@@ -38,7 +34,7 @@ func (f *File) AdoptWriter(w client.Writer) bool {
 }
 
 // AdoptedWriter returns the writer that AdoptWriter took, or nil.
-func (f *File) AdoptedWriter() client.Writer {
+func (f *File) AdoptedWriter() Writer {
 	if f.over == nil {
 		return nil
 	}

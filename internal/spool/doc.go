@@ -4,7 +4,7 @@
 // A File is in one of three states:
 //
 //	memory    All bytes are in a buffer, within Limits. Any write pattern is cheap.
-//	stream    All bytes have gone to a client.Writer and cannot be changed there. Large files
+//	stream    All bytes have gone to a Writer and cannot be changed there. Large files
 //	          that are written sequentially end up here.
 //	overlay   What was streamed or published is the base. Later writes go to an unlinked local
 //	          spill file, in blocks of 4 KiB. Large files end up here after a backward seek, a

@@ -5,7 +5,6 @@ import (
 	"io"
 	"sync/atomic"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -47,14 +46,14 @@ type File struct {
 	size        int64
 	end         int64
 	buf         []byte
-	stream      client.Writer
+	stream      Writer
 	over        *overlay
 	overwritten bool // a write went below end
 	checkpoints int  // each one ends a span
 
 	// checkpoint is the prefix of buf that Checkpoint has sent to a writer.
 	checkpoint struct {
-		to    client.Writer
+		to    Writer
 		bytes int64
 		stale bool // see WriterStale
 	}
@@ -66,7 +65,7 @@ func New(lim *Limits) File { return File{lim: lim} }
 // Size returns the file's length in bytes.
 func (f *File) Size() int64 { return f.size }
 
-// Streaming reports whether the bytes are in a client.Writer only, so that they are lost if that writer fails.
+// Streaming reports whether the bytes are in a Writer only, so that they are lost if that writer fails.
 func (f *File) Streaming() bool { return f.stream != nil }
 
 // HasOverlay reports whether the file is an overlay.
@@ -118,7 +117,7 @@ func (f *File) Release() {
 }
 
 // Write writes p at off. It calls writer when it starts streaming. If writer is nil, it uses an overlay instead.
-func (f *File) Write(p []byte, off int64, writer func() (client.Writer, error)) error {
+func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 	to := off + int64(len(p))
 	if off < 0 || to < off || off-f.size > maxHole {
 		return eggs.E("fuse.write", eggs.TooLarge, "the hole is too large")
@@ -191,7 +190,7 @@ func (f *File) padTo(off int64) error {
 	return nil
 }
 
-func writeAll(w client.Writer, p []byte) error {
+func writeAll(w Writer, p []byte) error {
 	if len(p) == 0 {
 		return nil
 	}

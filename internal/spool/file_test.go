@@ -26,8 +26,9 @@ func TestFileMatchesModel(t *testing.T) {
 			lim := testLimits(t, 16<<10)
 			c := &File{lim: lim}
 			var model []byte
-			open := func() (client.Writer, error) {
-				return m.Create(t.Context(), eggs.Root, fmt.Sprint("f", seed), client.CreateOptions{})
+			open := func() (Writer, error) {
+				w, err := m.Create(t.Context(), eggs.Root, fmt.Sprint("f", seed), client.CreateOptions{})
+				return w.(Writer), err
 			}
 			for step := range 120 {
 				drive(t, r, c, &model, open)
@@ -51,7 +52,7 @@ func TestFileMatchesModel(t *testing.T) {
 }
 
 func drive(
-	t *testing.T, r *rand.Rand, c *File, model *[]byte, open func() (client.Writer, error),
+	t *testing.T, r *rand.Rand, c *File, model *[]byte, open func() (Writer, error),
 ) {
 	size := len(*model)
 	put := func(off, n int) {
@@ -97,7 +98,7 @@ func drive(
 
 // check publishes, compares, and leaves the published bytes as the base.
 func check(
-	t *testing.T, m *fstest.Memory, c *File, model []byte, open func() (client.Writer, error),
+	t *testing.T, m *fstest.Memory, c *File, model []byte, open func() (Writer, error),
 ) {
 	w := c.stream
 	if w == nil {

@@ -8,24 +8,18 @@ import (
 
 var zeros [64 << 10]byte
 
-// zerosWriter is a client.Writer that accepts a run of zeros as a count. Long runs are neither sent nor stored.
-type zerosWriter interface {
+// Writer is a client.Writer that accepts a run of zeros as a count. Long runs are neither sent nor stored.
+type Writer interface {
+	client.Writer
 	WriteZeros(n int64) error
 }
 
-// writeZeros appends n zeros to w.
-func writeZeros(w client.Writer, n int64) error {
-	if z, ok := w.(zerosWriter); ok && n > 0 {
-		return z.WriteZeros(n)
+// writeZeros appends n zeros to w, if n is positive.
+func writeZeros(w Writer, n int64) error {
+	if n <= 0 {
+		return nil
 	}
-	for n > 0 {
-		k := min(n, int64(len(zeros)))
-		if err := writeAll(w, zeros[:k]); err != nil {
-			return err
-		}
-		n -= k
-	}
-	return nil
+	return w.WriteZeros(n)
 }
 
 // allZeros reports whether p contains only zeros.
@@ -54,7 +48,7 @@ func (f *File) Holes() []client.Hole {
 }
 
 // send writes the first size bytes to w. Long runs of zeros are passed as a count.
-func (o *overlay) send(w client.Writer, size int64) error {
+func (o *overlay) send(w Writer, size int64) error {
 	buf := make([]byte, min(size, mib))
 	var gap int64 // zeros not yet sent to w
 	for off := int64(0); off < size; {

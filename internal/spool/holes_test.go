@@ -3,13 +3,11 @@ package spool
 import (
 	"bytes"
 	"testing"
-
-	"eggsfs/client"
 )
 
 // runLog records what a writer receives: the lengths of data runs, and those of zero runs as negative numbers.
 type runLog struct {
-	client.Writer
+	Writer
 	all []int64
 }
 
@@ -37,7 +35,7 @@ func TestHolesStay(t *testing.T) {
 	data := bytes.Repeat([]byte("x"), mib)
 	at := func(off int64) func(*File, *runLog) error {
 		return func(c *File, r *runLog) error {
-			return c.Write(data, off, func() (client.Writer, error) { return r, nil })
+			return c.Write(data, off, func() (Writer, error) { return r, nil })
 		}
 	}
 	size := func(n int64) func(*File, *runLog) error {

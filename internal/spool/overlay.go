@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -23,8 +22,8 @@ type overlay struct {
 	lim     *Limits
 	base    io.ReaderAt // may be nil
 	baseLen int64
-	adopted client.Writer // the base, if it is a writer that the overlay owns
-	file    *os.File      // the spill file, created by the first change
+	adopted Writer   // the base, if it is a writer that the overlay owns
+	file    *os.File // the spill file, created by the first change
 	bits    []uint64
 	used    int64       // bytes in the blocks whose bit is set
 	punched blockRanges // holes punched into the base

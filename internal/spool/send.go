@@ -1,13 +1,11 @@
 package spool
 
-import "eggsfs/client"
-
 // maxCheckpoints limits the spans that checkpoints may split a file into. Each span costs readers a request, so a file
 // with more is sent again as a whole.
 const maxCheckpoints = 64
 
 // Send writes to w all bytes that it has not received yet.
-func (f *File) Send(w client.Writer) error {
+func (f *File) Send(w Writer) error {
 	if f.over != nil {
 		return f.over.send(w, f.size)
 	}
@@ -25,7 +23,7 @@ func (f *File) Send(w client.Writer) error {
 }
 
 // sentTo returns how many bytes of the buffer w has already received.
-func (f *File) sentTo(w client.Writer) int64 {
+func (f *File) sentTo(w Writer) int64 {
 	if f.checkpoint.to == w && !f.checkpoint.stale {
 		return f.checkpoint.bytes
 	}
@@ -41,7 +39,7 @@ func (f *File) invalidate(off int64) {
 
 // Checkpoint is Send for a writer that stays open, as in fsync(2). A file that is entirely in memory stays there. Any
 // other continues as a stream to w.
-func (f *File) Checkpoint(w client.Writer) error {
+func (f *File) Checkpoint(w Writer) error {
 	if f.over == nil && f.stream == nil && f.end == f.size {
 		if err := writeAll(w, f.buf[f.sentTo(w):f.end]); err != nil {
 			return err

@@ -84,6 +84,15 @@ func (w *writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// WriteZeros appends n zeros. A Memory has no holes.
+func (w *writer) WriteZeros(n int64) error {
+	_, err := w.Write(make([]byte, n))
+	return err
+}
+
+// Pin does nothing: a Memory never reuses an id.
+func (w *writer) Pin() {}
+
 func (w *writer) Size() int64 {
 	w.m.s.mu.Lock()
 	defer w.m.s.mu.Unlock()
@@ -244,6 +253,15 @@ func (r *reader) ReadAt(p []byte, off int64) (int, error) {
 	}
 	r.m.s.mu.Unlock()
 	return readAt(r.data, p, off)
+}
+
+// View is ReadAt.
+func (r *reader) View(p []byte, off int64) (*client.View, error) {
+	n, err := r.ReadAt(p, off)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	return &client.View{Slices: [][]byte{p[:n]}}, nil
 }
 
 func (r *reader) Size() int64  { return int64(len(r.data)) }

@@ -273,3 +273,11 @@ func (m *Memory) StatFS(ctx context.Context) (client.StatFS, error) {
 
 // Close does nothing, since other users of the tree go on.
 func (m *Memory) Close() error { return nil }
+
+// Sync does nothing: a Memory has no write-behind.
+func (m *Memory) Sync(context.Context) error { return nil }
+
+// FreshPolicies is Policies, which caches nothing.
+func (m *Memory) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
+	return m.Policies(ctx, dir)
+}

@@ -36,7 +36,8 @@ var Harness = []patch.Patch{
 	forgetReply,
 	{
 		Name: "publish-flush", // a file is published at its first flush, while others still write
-		Cuts: patch.Replace("fuse/close.go", "if c.held != nobody {", "if c.held != nobody && !OFF {"),
+		Cuts: patch.Replace("internal/vfs/close.go", "if c.Held != procfs.Nobody {",
+			"if c.Held != procfs.Nobody && !OFF {"),
 	},
 	dropLock,
 	{
@@ -51,12 +52,12 @@ var Harness = []patch.Patch{
 	hastyAnswer, hastySync,
 	{
 		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
-		Cuts: patch.Replace("fuse/pages.go", "if d.stalePages.Swap(false) {",
+		Cuts: patch.Replace("internal/vfs/pages.go", "if d.stalePages.Swap(false) {",
 			"if d.stalePages.Swap(false) && !OFF {"),
 	},
 	{
 		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile
-		Cuts: patch.Replace("fuse/outrun.go", "if newest.ID != d.id && d.change.appended {",
+		Cuts: patch.Replace("internal/vfs/conflict.go", "if newest.ID != d.id && d.change.appended {",
 			"if newest.ID != d.id && d.change.appended && !OFF {"),
 	},
 }

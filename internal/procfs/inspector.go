@@ -1,0 +1,44 @@
+package procfs
+
+import (
+	"slices"
+	"time"
+)
+
+// mapsTimeout is how long the search for mappings may be blocked. It is longer than a process holds its memory lock on
+// a busy machine, since a file that wrongly counts as mapped keeps an old version.
+const mapsTimeout = 500 * time.Millisecond
+
+// Inspector inspects the users of one mount. Set its fields before the mount serves requests.
+type Inspector struct {
+	Major, Minor uint32 // the mount's device
+	Blind        bool   // the device is unknown, so descriptors cannot be searched
+
+	forks *ForkCounter
+}
+
+// NewInspector returns an Inspector, which must be closed.
+func NewInspector() *Inspector { return &Inspector{forks: OpenForkCounter()} }
+
+// Close releases the inspector's descriptor.
+func (in *Inspector) Close() { in.forks.Close() }
+
+// Forks is ForkCounter.Count.
+func (in *Inspector) Forks() uint64 { return in.forks.Count() }
+
+// Mapped reports whether one of the processes has the inode mapped for writing, or cannot be inspected now.
+func (in *Inspector) Mapped(pids []uint32, ino uint64) bool {
+	file := File{in.Major, in.Minor, ino, true}
+	mapped, ok := Query(mapsTimeout, func() bool {
+		return slices.ContainsFunc(pids, func(pid uint32) bool { return HasMapped(pid, file) })
+	})
+	return mapped || !ok
+}
+
+// These methods call the functions of the same name.
+
+func (*Inspector) ProcessOf(thread uint32) uint32       { return ProcessOf(thread) }
+func (*Inspector) SameProcess(a, b uint32) bool         { return SameProcess(a, b) }
+func (*Inspector) Related(pid uint32, to []uint32) bool { return Related(pid, to) }
+func (*Inspector) Gone(pid uint32) bool                 { return Gone(pid) }
+func (*Inspector) OverridesAppend(thread uint32) bool   { return OverridesAppend(thread) }

@@ -1,0 +1,151 @@
+package vfs
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/filecache"
+	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
+)
+
+// Backend is what a mount needs of its client. A *client.Client is one. Its writers must implement Writer, and its
+// readers Reader.
+type Backend interface {
+	client.API
+	client.Syncer
+	client.Tracker
+	// FreshPolicies is Policies without the client's cache.
+	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+}
+
+// Writer is what Backend.Create returns.
+type Writer interface {
+	spool.Writer
+	client.Archiver
+	client.Pinner
+	client.Reserver
+	client.Successor
+}
+
+// Reader is what Backend.Open returns.
+type Reader interface {
+	client.Reader
+	client.Viewer
+}
+
+// Kernel controls the kernel's page cache. Both methods ignore a node that the kernel has forgotten.
+type Kernel interface {
+	// InvalidatePages writes back a node's dirty pages and drops all of them. It waits for reads and writes of them.
+	InvalidatePages(node eggs.InodeID)
+	// StorePage puts bytes into the page cache, and extends the size that the kernel has cached to their end.
+	StorePage(node eggs.InodeID, off int64, p []byte)
+}
+
+// Processes inspects the processes that use the mount. procfs.Inspector implements it and documents the methods.
+type Processes interface {
+	ProcessOf(thread uint32) uint32
+	SameProcess(a, b uint32) bool
+	Related(pid uint32, to []uint32) bool
+	Gone(pid uint32) bool
+	OverridesAppend(thread uint32) bool
+	Forks() uint64
+	Mapped(pids []uint32, ino uint64) bool
+	Inspect(c procfs.Close) procfs.CloseInfo
+}
+
+// Config configures an FS. Only the fields that name a default are optional.
+type Config struct {
+	Backend   Backend
+	Kernel    Kernel
+	Processes Processes
+	Logger    *slog.Logger
+	Root      eggs.InodeID     // the directory at the mount point
+	Limits    *spool.Limits    // memory and disk space for unpublished content
+	ChangeMax int64            // the largest changeable file that may be opened for a change, in bytes
+	Cache     *filecache.Cache // published files are read through it; default none
+
+	// How long the kernel may cache files, absent names and directories; default not at all.
+	FileTimeout, NegativeTimeout, DirTimeout time.Duration
+
+	PollInterval  time.Duration // between calls of Poll; default 5 s
+	ShutdownLimit time.Duration // how long Shutdown waits for the cluster; default 45 s
+}
+
+// Caller is the thread that makes a request.
+type Caller struct {
+	PID        uint32 // 0: it is in another pid namespace
+	UID, GID   uint32
+	ClearSetID bool // it lacks the privilege to keep the set-id bits of a file that it changes
+}
+
+// FS is the state of one mount. Its methods are safe for concurrent use.
+//
+// A context argument must derive from Context. It cancels only the steps of a request that change nothing.
+type FS struct {
+	client Backend
+	kernel Kernel
+	procs  Processes
+	config Config
+	log    *slog.Logger
+
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	drafts     *drafts
+	names      nameCache
+	openFiles  *openFiles
+	locks      locks
+	setgid     setgidDirs
+	stalePages sync.Map // eggs.InodeID → true: the kernel may have pages of a later version under this id
+	versions   versions
+	outcome    outcome
+
+	cacheHits, cacheMisses atomic.Uint64
+}
+
+// New returns an FS and starts its background work, which Shutdown or Close stops.
+func New(c Config) *FS {
+	ctx, cancel := context.WithCancel(context.Background())
+	f := &FS{
+		client: c.Backend, kernel: c.Kernel, procs: c.Processes, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
+		drafts: newDrafts(), openFiles: newOpenFiles(),
+		outcome: outcome{unsaved: map[*draft]bool{}, losses: map[*draft]error{}},
+	}
+	go f.pollLoop()
+	return f
+}
+
+// Context is canceled by Close, and at the end of Shutdown.
+func (f *FS) Context() context.Context { return f.ctx }
+
+// Close cancels all requests and background work. Unlike Shutdown it saves nothing.
+func (f *FS) Close() { f.cancel() }
+
+// Sync waits until all changes that write-behind has acknowledged are durable.
+func (f *FS) Sync() error { return f.client.Sync(f.ctx) }
+
+// Stats are the counters of an FS.
+type Stats struct {
+	Files                  int    // that are open for writing, or are changeable and open
+	CacheHits, CacheMisses uint64 // reads through Config.Cache
+}
+
+// Stats returns the current counters.
+func (f *FS) Stats() Stats {
+	return Stats{len(f.drafts.all()), f.cacheHits.Load(), f.cacheMisses.Load()}
+}
+
+// create starts a file in the cluster.
+func (f *FS) create(ctx context.Context, at dentry, o client.CreateOptions) (Writer, error) {
+	w, err := f.client.Create(ctx, at.dir, at.name, o)
+	if err != nil {
+		return nil, err
+	}
+	return w.(Writer), nil
+}

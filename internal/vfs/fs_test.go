@@ -1,0 +1,153 @@
+package vfs
+
+import (
+	"io"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
+	"eggsfs/internal/testing/fstest"
+	"eggsfs/wire"
+)
+
+const toAppend = unix.O_WRONLY | unix.O_APPEND
+
+// testFS is an FS on an in-memory file system, without a kernel. Its callers are in another pid namespace.
+type testFS struct {
+	*FS
+	t   *testing.T
+	mem *fstest.Memory
+}
+
+type noKernel struct{}
+
+func (noKernel) InvalidatePages(eggs.InodeID)          {}
+func (noKernel) StorePage(eggs.InodeID, int64, []byte) {}
+
+// blind answers as /proc does for another pid namespace.
+type blind struct{ *procfs.Inspector }
+
+func (blind) Forks() uint64                         { return 0 }
+func (blind) Inspect(procfs.Close) procfs.CloseInfo { return procfs.CloseInfo{By: procfs.ByWriter} }
+
+// runChangeable runs a test on a fake clock, in a root directory whose files are changeable.
+func runChangeable(t *testing.T, test func(*testFS)) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := fstest.NewMemory()
+		m := &testFS{t: t, mem: mem, FS: New(Config{
+			Backend: mem, Kernel: noKernel{}, Processes: blind{}, Logger: slog.New(slog.DiscardHandler),
+			Root: eggs.Root, ChangeMax: 1 << 30, DirTimeout: time.Second, PollInterval: time.Hour,
+			Limits: &spool.Limits{FileMemory: spool.MinMemory, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30},
+		})}
+		defer m.Close()
+		m.ok(mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}, 0))
+		test(m)
+	})
+}
+
+func (m *testFS) ok(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// open opens a file of the root, or creates it.
+func (m *testFS) open(name string, flags uint32) (h *Handle) {
+	m.t.Helper()
+	e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, name)
+	if err == nil {
+		h, err = m.Open(m.ctx, Caller{}, e.ID, flags)
+	} else {
+		_, h, err = m.Create(m.ctx, Caller{}, eggs.Root, name, flags, 0o644)
+	}
+	m.ok(err)
+	return h
+}
+
+func (m *testFS) append(h *Handle, s string) {
+	m.t.Helper()
+	m.ok(h.Write(Caller{}, []byte(s), 0, toAppend, false))
+}
+
+// appendLine opens a file, appends to it and closes it. It returns the node.
+func (m *testFS) appendLine(name, line string) eggs.InodeID {
+	m.t.Helper()
+	h := m.open(name, toAppend)
+	defer h.Release()
+	m.append(h, line)
+	m.ok(h.Flush(Caller{}, 0))
+	return h.node
+}
+
+func (m *testFS) resizeNode(node eggs.InodeID, size uint64) error {
+	_, err := m.SetAttr(Caller{}, node, nil, &size, client.SetAttr{})
+	return err
+}
+
+// published checks what other mounts read.
+func (m *testFS) published(name, want string) {
+	m.t.Helper()
+	e, err := m.mem.Lookup(m.ctx, eggs.Root, name)
+	m.ok(err)
+	r, err := m.mem.Open(m.ctx, e.Target)
+	m.ok(err)
+	if got, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size())); err != nil || string(got) != want {
+		m.t.Fatalf("%s has %.100q, %v; want %.100q", name, got, err, want)
+	}
+}
+
+// TestTruncateNeedsNoPages: the kernel writes no pages while it changes a file's size, so that it can't drop a dirty
+// one. The answer must not wait for that.
+func TestTruncateNeedsNoPages(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("f", "line\n")
+		d := m.open("f", unix.O_RDONLY).draft
+		d.settling.Lock()
+		defer d.settling.Unlock()
+		m.ok(m.resizeNode(d.node, 2))
+		m.published("f", "li")
+	})
+}
+
+// TestChangeableByNameOfVersion: a file is changeable even if the name cache has only its newest version. Otherwise it
+// was opened as a write-once file, and appending to it failed with EROFS.
+func TestChangeableByNameOfVersion(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("log", "one\n")
+		node := m.appendLine("log", "two\n")
+		for other := node + 1000; ; other++ {
+			if _, cached := m.names.get(node); !cached {
+				break
+			}
+			if m.names.set(other) == m.names.set(node) {
+				m.names.put(other, dentry{eggs.Root, "other"})
+			}
+		}
+		if at, is, err := m.isChangeable(m.ctx, node, true); !is || at.name != "log" || err != nil {
+			m.t.Fatalf("isChangeable: %q, %v, %v; want log, true", at.name, is, err)
+		}
+	})
+}
+
+// A page of a listing that is read late must not give the kernel attributes for longer than their time-out.
+func TestListedAttributesExpire(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		l, e := m.OpenDir(eggs.Root), &client.Entry{Target: eggs.Root, Attr: &client.Attr{ID: eggs.Root}}
+		l.asked = time.Now().Add(-2 * time.Second)
+		if _, ok := l.lookup(e); ok {
+			m.t.Error("attributes of two seconds ago were given to the kernel")
+		}
+		l.asked = time.Now().Add(-time.Second / 2)
+		if got, ok := l.lookup(e); !ok || got.NameTimeout != time.Second/2 || got.Timeout != time.Second/2 {
+			m.t.Errorf("attributes of half a second ago are given for %v and %v", got.NameTimeout, got.Timeout)
+		}
+	})
+}

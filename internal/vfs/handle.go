@@ -1,0 +1,178 @@
+package vfs
+
+import (
+	"cmp"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/filecache"
+)
+
+// ErrNotWritable is the error of a write through a handle that was not opened for writing.
+var ErrNotWritable = eggs.E("fuse.write", eggs.ReadOnly, "the file is not open for writing")
+
+// Handle is one open file description.
+type Handle struct {
+	fs        *FS
+	node      eggs.InodeID
+	flags     uint32 // of open(2)
+	inode     *openInode
+	keepCache bool
+	direct    atomic.Bool
+	closed    atomic.Int64 // when one of its descriptors was last closed, in ns since 1970; or releasing
+
+	draft     *draft // of a file under construction
+	publishes bool   // its close may publish
+	counted   bool   // it is counted in draft.unclosed; under draft.io
+	changed   uint64 // the number of the publish that its last change belongs to; under draft.io
+
+	reader  *lazyReader           // of a finished file
+	version eggs.InodeID          // what its node was when the reader was opened; 0: it bypasses the node's pages
+	joined  atomic.Pointer[draft] // read instead of reader, since the file has changed
+}
+
+// Mutates reports whether open(2) with these flags may change the file.
+func Mutates(flags uint32) bool { return flags&(unix.O_ACCMODE|unix.O_TRUNC) != unix.O_RDONLY }
+
+func (h *Handle) mayWrite() bool  { return h.flags&unix.O_ACCMODE != unix.O_RDONLY }
+func (h *Handle) truncates() bool { return h.flags&unix.O_TRUNC != 0 }
+
+// mayMap reports whether the file can be mapped for writing through the handle.
+func (h *Handle) mayMap() bool { return h.flags&unix.O_ACCMODE == unix.O_RDWR }
+
+// KeepCache reports whether the pages that the kernel has cached for the node stay valid at this open.
+func (h *Handle) KeepCache() bool { return h.keepCache }
+
+// DirectIO reports whether the handle's reads and writes must bypass the page cache.
+func (h *Handle) DirectIO() bool { return h.direct.Load() }
+
+// SetDirectIO records that the mount bypasses the page cache for a reason of its own.
+func (h *Handle) SetDirectIO() { h.direct.Store(true) }
+
+// Cached returns the immutable file that the handle reads, and its entry in Config.Cache. It returns 0 and nil if the
+// file is changeable or open for writing.
+func (h *Handle) Cached() (eggs.InodeID, *filecache.File) {
+	if h.reader == nil {
+		return 0, nil
+	}
+	return h.reader.id, h.reader.copy
+}
+
+// Published returns the version that the handle reads, or 0 while the file is being written.
+func (h *Handle) Published() eggs.InodeID {
+	if h.reader != nil {
+		return h.reader.id
+	}
+	if s := h.draft.info(); h.draft.changeable.Load() && !s.unpublished {
+		return s.id
+	}
+	return 0
+}
+
+// Read reads at an offset, and returns fewer bytes than p holds at the end of the file. They are in p[:n], unless
+// there is a view, which the caller must release.
+func (h *Handle) Read(p []byte, off int64) (n int, view *client.View, err error) {
+	switch d, err := h.fs.draftFor(h); {
+	case err != nil:
+		return 0, nil, err
+	case d != nil:
+		n, err = d.read(p, off, h.mayWrite())
+		return n, nil, err
+	case h.reader.copy == nil:
+		view, err = h.reader.view(p, off)
+		return 0, view, err
+	}
+	if n, err = h.reader.ReadAt(p, off); err == io.EOF { // not errors.Is: a lost connection is not the end of the file
+		err = nil
+	}
+	return n, nil, err
+}
+
+// Write writes at an offset. flags are the descriptor's current ones. writeback: the kernel writes back the pages of a
+// mapping, so that no program sees an error.
+func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bool) error {
+	d := h.draft
+	if d == nil {
+		return ErrNotWritable
+	}
+	if err := d.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback); err != nil {
+		if writeback {
+			d.reportLoss("write back mapped pages of", err)
+		}
+		return err
+	}
+	// The kernel follows a synchronous write by FSYNC, except with direct I/O.
+	if flags&unix.O_DSYNC != 0 && !writeback && h.direct.Load() {
+		if err := d.makeDurable(); err != nil {
+			return err
+		}
+	}
+	d.settlePagesSoon() // the kernel holds the last page until it has this answer
+	return nil
+}
+
+// Allocate is fallocate(2). It extends a file or zeroes a range, but reserves no space: every write goes to new blocks.
+func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
+	const zeroes = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
+	d := h.draft
+	switch {
+	case d == nil:
+		return ErrNotWritable
+	case mode&^(zeroes|unix.FALLOC_FL_KEEP_SIZE) != 0 || off < 0 || n < 0 || off+n < 0:
+		return eggs.Unsupported
+	case mode&zeroes != 0:
+		if err := d.zero(origin{c, h}, off, n); err != nil {
+			return err
+		}
+	}
+	d.io.Lock()
+	size := d.body.Size()
+	d.io.Unlock()
+	if mode&unix.FALLOC_FL_KEEP_SIZE == 0 && off+n > size {
+		return d.truncate(origin{c, h}, off+n)
+	}
+	return nil
+}
+
+// Fsync makes what was written durable. It has no name before its close, but survives the writer, the mount and the
+// machine for two hours: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version,
+// unless it is a stream that is too large to be sent again each time.
+func (h *Handle) Fsync() error {
+	switch d, err := h.fs.draftFor(h); {
+	case err != nil:
+		return err
+	case d != nil:
+		return d.makeDurable()
+	}
+	return h.fs.Sync()
+}
+
+// Flush is the close(2) of one descriptor. It publishes the file if the rule says so, and then releases the fcntl(2)
+// locks of lockOwner.
+func (h *Handle) Flush(c Caller, lockOwner uint64) error {
+	h.closed.Store(time.Now().UnixNano())
+	defer h.fs.locks.closed(h.inode.name, lockOwner)
+	if !h.publishes {
+		return nil
+	}
+	defer h.draft.settlePages()
+	return h.draft.flush(h, c.PID)
+}
+
+// Release ends the handle, after its last descriptor and mapping.
+func (h *Handle) Release() {
+	h.closed.Store(releasing)
+	if d := cmp.Or(h.draft, h.joined.Load()); d != nil {
+		d.release(h)
+	}
+	if h.reader != nil {
+		h.reader.Close()
+	}
+	h.fs.locks.released(h)
+	h.fs.openFiles.remove(h.inode)
+}

@@ -1,0 +1,98 @@
+package vfs
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"eggsfs/internal/testing/seed"
+)
+
+// show writes locks as owner, R or W, and the range.
+func (r lockRanges) show() string {
+	slices.SortFunc(r, func(a, b fileLock) int { return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(a.owner, b.owner)) })
+	var words []string
+	for _, x := range r {
+		kind := "R"
+		if x.writes {
+			kind = "W"
+		}
+		words = append(words, fmt.Sprintf("%d%s%d-%d", x.owner, kind, x.start, x.end))
+	}
+	return strings.Join(words, " ")
+}
+
+func TestRanges(t *testing.T) {
+	const last = 1<<63 - 1 // to the end of the file
+	for _, c := range []struct {
+		have   lockRanges
+		do     fileLock
+		unlock bool
+		want   string
+	}{
+		{nil, fileLock{start: 0, end: last, owner: 1}, false, "1R0-9223372036854775807"},
+		{lockRanges{{start: 0, end: last, owner: 1}}, fileLock{start: 5, end: 9, owner: 1}, true, "1R0-4 1R10-9223372036854775807"},
+		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 3, end: 5, owner: 1, writes: true}, false, "1R0-2 1W3-5 1R6-9"},
+		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 10, end: 12, owner: 1}, false, "1R0-12"},
+		{lockRanges{{start: 10, end: 12, owner: 1}}, fileLock{start: 0, end: 9, owner: 1}, false, "1R0-12"},
+		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 10, end: 12, owner: 2}, false, "1R0-9 2R10-12"},
+		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 11, end: 12, owner: 1}, false, "1R0-9 1R11-12"},
+		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 0, end: last, owner: 2}, true, "1R0-9"},
+		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 0, end: last, owner: 1}, true, ""},
+	} {
+		got := c.have.with(c.do)
+		if c.unlock {
+			got = c.have.without(c.do.owner, c.do.start, c.do.end)
+		}
+		if got.show() != c.want {
+			t.Errorf("%s and %+v: %s, want %s", c.have.show(), c.do, got.show(), c.want)
+		}
+	}
+}
+
+// Whatever two owners do to a few bytes, each byte is locked as in a table of single bytes.
+func TestRangesByByte(t *testing.T) {
+	const size = 12
+	rng := seed.Rand(t, 0)
+	var r lockRanges
+	var model [2][size]int // 0, or 1 + writes
+	for step := range 5000 {
+		owner, a, b := rng.IntN(2), rng.IntN(size), rng.IntN(size)
+		kind := rng.IntN(3)
+		a, b = min(a, b), max(a, b)
+		l := fileLock{start: uint64(a), end: uint64(b), owner: uint64(owner), writes: kind == 2}
+		against := false
+		for i := a; i <= b; i++ {
+			against = against || kind > 0 && model[1-owner][i]+kind > 2
+		}
+		if got := kind > 0 && len(r.conflicts(l)) > 0; got != against {
+			t.Fatalf("step %d: %s against %+v: %v", step, r.show(), l, got)
+		}
+		switch {
+		case against:
+			continue
+		case kind == 0:
+			r = r.without(l.owner, l.start, l.end)
+		default:
+			r = r.with(l)
+		}
+		for i := a; i <= b; i++ {
+			model[owner][i] = kind
+		}
+		var want lockRanges
+		for o, bytes := range model {
+			for i, kind := range bytes {
+				if n := len(want) - 1; i > 0 && kind > 0 && bytes[i-1] == kind {
+					want[n].end++
+				} else if kind > 0 {
+					want = append(want, fileLock{start: uint64(i), end: uint64(i), owner: uint64(o), writes: kind == 2})
+				}
+			}
+		}
+		if r.show() != want.show() {
+			t.Fatalf("step %d: %s, want %s", step, r.show(), want.show())
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package vfs
+
+import (
+	"sync/atomic"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/filecache"
+)
+
+// lazyReader opens a finished file when it is first read.
+type lazyReader struct {
+	fs   *FS
+	id   eggs.InodeID
+	copy *filecache.File // the file in Config.Cache; may be nil
+
+	mu ioMutex
+	r  Reader
+}
+
+// openReader returns a reader that uses the cache, if the mount has one.
+func (f *FS) openReader(id eggs.InodeID) *lazyReader {
+	r := &lazyReader{fs: f, id: id}
+	if f.config.Cache != nil {
+		r.copy = f.config.Cache.Open(filecache.Key(id))
+	}
+	return r
+}
+
+func (l *lazyReader) open() (Reader, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.r != nil {
+		return l.r, nil
+	}
+	r, err := l.fs.client.Open(l.fs.ctx, l.id)
+	if err == nil {
+		l.r = r.(Reader)
+	}
+	return l.r, err
+}
+
+func (l *lazyReader) ReadAt(p []byte, off int64) (int, error) {
+	o := &remoteFile{l: l}
+	if l.copy == nil {
+		return o.ReadAt(p, off)
+	}
+	n, err := l.copy.ReadAt(p, off, o)
+	if o.asked.Load() {
+		l.fs.cacheMisses.Add(1)
+	} else {
+		l.fs.cacheHits.Add(1)
+	}
+	return n, err
+}
+
+// view reads without a copy of what is in memory.
+func (l *lazyReader) view(p []byte, off int64) (*client.View, error) {
+	r, err := l.open()
+	if err != nil {
+		return nil, err
+	}
+	return r.View(p, off)
+}
+
+// remoteFile is the file in the cluster, for one read.
+type remoteFile struct {
+	l     *lazyReader
+	asked atomic.Bool // the read has missed the cache
+}
+
+func (o *remoteFile) ReadAt(p []byte, off int64) (int, error) {
+	o.asked.Store(true)
+	r, err := o.l.open()
+	if err != nil {
+		return 0, err
+	}
+	return r.ReadAt(p, off)
+}
+
+// Size is the file's, or 0 when it cannot be opened.
+func (o *remoteFile) Size() int64 {
+	r, err := o.l.open()
+	if err != nil {
+		return 0
+	}
+	return r.Size()
+}
+
+// Close releases the file. It never fails.
+func (l *lazyReader) Close() error {
+	if l.copy != nil {
+		l.copy.Close()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.r != nil {
+		l.r.Close()
+		l.r = nil
+	}
+	return nil
+}
