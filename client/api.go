@@ -10,7 +10,7 @@ import (
 	"eggsfs/wire"
 )
 
-// Config says which cluster, with which key, within which limits. Zero values mean the defaults.
+// Config names the cluster, the key and the limits. Zero values mean the defaults.
 type Config struct {
 	Addrs    []string      // HOST:PORT of any nodes
 	KeyFile  string        // the cluster's key
@@ -19,20 +19,20 @@ type Config struct {
 	BlockTLS string        // auto, on or off; default auto: off to loopback addresses
 	Network  wire.Network  // default: the machine's
 
-	// Lease has Lookup, Stat and ReadDir answer from memory, as long as the cluster promises that nothing has changed.
-	// It is for programs that ask often, such as mounts. Attr.Usage may be old then.
+	// Lease serves Lookup, Stat and ReadDir from a cache, which directory leases keep consistent. It is for programs
+	// that read metadata often, such as mounts. Attr.Usage may then be stale.
 	Lease bool
 
-	// WriteBehind has Writer.Close, Unlink, Rename and SetAttr return before the cluster has got the change, where
-	// nobody can notice: this client holds its directory alone. Client.Sync and Close wait for what is left. It
-	// implies Lease.
+	// WriteBehind lets Writer.Close, Unlink, Rename and SetAttr return before the change is committed, in directories
+	// on which this client has an exclusive lease. Client.Sync and Close wait for the pending changes. It implies
+	// Lease.
 	WriteBehind bool
 
 	// MountPoint is where the program has mounted the file system, if it has. It is shown in the list of clients.
 	MountPoint string
 }
 
-// Attr is what stat shows. For directories Size is 0 and Owner the parent.
+// Attr holds the attributes of an inode. For a directory, Size is 0 and Owner is the parent.
 type Attr struct {
 	ID        eggs.InodeID
 	Mode      uint32 // permission bits, 07777
@@ -45,21 +45,20 @@ type Attr struct {
 	Symlink   string
 	First     eggs.InodeID // of a changeable file that has changed: its first version; see Successor
 	Xattrs    map[string][]byte
-	Holes     []Hole         // of a file: long runs of zeros that take no room, in order
+	Holes     []Hole         // of a file: long runs of zeros that use no disk space, in order
 	Policies  *wire.Policies // directory: own tags, nil ones inherited
 	Transient bool
 	Removed   bool
 	Usage     eggs.Usage // of a directory: what is in it and below it
 
-	// Of a removed directory: the entry that it had last, by its directory and its Time; and whether the directory
-	// keeps versions for their age only.
+	// Of a removed directory: the directory and Time of its last entry; and whether it retains versions by age only.
 	LastOwner eggs.InodeID
 	LastTime  eggs.Time
 	Released  bool
 
-	Unfinished bool // of a past version: see Version.Unfinished
+	Unfinished bool // of an earlier version: see Version.Unfinished
 
-	committedCtime eggs.Time // of a directory whose Ctime shows a change that is behind; otherwise 0
+	committedCtime eggs.Time // of a directory whose Ctime includes a pending change; otherwise 0
 }
 
 // Entry is one name of a directory.
@@ -68,10 +67,10 @@ type Entry struct {
 	Target eggs.InodeID
 	Time   eggs.Time // when the edge was made
 	Cursor uint64    // eggs.NameHash(Name)
-	Attr   *Attr     // when asked for
+	Attr   *Attr     // if requested
 }
 
-// SetAttr says which attributes to change: nil is as it is.
+// SetAttr says which attributes to change: nil means unchanged.
 type SetAttr struct {
 	Mode, UID, GID     *uint32
 	Mtime, Atime       *eggs.Time
@@ -100,73 +99,72 @@ type TransientFile struct {
 	Expired  bool
 }
 
-// API is what the programs of EggsFS use of a *Client: the mount, the command line, the web page, the background work.
-// *Client implements it. All methods are safe for concurrent use. They wait through a failover, up to Config.Timeout or
-// ctx, and fail with an *eggs.Error.
+// API is the part of *Client that the mount, the command line, the status page and the background tasks use. All
+// methods are safe for concurrent use. They wait through a failover, up to Config.Timeout or ctx, and fail with an
+// *eggs.Error.
 type API interface {
 	// Lookup finds a current entry, with the attributes of its target. Kind NotExist.
 	Lookup(ctx context.Context, dir eggs.InodeID, name string) (Entry, error)
 	// Stat returns attributes. Kind NotExist.
 	Stat(ctx context.Context, id eggs.InodeID) (Attr, error)
-	// StatMany asks each shard once; an absent inode has ID 0 in the answer.
+	// StatMany sends one query to each shard. An absent inode has ID 0 in the result.
 	StatMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, error)
 	// ReadDir lists entries whose Cursor is greater than after, in increasing Cursor, about limit of them (never
-	// splitting equal cursors), with attributes when attrs is set. It also returns the directory's owner. end: no more.
+	// splitting equal cursors), with attributes when attrs is set. It also returns the directory's parent, and whether
+	// this is the last page.
 	ReadDir(ctx context.Context, dir eggs.InodeID, after uint64, limit int, attrs bool) (
 		entries []Entry, owner eggs.InodeID, end bool, err error)
 
 	Mkdir(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (Attr, error)
 	Rmdir(ctx context.Context, dir eggs.InodeID, name string) error
-	// Unlink removes a file or symlink; target 0 means whatever it is.
+	// Unlink removes a file or symlink; target 0 means any.
 	Unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error
 	Symlink(ctx context.Context, dir eggs.InodeID, name, target string, o CreateOptions) (Attr, error)
-	// Rename renames or replaces: a file a file, a directory an empty directory. Kind Loop when a directory would come
-	// to lie in itself.
+	// Rename renames an entry. A file may replace a file, and a directory an empty directory. Kind Loop if a directory
+	// would become its own descendant.
 	Rename(ctx context.Context, fromDir eggs.InodeID, from string, toDir eggs.InodeID, to string, noReplace bool) error
-	// Exchange gives each of two names in a directory what the other has, whatever it is, at once.
+	// Exchange atomically swaps the targets of two names in a directory.
 	Exchange(ctx context.Context, dir eggs.InodeID, a, b string) error
 	SetAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr, error)
 	SetXattr(ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool) error
 	RemoveXattr(ctx context.Context, id eggs.InodeID, name string) error
 	SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Policies, clear uint32) error
-	// Policies returns what is in force for dir, walking its ancestors; cached for a few seconds.
+	// Policies returns the effective policies of dir, including inherited ones. They are cached for a few seconds.
 	Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
-	// Quotas returns the quotas of dir and of all directories above it, nearest first, with what is used of them.
+	// Quotas returns the quotas of dir and of all directories above it, nearest first, with their usage.
 	Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error)
 
-	// Create starts a file that gets its name at Writer.Close. No request is sent for a small file until then, but for
-	// a lease and Exclusive.
+	// Create starts a file that gets its name at Writer.Close. For a small file no request is sent until then, except
+	// to lease ids and for Exclusive.
 	Create(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (Writer, error)
-	// Prepare has what the first file in dir will need fetched in the background, as best it can: a session of its
-	// shard, ids, policies.
+	// Prepare prefetches, on a best-effort basis, what the first file in dir needs: a session with its shard, and file
+	// ids.
 	Prepare(dir eggs.InodeID)
 	// Open opens a finished file for reading. It never returns bytes whose checksum is wrong.
 	Open(ctx context.Context, id eggs.InodeID) (Reader, error)
 
-	// At shows the tree as it was then, as far as the snapshot policies keep it; whatever would change it is Kind
-	// ReadOnly. Modes, owners and attributes are those of now. It needs no Close.
+	// At returns a read-only snapshot of the tree at time t, as far as the snapshot policies retain it. Changes fail
+	// with Kind ReadOnly. Modes, owners and attributes are the current ones. It needs no Close.
 	At(t eggs.Time) API
 
 	// Walk finds the inode of an absolute path ("/a/b"), not following a last symlink.
 	Walk(ctx context.Context, path string) (Attr, error)
-	// StatFS sums the disks: bytes as the files' contents see them are raw / expansion.
+	// StatFS returns the raw capacity of the disks. Divide it by Expansion to get bytes of file content.
 	StatFS(ctx context.Context) (StatFS, error)
 
 	Close() error
 }
 
-// StatFS is the cluster's room, in bytes of raw disk, and the share that data takes of it under the root's policy for
-// large files.
+// StatFS is the cluster's raw disk space, and the storage overhead under the root's policy for large files.
 type StatFS struct {
 	Capacity, Free int64   // raw bytes on writable disks
-	Expansion      float64 // raw bytes a byte of content, such as 1.5
+	Expansion      float64 // raw bytes per byte of content, such as 1.5
 }
 
-// Writer is a file under construction. It is written once, front to back, as far as the cluster is concerned: bytes
-// that were sent cannot change (Kind ReadOnly; the caller keeps what it may want to change in memory or starts anew).
-// Methods may be called concurrently, but WriteAt only at increasing offsets.
+// Writer is a file under construction. It is append-only: a caller that may modify bytes must buffer them itself, or
+// start a new file. Methods may be called concurrently.
 type Writer interface {
-	// ID is the file's inode, known from the first; it becomes visible at Close.
+	// ID is the file's inode, known from the start; it becomes visible at Close.
 	ID() eggs.InodeID
 	// Write appends. It returns when the bytes are in the span's buffer; an error of an earlier span is returned by the
 	// next Write or by Close.
@@ -177,19 +175,19 @@ type Writer interface {
 	ReadAt(p []byte, off int64) (int, error)
 	// SetAttr changes what the file will have at Close.
 	SetAttr(s SetAttr)
-	// SetXattrs says which extended attributes the file will have at Close, all of them.
+	// SetXattrs replaces all extended attributes that the file will have at Close.
 	SetXattrs(x map[string][]byte)
 	// Attr is what the file would be if closed now; after Close, what it was then.
 	Attr() Attr
 	// Rename changes the name that Close will give, in the same directory.
 	Rename(name string)
-	// Unreserve gives back the name that Exclusive reserved, when the file will have another one or none. The name is
+	// Unreserve releases the name that Exclusive reserved, for a file that will get another name or none. The name is
 	// free when it returns.
 	Unreserve()
-	// Close makes the file durable and visible under its name, whole. The id of a replaced file is returned. After an
-	// error the file does not exist, unless Kind Indeterminate.
+	// Close atomically makes the file durable and visible under its name. It returns the id of a replaced file. After
+	// an error the file does not exist, unless the Kind is Indeterminate.
 	Close(ctx context.Context) (replaced eggs.InodeID, err error)
-	// Abort gives the file up. It may be called after a failed Close.
+	// Abort discards the file. It may be called after a failed Close.
 	Abort()
 }
 
@@ -201,8 +199,7 @@ type Reader interface {
 	Close() error
 }
 
-// Operator is what the background work, the checks and the operator's commands use besides: collecting, repairing,
-// looking.
+// Operator adds what garbage collection, repair, checks and the administrator's commands need.
 type Operator interface {
 	API
 	// ListTransient lists a shard's transient files with id > after.
@@ -210,7 +207,7 @@ type Operator interface {
 		files []TransientFile, now eggs.Time, end bool, err error)
 	// Shard sends verbs in this client's session; the Collector and tests use it.
 	Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error)
-	// Query asks a shard.
+	// Query reads from a shard.
 	Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error)
 	// CDC sends one operation in this client's session with the coordinator.
 	CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error)
@@ -221,14 +218,14 @@ type Operator interface {
 	ListBlocks(ctx context.Context, d eggs.DiskID, after eggs.BlockID, limit int) ([]*wire.BlockInfo, bool, error)
 	// CheckBlock has a disk verify one block. Kind Corrupt, NotExist.
 	CheckBlock(ctx context.Context, c *wire.Certificate) error
-	// BlockSpans, RecoverBlocks and ReplaceBlocks are what repair is made of; see Client.
+	// BlockSpans, RecoverBlocks and ReplaceBlocks are the steps of a repair; see Client.
 	BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) (spans []*BlockSpan, next int64, err error)
 	RecoverBlocks(ctx context.Context, b *BlockSpan, want []int) (*Recovered, error)
 	ReplaceBlocks(ctx context.Context, b *BlockSpan, blocks map[int][]byte, avoid []eggs.DiskID) error
 	// Routes is the cluster map by which requests are routed.
 	Routes() *wire.Routes
-	// NodeStatus asks one node.
+	// NodeStatus returns the status report of one node.
 	NodeStatus(ctx context.Context, node eggs.NodeID) (*wire.NodeStatus, error)
-	// ClusterStatus asks all nodes; one that does not answer is a Problem in words.
+	// ClusterStatus collects the reports of all nodes. A node that does not respond is listed as a Problem.
 	ClusterStatus(ctx context.Context) (*ClusterStatus, error)
 }

@@ -3,8 +3,6 @@ package client
 import (
 	"context"
 
-	"golang.org/x/sync/errgroup"
-
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -28,7 +26,7 @@ func attrOf(a *wire.Attr) Attr {
 	return Attr{
 		ID: eggs.InodeID(a.Id), Mode: a.Mode, UID: a.Uid, GID: a.Gid, Size: int64(a.Size),
 		Mtime: eggs.Time(a.Mtime), Atime: eggs.Time(a.Atime), Ctime: eggs.Time(a.Ctime),
-		Owner: eggs.InodeID(a.Owner), Symlink: string(a.Symlink), Xattrs: shownXattrs(a.Xattrs), Holes: holesOf(a),
+		Owner: eggs.InodeID(a.Owner), Symlink: string(a.Symlink), Xattrs: visibleXattrs(a.Xattrs), Holes: holesOf(a),
 		First:    firstOf(a),
 		Policies: a.Policies, Transient: a.Transient, Removed: a.Removed,
 		Usage: eggs.Usage{
@@ -40,7 +38,7 @@ func attrOf(a *wire.Attr) Attr {
 	}
 }
 
-// apply makes the changes now.
+// apply changes a at time now.
 func (s SetAttr) apply(a *Attr, now eggs.Time) {
 	for to, v := range map[*uint32]*uint32{&a.Mode: s.Mode, &a.UID: s.UID, &a.GID: s.GID} {
 		if v != nil {
@@ -61,7 +59,7 @@ func (s SetAttr) apply(a *Attr, now eggs.Time) {
 	a.Ctime = now
 }
 
-// add makes s say what both say, the second one after the first.
+// add merges a later change into s.
 func (s *SetAttr) add(next SetAttr) {
 	for to, v := range map[**uint32]*uint32{&s.Mode: next.Mode, &s.UID: next.UID, &s.GID: next.GID} {
 		if v != nil {
@@ -105,140 +103,37 @@ func setAttrOf(id eggs.InodeID, s SetAttr) *wire.SetAttr {
 
 // Stat returns attributes. Kind NotExist.
 func (c *Client) Stat(ctx context.Context, id eggs.InodeID) (Attr, error) {
-	if l := c.leases.Load(); l != nil {
-		a, err := l.stat(ctx, id)
-		return a, fail("Stat", id, "", err)
-	}
-	a, err := c.stat(ctx, id)
+	a, err := c.meta.stat(ctx, id)
 	return a, fail("Stat", id, "", err)
 }
 
-func (c *Client) stat(ctx context.Context, id eggs.InodeID) (Attr, error) {
-	ans, err := c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(id.Shard()),
-		Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(id)}}},
-	})
-	if err != nil {
-		return Attr{}, err
-	}
-	attrs := ans.GetStat().GetAttrs()
-	if len(attrs) != 1 || attrs[0].GetId() == 0 {
-		return Attr{}, eggs.NotExist
-	}
-	return attrOf(attrs[0]), nil
-}
-
-// Limits of StatMany.
-const (
-	statBatch    = 4096 // ids of one query, which a shard answers in some ms
-	statParallel = 256  // queries under way at a time; those of one moment share frames and read checks
-)
-
-// StatMany asks each shard once, all at the same time. An absent inode has ID 0 in the answer.
+// StatMany sends one query to each shard, concurrently. An absent inode has ID 0 in the result.
 func (c *Client) StatMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, error) {
-	out := make([]Attr, len(ids))
-	var left []int // what is not leased
-	if l := c.leases.Load(); l != nil {
-		var err error
-		if left, err = l.statMany(ctx, ids, out); err != nil {
-			return nil, fail("StatMany", 0, "", err)
-		}
-	} else {
-		for i := range ids {
-			left = append(left, i)
-		}
-	}
-	var byShard [eggs.Shards][]int
-	for _, i := range left {
-		s := ids[i].Shard()
-		byShard[s] = append(byShard[s], i)
-	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(statParallel)
-	for s := range byShard {
-		for at := byShard[s]; len(at) > 0; {
-			part := at[:min(len(at), statBatch)]
-			at = at[len(part):]
-			g.Go(func() error { return c.statPart(ctx, eggs.ShardID(s), ids, part, out) })
-		}
-	}
-	if err := g.Wait(); err != nil {
+	attrs, err := c.meta.statMany(ctx, ids)
+	if err != nil {
 		return nil, fail("StatMany", 0, "", err)
 	}
-	return out, nil
+	return attrs, nil
 }
 
-// statPart fills out[i] for each i of part; the ids live in one shard.
-func (c *Client) statPart(ctx context.Context, shard eggs.ShardID, ids []eggs.InodeID,
-	part []int, out []Attr,
-) error {
-	q := &wire.Stat{Ids: make([]uint64, len(part))}
-	for n, i := range part {
-		q.Ids[n] = uint64(ids[i])
-	}
-	ans, err := c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(shard),
-		Query: &wire.ShardQuery_Stat{Stat: q},
-	})
-	if half := len(part) / 2; half > 0 && eggs.KindOf(err) == eggs.TooLarge { // long symlinks, or extended attributes
-		if err := c.statPart(ctx, shard, ids, part[:half], out); err != nil {
-			return err
-		}
-		return c.statPart(ctx, shard, ids, part[half:], out)
-	}
-	if err != nil {
-		return err
-	}
-	attrs := ans.GetStat().GetAttrs()
-	if len(attrs) != len(part) {
-		return eggs.E("client.StatMany", eggs.Corrupt, "the answer has another length")
-	}
-	for n, i := range part {
-		out[i] = attrOf(attrs[n])
-	}
-	return nil
-}
-
-// SetAttr changes attributes and returns them as they are then.
-func (c *Client) SetAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (Attr, error) {
-	w := setAttrOf(id, s)
-	if c.behind != nil && w.Set != 0 {
-		if a, ok, err := c.behind.setAttr(ctx, id, s); ok || err != nil {
-			return a, fail("SetAttr", id, "", err)
-		}
-	}
-	if w.Set != 0 {
-		reply, err := c.Shard(ctx, id.Shard(), &wire.Verb{Verb: &wire.Verb_SetAttr{SetAttr: w}})
-		if err != nil {
-			return Attr{}, fail("SetAttr", id, "", err)
-		}
-		for _, a := range reply.GetLease().GetAttrs() {
-			if a.Id == uint64(id) {
-				return attrOf(a), nil
-			}
-		}
-	}
-	a, err := c.stat(ctx, id)
-	if w.Set != 0 && eggs.KindOf(err) != eggs.NotExist {
-		err = indeterminate(err)
+// SetAttr changes attributes and returns the result.
+func (c *Client) SetAttr(ctx context.Context, id eggs.InodeID, s SetAttr) (a Attr, err error) {
+	if s == (SetAttr{}) {
+		a, err = c.direct.stat(ctx, id)
+	} else {
+		a, err = c.meta.setAttr(ctx, id, s)
 	}
 	return a, fail("SetAttr", id, "", err)
 }
 
-// SetXattr sets one extended attribute. create: Kind Exist when it is there; replace: Kind NotExist when it is not.
-func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, value []byte,
-	create, replace bool,
-) error {
-	set := &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
-		Id: uint64(id), Name: name, Value: value, Create: create, Replace: replace,
-	}}}
-	_, err := c.Shard(ctx, id.Shard(), set)
+// SetXattr sets one extended attribute. With create it fails with Kind Exist if the attribute exists, and with replace
+// with Kind NotExist if it does not.
+func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool) error {
+	set := xattrVerb(&wire.SetXattr{Id: uint64(id), Name: name, Value: value, Create: create, Replace: replace})
+	err := c.apply(ctx, id, set)
 	if eggs.KindOf(err) == eggs.TooLarge && id.Kind() == eggs.KindFile {
-		// The list of holes gives way to the user's attributes. The shard applies both verbs or neither.
-		dropHoles := &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
-			Id: uint64(id), Name: holesXattr, Remove: true,
-		}}}
-		if _, again := c.Shard(ctx, id.Shard(), dropHoles, set); eggs.KindOf(again) != eggs.NotExist {
+		// The user's attributes take priority over the list of holes. The shard applies both verbs or neither.
+		if again := c.apply(ctx, id, removeXattrVerb(id, holesXattr), set); eggs.KindOf(again) != eggs.NotExist {
 			err = again
 		}
 	}
@@ -247,7 +142,5 @@ func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, val
 
 // RemoveXattr removes one extended attribute. Kind NotExist.
 func (c *Client) RemoveXattr(ctx context.Context, id eggs.InodeID, name string) error {
-	x := &wire.SetXattr{Id: uint64(id), Name: name, Remove: true}
-	_, err := c.Shard(ctx, id.Shard(), &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: x}})
-	return fail("RemoveXattr", id, name, err)
+	return fail("RemoveXattr", id, name, c.apply(ctx, id, removeXattrVerb(id, name)))
 }

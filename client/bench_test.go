@@ -11,8 +11,7 @@ import (
 	"eggsfs/internal/testing/memcluster"
 )
 
-// The figures of these include the servers, which run in the same process: compare
-// them with themselves, before and after a change.
+// These results include the servers, which run in the same process. Use them only to compare two versions of the code.
 
 func BenchmarkCreate(b *testing.B) {
 	w := memcluster.New(b, memcluster.Config{})
@@ -47,9 +46,7 @@ func BenchmarkWrite(b *testing.B) {
 	b.SetBytes(int64(len(p)))
 	b.ReportAllocs()
 	wr, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-	if err != nil {
-		b.Fatal(err)
-	}
+	must(b, err)
 	for i := range b.N {
 		if _, err := wr.Write(p); err != nil {
 			b.Fatal(err)
@@ -60,9 +57,7 @@ func BenchmarkWrite(b *testing.B) {
 			}
 		}
 	}
-	if _, err := wr.Close(bg); err != nil {
-		b.Fatal(err)
-	}
+	mustClose(b, wr)
 }
 
 func benchRead(b *testing.B, p []byte, next func(i int) int64, harm func(w *memcluster.World)) {
@@ -74,9 +69,7 @@ func benchRead(b *testing.B, p []byte, next func(i int) int64, harm func(w *memc
 		harm(w)
 	}
 	r, err := c.Open(bg, id)
-	if err != nil {
-		b.Fatal(err)
-	}
+	must(b, err)
 	defer r.Close()
 	b.SetBytes(int64(len(p)))
 	b.ReportAllocs()

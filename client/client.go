@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/blockio"
@@ -27,20 +29,20 @@ const DefaultTimeout = 30 * time.Second
 // Limits of one client.
 const (
 	tickEvery   = 5 * time.Second  // idle connections and buffers, writers to keep alive
-	buffersIdle = 10 * time.Second // memory of spans that nobody has used for so long is given back
+	buffersIdle = 10 * time.Second // span buffers that are unused for this long are freed
 )
 
-// Local answers requests to the node that the client runs in, without a network. What it returns must only be read.
+// Local serves requests to the node that the client runs in, without a network. Its result is read-only.
 type Local func(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error)
 
-// Options make a client of a Router; Config makes one of addresses.
+// Options configure a client that has its own Router. Config is for one that starts from addresses.
 type Options struct {
 	Router   Router
-	Key      *auth.Key      // for TLS; nil when Dial does it
+	Key      *auth.Key      // for TLS; nil if Dial handles that
 	Cluster  eggs.ClusterID // 0: the one that the Router names
 	Self     eggs.NodeID    // the node that this client runs in; 0: none
-	Local    Local          // answers requests to Self; nil: they are dialled too
-	Software string         // version of the binary, for people
+	Local    Local          // serves requests to Self; nil: they are dialled too
+	Software string         // version of the binary, for display
 	Logger   *slog.Logger   // default: discard
 	Timeout  time.Duration  // default DefaultTimeout
 	BlockTLS string         // auto, on or off; default auto: off to loopback addresses
@@ -50,22 +52,22 @@ type Options struct {
 
 	WriteBehind bool // as Config.WriteBehind
 
-	// Random makes the client's id, and varies its pauses. Default: the system's random numbers. Simulations bring
-	// their own.
+	// Random generates the client's id and the jitter of retries. Default: the system's random numbers. Simulations
+	// replace it.
 	Random func() uint64
 
-	// Clock says how long leases are trusted. It goes on while the machine sleeps. Default: the system's. Simulations
-	// bring their own.
+	// Clock measures the validity of leases, and must keep running while the machine is suspended. Default: the
+	// system's. Simulations replace it.
 	Clock func() time.Duration
 
 	// Dial connects and speaks TLS with that ALPN, or plain TCP when alpn is empty. Default: Network and Key. Tests
-	// bring their own.
+	// replace it.
 	Dial func(ctx context.Context, addr, alpn string) (net.Conn, error)
 
 	process *wire.Process // set by Open
 }
 
-// Client is the library's one type. It implements Operator, and is safe for concurrent use.
+// Client is a connection to a cluster. It implements Operator, and is safe for concurrent use.
 type Client struct {
 	o       Options
 	log     *slog.Logger
@@ -73,6 +75,9 @@ type Client struct {
 	blocks  *blockio.Client
 	ctx     context.Context // canceled by Close
 	closing sync.Once
+
+	meta   namespace // the top metadata layer
+	direct namespace // the bottom one, for reads that must bypass the lease cache
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
 	shortages shortages
@@ -83,18 +88,16 @@ type Client struct {
 	files     openFiles
 	reserved  reservations
 	small     smallFiles
-	streams   atomic.Int64           // writers whose spans are large
-	replaced  atomic.Uint64          // see Counters
-	keyFile   *rpc.KeyFile           // nil unless Open made the client
-	leases    atomic.Pointer[leases] // nil: this client leases nothing
-	behind    *behind                // nil: changes are made when they return
+	streams   atomic.Int64  // writers whose spans are large
+	replaced  atomic.Uint64 // see Counters
+	keyFile   *rpc.KeyFile  // nil unless Open made the client
 }
 
 var _ Operator = (*Client)(nil)
 
 // Open connects to a cluster by the addresses of any of its nodes, and waits for the first cluster map. Kinds:
-// Unavailable or Timeout when no node answers; Permission, WrongCluster and Version when all that answer refuse;
-// WrongCluster also when the addresses belong to two clusters. The client stays with its cluster for life.
+// Unavailable or Timeout if no node responds; Permission, WrongCluster or Version if all that respond reject the
+// client; WrongCluster also when the addresses belong to two clusters. The client stays with its cluster for life.
 func Open(ctx context.Context, cfg Config) (*Client, error) {
 	if len(cfg.Addrs) == 0 {
 		return nil, eggs.E("client.Open", eggs.Invalid, "no address of a node is given")
@@ -125,11 +128,11 @@ func Open(ctx context.Context, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// FindKeyFile returns the first of the places where a cluster's key is looked for: $EGGS_KEY_FILE,
-// $XDG_CONFIG_HOME/eggsfs/cluster.key, /etc/eggsfs/cluster.key.
+// FindKeyFile returns the path of the cluster's key: the first of $EGGS_KEY_FILE, $XDG_CONFIG_HOME/eggsfs/cluster.key
+// and /etc/eggsfs/cluster.key that applies.
 func FindKeyFile() string {
 	const system = "/etc/eggsfs/cluster.key"
-	if p := strings.TrimRight(os.Getenv("EGGS_KEY_FILE"), "\r"); p != "" { // a file of variables may have CRLF
+	if p := strings.TrimRight(os.Getenv("EGGS_KEY_FILE"), "\r"); p != "" { // an environment file may have CRLF
 		return p
 	}
 	if dir, err := os.UserConfigDir(); err == nil {
@@ -173,6 +176,12 @@ func New(o Options) (*Client, error) {
 		o.Clock = bootClock()
 	}
 	c := &Client{o: o, log: o.Logger}
+	c.reserved.c, c.reserved.byName = c, map[reservedName]*reservation{}
+	c.files.writers, c.files.readers = map[*writer]struct{}{}, map[*reader]struct{}{}
+	c.policy = policyCache{newLRU[eggs.InodeID, ownTags](maxPolicies), newLRU[eggs.InodeID, effective](maxPolicies)}
+	c.quotas.all = newLRU[eggs.InodeID, *quotaCache](maxPolicies)
+	c.reports.reported = newLRU[uint64, time.Time](maxReported)
+	c.small.contents = newLRU[eggs.InodeID, []byte](smallMemory/smallOverhead + 1)
 	c.rpc = rpc.New(rpc.Config{
 		Router: o.Router, Invalidate: func() { invalidate(o.Router) }, Cluster: o.Cluster, Dial: o.Dial,
 		Timeout: o.Timeout, Random: o.Random, Logger: o.Logger, Self: o.Self, Local: o.Local,
@@ -184,17 +193,12 @@ func New(o Options) (*Client, error) {
 	})
 	c.ctx = c.rpc.Context()
 	c.budget.Store(readAheadBudget)
-	if o.Lease || o.WriteBehind {
-		c.leases.Store(newLeases(c))
-		if o.WriteBehind {
-			c.behind = newBehind(c)
-		}
-	}
+	c.stackLayers()
 	c.spawn(c.tick)
 	return c, nil
 }
 
-// tick does what is due from time to time: it closes idle connections, frees memory, and keeps open files alive.
+// tick runs the periodic tasks: it closes idle connections, frees memory, and keeps open files alive.
 func (c *Client) tick() {
 	t := time.NewTicker(tickEvery)
 	defer t.Stop()
@@ -218,10 +222,8 @@ func (c *Client) tick() {
 // Close ends the client. Open writers are aborted and their reserved names released; open readers fail.
 func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
-		if c.behind != nil {
-			err = c.behind.end()
-		}
-		c.releaseAll()
+		err = c.meta.close()
+		c.reserved.releaseAll()
 		c.reports.flush()
 		c.rpc.Close()
 		c.blocks.Close()
@@ -231,10 +233,24 @@ func (c *Client) Close() (err error) {
 	return err
 }
 
+// Syncer is an API that can wait for changes that it has already acknowledged. *Client is one.
+type Syncer interface {
+	Sync(ctx context.Context) error
+}
+
+var _ Syncer = (*Client)(nil)
+
+// Sync waits until all changes that have returned are committed, which matters only with Config.WriteBehind. If one of
+// them was lost, it fails once with Kind IO.
+func (c *Client) Sync(ctx context.Context) error { return c.meta.sync(ctx) }
+
+// Pending returns how many changes have returned but are not committed yet.
+func (c *Client) Pending() int { return c.meta.pendingCount() }
+
 // spawn runs f in the background, unless the client is closed. Close waits for it.
 func (c *Client) spawn(f func()) bool { return c.rpc.Go(f) }
 
-// limit bounds a call by the client's own time-out.
+// limit bounds a call by the client's own timeout.
 func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, c.o.Timeout)
 }
@@ -244,8 +260,8 @@ func failIn(op string, dir eggs.InodeID, name string, err error) error {
 	return fail(op, dir, name, notExistIfRemoved(err))
 }
 
-// notExistIfRemoved translates a shard's refusal to change a removed directory. For a program that means that there is
-// no such place. The coordinator answers so itself, once it has heard of the removal.
+// notExistIfRemoved translates a shard's refusal to modify a removed directory into NotExist, as POSIX specifies. The
+// coordinator does the same once it knows of the removal.
 func notExistIfRemoved(err error) error {
 	if eggs.KindOf(err) != eggs.ReadOnly {
 		return err
@@ -259,8 +275,8 @@ func notExistIfRemoved(err error) error {
 	return err
 }
 
-// indeterminate is the error of a call that failed after its change was made. A time-out must not say that nothing
-// happened.
+// indeterminate wraps the error of a call that failed after its change was committed, since a Timeout would claim that
+// nothing happened.
 func indeterminate(err error) error {
 	if err == nil || eggs.KindOf(err) == eggs.Indeterminate {
 		return err
@@ -268,10 +284,19 @@ func indeterminate(err error) error {
 	return &eggs.Error{Kind: eggs.Indeterminate, Err: err}
 }
 
-// fail adds to err which operation on which thing met it.
+// fail adds the operation and its subject to err.
 func fail(op string, inode eggs.InodeID, name string, err error) error {
 	if err == nil {
 		return nil
 	}
 	return &eggs.Error{Op: "client." + op, Inode: inode, Name: name, Err: err}
+}
+
+// newLRU returns a cache of at most size entries.
+func newLRU[K comparable, V any](size int) *lru.Cache[K, V] {
+	cache, err := lru.New[K, V](size)
+	if err != nil {
+		panic(err) // size is not positive
+	}
+	return cache
 }

@@ -32,13 +32,13 @@ type ConnectedClient struct {
 	Count int
 }
 
-// ConnectedClients asks all nodes for their clients, and returns them without the caller. If unanswered is not empty,
-// the list may be incomplete; the error of a node that is too old has Kind Unsupported. It takes the cluster key, and
-// fails with Kind Permission for others.
+// ConnectedClients queries all nodes for their clients, and returns them without the caller. If unanswered is not
+// empty, the list may be incomplete; the error of a node that is too old has Kind Unsupported. It needs the cluster
+// key, and fails with Kind Permission for others.
 func (c *Client) ConnectedClients(ctx context.Context) (
 	all []ConnectedClient, unanswered map[eggs.NodeID]error, err error,
 ) {
-	ctx, cancel := context.WithTimeout(ctx, c.rpc.WithSlack(statusTimeout))
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup

@@ -1,18 +1,18 @@
 package client
 
-// Counters are what a client has done since it was made, for metrics.
+// Counters are a client's totals, for metrics.
 type Counters struct {
 	Retries   uint64 // attempts of requests after the first
-	Replaced  uint64 // spans whose disks were chosen anew, as some had failed
+	Replaced  uint64 // spans that were relocated after a disk failed
 	Rebuilt   uint64 // reads that needed parity
-	Hedged    uint64 // reads whose disk was late, so that others were asked too
+	Hedged    uint64 // reads that were hedged because a disk was slow
 	BadBlocks uint64 // blocks found missing or with a wrong checksum
 	BlocksPut uint64
 	BytesPut  uint64 // of blocks, parity and padding included
 	BytesGot  uint64 // of blocks
 }
 
-// Counters returns what this client has done since it was made.
+// Counters returns the totals since the client was created.
 func (c *Client) Counters() Counters {
 	s := c.blocks.Stats()
 	return Counters{

@@ -1,72 +1,33 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"errors"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/lease"
 	"eggsfs/wire"
 )
 
-// lookupTries bounds how often a look-up begins anew because its target was removed between two questions. Each time
-// another client's change must fall in between.
-const lookupTries = 8
-
 // Lookup finds a current entry, with the attributes of its target. Kind NotExist.
 func (c *Client) Lookup(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
-	if l := c.leases.Load(); l != nil {
-		e, err := l.lookup(ctx, dir, name)
-		return e, fail("Lookup", dir, name, err)
-	}
-	e, err := c.lookup(ctx, dir, name)
+	e, err := c.meta.lookup(ctx, dir, name)
 	return e, fail("Lookup", dir, name, err)
 }
 
-func (c *Client) lookup(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
-	if err := eggs.CheckName(name); err != nil {
-		return Entry{}, err
-	}
-	for range lookupTries {
-		e, err := c.lookupName(ctx, dir, name)
-		if err != nil || e.Attr != nil {
-			return e, err
-		}
-		a, err := c.stat(ctx, e.Target)
-		if errors.Is(err, eggs.NotExist) {
-			continue
-		}
-		if err != nil {
-			return Entry{}, err
-		}
-		e.Attr = &a
-		return e, nil
-	}
-	return Entry{}, eggs.NotExist
-}
-
-// lookupName asks the directory's shard only: Attr is nil when the target lives elsewhere.
-func (c *Client) lookupName(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
-	e, _, err := c.lookupAt(ctx, dir, name, 0)
-	return e, err
-}
-
-// lookupAt asks what a name was at a time; 0 is now. past: the entry does not own its target.
-func (c *Client) lookupAt(ctx context.Context, dir eggs.InodeID, name string, at eggs.Time) (
-	e Entry, past bool, err error,
-) {
+// lookupAt finds an entry as of a time; 0 is now. Attr is nil if the target is in another shard.
+func (c *Client) lookupAt(ctx context.Context, dir eggs.InodeID, name string, at eggs.Time) (Entry, error) {
 	ans, err := c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(dir.Shard()),
 		Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: uint64(dir), Name: name, At: int64(at)}},
 	})
 	if err != nil {
-		return Entry{}, false, err
+		return Entry{}, err
 	}
 	w := ans.GetLookup()
 	if w.GetTarget() == 0 {
-		return Entry{}, false, eggs.NotExist
+		return Entry{}, eggs.NotExist
 	}
-	return entryOf(w), w.Past, nil
+	return entryOf(w), nil
 }
 
 func entryOf(w *wire.Entry) Entry {
@@ -78,43 +39,38 @@ func entryOf(w *wire.Entry) Entry {
 	return e
 }
 
-// ReadDir lists entries after a cursor, and the directory's owner. With attrs it asks each shard that keeps targets
-// once; an entry whose target went in between has no Attr.
+func entriesOf(page []*wire.Entry) []Entry {
+	entries := make([]Entry, len(page))
+	for i, w := range page {
+		entries[i] = entryOf(w)
+	}
+	return entries
+}
+
+// queryDir requests one page of a directory from its shard.
+func (c *Client) queryDir(ctx context.Context, q *wire.ReadDir) (*wire.Entries, error) {
+	ans, err := c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(eggs.InodeID(q.Dir).Shard()), Query: &wire.ShardQuery_ReadDir{ReadDir: q},
+	})
+	return ans.GetReadDir(), err
+}
+
+// ReadDir lists the entries after a cursor, and returns the directory's parent. With attrs it sends one query to each
+// shard that holds targets; an entry whose target was removed in between has no Attr.
 func (c *Client) ReadDir(ctx context.Context, dir eggs.InodeID, after uint64, limit int,
 	attrs bool,
 ) (entries []Entry, owner eggs.InodeID, end bool, err error) {
-	if l := c.leases.Load(); l != nil {
-		entries, owner, end, err = l.readDir(ctx, dir, after, max(limit, 1), attrs)
-		if err != nil || entries != nil {
-			if err == nil && attrs {
-				err = c.fillAttrs(ctx, entries)
-			}
-			return entries, owner, end, fail("ReadDir", dir, "", err)
-		}
+	page, err := c.meta.readDir(ctx, dir, after, max(limit, 1), attrs)
+	if err == nil && attrs {
+		err = c.fillAttrs(ctx, page.entries)
 	}
-	ans, err := c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(dir.Shard()),
-		Query: &wire.ShardQuery_ReadDir{ReadDir: &wire.ReadDir{
-			Dir: uint64(dir), After: after, Limit: uint32(max(limit, 1)), Attrs: attrs,
-		}},
-	})
 	if err != nil {
 		return nil, 0, false, fail("ReadDir", dir, "", err)
 	}
-	page := ans.GetReadDir()
-	entries = make([]Entry, len(page.GetEntries()))
-	for i, w := range page.GetEntries() {
-		entries[i] = entryOf(w)
-	}
-	if attrs {
-		if err := c.fillAttrs(ctx, entries); err != nil {
-			return nil, 0, false, fail("ReadDir", dir, "", err)
-		}
-	}
-	return entries, eggs.InodeID(page.GetOwner()), page.GetEnd(), nil
+	return page.entries, page.owner, page.end, nil
 }
 
-// fillAttrs asks for the attributes that entries lack. Those of a target that went in between stay nil.
+// fillAttrs fetches the attributes that entries lack. They stay nil for a target that was removed in between.
 func (c *Client) fillAttrs(ctx context.Context, entries []Entry) error {
 	var far []int
 	var ids []eggs.InodeID
@@ -139,20 +95,15 @@ func (c *Client) fillAttrs(ctx context.Context, entries []Entry) error {
 	return nil
 }
 
-// Subdirectories lists the directories that have a name in dir, with their attributes. It costs little where there are
-// few, however many files there are.
+// Subdirectories lists the directories in dir, with their attributes. Its cost does not depend on the number of files.
 func (c *Client) Subdirectories(ctx context.Context, dir eggs.InodeID) ([]Entry, error) {
 	var all []Entry
 	var ids []eggs.InodeID
 	for after, end := uint64(0), false; !end; {
-		ans, err := c.Query(ctx, &wire.ShardQuery{
-			Shard: uint32(dir.Shard()),
-			Query: &wire.ShardQuery_ReadDir{ReadDir: &wire.ReadDir{Dir: uint64(dir), After: after, Dirs: true}},
-		})
+		page, err := c.queryDir(ctx, &wire.ReadDir{Dir: uint64(dir), After: after, Dirs: true})
 		if err != nil {
 			return nil, fail("Subdirectories", dir, "", err)
 		}
-		page := ans.GetReadDir()
 		for _, w := range page.GetEntries() {
 			all, ids = append(all, entryOf(w)), append(ids, eggs.InodeID(w.Target))
 		}
@@ -172,7 +123,7 @@ func (c *Client) Subdirectories(ctx context.Context, dir eggs.InodeID) ([]Entry,
 	return there, nil
 }
 
-// Mkdir makes a directory, by the coordinator. Kind Exist.
+// Mkdir creates a directory, through the coordinator. Kind Exist.
 func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (
 	Attr, error,
 ) {
@@ -190,9 +141,6 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	}
 	t := eggs.Time(reply.Time)
 	c.policy.addNew(eggs.InodeID(reply.Id), dir)
-	if c.behind != nil {
-		c.behind.addNew(eggs.InodeID(reply.Id))
-	}
 	a := Attr{
 		ID: eggs.InodeID(reply.Id), Mode: o.Mode, UID: o.UID, GID: o.GID,
 		Mtime: t, Atime: t, Ctime: t, Owner: dir,
@@ -204,34 +152,21 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	return a, nil
 }
 
-// Rmdir removes an empty directory, by the coordinator. Kinds NotEmpty, NotDir, NotExist.
+// Rmdir removes an empty directory, through the coordinator. Kinds NotEmpty, NotDir, NotExist.
 func (c *Client) Rmdir(ctx context.Context, dir eggs.InodeID, name string) error {
-	target := c.leasedDir(dir, name)
+	target := c.meta.cachedDir(dir, name) // a request that names its target does not recall this client's leases
 	err := c.rmdir(ctx, &wire.Rmdir{Dir: uint64(dir), Name: name, Target: uint64(target)})
-	if target != 0 && eggs.KindOf(err) == eggs.Conflict { // the name has just got another one
+	if target != 0 && eggs.KindOf(err) == eggs.Conflict { // the name has just got another target
 		err = c.rmdir(ctx, &wire.Rmdir{Dir: uint64(dir), Name: name})
 	}
 	return failIn("Rmdir", dir, name, err)
 }
 
-// RmdirPlain is Rmdir for a directory that nobody has set up: Kind Conflict when it has extended attributes, policies
-// or a quota.
+// RmdirPlain is Rmdir, but fails with Kind Conflict if the directory has extended attributes, policies or a quota.
 func (c *Client) RmdirPlain(ctx context.Context, dir eggs.InodeID, name string) error {
 	return failIn("Rmdir", dir, name, c.rmdir(ctx, &wire.Rmdir{
-		Dir: uint64(dir), Name: name, Target: uint64(c.leasedDir(dir, name)), Plain: true,
+		Dir: uint64(dir), Name: name, Target: uint64(c.meta.cachedDir(dir, name)), Plain: true,
 	}))
-}
-
-// leasedDir returns the directory that a name leads to, if that is leased. An operation that names it keeps the leases
-// that this client has of others.
-func (c *Client) leasedDir(dir eggs.InodeID, name string) eggs.InodeID {
-	if l := c.leases.Load(); l != nil {
-		e, known, _ := l.cache.Lookup(uint64(dir), name, eggs.NameHash(name))
-		if id := eggs.InodeID(e.Target); known == lease.Known && id.IsDir() {
-			return id
-		}
-	}
-	return 0
 }
 
 func (c *Client) rmdir(ctx context.Context, op *wire.Rmdir) error {
@@ -242,9 +177,9 @@ func (c *Client) rmdir(ctx context.Context, op *wire.Rmdir) error {
 	return err
 }
 
-// ResurrectDir brings a removed directory back, under a parent and a name, by the coordinator: empty, with all of its
-// past that is not collected yet, whose files can be undeleted in it then. Kinds Exist when the name is taken, Conflict
-// when target is not removed, NotExist when the collector has it or dir is not there.
+// ResurrectDir restores a removed directory under a parent and a name. It is empty, but has the snapshots that are not
+// collected yet, so its files can be undeleted. Kinds: Exist if the name is taken, Conflict if target is not removed,
+// NotExist if it has been collected or dir does not exist.
 func (c *Client) ResurrectDir(ctx context.Context, target, dir eggs.InodeID, name string) error {
 	return failIn("ResurrectDir", dir, name, c.resurrect(ctx, target, dir, name))
 }
@@ -253,12 +188,12 @@ func (c *Client) resurrect(ctx context.Context, target, dir eggs.InodeID, name s
 	if err := eggs.CheckName(name); err != nil {
 		return err
 	}
-	switch a, err := c.stat(ctx, target); {
+	switch a, err := c.direct.stat(ctx, target); {
 	case err != nil:
 		return err
 	case !a.ID.IsDir():
 		return eggs.NotDir
-	case !a.Removed: // the coordinator would first wait for whoever may be removing it
+	case !a.Removed: // the coordinator would first wait for a concurrent removal
 		return eggs.E("", eggs.Conflict, "the directory is not removed")
 	}
 	if err := c.admit(ctx, dir, "", usage{files: 1}, nil); err != nil {
@@ -271,21 +206,12 @@ func (c *Client) resurrect(ctx context.Context, target, dir eggs.InodeID, name s
 	return err
 }
 
-// Unlink removes a file or symlink; target 0 means whatever it is.
-func (c *Client) Unlink(ctx context.Context, dir eggs.InodeID, name string,
-	target eggs.InodeID,
-) error {
-	if err := eggs.CheckName(name); err != nil {
-		return failIn("Unlink", dir, name, err)
+// Unlink removes a file or symlink; target 0 means any.
+func (c *Client) Unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error {
+	err := eggs.CheckName(name)
+	if err == nil {
+		err = c.meta.unlink(ctx, dir, name, target)
 	}
-	if c.behind != nil {
-		if ok, err := c.behind.unlink(ctx, dir, name, target); ok || err != nil {
-			return failIn("Unlink", dir, name, err)
-		}
-	}
-	_, err := c.Shard(ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_Unlink{Unlink: &wire.Unlink{
-		Dir: uint64(dir), Name: name, Target: uint64(target),
-	}}})
 	return failIn("Unlink", dir, name, err)
 }
 
@@ -330,89 +256,45 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	return a, nil
 }
 
-// Rename renames or replaces: a file a file, a directory an empty directory, within one parent or between two. Kinds
-// NotExist, Exist with noReplace, IsDir, NotDir, NotEmpty, and Loop for a directory that would come to lie in itself.
+// Rename renames an entry, within a directory or between two. A file may replace a file, and a directory an empty
+// directory. Kinds: NotExist, Exist with noReplace, IsDir, NotDir, NotEmpty, and Loop if a directory would become its
+// own descendant.
 func (c *Client) Rename(ctx context.Context, fromDir eggs.InodeID, from string,
 	toDir eggs.InodeID, to string, noReplace bool,
 ) error {
-	err := eggs.CheckName(from)
-	if err == nil {
-		err = eggs.CheckName(to)
-	}
+	err := cmp.Or(eggs.CheckName(from), eggs.CheckName(to))
 	switch {
 	case err != nil:
 	case fromDir == toDir && from == to:
-		_, err = c.lookupName(ctx, fromDir, from)
+		_, err = c.direct.lookupName(ctx, fromDir, from)
 		if err == nil && noReplace {
 			err = eggs.Exist
 		}
-	case c.behind != nil && fromDir == toDir && !noReplace: // only the shard decides between rivals for a name
-		var ok bool
-		if ok, err = c.behind.rename(ctx, fromDir, from, to); ok || err != nil {
-			break
-		}
-		fallthrough
 	default:
-		fromBelow := false
-		if fromDir != toDir {
-			fromBelow, err = c.checkMove(ctx, fromDir, from, toDir, to)
-		}
-		again := err == nil
-		for try := 0; again && try < lookupTries; try++ {
-			again, err = c.rename(ctx, &wire.RenameFile{
-				FromDir: uint64(fromDir), From: from, ToDir: uint64(toDir), To: to, NoReplace: noReplace,
-				FromBelow: fromBelow,
-			})
-		}
+		err = c.meta.rename(ctx, &wire.RenameFile{
+			FromDir: uint64(fromDir), From: from, ToDir: uint64(toDir), To: to, NoReplace: noReplace,
+		})
 	}
 	return failIn("Rename", fromDir, from, err)
 }
 
-// Exchange gives each of two names in a directory what the other has, whatever it is, at once. Kind NotExist unless
-// both are there.
+// Exchange atomically swaps the targets of two names in a directory. Kind NotExist unless both exist.
 func (c *Client) Exchange(ctx context.Context, dir eggs.InodeID, a, b string) error {
-	err := eggs.CheckName(a)
-	if err == nil {
-		err = eggs.CheckName(b)
-	}
-	if err == nil {
-		_, err = c.Shard(ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_Rename{
-			Rename: &wire.Rename{Dir: uint64(dir), From: a, To: b, Exchange: true},
-		}})
-	}
-	return failIn("Exchange", dir, a, err)
+	return c.renameIn(ctx, "Exchange", &wire.Rename{Dir: uint64(dir), From: a, To: b, Exchange: true})
 }
 
-// rename does it in the one way that fits what has the names: a change in one directory is its shard's, others are the
-// coordinator's. again: another client's change came first, and another way may fit now.
-func (c *Client) rename(ctx context.Context, r *wire.RenameFile) (again bool, err error) {
-	dir := eggs.InodeID(r.FromDir)
-	within := r.FromDir == r.ToDir
-	if within {
-		_, err := c.Shard(ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_Rename{
-			Rename: &wire.Rename{Dir: r.FromDir, From: r.From, To: r.To, NoReplace: r.NoReplace},
-		}})
-		if r.NoReplace || eggs.KindOf(err) != eggs.Exist {
-			return false, err
-		}
-		// A directory is to replace a directory.
+// Replace renames a file within its directory, provided that the name to still refers to the file old. The shard checks
+// and renames in one step: Kind Conflict if to refers to another file or to none, NotExist if from does not exist.
+// Clusters before protocol version 4 ignore the condition.
+func (c *Client) Replace(ctx context.Context, dir eggs.InodeID, from, to string, old eggs.InodeID) error {
+	return c.renameIn(ctx, "Replace", &wire.Rename{Dir: uint64(dir), From: from, To: to, Replaces: uint64(old)})
+}
+
+// renameIn commits a rename within one directory.
+func (c *Client) renameIn(ctx context.Context, op string, r *wire.Rename) error {
+	dir, err := eggs.InodeID(r.Dir), cmp.Or(eggs.CheckName(r.From), eggs.CheckName(r.To))
+	if err == nil {
+		err = c.apply(ctx, dir, renameVerb(r))
 	}
-	source, err := c.lookupName(ctx, dir, r.From)
-	switch {
-	case err != nil:
-		return false, err
-	case source.Target.IsDir():
-		_, err = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_RenameDirectory{
-			RenameDirectory: &wire.RenameDirectory{
-				FromDir: r.FromDir, From: r.From, Target: uint64(source.Target),
-				ToDir: r.ToDir, To: r.To, NoReplace: r.NoReplace, FromBelow: r.FromBelow,
-			},
-		}})
-		c.policy.clear() // the directory inherits from other ones now
-		return eggs.KindOf(err) == eggs.Conflict, err
-	case within:
-		return true, eggs.Conflict
-	}
-	_, err = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_RenameFile{RenameFile: r}})
-	return eggs.KindOf(err) == eggs.CrossDir, err // it is a directory by now
+	return failIn(op, dir, r.From, err)
 }

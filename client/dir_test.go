@@ -1,10 +1,7 @@
 package client_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io"
 	"testing"
 
 	"eggsfs/client"
@@ -12,64 +9,6 @@ import (
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
-
-var bg = context.Background()
-
-// put makes a file with content.
-func put(t testing.TB, c client.API, dir eggs.InodeID, name string, content []byte) eggs.InodeID {
-	t.Helper()
-	w, err := c.Create(bg, dir, name, client.CreateOptions{Mode: 0o644})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Write(content); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Close(bg); err != nil {
-		t.Fatal(err)
-	}
-	return w.ID()
-}
-
-// get reads a whole file.
-func get(t testing.TB, c client.API, id eggs.InodeID) []byte {
-	t.Helper()
-	b, err := contentOf(c, id)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-func contentOf(c client.API, id eggs.InodeID) ([]byte, error) {
-	r, err := c.Open(bg, id)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	b := make([]byte, r.Size())
-	_, err = r.ReadAt(b, 0)
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return b, err
-}
-
-func mkdir(t testing.TB, c client.API, dir eggs.InodeID, name string) eggs.InodeID {
-	t.Helper()
-	a, err := c.Mkdir(bg, dir, name, client.CreateOptions{Mode: 0o755})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return a.ID
-}
-
-func wantKind(t testing.TB, err error, k eggs.Kind) {
-	t.Helper()
-	if eggs.KindOf(err) != k || err == nil {
-		t.Fatalf("got %v (%v), want %v", err, eggs.KindOf(err), k)
-	}
-}
 
 // TestNames goes through every operation on names, each in the state that the one before left, because mounts rely on
 // all of them together.
@@ -102,48 +41,34 @@ func TestNames(t *testing.T) {
 	if a, err := c.Walk(bg, "/l"); err != nil || a.Symlink != "d" {
 		t.Fatalf("walk to a symlink: %+v %v", a, err)
 	}
-	if err := c.Rename(bg, d, "f", d, "g", false); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Rename(bg, d, "g", eggs.Root, "h", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, d, "f", d, "g", false))
+	must(t, c.Rename(bg, d, "g", eggs.Root, "h", false))
 	if a, err := c.Walk(bg, "/h"); err != nil || a.ID != id {
 		t.Fatalf("walk to the moved file: %+v %v", a, err)
 	}
 	put(t, c, eggs.Root, "old", []byte("old"))
 	wantKind(t, c.Rename(bg, eggs.Root, "h", eggs.Root, "old", true), eggs.Exist)
-	if err := c.Rename(bg, eggs.Root, "h", eggs.Root, "old", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, eggs.Root, "h", eggs.Root, "old", false))
 	mode := uint32(0o600)
 	if a, err := c.SetAttr(bg, id, client.SetAttr{Mode: &mode}); err != nil || a.Mode != mode {
 		t.Fatalf("%+v %v", a, err)
 	}
-	if err := c.SetXattr(bg, id, "user.a", []byte("b"), true, false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.SetXattr(bg, id, "user.a", []byte("b"), true, false))
 	wantKind(t, c.SetXattr(bg, id, "user.a", nil, true, false), eggs.Exist)
 	if a, err := c.Stat(bg, id); err != nil || string(a.Xattrs["user.a"]) != "b" {
 		t.Fatalf("%+v %v", a, err)
 	}
-	if err := c.Unlink(bg, eggs.Root, "old", 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Unlink(bg, eggs.Root, "old", 0))
 	put(t, c, d, "x", nil)
 	wantKind(t, c.Rmdir(bg, eggs.Root, "d"), eggs.NotEmpty)
-	if err := c.Unlink(bg, d, "x", 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Rmdir(bg, eggs.Root, "d"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Unlink(bg, d, "x", 0))
+	must(t, c.Rmdir(bg, eggs.Root, "d"))
 	_, err = c.Lookup(bg, eggs.Root, "d")
 	wantKind(t, err, eggs.NotExist)
 }
 
-// TestRenameDirectories: a directory takes an empty directory's place, as POSIX has it, and
-// moves to any parent that does not lie in it.
+// TestRenameDirectories: a directory takes an empty directory's place, as POSIX specifies, and moves to any parent
+// outside its own subtree.
 func TestRenameDirectories(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -153,9 +78,7 @@ func TestRenameDirectories(t *testing.T) {
 	wantKind(t, c.Rename(bg, eggs.Root, "file", eggs.Root, "a", false), eggs.IsDir)
 	put(t, c, b, "inside", nil)
 	wantKind(t, c.Rename(bg, eggs.Root, "a", eggs.Root, "b", false), eggs.NotEmpty)
-	if err := c.Rename(bg, eggs.Root, "b", eggs.Root, "a", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, eggs.Root, "b", eggs.Root, "a", false))
 	e, err := c.Lookup(bg, eggs.Root, "a")
 	if err != nil || e.Target != b {
 		t.Fatalf("%+v %v, want %v", e, err, b)
@@ -174,47 +97,31 @@ func TestRenameDirectories(t *testing.T) {
 	wantKind(t, c.Rename(bg, eggs.Root, "a", sub, "a", false), eggs.NotEmpty)
 	wantKind(t, c.Rename(bg, eggs.Root, "file", sub, "a", false), eggs.IsDir)
 	wantKind(t, c.Rename(bg, eggs.Root, "a", over, "inside", false), eggs.NotDir)
-	if err := c.Unlink(bg, over, "inside", 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Rename(bg, eggs.Root, "a", sub, "a", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Unlink(bg, over, "inside", 0))
+	must(t, c.Rename(bg, eggs.Root, "a", sub, "a", false))
 	if at, err := c.Walk(bg, "/sub/a/under"); err != nil || at.ID != under {
 		t.Fatalf("%+v %v, want %v", at, err, under)
 	}
 	wantKind(t, c.Rename(bg, eggs.Root, "sub", under, "x", false), eggs.Loop)
-	if err := c.Rename(bg, sub, "a", eggs.Root, "a", false); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Rename(bg, eggs.Root, "a", eggs.Root, "a", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, sub, "a", eggs.Root, "a", false))
+	must(t, c.Rename(bg, eggs.Root, "a", eggs.Root, "a", false))
 	wantKind(t, c.Rename(bg, eggs.Root, "none", eggs.Root, "none", false), eggs.NotExist)
 }
 
-// TestResurrectDir: a removed directory comes back with its attributes and its past, under any name.
+// TestResurrectDir: a removed directory is restored with its attributes and snapshots, under any name.
 func TestResurrectDir(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	a, b := mkdir(t, c, eggs.Root, "a"), mkdir(t, c, eggs.Root, "b")
-	if err := c.SetPolicy(bg, a, inline(7), 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.SetPolicy(bg, a, inline(7), 0))
 	put(t, c, a, "file", []byte("past"))
 	wantKind(t, c.ResurrectDir(bg, a, b, "a"), eggs.Conflict)
-	if err := c.Unlink(bg, a, "file", 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Rmdir(bg, eggs.Root, "a"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Unlink(bg, a, "file", 0))
+	must(t, c.Rmdir(bg, eggs.Root, "a"))
 	wantKind(t, c.ResurrectDir(bg, a, eggs.Root, "b"), eggs.Exist)
 	wantKind(t, c.ResurrectDir(bg, a, a, "b"), eggs.NotExist)
 	wantKind(t, c.ResurrectDir(bg, a, b, "a/b"), eggs.Invalid)
-	if err := c.ResurrectDir(bg, a, b, "again"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.ResurrectDir(bg, a, b, "again"))
 	e, err := c.Lookup(bg, b, "again")
 	if err != nil || e.Target != a || e.Attr.Owner != b || e.Attr.Removed {
 		t.Fatalf("%+v %v", e, err)
@@ -226,7 +133,7 @@ func TestResurrectDir(t *testing.T) {
 		ListSnapshots: &wire.ListSnapshots{Dir: uint64(a), Limit: 10},
 	}})
 	if n := len(ans.GetListSnapshots().GetEdges()); err != nil || n != 2 {
-		t.Fatalf("%d past edges, %v; want the file and its end", n, err)
+		t.Fatalf("%d snapshot edges, %v; want the file and its end", n, err)
 	}
 	put(t, c, a, "new", nil)
 	wantKind(t, c.ResurrectDir(bg, a, eggs.Root, "c"), eggs.Conflict)
@@ -282,18 +189,12 @@ func TestPolicies(t *testing.T) {
 	a := mkdir(t, c, eggs.Root, "a")
 	b := mkdir(t, c, a, "b")
 	p, err := c.Policies(bg, b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if d := eggs.DefaultPolicies(3, 6); p.Inline != d.Inline || len(p.Span) != len(d.Span) {
 		t.Fatalf("%+v, want %+v", p, d)
 	}
-	if err := c.SetPolicy(bg, eggs.Root, policies(4, 100, 8192), 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.SetPolicy(bg, a, inline(7), 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.SetPolicy(bg, eggs.Root, policies(4, 100, 8192), 0))
+	must(t, c.SetPolicy(bg, a, inline(7), 0))
 	p, err = c.Policies(bg, b)
 	if err != nil || p.Inline.MaxSize != 7 || p.Stripe.CellSize != 8192 || p.Span[1].Parity.D != 4 {
 		t.Fatalf("%+v %v", p, err)

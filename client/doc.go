@@ -1,15 +1,20 @@
-// Package client is the one library to the cluster. Everything that a mount, the command line, the web page and the
-// background work know of EggsFS, they know through it.
+// Package client is the library through which the mount, the command line, the status page and the background tasks
+// access an EggsFS cluster.
 //
-// It is not a server and holds no truth. What it caches (routes, policies, spans) is a hint that a server's answer
-// corrects. It knows names and attributes only under a lease.
+// It holds no authoritative state. What it caches (routes, policies, spans) is a hint that a server's reply corrects.
+// It caches names and attributes only under a lease.
 //
-// # Leases
+// # Metadata
 //
-// With Config.Lease the client leases the directories that it asks about (package lease has the rules; leases.go). Then
-// it answers questions about their names, their attributes and those of their files by itself, as the cluster would at
-// that moment. A look-up asks for a small directory as a whole. Each node with leases has a stream to the client, by
-// which it takes them back (lease_nodes.go). Nodes of protocol 3 and older are asked each time.
+// Operations on names and attributes pass through up to three layers (metadata.go). The bottom one sends requests
+// (direct.go).
+//
+// With Config.Lease the client leases the directories that it reads, and serves their entries and attributes from a
+// cache that stays linearizable (leased.go; package lease has the rules). A lookup fetches a small directory whole.
+// Each node recalls its leases over a stream (lease_nodes.go). Nodes of protocol 3 and older grant no leases.
+//
+// With Config.WriteBehind, changes under an exclusive lease are acknowledged first and committed in batches
+// (writebehind.go).
 //
 // No lease decides an exclusive create: the shard has committed the reservation of the name before Create returns
 // (reservations.go).
@@ -23,22 +28,20 @@
 //
 // # Writing
 //
-// A Writer fills a span's buffer without any request. A full span is encoded and uploaded in the background, two at a
+// A Writer fills a span's buffer without any request. Full spans are encoded and uploaded in the background, two at a
 // time, while the next is being filled. So a stream holds at most three spans and the parity of two: less than 144 MiB
-// with spans of 32 MiB in 4+2. When there are more than two streams, their spans are shorter (writer*.go,
-// span_upload.go).
+// with spans of 32 MiB in 4+2. With more than two streams, spans are shorter (span_stream.go, span_upload.go).
 //
-// A file gets its spans in order, and the next when the last is certified. One that begins before that lies in a
-// scratch file, until the file adopts it (span_settle.go). One request gives the file all spans that have arrived and
-// begins the next one, and one gives it the last ones and links it. A file that fits the inline policy takes one
-// request, at Close, with an id that was leased before (writer_close.go).
+// Spans are attached to a file in order. One that starts before its predecessor is certified is uploaded to a scratch
+// file, and adopted later (span_attach.go). One request attaches all uploaded spans and initiates the next one, and the
+// last request also links the file. An inline file takes a single request, at Close, with an id that was leased in
+// advance (writer_close.go, idpool.go).
 //
 // # Reading
 //
-// A Reader checks the checksum of every page that it gets. It rebuilds what is missing or wrong from any D good blocks
-// of the span. When there are fewer the read fails; it never returns a byte whose checksum is wrong (read.go,
-// internal/blockio). A sequential caller gets up to 16 MiB of read-ahead. Others get the pages that they touch, and no
-// more (readahead.go).
+// A Reader verifies the checksum of every page. It reconstructs missing or corrupt data from any D good blocks of the
+// span, and fails if there are fewer; it never returns a byte whose checksum is wrong (read.go, internal/blockio).
+// Sequential reads get up to 16 MiB of read-ahead. Random reads fetch only the pages that they touch (readahead.go).
 //
 // # Overloaded block services
 //

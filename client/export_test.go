@@ -13,8 +13,8 @@ func KeepWriters(c *Client, now time.Time) {
 	}
 }
 
-// SetPatience says how long a span waits for enough disks before it is written narrower.
-func SetPatience(c *Client, d time.Duration) { c.shortages.patience = d }
+// SetShortageWait sets how long a span waits for enough disks before it is written narrower.
+func SetShortageWait(c *Client, d time.Duration) { c.shortages.maxWait = d }
 
 // Lacks reports whether a span has found fewer disks than so many, and not enough since.
 func Lacks(c *Client, need int) bool {
@@ -23,24 +23,22 @@ func Lacks(c *Client, need int) bool {
 	return !c.shortages.byWidth[need].seen.IsZero()
 }
 
-// SetSlack adds to all time limits for a peer's answer. A test that ends all the same did not wait for them.
-func SetSlack(c *Client, d time.Duration) { c.rpc.SetSlack(d) }
-
-// CutLeases cuts the client off from those who recall leases.
-func (c *Client) CutLeases() { c.leases.Load().close() }
+// CutLeases closes the client's recall streams.
+func (c *Client) CutLeases() { leasedOf(c).holder.Load().close() }
 
 // RetireSession makes new changes in a group use another session, as after many unanswered requests.
 func (c *Client) RetireSession(g eggs.GroupID) { c.rpc.RetireSession(g) }
 
-// Behind is how many changes this client has answered before they were sent, and how many of them were lost.
-func (c *Client) Behind() (answered, lost uint64) {
-	return c.behind.answered.Load(), c.behind.failed.Load()
+// Deferred returns how many changes this client has acknowledged before they were sent, and how many of them were lost.
+func (c *Client) Deferred() (deferred, lost uint64) {
+	b := c.meta.metadata.(*writeBehind)
+	return b.acknowledged.Load(), b.failed.Load()
 }
 
-// GatherTime is how long a round gathers, LateAfter how long it waits for the one before.
+// Timing of write-behind batches.
 const (
-	GatherTime = gatherTime
-	LateAfter  = lateAfter
+	BatchDelay   = batchDelay
+	OverdueAfter = overdueAfter
 )
 
 // Budget is how many bytes the read-ahead of all readers may still take.
@@ -49,8 +47,15 @@ func Budget(c *Client) int64 { return c.budget.Load() }
 // SetBusyWait sets how long a block request is retried while the reply is Busy.
 func SetBusyWait(c *Client, d time.Duration) { c.blocks.SetBusyWait(d) }
 
-// SetLate sets the time after which a disk counts as slow, regardless of its usual latency.
-func SetLate(c *Client, d time.Duration) { c.blocks.SetFixedDelay(d) }
+// SetSlowAfter sets the time after which a disk counts as slow, regardless of its usual latency.
+func SetSlowAfter(c *Client, d time.Duration) { c.blocks.SetFixedDelay(d) }
 
-// TryAgain makes the next read of each avoided disk probe it.
-func TryAgain(c *Client) { c.blocks.ProbeNow() }
+// ProbeNow makes the next read of each avoided disk probe it.
+func ProbeNow(c *Client) { c.blocks.ProbeNow() }
+
+func leasedOf(c *Client) *leased {
+	if b, ok := c.meta.metadata.(*writeBehind); ok {
+		return b.leased
+	}
+	return c.meta.metadata.(*leased)
+}

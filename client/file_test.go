@@ -15,29 +15,12 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
-
-// content returns n bytes without a pattern.
-func content(n int) []byte {
-	b := make([]byte, n)
-	rand.New(rand.NewSource(int64(n))).Read(b)
-	return b
-}
-
-// smallSpans is a cluster whose files are cut into small spans, so that little data goes through everything: spans of
-// 256 KiB, 4+2, two stripes.
-func smallSpans(t testing.TB, cfg memcluster.Config) (*memcluster.World, *client.Client) {
-	w := memcluster.New(t, cfg)
-	c := w.Client()
-	if err := c.SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0); err != nil {
-		t.Fatal(err)
-	}
-	return w, c
-}
 
 // TestSizes writes and reads files of every shape that the policy tells apart:
 // none, inline, mirrored, with parity, several spans, and their edges.
@@ -58,9 +41,7 @@ func TestSizes(t *testing.T) {
 			t.Fatalf("%+v %v", a, err)
 		}
 		r, err := c.Open(bg, id)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for range 20 { // a fresh reader's random reads
 			off := rnd.Int64N(int64(n + 1))
 			p := make([]byte, rnd.IntN(20_000)+1)
@@ -86,19 +67,15 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// TestInvisible: a name shows only whole files, and a file that is given up leaves none. The writer can read back what
-// it wrote at any time. That once failed as "corrupt" while the request that certifies a span was still on its way.
+// TestInvisible: a name shows only whole files, and an aborted file leaves none. The writer can read back what it wrote
+// at any time. That once failed as "corrupt" while the request that certifies a span was still in flight.
 func TestInvisible(t *testing.T) {
 	_, c := smallSpans(t, memcluster.Config{})
 	wr, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{Mode: 0o640})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	want := content(600_000)
 	for at := 0; at < len(want); at += 10_000 {
-		if _, err := wr.Write(want[at:min(at+10_000, len(want))]); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, wr, want[at:min(at+10_000, len(want))])
 	}
 	_, err = c.Lookup(bg, eggs.Root, "f")
 	wantKind(t, err, eggs.NotExist)
@@ -111,9 +88,7 @@ func TestInvisible(t *testing.T) {
 	mtime := eggs.Time(12345)
 	wr.SetAttr(client.SetAttr{Mode: &mode, Mtime: &mtime})
 	wr.Rename("g")
-	if _, err := wr.Close(bg); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, wr)
 	e, err := c.Lookup(bg, eggs.Root, "g")
 	if err != nil || e.Attr.Mode != mode || e.Attr.Mtime != mtime || !bytes.Equal(get(t, c, e.Target), want) {
 		t.Fatalf("%+v %v", e.Attr, err)
@@ -122,12 +97,8 @@ func TestInvisible(t *testing.T) {
 	wantKind(t, err, eggs.ReadOnly)
 
 	wr, err = c.Create(bg, eggs.Root, "gone", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := wr.Write(want); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	mustWrite(t, wr, want)
 	wr.Abort()
 	_, err = c.Lookup(bg, eggs.Root, "gone")
 	wantKind(t, err, eggs.NotExist)
@@ -158,9 +129,7 @@ func TestExclusive(t *testing.T) {
 	other := w.Client()
 	o := client.CreateOptions{Exclusive: true}
 	wr, err := c.Create(bg, eggs.Root, "lock", o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	_, err = other.Create(bg, eggs.Root, "lock", o)
 	wantKind(t, err, eggs.Exist)
 	_, err = c.Create(bg, eggs.Root, "lock", o)
@@ -170,9 +139,7 @@ func TestExclusive(t *testing.T) {
 		wr, err = other.Create(bg, eggs.Root, "lock", o)
 		return err
 	})
-	if _, err := wr.Close(bg); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, wr)
 	_, err = c.Create(bg, eggs.Root, "lock", o)
 	wantKind(t, err, eggs.Exist)
 }
@@ -199,33 +166,29 @@ func TestDiskFails(t *testing.T) {
 			fail(w)
 			want := content(1_000_000)
 			id := put(t, c, eggs.Root, "f", want)
-			if !bytes.Equal(get(t, c, id), want) {
-				t.Fatal("the bytes differ")
-			}
+			wantContent(t, c, id, want)
 			if n := c.Counters().Replaced; n == 0 || n > 2 {
-				t.Fatalf("%d spans were started anew", n)
+				t.Fatalf("%d spans were relocated", n)
 			}
 		})
 	}
 }
 
-// TestNodeStarts: for a second or two after its start, a node's port is open and its disks are not. That costs the spans
-// that are on their way one more attempt, however many disks the node has.
+// TestNodeStarts: for a second or two after its start, a node's port is open and its disks are not. That costs the
+// spans in flight one more attempt, however many disks the node has.
 func TestNodeStarts(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{Disks: 10})
 	w.Nodes[1].Starting(true)
 	want := content(300_000)
 	id := put(t, c, eggs.Root, "f", want)
 	if n := c.Counters().Replaced; n == 0 || n > 2 {
-		t.Errorf("%d spans were started anew", n)
+		t.Errorf("%d spans were relocated", n)
 	}
 	w.Nodes[1].Starting(false)
-	if !bytes.Equal(get(t, c, id), want) {
-		t.Fatal("the bytes differ")
-	}
+	wantContent(t, c, id, want)
 }
 
-// TestAnyBlocks: any P blocks may be missing, corrupt or out of reach. With any P+1 a read fails, and never returns a
+// TestAnyBlocks: any P blocks may be missing, corrupt or unreachable. With any P+1 a read fails, and never returns a
 // wrong byte.
 func TestAnyBlocks(t *testing.T) {
 	harm := map[string]func(d *memcluster.Disk){
@@ -262,7 +225,7 @@ func TestAnyBlocks(t *testing.T) {
 					if k := eggs.KindOf(err); k != eggs.Corrupt && k != eggs.IO {
 						t.Fatal("with too few blocks: ", err)
 					}
-					if errors.Is(err, eggs.NotExist) { // a program might make the file anew
+					if errors.Is(err, eggs.NotExist) { // a program might create the file again
 						t.Fatal("a missing block looks like a missing file: ", err)
 					}
 					if len(got) > 0 && bytes.Equal(got, want) {
@@ -286,33 +249,33 @@ func TestWrongBlock(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c.Counters().BadBlocks == 0 {
-		t.Fatal("nobody was told")
+		t.Fatal("nothing was reported")
 	}
 }
 
-// TestReadWithoutNode: reading goes on when a node has gone, without waiting
-// for it, and its disks are not asked again for each read.
+// TestReadWithoutNode: reads continue when a node is down, without waiting for it, and its disks are not asked again
+// for each read.
 func TestReadWithoutNode(t *testing.T) {
-	w, c := smallSpans(t, memcluster.Config{})
-	want := content(2_000_000)
-	id := put(t, c, eggs.Root, "f", want)
-	for g := range eggs.Groups {
-		w.Lead(eggs.GroupID(g), 0)
-	}
-	client.SetSlack(c, time.Hour)
-	w.Nodes[1].Stop()
-	if !bytes.Equal(get(t, c, id), want) {
-		t.Fatal("the bytes differ")
-	}
-	client.SetSlack(c, 0)
-	w.Nodes[2].Stop() // now too few: the read waits for one to come back
-	time.AfterFunc(200*time.Millisecond, func() {
-		w.Nodes[1].Start()
-		w.Publish()
+	bubble.Run(t, func(t *testing.T) {
+		w, c := smallSpans(t, memcluster.Config{Network: inMemory(t)})
+		want := content(2_000_000)
+		id := put(t, c, eggs.Root, "f", want)
+		for g := range eggs.Groups {
+			w.Lead(eggs.GroupID(g), 0)
+		}
+		check := within(t, noTimeout)
+		w.Nodes[1].Stop()
+		wantContent(t, c, id, want)
+		check()
+		w.Nodes[2].Stop() // now too few: the read waits for one to come back
+		time.AfterFunc(200*time.Millisecond, func() {
+			w.Nodes[1].Start()
+			w.Publish()
+		})
+		if got, err := contentOf(c, id); err != nil || !bytes.Equal(got, want) {
+			t.Fatal(err)
+		}
 	})
-	if got, err := contentOf(c, id); err != nil || !bytes.Equal(got, want) {
-		t.Fatal(err)
-	}
 }
 
 // TestParallelReaders: many goroutines read one file at once, in order and at
@@ -322,9 +285,7 @@ func TestParallelReaders(t *testing.T) {
 	want := content(5_000_000)
 	id := put(t, c, eggs.Root, "f", want)
 	r, err := c.Open(bg, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer r.Close()
 	var wg sync.WaitGroup
 	for g := range 8 {
@@ -347,8 +308,8 @@ func TestParallelReaders(t *testing.T) {
 	wg.Wait()
 }
 
-// TestReadOnce: a program that reads a file from end to end has each byte fetched once, however large the pieces. One
-// that reads here and there has only what it touches fetched.
+// TestReadOnce: a program that reads a file from end to end has each byte fetched once, however large the pieces.
+// Random reads fetch only what they touch.
 func TestReadOnce(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	const size = 24 << 20
@@ -357,9 +318,7 @@ func TestReadOnce(t *testing.T) {
 	for _, piece := range []int{4 << 10, 128 << 10, 1 << 20, 1<<20 + 4096, 5 << 20, size} {
 		c := w.Client()
 		r, err := c.Open(bg, id)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		p := make([]byte, piece)
 		for off := 0; off < size; off += piece {
 			n, err := r.ReadAt(p, int64(off))
@@ -374,9 +333,7 @@ func TestReadOnce(t *testing.T) {
 	}
 	c := w.Client()
 	r, err := c.Open(bg, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer r.Close()
 	p := make([]byte, 4096)
 	for i := range 100 {
@@ -385,7 +342,7 @@ func TestReadOnce(t *testing.T) {
 		}
 	}
 	if got := c.Counters().BytesGot; got > 100*2*4096 {
-		t.Errorf("here and there: %d bytes fetched for %d", got, 100*4096)
+		t.Errorf("random reads: %d bytes fetched for %d", got, 100*4096)
 	}
 }
 
@@ -397,9 +354,7 @@ func TestMemory(t *testing.T) {
 	}
 	c := w.Client()
 	wr, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer wr.Abort()
 	p := content(1 << 20)
 	var before, m runtime.MemStats
@@ -408,9 +363,7 @@ func TestMemory(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	var high uint64
 	for i := range 256 {
-		if _, err := wr.Write(p); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, wr, p)
 		if i%16 == 15 {
 			runtime.GC()
 			runtime.ReadMemStats(&m)
@@ -430,13 +383,9 @@ func TestBlocksTravelTogether(t *testing.T) {
 	for i, d := range w.Disks() {
 		d.Stall(true)
 		f, err := w.Client().Create(bg, eggs.Root, fmt.Sprint(i), client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		before := w.Blocks()
-		if _, err := f.Write(content(1 << 20)); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, f, content(1<<20))
 		ctx, cancel := context.WithCancel(bg)
 		ended := make(chan struct{})
 		go func() {
@@ -455,16 +404,12 @@ func TestBlocksTravelTogether(t *testing.T) {
 func TestKeepAlive(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
 	large, err := c.Create(bg, eggs.Root, "large", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	large.Write(content(300_000))
 	// The first span is sent in the background. The clock must not jump by hours while its request awaits the reply.
 	wait.Until(t, "the first span reaches the disks", func() bool { return w.Blocks() > 0 })
 	small, err := c.Create(bg, eggs.Root, "small", client.CreateOptions{Exclusive: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	small.Write([]byte("x"))
 	for i := range 8 { // four hours
 		w.Advance(30 * time.Minute)
@@ -473,9 +418,7 @@ func TestKeepAlive(t *testing.T) {
 	_, err = w.Client().Create(bg, eggs.Root, "small", client.CreateOptions{Exclusive: true})
 	wantKind(t, err, eggs.Exist)
 	for _, wr := range []client.Writer{large, small} {
-		if _, err := wr.Close(bg); err != nil {
-			t.Fatal(err)
-		}
+		mustClose(t, wr)
 	}
 }
 
@@ -508,9 +451,7 @@ func TestListBlocks(t *testing.T) {
 		if found == 0 {
 			t.Fatal("no block is listed")
 		}
-		if !bytes.Equal(get(t, c, id), want) {
-			t.Fatal("the bytes differ")
-		}
+		wantContent(t, c, id, want)
 	}
 }
 
@@ -523,22 +464,16 @@ func TestManyStreams(t *testing.T) {
 	var writers []client.Writer
 	for i := range streams {
 		wr, err := c.Create(bg, eggs.Root, fmt.Sprint(i), client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		writers = append(writers, wr)
 	}
 	for range size >> 20 {
 		for _, wr := range writers {
-			if _, err := wr.Write(p); err != nil {
-				t.Fatal(err)
-			}
+			mustWrite(t, wr, p)
 		}
 	}
 	for _, wr := range writers {
-		if _, err := wr.Close(bg); err != nil {
-			t.Fatal(err)
-		}
+		mustClose(t, wr)
 	}
 	got := get(t, c, writers[streams-1].ID())
 	for at := 0; at < size; at += len(p) {
@@ -554,13 +489,9 @@ func TestAbortedWriterLeavesDisks(t *testing.T) {
 	_, c := smallSpans(t, memcluster.Config{})
 	data := content(256 << 10)
 	for i := range 60 {
-		w, err := c.Create(bg, eggs.Root, "given up", client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Write(data); err != nil {
-			t.Fatal(err)
-		}
+		w, err := c.Create(bg, eggs.Root, "aborted", client.CreateOptions{})
+		must(t, err)
+		mustWrite(t, w, data)
 		time.Sleep(time.Duration(i%20) * 100 * time.Microsecond)
 		w.Abort()
 		put(t, c, eggs.Root, "next", data)

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
-	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
@@ -14,7 +13,7 @@ import (
 	"eggsfs/wire"
 )
 
-// Hole is a long run of zeros of a file that takes no room on disks.
+// Hole is a long run of zeros in a file that uses no disk space.
 type Hole struct{ Offset, Size int64 }
 
 const (
@@ -24,18 +23,19 @@ const (
 	// holeBlock bounds the bytes of a hole's blocks. Blocks of mirrored files are as large, and a repair holds them in
 	// memory.
 	holeBlock = 32 << 20
-	// maxHoles bounds the holes of a file that are remembered, the longest ones. They are part of each answer about it.
+	// maxHoles bounds how many holes of a file are recorded; the longest are kept. Every reply about the file includes
+	// them.
 	maxHoles = 64
 	// holesXattr is the hidden attribute that stores them.
 	//
 	//	0  1 version, 1
-	//	1  8 the file's id, little end first: a mount of the first release gives attributes to what replaces a file
+	//	1  8 the file's id, little-endian: mounts of the first release copy attributes to a file's replacement
 	//	9  of each hole, as uvarints: the bytes since the end of the one before, and its own
 	holesXattr    = hiddenPrefix + "holes"
 	holesVersion1 = 1
 )
 
-// WriteZeros appends n zeros. A long run of them is not sent and takes no room: a hole.
+// WriteZeros appends n zeros. A long run of them is not sent and becomes a hole.
 func (w *writer) WriteZeros(n int64) error {
 	if n >= minHole {
 		k, err := w.writeHoles(n)
@@ -54,56 +54,54 @@ func (w *writer) WriteZeros(n int64) error {
 	return nil
 }
 
-// writeHoles appends as much of n zeros as makes spans that are worth it.
+// writeHoles appends as many of n zeros as fill spans of at least minHole.
 func (w *writer) writeHoles(n int64) (done int64, err error) {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
 	if err := w.usable(); err != nil {
 		return 0, err
 	}
-	if w.fill > 0 {
-		if err := w.sendSpan(); err != nil {
+	if w.spans.fill > 0 {
+		if err := w.spans.sendSpan(); err != nil {
 			return 0, err
 		}
 	}
-	begin := w.start
+	begin := w.spans.start
 	for n-done >= minHole {
-		k, err := w.sendHole(n - done)
+		k, err := w.spans.sendHole(n - done)
 		if err != nil {
 			return done, err
 		}
 		done += k
 	}
-	w.noteHole(begin, done)
+	w.spans.addHole(begin, done)
 	return done, nil
 }
 
-// noteHole remembers that the last n bytes so far, from off on, are zeros that take no room.
-func (w *writer) noteHole(off, n int64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if last := len(w.holes) - 1; last >= 0 && w.holes[last].Offset+w.holes[last].Size == off {
-		w.holes[last].Size += n
+// addHole records that the last n bytes, from off on, are a hole.
+func (s *spanStream) addHole(off, n int64) {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	if last := len(s.holes) - 1; last >= 0 && s.holes[last].Offset+s.holes[last].Size == off {
+		s.holes[last].Size += n
 	} else {
-		w.holes = append(w.holes, Hole{off, n})
+		s.holes = append(s.holes, Hole{off, n})
 	}
-	if !w.mtimeSet {
-		w.attr.Mtime = eggs.TimeOf(time.Now())
-	}
+	s.w.attrs.touch()
 }
 
-// sendHole uploads a span of up to n zeros, and returns of how many. wmu is held.
-func (w *writer) sendHole(n int64) (int64, error) {
-	class := w.class(min(n, eggs.MaxSpan))
+// sendHole uploads a span of up to n zeros, and returns its size. w.wmu is held.
+func (s *spanStream) sendHole(n int64) (int64, error) {
+	class := s.class(min(n, eggs.MaxSpan))
 	size := min(n, eggs.MaxSpan, int64(class.Parity.D)*holeBlock)
-	if err := w.charge(w.ctx, w.start+size, false); err != nil {
-		return 0, w.setError(err)
+	if err := s.w.charge(s.w.ctx, s.start+size, false); err != nil {
+		return 0, s.w.setError(err)
 	}
-	l, err := erasure.Plan(size, class.Parity, w.cell())
+	l, err := erasure.Plan(size, class.Parity, s.cell())
 	if err != nil {
-		return 0, w.setError(err)
+		return 0, s.w.setError(err)
 	}
-	return size, w.startUpload(class, l, blockio.EncodeZeros)
+	return size, s.startUpload(class, l, blockio.EncodeZeros)
 }
 
 // holeAt returns how many bytes from off on belong to the same hole, 0 when off is in none.
@@ -156,32 +154,32 @@ func holesOf(w *wire.Attr) (holes []Hole) {
 	return holes
 }
 
-// knownHoles are the holes of a file that is read. They are asked for when one of its spans looks like a hole.
+// knownHoles are the holes of a file that is being read. They are fetched when one of its spans looks like a hole.
 type knownHoles struct {
 	once sync.Once
 	list []Hole
 }
 
-// has reports whether n bytes from off on are a hole, so that no disk need be asked. That is so if the checksum of
-// their span is that of zeros, and the file's attributes say so.
+// has reports whether n bytes from off on are a hole, so that no disk has to be read. Both the span's checksum and the
+// file's attributes must say so.
 func (k *knownHoles) has(ctx context.Context, r *reader, off, n int64) bool {
 	s := r.cachedSpan(off)
 	if s == nil || s.Size < minHole || r.cookie != nil || s.CRC != erasure.ZerosCRC(0, s.Size) {
 		return false
 	}
 	k.once.Do(func() {
-		if a, err := r.c.stat(ctx, r.id); err == nil {
+		if a, err := r.c.direct.stat(ctx, r.id); err == nil {
 			k.list = a.Holes
 		}
 	})
 	return holeAt(k.list, off) >= n
 }
 
-// Room is the bytes of a file without its holes.
+// Room returns the size of a file without its holes.
 func (a *Attr) Room() int64 {
-	room := a.Size
+	size := a.Size
 	for _, h := range a.Holes {
-		room -= h.Size
+		size -= h.Size
 	}
-	return max(room, 0)
+	return max(size, 0)
 }

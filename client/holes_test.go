@@ -11,8 +11,8 @@ import (
 	"eggsfs/internal/testing/memcluster"
 )
 
-// Long runs of zeros are read back as such, are not sent, and are remembered with the file. A disk of the first release
-// gets them sent. Programs never see the attribute that remembers them.
+// Long runs of zeros are not sent, are recorded with the file, and read back as zeros. They are sent to a disk of the
+// first release. Programs never see the attribute that records them.
 func TestHoles(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		w := memcluster.New(t, memcluster.Config{})
@@ -23,26 +23,18 @@ func TestHoles(t *testing.T) {
 		}
 		c := w.Client()
 		wr, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		wr.SetXattrs(map[string][]byte{"user.a": []byte("1")})
 		want := content(100_000)
 		hole := func(n int) {
-			if err := wr.(interface{ WriteZeros(int64) error }).WriteZeros(int64(n)); err != nil {
-				t.Fatal(err)
-			}
+			must(t, wr.(interface{ WriteZeros(int64) error }).WriteZeros(int64(n)))
 			want = append(want, make([]byte, n)...)
 		}
-		if _, err := wr.Write(want); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, wr, want)
 		hole(5 << 20)
 		hole(4<<20 + 1)
 		more := content(7)
-		if _, err := wr.Write(more); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, wr, more)
 		want = append(want, more...)
 		hole(9)
 		for _, c := range []struct{ off, n int }{{100_000, 7_000_000}, {99_999, 2}, {100_000 + 9<<20, 5}} {
@@ -55,9 +47,7 @@ func TestHoles(t *testing.T) {
 		if _, err := wr.ReadAt(back, 50_000); err != nil || !bytes.Equal(back, want[50_000:250_000]) {
 			t.Fatalf("while it is being made it reads as other bytes, %v", err)
 		}
-		if _, err := wr.Close(bg); err != nil {
-			t.Fatal(err)
-		}
+		mustClose(t, wr)
 		a, err := c.Stat(bg, wr.ID())
 		if err != nil || len(a.Xattrs) != 1 || a.Size != int64(len(want)) ||
 			!reflect.DeepEqual(a.Holes, []client.Hole{{Offset: 100_000, Size: 9<<20 + 1}}) || a.Room() != 100_016 {
@@ -73,11 +63,9 @@ func TestHoles(t *testing.T) {
 		if got := get(t, other, wr.ID()); !bytes.Equal(got, want) {
 			t.Fatal("it reads as other bytes")
 		}
-		other.Close() // it may ask a second disk late
+		other.Close() // a hedged read may still be in flight
 		r, err := c.Open(bg, wr.ID())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		before := gets()
 		if _, err := r.ReadAt(want[200_000:8_000_000], 200_000); err != nil || gets() != before {
 			t.Errorf("reading a hole: %v, and disks were asked %d times", err, gets()-before)
@@ -86,7 +74,7 @@ func TestHoles(t *testing.T) {
 	}
 }
 
-// A span of zeros that were written one by one takes no room either, and is remembered as a hole.
+// A span of zeros from ordinary writes also becomes a hole.
 func TestWrittenZeros(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	want := append(make([]byte, 40<<20), content(10)...)
@@ -100,8 +88,8 @@ func TestWrittenZeros(t *testing.T) {
 	}
 }
 
-// As many holes are remembered as there is room for. They belong to one file: a mount of the first release gives a
-// file's attributes to what replaces it.
+// The longest holes are recorded. They belong to one file, since mounts of the first release copy a file's attributes
+// to its replacement.
 func TestHolesAreRemembered(t *testing.T) {
 	var holes []client.Hole
 	for i := range int64(100) {

@@ -11,12 +11,12 @@ import (
 	"eggsfs/wire"
 )
 
-// The first lease of a session has leaseMin file ids. The size doubles, up to leaseMax, while leases are used up within
-// leaseSoon.
+// The first lease of a session has minIDBatch file ids. The size doubles, up to maxIDBatch, while leases are used up
+// within idBatchWindow.
 const (
-	leaseMin  = 64
-	leaseMax  = 256
-	leaseSoon = 10 * time.Second
+	minIDBatch    = 64
+	maxIDBatch    = 256
+	idBatchWindow = 10 * time.Second
 )
 
 // idPool holds the file ids that are leased in one session. They are void once the session is dead.
@@ -29,11 +29,11 @@ type idPool struct {
 	err     error          // of the last lease request
 }
 
-func newIDPool() any { return &idPool{batch: leaseMin} }
+func newIDPool() any { return &idPool{batch: minIDBatch} }
 
 func poolOf(s *rpc.Session) *idPool { return s.State.(*idPool) }
 
-// takeID returns an unused file id that s has leased. It asks for the next batch in the background when half of one is
+// takeID returns an unused file id that s has leased. It requests the next batch in the background when half of one is
 // used up.
 func (c *Client) takeID(ctx context.Context, s *rpc.Session) (eggs.InodeID, error) {
 	p := poolOf(s)
@@ -45,11 +45,11 @@ func (c *Client) takeID(ctx context.Context, s *rpc.Session) (eggs.InodeID, erro
 		}
 		if p.leasing == nil && len(p.ids) <= p.batch/2 {
 			p.leasing = make(chan struct{})
-			if len(p.ids) > 0 && time.Since(p.leased) < leaseSoon {
-				p.batch = min(2*p.batch, leaseMax)
+			if len(p.ids) > 0 && time.Since(p.leased) < idBatchWindow {
+				p.batch = min(2*p.batch, maxIDBatch)
 			}
 			count := p.batch
-			if !c.spawn(func() { c.lease(s, count) }) {
+			if !c.spawn(func() { c.leaseIDs(s, count) }) {
 				close(p.leasing)
 				p.leasing, p.err = nil, eggs.E("client.Lease", eggs.Canceled, "the client is closed")
 				p.mu.Unlock()
@@ -76,17 +76,16 @@ func (c *Client) takeID(ctx context.Context, s *rpc.Session) (eggs.InodeID, erro
 		if !empty || err == nil {
 			continue
 		}
-		// Files that are behind have ids, which count as unused until they land.
-		waited := eggs.KindOf(err) == eggs.TooLarge && c.behind != nil && c.behind.landing(ctx, s.Group)
+		// The ids of files with a pending link count as unused until that is committed.
+		waited := eggs.KindOf(err) == eggs.TooLarge && c.meta.awaitCommit(ctx, s.Group)
 		if !waited && !(again && eggs.KindOf(err) == eggs.TooLarge) {
 			return 0, err
 		}
-		again = waited // the last ones may have landed since the shard refused
+		again = waited // the last ones may have been committed since the shard refused
 	}
 }
 
-// returnID returns an id that was never used. It is the last to be taken again, since a kernel may know it for a
-// moment.
+// returnID returns an unused id to the pool. It is reused last, since the kernel may still know it.
 func returnID(s *rpc.Session, id eggs.InodeID) {
 	p := poolOf(s)
 	p.mu.Lock()
@@ -96,10 +95,10 @@ func returnID(s *rpc.Session, id eggs.InodeID) {
 	}
 }
 
-// lease asks for ids and wakes those who wait for them.
-func (c *Client) lease(s *rpc.Session, count int) {
+// leaseIDs leases ids and wakes the waiting callers.
+func (c *Client) leaseIDs(s *rpc.Session, count int) {
 	verb := &wire.Verb{Verb: &wire.Verb_LeaseIds{LeaseIds: &wire.LeaseIds{Count: uint32(count)}}}
-	reply, err := c.shardIn(c.ctx, eggs.ShardID(s.Group), s, verb)
+	reply, err := c.commit(c.ctx, shardChange{shard: eggs.ShardID(s.Group), session: s}, verb)
 	var ids []uint64
 	if err == nil {
 		var r *wire.Result_IdsLeased
@@ -124,23 +123,20 @@ func (c *Client) lease(s *rpc.Session, count int) {
 
 // spendVerbs use up a leased id, or with 0 a new one, so that no file ever gets it.
 func spendVerbs(id eggs.InodeID) []*wire.Verb {
-	return []*wire.Verb{
-		{Verb: &wire.Verb_Construct{Construct: &wire.Construct{Id: uint64(id)}}},
-		{Verb: &wire.Verb_Scrap{Scrap: &wire.Scrap{}}},
-	}
+	return []*wire.Verb{constructVerb(&wire.Construct{Id: uint64(id)}), scrapVerb(0, nil)}
 }
 
-// spendID uses up an id in the background, since a session may have only so many unused ones.
+// spendID uses up an id in the background, since a session may have only a limited number of unused ones.
 func (c *Client) spendID(s *rpc.Session, id eggs.InodeID) {
 	c.spawn(func() {
-		if _, err := c.shardIn(c.ctx, id.Shard(), s, spendVerbs(id)...); err != nil {
+		if _, err := c.commit(c.ctx, shardChange{shard: id.Shard(), session: s}, spendVerbs(id)...); err != nil {
 			c.log.Debug("an unused id is left to its session", "file", id, "err", err)
 		}
 	})
 }
 
-// Prepare fetches in the background what the first file in dir will need, so that making it costs one request. Create
-// meets again what fails here.
+// Prepare prefetches what the first file in dir needs, so that creating it costs one request. It ignores errors, which
+// Create encounters again.
 func (c *Client) Prepare(dir eggs.InodeID) {
 	if !dir.IsDir() {
 		return

@@ -4,14 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"maps"
-	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
-// Part is a file that Join makes a part of another one.
+// Part is a file that Join concatenates with others.
 type Part struct {
 	Name string
 	ID   eggs.InodeID
@@ -25,27 +23,26 @@ type JoinOptions struct {
 }
 
 const (
-	// joinParts and joinBytes bound what one request joins, so that its entry takes some 50 ms at most. A request may
-	// have 1,024 verbs, and a file nearly 700 extended attributes; a span has 4 MiB at least.
-	joinParts = 300
-	joinBytes = 4 << 30
-	joinStuck = 3 // attempts in a row that found nothing changed
+	// joinParts and joinBytes bound what one request joins, so that its log entry is applied in about 50 ms. A request
+	// may have 1,024 verbs, and a file nearly 700 extended attributes; a span has 4 MiB at least.
+	joinParts     = 300
+	joinBytes     = 4 << 30
+	maxJoinStalls = 3 // attempts in a row without progress
 	// joinXattr is the extended attribute of a directory in which files are being joined by several requests. No mount
 	// shows or accepts this name.
 	//
 	//	0  1 version, 1
-	//	1  8 the id of the file that they become, little end first
+	//	1  8 the id of the file under construction, little-endian
 	//	9  its cookie
 	joinXattr    = "system.eggsfs.join"
 	joinVersion1 = 1
 )
 
-// Join makes the file name in dir of the contents of other files of dir, in their order, without copying them. The
-// other files are gone afterwards. It replaces nothing: Kind Exist when the name is taken by another file than this.
+// Join creates the file name in dir by concatenating other files of dir, without copying their data. The parts are
+// removed. It replaces nothing: Kind Exist if a different file has the name.
 //
-// If it fails or the program ends, the same call, with the same parts, goes on where it stopped, within two hours, by
-// whichever client. Up to 300 parts and 4 GiB are joined all or none. When several clients do it at the same time, they
-// all get the file.
+// After a failure or a crash, any client can resume it within two hours by repeating the call with the same parts. Up
+// to 300 parts and 4 GiB are joined atomically. Concurrent identical calls all return the same file.
 //
 // Between the requests of a larger join, no snapshot policy protects the parts. With a key of the role client it
 // therefore fails with Kind Permission, before it changes any part, unless dir's own snapshot policy keeps nothing.
@@ -68,14 +65,14 @@ func (c *Client) join(ctx context.Context, dir eggs.InodeID, name string, parts 
 			err = j.run(ctx, o)
 		}
 		switch eggs.KindOf(err) {
-		case eggs.NotExist, eggs.Conflict, eggs.Exist, eggs.ReadOnly: // somebody else may be joining them, too
+		case eggs.NotExist, eggs.Conflict, eggs.Exist, eggs.ReadOnly: // another client may be joining them too
 		default:
 			if err != nil {
 				return Attr{}, err
 			}
 		}
 		if err != nil && (j == nil || j.size == last) {
-			if stuck++; stuck == joinStuck {
+			if stuck++; stuck == maxJoinStalls {
 				return Attr{}, err
 			}
 		}
@@ -85,9 +82,9 @@ func (c *Client) join(ctx context.Context, dir eggs.InodeID, name string, parts 
 	}
 }
 
-// joined looks whether the file has its name. It is this one if the first part is gone.
+// joined reports whether the join is complete: the name exists, and the first part does not.
 func (c *Client) joined(ctx context.Context, dir eggs.InodeID, name string, parts []Part) (Attr, bool, error) {
-	e, err := c.lookup(ctx, dir, name)
+	e, err := c.direct.lookup(ctx, dir, name)
 	if errors.Is(err, eggs.NotExist) {
 		return Attr{}, false, nil
 	}
@@ -95,7 +92,7 @@ func (c *Client) joined(ctx context.Context, dir eggs.InodeID, name string, part
 		return Attr{}, false, err
 	}
 	if len(parts) > 0 {
-		first, err := c.lookupName(ctx, dir, parts[0].Name)
+		first, err := c.direct.lookupName(ctx, dir, parts[0].Name)
 		if err == nil && first.Target == parts[0].ID {
 			return Attr{}, false, eggs.Exist
 		}
@@ -106,30 +103,30 @@ func (c *Client) joined(ctx context.Context, dir eggs.InodeID, name string, part
 	return *e.Attr, true, nil
 }
 
-// joining is the file under construction that others become.
-type joining struct {
-	c          *Client
-	dir        eggs.InodeID
-	name       string
-	parts      []Part
-	id         eggs.InodeID
-	cookie     []byte
-	size       int64 // what it has of the parts
-	remembered bool  // by the directory, so that another call can go on with it
+// joinTarget is the file under construction to which the parts are appended.
+type joinTarget struct {
+	c        *Client
+	dir      eggs.InodeID
+	name     string
+	parts    []Part
+	id       eggs.InodeID
+	cookie   []byte
+	size     int64 // bytes joined so far
+	recorded bool  // in joinXattr, so that another call can resume
 }
 
-// beginJoin makes the file, or finds the one that an earlier call has begun.
-func (c *Client) beginJoin(ctx context.Context, dir eggs.InodeID, name string, parts []Part) (*joining, error) {
-	j := &joining{c: c, dir: dir, name: name, parts: parts}
+// beginJoin constructs the file, or finds the one that an earlier call has begun.
+func (c *Client) beginJoin(ctx context.Context, dir eggs.InodeID, name string, parts []Part) (*joinTarget, error) {
+	j := &joinTarget{c: c, dir: dir, name: name, parts: parts}
 	once := len(j.next()) == len(parts)
 	if !once {
-		d, err := c.stat(ctx, dir)
+		d, err := c.direct.stat(ctx, dir)
 		if err != nil {
 			return nil, err
 		}
 		if v := d.Xattrs[joinXattr]; len(v) > 9 && v[0] == joinVersion1 {
-			j.id, j.cookie, j.remembered = eggs.InodeID(binary.LittleEndian.Uint64(v[1:])), v[9:], true
-			a, err := c.stat(ctx, j.id)
+			j.id, j.cookie, j.recorded = eggs.InodeID(binary.LittleEndian.Uint64(v[1:])), v[9:], true
+			a, err := c.direct.stat(ctx, j.id)
 			if err == nil {
 				j.size = a.Size
 				return j, nil
@@ -137,15 +134,15 @@ func (c *Client) beginJoin(ctx context.Context, dir eggs.InodeID, name string, p
 			if !errors.Is(err, eggs.NotExist) {
 				return nil, err
 			}
-			if err := j.send(ctx, j.forget()); err != nil { // it was left for too long
+			if err := j.c.apply(ctx, j.dir, removeXattrVerb(j.dir, joinXattr)); err != nil { // it has expired
 				return nil, err
 			}
-			j.remembered = false
+			j.recorded = false
 		}
 	}
-	reply, err := c.Shard(ctx, dir.Shard(), &wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{
+	reply, err := c.Shard(ctx, dir.Shard(), constructVerb(&wire.Construct{
 		Dir: uint64(dir), Name: name,
-	}}})
+	}))
 	if err != nil {
 		return nil, err
 	}
@@ -158,39 +155,27 @@ func (c *Client) beginJoin(ctx context.Context, dir eggs.InodeID, name string, p
 		return j, nil
 	}
 	v := binary.LittleEndian.AppendUint64([]byte{joinVersion1}, uint64(j.id))
-	err = j.send(ctx, &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
+	err = j.c.apply(ctx, j.dir, xattrVerb(&wire.SetXattr{
 		Id: uint64(dir), Name: joinXattr, Value: append(v, j.cookie...), Create: true,
-	}}})
+	}))
 	if err != nil {
 		j.scrap(ctx)
 		return nil, err
 	}
-	j.remembered = true
+	j.recorded = true
 	return j, nil
 }
 
-func (j *joining) send(ctx context.Context, verbs ...*wire.Verb) error {
-	_, err := j.c.Shard(ctx, j.dir.Shard(), verbs...)
-	return err
-}
-
-// forget removes what the directory remembers.
-func (j *joining) forget() *wire.Verb {
-	return &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
-		Id: uint64(j.dir), Name: joinXattr, Remove: true,
-	}}}
-}
-
-// scrap gives up a file that has nothing yet. If that fails, its deadline does the same.
-func (j *joining) scrap(ctx context.Context) {
-	err := j.send(ctx, &wire.Verb{Verb: &wire.Verb_Scrap{Scrap: &wire.Scrap{File: uint64(j.id), Cookie: j.cookie}}})
+// scrap discards a file that is still empty. If that fails, the file expires at its deadline.
+func (j *joinTarget) scrap(ctx context.Context) {
+	err := j.c.apply(ctx, j.dir, scrapVerb(j.id, j.cookie))
 	if err != nil {
 		j.c.log.Debug("an abandoned file is left to its deadline", "file", j.id, "err", err)
 	}
 }
 
 // next returns the parts that the next request joins.
-func (j *joining) next() []Part {
+func (j *joinTarget) next() []Part {
 	size := int64(0)
 	for i, p := range j.parts {
 		if size += p.Size; i == joinParts || i > 0 && size > joinBytes {
@@ -201,7 +186,7 @@ func (j *joining) next() []Part {
 }
 
 // run joins the parts and links the file with the last of them, in one request if that is enough.
-func (j *joining) run(ctx context.Context, o JoinOptions) error {
+func (j *joinTarget) run(ctx context.Context, o JoinOptions) error {
 	at := int64(0)
 	for at < j.size && len(j.parts) > 0 {
 		at += j.parts[0].Size
@@ -224,8 +209,8 @@ func (j *joining) run(ctx context.Context, o JoinOptions) error {
 		if len(j.parts) == 0 {
 			verbs = append(verbs, j.linkVerbs(o)...)
 		}
-		err := j.send(ctx, verbs...)
-		if err != nil && !j.remembered && eggs.KindOf(err) != eggs.Indeterminate {
+		err := j.c.apply(ctx, j.dir, verbs...)
+		if err != nil && !j.recorded && eggs.KindOf(err) != eggs.Indeterminate {
 			j.scrap(ctx)
 		}
 		if err != nil || len(j.parts) == 0 {
@@ -236,26 +221,21 @@ func (j *joining) run(ctx context.Context, o JoinOptions) error {
 }
 
 // linkVerbs give the file its attributes and its name.
-func (j *joining) linkVerbs(o JoinOptions) []*wire.Verb {
+func (j *joinTarget) linkVerbs(o JoinOptions) []*wire.Verb {
 	set := &wire.SetAttr{
 		Id: uint64(j.id), Cookie: j.cookie, Set: setMode | setUID | setGID, Mode: o.Mode, Uid: o.UID, Gid: o.GID,
 	}
 	if o.Mtime != 0 {
 		set.Set, set.Mtime = set.Set|setMtime, int64(o.Mtime)
 	}
-	verbs := []*wire.Verb{{Verb: &wire.Verb_SetAttr{SetAttr: set}}}
+	verbs := []*wire.Verb{setAttrVerb(set)}
 	if o.Xattrs != nil {
-		all := o.Xattrs(j.id)
-		for _, name := range slices.Sorted(maps.Keys(all)) {
-			verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
-				Id: uint64(j.id), Cookie: j.cookie, Name: name, Value: all[name],
-			}}})
-		}
+		verbs = append(verbs, xattrVerbs(uint64(j.id), j.cookie, o.Xattrs(j.id))...)
 	}
-	if j.remembered {
-		verbs = append(verbs, j.forget())
+	if j.recorded {
+		verbs = append(verbs, removeXattrVerb(j.dir, joinXattr))
 	}
-	return append(verbs, &wire.Verb{Verb: &wire.Verb_LinkFile{LinkFile: &wire.LinkFile{
+	return append(verbs, linkVerb(&wire.LinkFile{
 		File: uint64(j.id), Cookie: j.cookie, Dir: uint64(j.dir), Name: j.name, IfAbsent: true,
-	}}})
+	}))
 }

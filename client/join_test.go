@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"runtime"
 	"sync"
 	"testing"
@@ -23,33 +22,10 @@ func parts(t *testing.T, c *client.Client, dir eggs.InodeID, sizes ...int) ([]cl
 	for i, size := range sizes {
 		name := fmt.Sprintf("part%05d", i)
 		data := bytes.Repeat([]byte{byte(i), byte(i >> 8), 'x'}, size/3+1)[:size]
-		w, err := c.Create(bg, dir, name, client.CreateOptions{Mode: 0o600})
-		if err == nil {
-			_, err = w.Write(data)
-		}
-		if err == nil {
-			_, err = w.Close(bg)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, client.Part{Name: name, ID: w.ID(), Size: int64(size)})
+		all = append(all, client.Part{Name: name, ID: put(t, c, dir, name, data), Size: int64(size)})
 		content = append(content, data...)
 	}
 	return all, content
-}
-
-func holds(t *testing.T, c *client.Client, id eggs.InodeID, want []byte) {
-	t.Helper()
-	r, err := c.Open(bg, id)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	got, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-	if err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("%d bytes, %v; %d were joined", len(got), err, len(want))
-	}
 }
 
 // onlyName fails unless a directory has one name.
@@ -61,8 +37,8 @@ func onlyName(t *testing.T, c *client.Client, dir eggs.InodeID, name string) {
 	}
 }
 
-// TestJoin: small and large files, in blocks and in the shard, become one that has their bytes, its own attributes and
-// nothing else, and all goes when that one does.
+// TestJoin: small and large files, inline and in blocks, become one file with their bytes and its own attributes.
+// Nothing else remains.
 func TestJoin(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{Nodes: 1, Disks: 4})
 	c := w.Client()
@@ -73,14 +49,12 @@ func TestJoin(t *testing.T) {
 		Xattrs:        func(id eggs.InodeID) map[string][]byte { return map[string][]byte{"user.id": []byte(id.String())} },
 	}
 	a, err := c.Join(bg, dir, "whole", all, o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if a.Mode != 0o640 || a.UID != 3 || a.GID != 4 || a.Mtime != 5 || a.Size != int64(len(want)) ||
 		string(a.Xattrs["user.id"]) != a.ID.String() {
 		t.Errorf("%+v", a)
 	}
-	holds(t, c, a.ID, want)
+	wantContent(t, c, a.ID, want)
 	onlyName(t, c, dir, "whole")
 	if again, err := c.Join(bg, dir, "whole", all, o); err != nil || again.ID != a.ID {
 		t.Errorf("again: %v %v", again.ID, err)
@@ -98,8 +72,8 @@ func TestJoin(t *testing.T) {
 	memcluster.Check(t, c)
 }
 
-// TestJoinInterrupted: more parts than one request joins. Some callers give up in between, and then three go on at
-// once.
+// TestJoinInterrupted: more parts than one request joins. Some callers are canceled midway, and then three resume
+// concurrently.
 func TestJoinInterrupted(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -109,7 +83,7 @@ func TestJoinInterrupted(t *testing.T) {
 		sizes[i] = i%7 + 1
 	}
 	all, want := parts(t, c, dir, sizes...)
-	for n := 1; n <= 4; n++ { // each gives up once so many requests have come
+	for n := 1; n <= 4; n++ { // each is canceled after n requests
 		ctx, cancel := context.WithCancel(bg)
 		until := w.Count(wire.MethodShard) + n
 		go func() {
@@ -137,7 +111,7 @@ func TestJoinInterrupted(t *testing.T) {
 	if ids[0] != ids[1] || ids[1] != ids[2] {
 		t.Errorf("%v", ids)
 	}
-	holds(t, c, ids[0], want)
+	wantContent(t, c, ids[0], want)
 	onlyName(t, c, dir, "whole")
 	if a, err := c.Stat(bg, dir); err != nil || len(a.Xattrs) > 0 {
 		t.Errorf("the directory remembers %v, %v", a.Xattrs, err)

@@ -48,7 +48,7 @@ func (c *Client) acceptsKey(ctx context.Context, node eggs.NodeID, key *auth.Key
 	if err != nil {
 		return false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.rpc.WithSlack(rpc.DialTimeout))
+	ctx, cancel := context.WithTimeout(ctx, rpc.DialTimeout)
 	defer cancel()
 	conn, err := dial(ctx, nodes[i].Address, wire.ALPNRPC)
 	if err == nil { // the node has shown a certificate that key has signed

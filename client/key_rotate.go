@@ -15,26 +15,26 @@ import (
 const (
 	rotateVersion = 4                // protocol version of the first nodes whose key can be replaced while they run
 	signerVersion = 7                // protocol version in which the signers of keys are recorded
-	keyPatience   = 10 * time.Second // for all nodes together that do not answer: one that restarts takes less
+	keyTimeout    = 10 * time.Second // in total for nodes that do not respond; a restart takes less
 	keyPause      = 100 * time.Millisecond
 )
 
-// KeyRotation says how far the cluster's key is replaced.
+// KeyRotation is the progress of a rotation of the cluster's key.
 type KeyRotation struct {
 	Old, New string // ids of keys
-	File     string // the key file of this client; it has both keys until the old one is forgotten
-	Nodes    int    // members of the cluster; all of them have come as far
-	Finished bool   // the old key is forgotten
+	File     string // the key file of this client; it has both keys until the rotation is finished
+	Nodes    int    // members of the cluster; all have reached this phase
+	Finished bool   // the old key is no longer accepted
 }
 
-// RotateKey replaces the cluster's key, by a new one that it makes, on all nodes and in this client's key file. Both
-// keys are good until it is called with finish. It can be called again at any time, and goes on where it has stopped.
-// If the key file is a copy from a rotation that was finished elsewhere, a call without finish begins a new rotation.
-// Kinds: Version while some nodes are too old, Conflict when somebody else replaces the key, Invalid when finish comes
-// first. Other errors say which nodes are not done.
+// RotateKey generates a new cluster key, and installs it on all nodes and in this client's key file. Both keys are
+// valid until it is called with finish. It is idempotent, and resumes an interrupted rotation. If the key file is a
+// copy from a rotation that was finished elsewhere, a call without finish begins a new rotation. Kinds: Version while
+// some nodes are too old, Conflict during another rotation, Invalid if finish comes first. Other errors name the nodes
+// that are not done.
 func (c *Client) RotateKey(ctx context.Context, finish bool) (KeyRotation, error) {
 	if c.keyFile == nil {
-		return KeyRotation{}, fail("RotateKey", 0, "", eggs.E("", eggs.Unsupported, "it takes a key file"))
+		return KeyRotation{}, fail("RotateKey", 0, "", eggs.E("", eggs.Unsupported, "a key file is required"))
 	}
 	r := &keyRotation{c: c, file: c.keyFile.Path}
 	err := r.run(ctx, finish)
@@ -49,7 +49,7 @@ func (c *Client) RotateKey(ctx context.Context, finish bool) (KeyRotation, error
 type keyRotation struct {
 	c       *Client
 	file    string
-	key     *auth.Key // what the file has
+	key     *auth.Key // the content of the file
 	members []*wire.NodeFact
 	version uint32 // the cluster's protocol
 }
@@ -65,11 +65,11 @@ func (r *keyRotation) run(ctx context.Context, finish bool) (err error) {
 	if finish && r.key.Old() == "" {
 		return eggs.E("", eggs.Invalid, "the key is not being replaced: begin without --finish")
 	}
-	if err := r.learnMembers(ctx); err != nil {
+	if err := r.listMembers(ctx); err != nil {
 		return err
 	}
 	if phase == auth.Signing && !finish {
-		// Nodes acknowledge a phase that they have passed, so telling them again would succeed without a new key.
+		// Nodes acknowledge a phase that they have passed, so repeating it would succeed without a new key.
 		ended, err := r.oldKeyEnded(ctx)
 		if err != nil {
 			return err
@@ -82,8 +82,8 @@ func (r *keyRotation) run(ctx context.Context, finish bool) (err error) {
 		}
 	}
 	if phase == auth.Alone {
-		// All nodes come as far as this file. They also show that they can write theirs.
-		if err := r.tell(ctx, auth.Alone); err != nil || finish {
+		// Bring all nodes to this file's phase. That also verifies that they can write their key files.
+		if err := r.advanceTo(ctx, auth.Alone); err != nil || finish {
 			return err
 		}
 		if err := r.begin(ctx); err != nil {
@@ -91,7 +91,7 @@ func (r *keyRotation) run(ctx context.Context, finish bool) (err error) {
 		}
 	}
 	for _, p := range []auth.Phase{auth.Accepting, auth.Signing} {
-		if err := r.tell(ctx, p); err != nil {
+		if err := r.advanceTo(ctx, p); err != nil {
 			return err
 		}
 	}
@@ -132,9 +132,9 @@ func (r *keyRotation) begin(ctx context.Context) error {
 	return nil
 }
 
-// finish ends the old key, on all nodes and then in the file.
+// finish retires the old key, on all nodes and then in the file.
 func (r *keyRotation) finish(ctx context.Context) error {
-	if err := r.tell(ctx, auth.Alone); err != nil {
+	if err := r.advanceTo(ctx, auth.Alone); err != nil {
 		return err
 	}
 	return r.save(r.key.In(auth.Alone))
@@ -160,17 +160,17 @@ func (r *keyRotation) save(key *auth.Key) error {
 	return nil
 }
 
-// learnMembers lists the nodes that belong to the cluster, whether they run or not.
-func (r *keyRotation) learnMembers(ctx context.Context) error {
-	a, err := r.c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+// listMembers lists the nodes that belong to the cluster, whether they run or not.
+func (r *keyRotation) listMembers(ctx context.Context) error {
+	facts, err := r.c.facts(ctx)
 	if err != nil {
 		return err
 	}
-	if r.version = a.GetFacts().GetProtocol(); r.version < rotateVersion {
+	if r.version = facts.GetProtocol(); r.version < rotateVersion {
 		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and its key can be replaced "+
 			"from %d on: upgrade all nodes first", r.version, rotateVersion))
 	}
-	for _, n := range a.Facts.Nodes {
+	for _, n := range facts.Nodes {
 		if !n.Removed && !n.Lost {
 			r.members = append(r.members, n)
 		}
@@ -178,8 +178,8 @@ func (r *keyRotation) learnMembers(ctx context.Context) error {
 	return nil
 }
 
-// tell has all members come as far as p.
-func (r *keyRotation) tell(ctx context.Context, p auth.Phase) error {
+// advanceTo moves all members to phase p.
+func (r *keyRotation) advanceTo(ctx context.Context, p auth.Phase) error {
 	req := &wire.ChangeKey{Ring: r.key.In(p).Text()}
 	return r.eachMember(ctx, func(node eggs.NodeID) error {
 		msg, err := r.c.CallNode(ctx, node, wire.MethodChangeKey, req,
@@ -193,8 +193,8 @@ func (r *keyRotation) tell(ctx context.Context, p auth.Phase) error {
 
 // eachMember calls do for all members, one after the other. It fails if do fails for some, and names them.
 func (r *keyRotation) eachMember(ctx context.Context, do func(eggs.NodeID) error) error {
-	until := time.Now().Add(keyPatience)
-	var behind []string
+	until := time.Now().Add(keyTimeout)
+	var failures []string
 	kind := eggs.Unavailable
 	for _, n := range r.members {
 		err := retryUntil(ctx, until, func() error { return do(eggs.NodeID(n.Id)) })
@@ -204,16 +204,16 @@ func (r *keyRotation) eachMember(ctx context.Context, do func(eggs.NodeID) error
 		if k := eggs.KindOf(err); !rpc.Retryable(k) {
 			kind = k
 		}
-		behind = append(behind, fmt.Sprintf("node %s at %s: %v", eggs.NodeID(n.Id), n.Address, err))
+		failures = append(failures, fmt.Sprintf("node %s at %s: %v", eggs.NodeID(n.Id), n.Address, err))
 	}
-	if len(behind) == 0 {
+	if len(failures) == 0 {
 		return nil
 	}
-	return &eggs.Error{Kind: kind, Err: fmt.Errorf("%d of %d nodes are not done; run it again when they are well, or "+
-		"are removed from the cluster:\n%s", len(behind), len(r.members), strings.Join(behind, "\n"))}
+	return &eggs.Error{Kind: kind, Err: fmt.Errorf("%d of %d nodes are not done; run it again when they are "+
+		"healthy or removed from the cluster:\n%s", len(failures), len(r.members), strings.Join(failures, "\n"))}
 }
 
-// retryUntil calls do until it succeeds, fails for good, or the deadline has passed.
+// retryUntil calls do until it succeeds, fails permanently, or the deadline has passed.
 func retryUntil(ctx context.Context, until time.Time, do func() error) error {
 	for {
 		err := do()

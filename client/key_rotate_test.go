@@ -14,14 +14,10 @@ func TestReadWithOldCertificates(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{Disks: 4})
 	want := content(200_000)
 	r, err := c.Open(bg, put(t, c, eggs.Root, "f", want)) // holds the certificates
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer r.Close()
 	next, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	w.Key.Replace(next)
 	got := make([]byte, len(want))
 	if _, err := r.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {

@@ -10,7 +10,7 @@ import (
 	"eggsfs/wire"
 )
 
-// KeyInfo describes a key with less power than the cluster's own.
+// KeyInfo describes a restricted key.
 type KeyInfo struct {
 	ID      string // 16 hexadecimal digits
 	Name    string
@@ -27,7 +27,7 @@ type KeyState string
 const (
 	KeyValid    KeyState = "valid"
 	KeyRevoked  KeyState = "revoked"
-	KeyExpiring KeyState = "expiring" // not renewed yet: it expires when the rotation under way is finished
+	KeyExpiring KeyState = "expiring" // not renewed yet: it expires when the current rotation is finished
 	KeyExpired  KeyState = "expired"  // not renewed during a rotation
 	KeyUnknown  KeyState = "unknown"  // a rotation may have ended it, and its signer is not recorded
 )
@@ -39,8 +39,8 @@ func keyInfoOf(k *wire.KeyFact, state KeyState) KeyInfo {
 	}
 }
 
-// MakeKey makes a key of role client or reader, and writes its file, which must not exist. It takes the cluster's own
-// key. Kinds Exist when a key has the name, Version while some nodes know no such keys.
+// MakeKey creates a key with the role client or reader, and writes its file, which must not exist. It needs the cluster
+// key. Kinds: Exist if a key has that name, Version while some nodes do not support such keys.
 func (c *Client) MakeKey(ctx context.Context, role, name, file string) (KeyInfo, error) {
 	k, err := c.makeKey(ctx, role, name, file)
 	return k, fail("MakeKey", 0, name, err)
@@ -48,7 +48,7 @@ func (c *Client) MakeKey(ctx context.Context, role, name, file string) (KeyInfo,
 
 func (c *Client) makeKey(ctx context.Context, role, name, file string) (KeyInfo, error) {
 	if c.o.Key == nil {
-		return KeyInfo{}, eggs.E("", eggs.Unsupported, "it takes the cluster's key")
+		return KeyInfo{}, eggs.E("", eggs.Unsupported, "the cluster key is required")
 	}
 	r, err := auth.ParseRole(role)
 	if err != nil {
@@ -63,7 +63,7 @@ func (c *Client) makeKey(ctx context.Context, role, name, file string) (KeyInfo,
 	}
 	f := &wire.KeyFact{Id: uint64(key.Holder().Key), Name: name, Role: role, Signer: c.o.Key.ID()}
 	if err := c.putKey(ctx, &wire.PutKey{Key: f}); err != nil {
-		return KeyInfo{}, errors.Join(err, os.Remove(file)) // no node would take it
+		return KeyInfo{}, errors.Join(err, os.Remove(file)) // no node would accept it
 	}
 	return keyInfoOf(f, KeyValid), nil
 }
@@ -78,7 +78,7 @@ func (c *Client) listKeys(ctx context.Context) ([]*wire.KeyFact, error) {
 	return a.GetKeys(), err
 }
 
-// Keys lists the keys with less power than the cluster's own, those that were revoked included.
+// Keys lists the restricted keys, including revoked ones.
 func (c *Client) Keys(ctx context.Context) ([]KeyInfo, error) {
 	keys, err := c.listKeys(ctx)
 	if err != nil {
@@ -128,8 +128,8 @@ func (c *Client) signerState(ctx context.Context, signer string) KeyState {
 	return KeyUnknown
 }
 
-// RevokeKey has all nodes refuse a key, for ever, and end its connections. name is its name or its id. Kind NotExist
-// when no good key has it.
+// RevokeKey permanently revokes a key, given by name or id, and closes its connections. Kind NotExist if no valid key
+// matches.
 func (c *Client) RevokeKey(ctx context.Context, name string) error {
 	keys, err := c.listKeys(ctx)
 	if err != nil {
@@ -140,5 +140,5 @@ func (c *Client) RevokeKey(ctx context.Context, name string) error {
 			return fail("RevokeKey", 0, name, c.putKey(ctx, &wire.PutKey{Key: k, Revoke: true}))
 		}
 	}
-	return fail("RevokeKey", 0, name, eggs.E("", eggs.NotExist, "no key of this name is good"))
+	return fail("RevokeKey", 0, name, eggs.E("", eggs.NotExist, "no valid key has this name"))
 }

@@ -11,51 +11,50 @@ import (
 )
 
 const (
-	// watchStart is how long a first question waits until the node can recall what it will lease.
-	watchStart = 200 * time.Millisecond
-	// watchAgain is how long a node without that connection is asked as if there were no leases.
-	watchAgain = time.Second
-	// keepTime is for one answer about leases. When it takes longer the directories are asked for instead.
-	keepTime = time.Second
+	// streamWait is how long the first request to a node waits for its recall stream.
+	streamWait = 200 * time.Millisecond
+	// streamRetry is how long a node whose recall stream has failed is queried without leases.
+	streamRetry = time.Second
+	// keepTimeout bounds one KeepLeases request. After that the directories are read from the leader instead.
+	keepTimeout = time.Second
 )
 
 // leaseNode is a node that leases directories to this client.
 type leaseNode struct {
-	l      *leases
-	id     eggs.NodeID
-	ctx    context.Context
-	cancel context.CancelFunc
-	up     chan struct{} // closed when recalls come, or have failed to
-	begun  time.Time
+	h       *holder
+	id      eggs.NodeID
+	ctx     context.Context
+	cancel  context.CancelFunc
+	up      chan struct{} // closed when the recall stream is established or has failed
+	started time.Time
 
 	mu       sync.Mutex
 	failed   bool
-	answers  []*wire.Recall // to be sent
+	acks     []*wire.Recall // to be sent
 	sending  bool
-	renewing chan struct{} // closed when the renewal on its way has ended; nil: there is none
-	renewed  bool          // what it brought
+	renewing chan struct{} // closed when the renewal in flight has ended; nil: there is none
+	renewed  bool          // result of the last renewal
 }
 
-// node returns the node that leads a group, and begins to take its recalls. It returns nil when there is none that
-// leases directories.
-func (l *leases) node(g eggs.GroupID) *leaseNode {
-	id := l.c.rpc.Leader(l.c.rpc.Map(), g)
+// node returns the leader of a group, and opens its recall stream if necessary. It returns nil if no leader is known.
+func (h *holder) node(g eggs.GroupID) *leaseNode {
+	id := h.c.rpc.Leader(h.c.rpc.Map(), g)
 	if id == 0 {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n := l.nodes[id]
-	if n != nil && (!n.hasFailed() || time.Since(n.begun) < watchAgain) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := h.nodes[id]
+	if n != nil && (!n.hasFailed() || time.Since(n.started) < streamRetry) {
 		return n
 	}
-	n = &leaseNode{l: l, id: id, up: make(chan struct{}), begun: time.Now()}
-	n.ctx, n.cancel = context.WithCancel(l.c.ctx)
-	if !l.c.spawn(n.watch) {
+	n = &leaseNode{h: h, id: id, up: make(chan struct{}), started: time.Now()}
+	n.ctx, n.cancel = context.WithCancel(h.c.ctx)
+	if !h.c.spawn(n.watch) {
 		n.cancel()
 		return nil
 	}
-	l.nodes[id] = n
+	h.nodes[id] = n
 	return n
 }
 
@@ -65,14 +64,12 @@ func (n *leaseNode) hasFailed() bool {
 	return n.failed
 }
 
-// ready reports whether the node leases directories. It waits a moment for a new connection.
+// ready reports whether the node grants leases. It waits briefly for a new stream.
 func (n *leaseNode) ready(ctx context.Context) bool {
-	select {
-	case <-n.up:
+	if isClosed(n.up) {
 		return !n.hasFailed()
-	default:
 	}
-	timer := time.NewTimer(watchStart)
+	timer := time.NewTimer(streamWait)
 	defer timer.Stop()
 	select {
 	case <-n.up:
@@ -84,16 +81,16 @@ func (n *leaseNode) ready(ctx context.Context) bool {
 	return !n.hasFailed()
 }
 
-// watch takes recalls until the connection ends.
+// watch handles recalls until the stream ends.
 func (n *leaseNode) watch() {
 	defer n.cancel()
 	once := sync.OnceFunc(func() { close(n.up) })
-	conn, err := n.l.c.rpc.Conn(n.ctx, n.id)
+	conn, err := n.h.c.rpc.Conn(n.ctx, n.id)
 	if err == nil && conn.Peer().GetMaxVersion() < leaseVersion {
 		err = eggs.E("client.WatchRecalls", eggs.Version, "the node leases no directories yet")
 	}
 	if err == nil {
-		err = conn.Stream(n.ctx, wire.MethodWatchRecalls, &wire.WatchRecalls{Holder: n.l.holder}, func(b []byte) error {
+		err = conn.Stream(n.ctx, wire.MethodWatchRecalls, &wire.WatchRecalls{Holder: n.h.id}, func(b []byte) error {
 			r := &wire.Recall{}
 			if err := r.UnmarshalVT(b); err != nil {
 				return &eggs.Error{Op: "client.WatchRecalls", Kind: eggs.Corrupt, Err: err}
@@ -102,39 +99,40 @@ func (n *leaseNode) watch() {
 				once()
 				return nil
 			}
-			n.l.forget(r)
-			if !n.l.c.hasUnsent(r) || !n.l.c.spawn(func() { n.l.c.sendAll(r); n.answer(r) }) {
-				n.answer(r)
+			n.h.applyRecall(r)
+			dirty := n.h.layer.dirty
+			if !dirty.isDirty(r) || !n.h.c.spawn(func() { dirty.flushRecalled(r); n.acknowledge(r) }) {
+				n.acknowledge(r)
 			}
 			return nil
 		})
 	}
-	n.l.c.log.Debug("no recalls from this node", "node", n.id, "err", err)
+	n.h.c.log.Debug("no recalls from this node", "node", n.id, "err", err)
 	n.mu.Lock()
 	n.failed = true
 	n.mu.Unlock()
 	once()
 }
 
-// forget works in a recall, before what was shown is sent. A new leader's first one names no inodes.
-func (l *leases) forget(r *wire.Recall) {
-	l.cache.Seal(r.Group, r.Term)
-	l.cache.Recall(r.Inodes)
+// applyRecall invalidates the cache, before pending changes are flushed. A new leader's first recall names no inodes.
+func (h *holder) applyRecall(r *wire.Recall) {
+	h.cache.Seal(r.Group, r.Term)
+	h.cache.Recall(r.Inodes)
 }
 
-// answer tells the node that a recall was done. Those that come meanwhile are answered together.
-func (n *leaseNode) answer(r *wire.Recall) {
+// acknowledge confirms a recall to the node. Acknowledgements that accumulate meanwhile are sent together.
+func (n *leaseNode) acknowledge(r *wire.Recall) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.answers = append(n.answers, &wire.Recall{Group: r.Group, Term: r.Term, Number: r.Number})
+	n.acks = append(n.acks, &wire.Recall{Group: r.Group, Term: r.Term, Number: r.Number})
 	if n.sending {
 		return
 	}
-	n.sending = n.l.c.spawn(func() {
+	n.sending = n.h.c.spawn(func() {
 		for {
 			n.mu.Lock()
-			all := n.answers
-			n.answers = nil
+			all := n.acks
+			n.acks = nil
 			n.sending = len(all) > 0
 			n.mu.Unlock()
 			if len(all) == 0 {
@@ -146,19 +144,19 @@ func (n *leaseNode) answer(r *wire.Recall) {
 }
 
 func (n *leaseNode) keep(ctx context.Context, q *wire.KeepLeases) *wire.KeptLeases {
-	ctx, cancel := context.WithTimeout(ctx, keepTime)
+	ctx, cancel := context.WithTimeout(ctx, keepTimeout)
 	defer cancel()
-	q.Holder = n.l.holder
-	msg, err := n.l.c.CallNode(ctx, n.id, wire.MethodKeepLeases, q, func() wire.Message { return &wire.KeptLeases{} })
+	q.Holder = n.h.id
+	msg, err := n.h.c.CallNode(ctx, n.id, wire.MethodKeepLeases, q, func() wire.Message { return &wire.KeptLeases{} })
 	if err != nil {
 		return nil
 	}
 	return msg.(*wire.KeptLeases)
 }
 
-// renew asks how the leases stand that a group's leader has given. It reports whether there is an answer.
-func (l *leases) renew(ctx context.Context, g eggs.GroupID) bool {
-	n := l.node(g)
+// renew renews the leases that a group's leader has granted. It reports whether the leader replied.
+func (h *holder) renew(ctx context.Context, g eggs.GroupID) bool {
+	n := h.node(g)
 	if n == nil || !n.ready(ctx) {
 		return false
 	}
@@ -167,7 +165,7 @@ func (l *leases) renew(ctx context.Context, g eggs.GroupID) bool {
 	if wait == nil {
 		wait = make(chan struct{})
 		n.renewing = wait
-		if !l.c.spawn(func() { n.renewAll(wait) }) {
+		if !h.c.spawn(func() { n.renewAll(wait) }) {
 			n.renewing = nil
 			n.mu.Unlock()
 			return false
@@ -184,33 +182,33 @@ func (l *leases) renew(ctx context.Context, g eggs.GroupID) bool {
 	return n.renewed
 }
 
-// beat renews the leases of some groups, also while a recall waits for what must be sent first.
-func (l *leases) beat(ctx context.Context, groups map[eggs.GroupID]bool) {
+// keepAlive renews the leases of some groups, even while a recall is waiting for a flush.
+func (h *holder) keepAlive(ctx context.Context, groups map[eggs.GroupID]bool) {
 	nodes := map[*leaseNode]bool{}
 	for g := range groups {
-		if n := l.node(g); n != nil && !nodes[n] {
+		if n := h.node(g); n != nil && !nodes[n] {
 			nodes[n] = true
-			l.c.spawn(func() {
-				q := l.cache.Ask()
-				defer l.cache.Failed(q)
+			h.c.spawn(func() {
+				q := h.cache.Begin()
+				defer h.cache.End(q)
 				kept := n.keep(ctx, &wire.KeepLeases{})
 				for _, k := range kept.GetGroups() {
-					l.cache.Renewed(q, lease.Stand{Group: k.Group, Term: k.Term, Generation: k.Generation})
+					h.cache.Renewed(q, lease.Epoch{Group: k.Group, Term: k.Term, Generation: k.Generation})
 				}
-				if len(kept.GetUnanswered()) > 0 { // one may have been lost
-					l.renew(ctx, g)
+				if len(kept.GetUnanswered()) > 0 { // a recall may have been lost
+					h.renew(ctx, g)
 				}
 			})
 		}
 	}
 }
 
-// renewSoon renews in the background when a quarter of the time is left.
-func (l *leases) renewSoon(g eggs.GroupID, left time.Duration) {
+// renewSoon renews in the background when a quarter of the lease time is left.
+func (h *holder) renewSoon(g eggs.GroupID, left time.Duration) {
 	if left > lease.Trust/4 {
 		return
 	}
-	n := l.node(g)
+	n := h.node(g)
 	if n == nil {
 		return
 	}
@@ -218,7 +216,7 @@ func (l *leases) renewSoon(g eggs.GroupID, left time.Duration) {
 	defer n.mu.Unlock()
 	if n.renewing == nil && !n.failed {
 		wait := make(chan struct{})
-		if l.c.spawn(func() { n.renewAll(wait) }) {
+		if h.c.spawn(func() { n.renewAll(wait) }) {
 			n.renewing = wait
 		}
 	}
@@ -229,28 +227,28 @@ func (n *leaseNode) renewAll(done chan struct{}) {
 	ok := false
 	q := &wire.KeepLeases{}
 	for range lookupTries {
-		asked := n.l.cache.Ask()
+		req := n.h.cache.Begin()
 		kept := n.keep(n.ctx, q)
 		if kept == nil {
-			n.l.cache.Failed(asked)
+			n.h.cache.End(req)
 			break
 		}
 		ok = true
-		stands := map[uint32]bool{}
+		leased := map[uint32]bool{}
 		for _, k := range kept.Groups {
-			stands[k.Group] = true
-			n.l.cache.Renewed(asked, lease.Stand{Group: k.Group, Term: k.Term, Generation: k.Generation})
+			leased[k.Group] = true
+			n.h.cache.Renewed(req, lease.Epoch{Group: k.Group, Term: k.Term, Generation: k.Generation})
 		}
 		q = &wire.KeepLeases{}
 		for _, r := range kept.Unanswered {
-			stands[r.Group] = true
-			n.l.forget(r)
-			n.l.c.sendAll(r)
+			leased[r.Group] = true
+			n.h.applyRecall(r)
+			n.h.layer.dirty.flushRecalled(r)
 			q.Answered = append(q.Answered, &wire.Recall{Group: r.Group, Term: r.Term, Number: r.Number})
 		}
-		n.l.cache.Failed(asked)
+		n.h.cache.End(req)
 		if len(q.Answered) == 0 {
-			n.voidOthers(stands)
+			n.dropOthers(leased)
 			break
 		}
 	}
@@ -260,12 +258,12 @@ func (n *leaseNode) renewAll(done chan struct{}) {
 	close(done)
 }
 
-// voidOthers forgets the leases of groups that this node leads, and of which it knows none.
-func (n *leaseNode) voidOthers(stands map[uint32]bool) {
-	cluster := n.l.c.rpc.Map()
+// dropOthers drops the leases of the groups that this node leads and has no record of.
+func (n *leaseNode) dropOthers(leased map[uint32]bool) {
+	cluster := n.h.c.rpc.Map()
 	for g := range uint32(eggs.Shards) {
-		if !stands[g] && n.l.c.rpc.Leader(cluster, eggs.GroupID(g)) == n.id {
-			n.l.cache.Void(g)
+		if !leased[g] && n.h.c.rpc.Leader(cluster, eggs.GroupID(g)) == n.id {
+			n.h.cache.Void(g)
 		}
 	}
 }

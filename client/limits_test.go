@@ -27,17 +27,13 @@ func TestManyLongAttributes(t *testing.T) {
 			}}})
 		}
 		reply, err := c.Shard(bg, eggs.Root.Shard(), verbs...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for _, r := range reply.Results {
 			ids = append(ids, eggs.InodeID(r.GetSymlinkMade().Id))
 		}
 	}
 	attrs, err := c.StatMany(bg, ids)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for i, a := range attrs {
 		if a.ID != ids[i] || len(a.Symlink) != eggs.MaxSymlink {
 			t.Fatalf("%d: %v with a target of %d bytes, want %v", i, a.ID, len(a.Symlink), ids[i])
@@ -46,7 +42,7 @@ func TestManyLongAttributes(t *testing.T) {
 }
 
 // TestMostXattrs: as many extended attributes as an inode can have, with the shortest names that there are, go with a
-// file in the one request that makes it; one more is refused in words.
+// file in the one request that makes it; one more fails with TooLarge.
 func TestMostXattrs(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -61,9 +57,7 @@ func TestMostXattrs(t *testing.T) {
 	}
 	put := func(name string) (eggs.InodeID, error) {
 		wr, err := c.Create(bg, eggs.Root, name, client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		wr.SetXattrs(all)
 		_, err = wr.Close(bg)
 		return wr.ID(), err

@@ -85,9 +85,7 @@ func TestListWhileChanging(t *testing.T) {
 	seen, last, pages := map[string]bool{}, uint64(0), 0
 	for end := false; !end && !t.Failed(); pages++ {
 		list, _, more, err := c.ReadDir(bg, dir, last, page, false)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for _, e := range list {
 			if seen[e.Name] || e.Cursor < last || e.Cursor != eggs.NameHash(e.Name) {
 				t.Errorf("%q is listed twice, or out of order", e.Name)

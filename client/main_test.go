@@ -10,6 +10,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	lease.CommonTime = time.Nanosecond // most tests have several clients at work in one directory
+	lease.CommonTime = time.Nanosecond // most tests have several clients active in one directory
 	goleak.VerifyTestMain(m)
 }

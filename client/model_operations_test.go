@@ -23,9 +23,7 @@ func newTwins(t *rapid.T, w *memcluster.World, users [2]fileSystem, name string,
 	var roots [2]eggs.InodeID
 	for i, fs := range []fileSystem{users[0], model} {
 		a, err := fs.Mkdir(bg, eggs.Root, name, client.CreateOptions{Mode: 0o755})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		roots[i] = a.ID
 	}
 	m := &twins{
@@ -50,7 +48,7 @@ func newTwins(t *rapid.T, w *memcluster.World, users [2]fileSystem, name string,
 // end leaves a healthy cluster behind.
 func (m *twins) end() {
 	m.w.Calm()
-	for _, d := range m.sick {
+	for _, d := range m.failed {
 		d.Fail(nil)
 	}
 	for _, d := range m.real.drafts {
@@ -80,18 +78,14 @@ func (m *twins) dir(t *rapid.T) int {
 
 func (m *twins) removed(t *rapid.T, n int) bool {
 	a, err := m.model.users[0].Stat(bg, m.model.ids[n])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return a.Removed
 }
 
 // above is the parent of a directory, or its last one.
 func (m *twins) above(t *rapid.T, dir eggs.InodeID) eggs.InodeID {
 	a, err := m.real.users[0].Stat(bg, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return cmp.Or(a.Owner, a.LastOwner)
 }
 
@@ -273,7 +267,7 @@ func (m *twins) setXattr(t *rapid.T) {
 	}})
 }
 
-// setPolicy has other files live in the shard, so that writes take all ways.
+// setPolicy changes the inline limit, so that writes take all paths.
 func (m *twins) setPolicy(t *rapid.T) {
 	d, n := m.dir(t), uint32(rapid.SampledFrom([]int{0, 64, 10_000}).Draw(t, "inline"))
 	if m.removed(t, d) {
@@ -284,7 +278,7 @@ func (m *twins) setPolicy(t *rapid.T) {
 	}})
 }
 
-// Questions.
+// Reads.
 
 func (m *twins) lookup(t *rapid.T) {
 	u, d, name := m.user(t), m.any(t), m.entry(t)
@@ -357,10 +351,10 @@ func (m *twins) walk(t *rapid.T) {
 	}})
 }
 
-// past remembers the moment, or looks at what there was at an earlier one.
+// past records the current time, or compares a snapshot at an earlier one.
 func (m *twins) past(t *rapid.T) {
 	if len(m.moments) == 0 || yes(t, "now") {
-		m.sync(t) // a view of the past has what had landed then
+		m.sync(t) // a snapshot has only committed changes
 		m.moments = append(m.moments, moment())
 		return
 	}
@@ -480,7 +474,7 @@ func (m *twins) changeDraft(t *rapid.T) {
 	}})
 }
 
-// close publishes a draft, or gives it up.
+// close publishes a draft, or aborts it.
 func (m *twins) close(t *rapid.T) {
 	i := m.draft(t)
 	d := m.drafts[i]
@@ -507,8 +501,8 @@ func (m *twins) close(t *rapid.T) {
 	}
 }
 
-// trouble draws what goes wrong with the next requests. None of it is more than a file can stand.
-func (m *twins) trouble(t *rapid.T) {
+// trouble draws what goes wrong with the next requests. None of it exceeds a file's redundancy.
+func (m *twins) fault(t *rapid.T) {
 	methods := []wire.Method{wire.MethodShard, wire.MethodShardQuery, wire.MethodCdc}
 	on, n := rapid.SampledFrom(methods).Draw(t, "method"), rapid.IntRange(1, 2).Draw(t, "times")
 	switch rapid.SampledFrom([]string{"lose", "lose", "refuse", "cut", "hang", "lead", "lead", "disk"}).Draw(t, "trouble") {
@@ -529,21 +523,22 @@ func (m *twins) trouble(t *rapid.T) {
 			m.w.Publish()
 		}
 	case "disk":
-		for _, d := range m.sick {
+		for _, d := range m.failed {
 			d.Fail(nil)
 		}
-		m.sick = m.sick[:0]
+		m.failed = m.failed[:0]
 		for range n { // of two parity blocks
 			d := rapid.SampledFrom(m.w.Disks()).Draw(t, "disk")
 			d.Fail(eggs.E("test", eggs.IO, "broken"))
-			m.sick = append(m.sick, d)
+			m.failed = append(m.failed, d)
 		}
 	}
 }
 
-// What goes on in a cluster by itself, and nobody is to notice.
+// Background tasks, which must not be observable.
 
-// collect runs the collector for a directory and for what is being made. Everything is needed, so it must take nothing.
+// collect runs the collector for a directory and for the files under construction. Everything is needed, so it must
+// take nothing.
 func (m *twins) collect(t *rapid.T) {
 	d := m.dir(t)
 	for n, id := range m.real.ids {
@@ -574,21 +569,15 @@ func (m *twins) repair(t *rapid.T) {
 		t.Skip("no file")
 	}
 	spans, _, err := c.BlockSpans(bg, id, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if len(spans) == 0 {
 		t.Skip("no blocks")
 	}
 	s := rapid.SampledFrom(spans).Draw(t, "span")
 	i := rapid.IntRange(0, len(s.Blocks)-1).Draw(t, "block")
 	rec, err := c.RecoverBlocks(bg, s, []int{i})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer rec.Release()
-	if err := c.ReplaceBlocks(bg, s, map[int][]byte{i: rec.Blocks[i]}, nil); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.ReplaceBlocks(bg, s, map[int][]byte{i: rec.Blocks[i]}, nil))
 	t.Logf("block %d of #%d at %d is on another disk", i, m.real.number[id], s.Offset)
 }

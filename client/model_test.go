@@ -21,7 +21,7 @@ import (
 	"eggsfs/wire"
 )
 
-// fileSystem is what a cluster and its model can both do.
+// fileSystem is what a cluster and its model both implement.
 type fileSystem interface {
 	client.API
 	Undelete(ctx context.Context, dir eggs.InodeID, v client.Version, as string, replace bool) error
@@ -31,7 +31,7 @@ type fileSystem interface {
 // side is one of the two. Inodes have other ids on each, and the same numbers, in the order in which they were made.
 type side struct {
 	users    [2]fileSystem
-	versions func(dir eggs.InodeID, name string) ([]client.Version, error) // past ones, oldest first
+	versions func(dir eggs.InodeID, name string) ([]client.Version, error) // earlier versions, oldest first
 	ctx      context.Context
 	ids      []eggs.InodeID
 	number   map[eggs.InodeID]int
@@ -93,14 +93,11 @@ func (s *side) entries(list []client.Entry) string {
 // tree prints all below a directory, as one of the users sees it, with what the files hold.
 func (s *side) tree(c client.API, dir eggs.InodeID, at string, attrs bool) (string, error) {
 	var b strings.Builder
-	for after, end := uint64(0), false; !end; {
-		var list []client.Entry
-		var err error
-		if list, _, end, err = c.ReadDir(bg, dir, after, 3, attrs); err != nil {
+	for list, err := range client.EntryPages(bg, c, dir, 3, attrs) {
+		if err != nil {
 			return "", err
 		}
 		for _, e := range list {
-			after = e.Cursor
 			fmt.Fprintf(&b, "%s/%s %s", at, e.Name, s.no(e.Target))
 			if attrs {
 				if e.Attr == nil {
@@ -146,10 +143,10 @@ type twins struct {
 	w           *memcluster.World
 	real, model *side
 	drafts      []draft
-	hang        bool            // the answer to the next change does not come
+	hang        bool            // the next change gets no reply
 	released    map[string]bool // names that were reserved: the cluster hears later that they are free
 	moments     []eggs.Time
-	sick        []*memcluster.Disk
+	failed      []*memcluster.Disk
 	count       *tally
 }
 
@@ -169,7 +166,7 @@ type operation struct {
 	do   func(s *side) (string, error)
 }
 
-// both does an operation on both sides, and fails unless the answers are the same. It reports whether it was done. When
+// both does an operation on both sides, and fails unless the results are the same. It reports whether it was done. When
 // the cluster can't say whether it was, both looks at the cluster, and the model follows.
 func (m *twins) both(t *rapid.T, what string, d operation) bool {
 	t.Helper()
@@ -178,7 +175,7 @@ func (m *twins) both(t *rapid.T, what string, d operation) bool {
 	before := m.changes(t, d.in)
 	if m.hang && len(d.in) > 0 {
 		m.hang = false
-		m.sync(t) // what lands later would look like this change
+		m.sync(t) // a pending change would look like this one
 		before = m.changes(t, d.in)
 		ctx, cancel := context.WithTimeout(bg, 30*time.Millisecond)
 		defer cancel()
@@ -193,7 +190,7 @@ func (m *twins) both(t *rapid.T, what string, d operation) bool {
 	}
 	switch k := eggs.KindOf(err); k {
 	case eggs.Indeterminate, eggs.Timeout, eggs.Canceled:
-		return m.look(t, what, d, k, m.settled(t, d.in) != before)
+		return m.look(t, what, d, k, m.quiesced(t, d.in) != before)
 	}
 	want, wantErr := d.do(m.model)
 	for end := time.Now().Add(10 * time.Second); errors.Is(err, eggs.Exist) && wantErr == nil && m.free(d); {
@@ -216,7 +213,7 @@ func (m *twins) free(d operation) bool {
 	return len(d.in) > 0 && m.released[fmt.Sprint(d.in[0], "/", d.name)]
 }
 
-// look goes on after an answer that did not say whether the operation was done.
+// look continues after an operation with an unknown outcome.
 func (m *twins) look(t *rapid.T, what string, d operation, k eggs.Kind, done bool) bool {
 	t.Helper()
 	t.Logf("%v; it was done: %v", k, done)
@@ -233,9 +230,7 @@ func (m *twins) look(t *rapid.T, what string, d operation, k eggs.Kind, done boo
 	}
 	if len(m.model.ids) > len(m.real.ids) {
 		e, err := m.real.users[0].Lookup(bg, m.real.ids[d.in[0]], d.name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		m.real.know(e.Target)
 	}
 	return true
@@ -255,9 +250,9 @@ func (m *twins) changes(t *rapid.T, in []int) string {
 	return b.String()
 }
 
-// settled is changes after everything under way has ended. Each group gets one more change of the same session. After
-// that it refuses older ones that come late.
-func (m *twins) settled(t *rapid.T, in []int) string {
+// quiesced is changes after all requests in flight have ended. Each group gets one more change of the same session,
+// after which it rejects delayed older ones.
+func (m *twins) quiesced(t *rapid.T, in []int) string {
 	t.Helper()
 	for _, u := range m.real.users {
 		c := u.(*client.Client)
@@ -271,9 +266,7 @@ func (m *twins) settled(t *rapid.T, in []int) string {
 		}
 		for {
 			a, err := c.QueryCDC(bg, &wire.CdcQuery{Query: &wire.CdcQuery_CdcStat{CdcStat: &wire.CdcStat{}}})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if a.Stat.Running+a.Stat.Queued == 0 {
 				break
 			}
@@ -287,9 +280,7 @@ func (m *twins) settled(t *rapid.T, in []int) string {
 func (m *twins) sync(t *rapid.T) {
 	t.Helper()
 	for _, u := range m.real.users {
-		if err := u.(client.Syncer).Sync(bg); err != nil {
-			t.Fatal(err)
-		}
+		must(t, u.(client.Syncer).Sync(bg))
 	}
 }
 
@@ -311,19 +302,17 @@ func (m *twins) compare(t *rapid.T) {
 }
 
 // TestModel does the same random operations on a cluster and on fstest.Memory, which is the model of a file system. It
-// compares each answer, and now and then the whole trees. Meanwhile the cluster's answers are lost, its connections
-// cut, its leaders move and its disks fail. That may make an answer unknown, but never wrong.
+// compares each result, and now and then the whole trees. Meanwhile the cluster's replies are lost, its connections
+// cut, its leaders move and its disks fail. That may make an outcome unknown, but never wrong.
 func TestModel(t *testing.T) { testModel(t, client.Options{Lease: true}) }
 
-// TestModelBehind is TestModel with changes that return before the cluster has them. Nobody may notice.
-func TestModelBehind(t *testing.T) { testModel(t, client.Options{Lease: true, WriteBehind: true}) }
+// TestModelWriteBehind is TestModel with changes that return before the cluster has them. That must not be observable.
+func TestModelWriteBehind(t *testing.T) { testModel(t, client.Options{Lease: true, WriteBehind: true}) }
 
 func testModel(t *testing.T, o client.Options) {
 	w := memcluster.New(t, memcluster.Config{Disks: 4})
 	users := [2]fileSystem{w.ClientWith(o), w.ClientWith(o)}
-	if err := users[0].SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, users[0].SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0))
 	run, count := 0, &tally{}
 	limitChecks(t, modelRuns)
 	seed.Check(t, func(t *rapid.T) {
@@ -336,16 +325,16 @@ func testModel(t *testing.T, o client.Options) {
 			"resurrect": m.resurrect, "attributes": m.setAttr, "xattr": m.setXattr, "lookup": m.lookup, "stat": m.stat,
 			"list": m.list, "read": m.read, "walk": m.walk, "past": m.past, "inline": m.setPolicy,
 			"create": m.create, "write": m.write, "change a draft": m.changeDraft, "close": m.close, "close again": m.close,
-			"trouble": m.trouble, "more trouble": m.trouble, "compare": m.compare, "collect": m.collect, "repair": m.repair,
+			"fault": m.fault, "another fault": m.fault, "compare": m.compare, "collect": m.collect, "repair": m.repair,
 		})
 		m.compare(t)
 	})
 	if o.WriteBehind {
-		answered, lost := users[0].(*client.Client).Behind()
-		if answered == 0 || lost > 0 {
-			t.Errorf("%d changes were answered before they were sent, and %d of them lost", answered, lost)
+		deferred, lost := users[0].(*client.Client).Deferred()
+		if deferred == 0 || lost > 0 {
+			t.Errorf("%d changes were acknowledged before they were sent, and %d of them lost", deferred, lost)
 		}
-		t.Logf("%d changes were answered before they were sent", answered)
+		t.Logf("%d changes were acknowledged before they were sent", deferred)
 	}
 	t.Logf("%d runs, %d operations; the outcome of %d was unknown, %d of them had been done", run, count.operations,
 		count.unknown, count.done)
@@ -361,9 +350,7 @@ func limitChecks(t *testing.T, n int) {
 		return
 	}
 	set := func(value string) {
-		if err := checks.Value.Set(value); err != nil {
-			t.Fatal(err)
-		}
+		must(t, checks.Value.Set(value))
 	}
 	set(fmt.Sprint(n))
 	t.Cleanup(func() { set(checks.DefValue) })

@@ -17,31 +17,21 @@ func TestBlocksMove(t *testing.T) {
 	want := content(200_000)
 	id := put(t, c, eggs.Root, "f", want)
 	r, err := c.Open(bg, id) // holds the addresses
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer r.Close()
 	scratch, err := c.Create(bg, eggs.Root, "scratch", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	whole := append(bytes.Clone(want), make([]byte, 256<<10-200_000)...)
 	other := put(t, c, eggs.Root, "whole", whole) // a full span, as scratch's will be
-	if _, err := scratch.Write(whole); err != nil {
-		t.Fatal(err)
-	}
+	mustWrite(t, scratch, whole)
 	if _, err := scratch.ReadAt(make([]byte, 1), 0); err != nil {
 		t.Fatal(err)
 	}
 	r2, err := c.Open(bg, other)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer r2.Close()
 	spans, _, err := c.BlockSpans(bg, other, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var old []uint64
 	for _, b := range spans[0].Blocks {
 		old = append(old, b.Block)
@@ -82,7 +72,7 @@ func collectTransient(c *client.Client, id eggs.InodeID) (erased int, err error)
 	var reply *wire.ShardReply
 	for {
 		reply, err = c.Shard(bg, id.Shard(), condemn)
-		if eggs.KindOf(err) != eggs.Conflict { // the scrap may be on its way
+		if eggs.KindOf(err) != eggs.Conflict { // the scrap may be in flight
 			break
 		}
 	}

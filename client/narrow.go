@@ -14,23 +14,22 @@ import (
 
 // When a span is written narrower than its policy wants; see docs/adr/0020.
 const (
-	narrowAfter  = 6 * time.Second        // so long after disks became too few; a node's restart takes less
-	shortageOver = 30 * time.Second       // a shortage that no span has met for so long is over
-	noSpaceWait  = 500 * time.Millisecond // before disks are asked for again
-	factsWait    = 2 * time.Second        // for the coordinator's word about disks
+	narrowAfter  = 6 * time.Second        // after disks became too few; a node restarts in less
+	shortageOver = 30 * time.Second       // a shortage that no span has seen for this long has ended
+	noSpaceWait  = 500 * time.Millisecond // between requests for disks
+	factsWait    = 2 * time.Second        // for the coordinator's facts about disks
 )
 
-// shortages is what a client knows of a lack of disks: since when spans have found too few, by the number that they
-// need.
+// shortages records since when spans have found too few disks, by the number that they need.
 type shortages struct {
-	mu       sync.Mutex
-	patience time.Duration // 0: narrowAfter
-	byWidth  [2*eggs.MaxParity + 1]shortageTimes
+	mu      sync.Mutex
+	maxWait time.Duration // 0: narrowAfter
+	byWidth [2*eggs.MaxParity + 1]shortageTimes
 }
 
 type shortageTimes struct{ since, seen time.Time }
 
-// persists notes that a span has not found that many disks, and reports whether the shortage has lasted longer than a
+// persists records that a span has not found that many disks, and reports whether the shortage has lasted longer than a
 // restart takes.
 func (s *shortages) persists(need int) bool {
 	s.mu.Lock()
@@ -40,24 +39,24 @@ func (s *shortages) persists(need int) bool {
 		x.since = now
 	}
 	x.seen = now
-	return now.Sub(x.since) >= cmp.Or(s.patience, narrowAfter)
+	return now.Sub(x.since) >= cmp.Or(s.maxWait, narrowAfter)
 }
 
-// markPermanent notes that no waiting will bring that many disks.
+// markPermanent records that waiting will not bring that many disks.
 func (s *shortages) markPermanent(need int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.byWidth[need].since = time.Time{}
 }
 
-// end notes that a span has found that many disks.
+// end records that a span has found that many disks.
 func (s *shortages) end(found int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.byWidth[:found+1])
 }
 
-// shortageLasts reports whether a moment's wait won't bring as many disks as the span needs.
+// shortageLasts reports whether a short wait will not bring as many disks as the span needs.
 func (u *spanUpload) shortageLasts(ctx context.Context) bool {
 	c, need := u.w.c, u.enc.Layout.Parity.Blocks()
 	if c.shortages.persists(need) {
@@ -70,18 +69,18 @@ func (u *spanUpload) shortageLasts(ctx context.Context) bool {
 	return true
 }
 
-// disksSoon counts the disks that may take a block of the span in a moment. These are the ones that can now, and those
-// of nodes that may just be restarting, since the coordinator has not noted yet that nobody serves them.
+// disksSoon counts the disks that may soon accept a block of the span: those that can now, and those of nodes that may
+// be restarting, which the coordinator has not marked as silent yet.
 func (u *spanUpload) disksSoon(ctx context.Context) (n int) {
 	ctx, cancel := context.WithTimeout(ctx, factsWait)
 	defer cancel()
-	ans, err := u.w.c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	facts, err := u.w.c.facts(ctx)
 	if err != nil {
-		return 2 * eggs.MaxParity // this is not known
+		return 2 * eggs.MaxParity // unknown
 	}
 	cluster := u.w.c.rpc.Map()
 	gone := make(map[uint64]bool)
-	for _, d := range ans.GetFacts().GetDisks() {
+	for _, d := range facts.GetDisks() {
 		gone[d.Id] = d.Retired || d.NoWrite || d.Draining || d.SilentSince != 0
 		if !gone[d.Id] && cluster.Disk(eggs.DiskID(d.Id)) == nil {
 			n++
@@ -113,8 +112,7 @@ func (u *spanUpload) usableDisks(avoid []eggs.DiskID) (n int) {
 	return n
 }
 
-// narrow encodes the span anew for the disks that there are, which are fewer than it was to have. It reports false when
-// no redundancy is left that could be given up.
+// narrow re-encodes the span for fewer disks. It returns false if the span cannot become narrower.
 func (u *spanUpload) narrow(failed []eggs.DiskID) (ok bool, err error) {
 	most := u.enc.Layout.Parity.Blocks() - 1 // the leader has just refused that many
 	p, ok := u.class.Parity.Fit(min(most, u.usableDisks(u.w.c.blocks.Unwritable())))
@@ -124,7 +122,7 @@ func (u *spanUpload) narrow(failed []eggs.DiskID) (ok bool, err error) {
 	if !ok {
 		return false, nil
 	}
-	l, err := erasure.Plan(u.size, p, u.w.cell())
+	l, err := erasure.Plan(u.size, p, u.w.spans.cell())
 	if err != nil {
 		return false, err
 	}

@@ -26,7 +26,7 @@ func spansOf(t *testing.T, c *client.Client, id eggs.InodeID) []*client.BlockSpa
 // their blocks, and readers notice nothing.
 func TestWidth(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
-	client.SetPatience(c, time.Nanosecond)
+	client.SetShortageWait(c, time.Nanosecond)
 	all := w.Disks()
 	want := content(300_000)
 	narrow := map[eggs.InodeID]eggs.Parity{}
@@ -45,9 +45,7 @@ func TestWidth(t *testing.T) {
 	}
 	w.SetDisk(bg, c, all[4].ID, "draining")
 	f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	f.Write(want)
 	_, err = f.Close(bg)
 	wantKind(t, err, eggs.NoSpace)
@@ -59,9 +57,7 @@ func TestWidth(t *testing.T) {
 	}
 	for id, p := range narrow {
 		r, err := c.Open(bg, id)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for _, s := range spansOf(t, c, id) {
 			err := c.Widen(bg, s)
 			if p.Blocks() == 6 {
@@ -71,7 +67,7 @@ func TestWidth(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", p, err)
 			}
-			wantKind(t, c.Widen(bg, s), eggs.Conflict) // somebody was quicker
+			wantKind(t, c.Widen(bg, s), eggs.Conflict) // the span has changed meanwhile
 		}
 		for _, s := range spansOf(t, c, id) {
 			if s.Parity != (eggs.Parity{D: 4, P: 2}) || s.Want != (eggs.Parity{}) {
@@ -92,7 +88,7 @@ func TestWidth(t *testing.T) {
 // TestWidthWaits: a node that restarts makes no file narrower: the span waits for its disks.
 func TestWidthWaits(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
-	client.SetPatience(c, time.Hour)
+	client.SetShortageWait(c, time.Hour)
 	for g := range eggs.Groups {
 		w.Lead(eggs.GroupID(g), 0)
 	}
@@ -123,13 +119,11 @@ func (f forgetful) Routes() *wire.Routes {
 	}
 }
 
-// TestDefaultsInAnOutage: a client that connects while a node is away finds the same default policies as ever.
+// TestDefaultsInAnOutage: a client that connects while a node is down gets the usual default policies.
 func TestDefaultsInAnOutage(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c, err := client.New(client.Options{Router: forgetful{w}, Key: w.Key})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer c.Close()
 	p, err := c.Policies(bg, eggs.Root)
 	if err != nil || p.Span[len(p.Span)-1].Parity != (eggs.Parity{D: 4, P: 2}) {

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"time"
 )
 
-// openFiles knows which writers are to be kept alive, and which readers hold memory.
+// openFiles tracks the writers to keep alive, and the readers that hold memory.
 type openFiles struct {
 	mu      sync.Mutex
 	writers map[*writer]struct{}
@@ -15,9 +17,6 @@ type openFiles struct {
 func (o *openFiles) addWriter(w *writer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.writers == nil {
-		o.writers = make(map[*writer]struct{})
-	}
 	o.writers[w] = struct{}{}
 }
 
@@ -30,9 +29,6 @@ func (o *openFiles) removeWriter(w *writer) {
 func (o *openFiles) addReader(r *reader) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.readers == nil {
-		o.readers = make(map[*reader]struct{})
-	}
 	o.readers[r] = struct{}{}
 }
 
@@ -42,21 +38,18 @@ func (o *openFiles) removeReader(r *reader) {
 	delete(o.readers, r)
 }
 
-// keepWriters has each open writer send something from time to time. Those that write need it, too: writing does not
-// renew the reservation of their names.
+// keepWriters starts the keep-alives that are due. Active writers need them too, since writing does not renew a
+// reservation.
 func (o *openFiles) keepWriters(now time.Time) {
 	for _, w := range o.dueWriters(now) {
 		w.c.spawn(w.keepAlive)
 	}
 }
 
-// dueWriters returns the writers that need a keep-alive, and notes that they get one.
+// dueWriters returns the writers that need a keep-alive, and records the time.
 func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 	o.mu.Lock()
-	all := make([]*writer, 0, len(o.writers))
-	for w := range o.writers {
-		all = append(all, w)
-	}
+	all := slices.Collect(maps.Keys(o.writers))
 	o.mu.Unlock()
 	for _, w := range all {
 		w.mu.Lock()
@@ -72,12 +65,9 @@ func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 // expireReaders frees the memory of readers that were last used before that time.
 func (o *openFiles) expireReaders(before time.Time) {
 	o.mu.Lock()
-	all := make([]*reader, 0, len(o.readers))
-	for r := range o.readers {
-		all = append(all, r)
-	}
+	all := slices.Collect(maps.Keys(o.readers))
 	o.mu.Unlock()
 	for _, r := range all {
-		r.expire(before)
+		r.ahead.expire(before)
 	}
 }

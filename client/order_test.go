@@ -69,12 +69,8 @@ func TestReadDirByName(t *testing.T) {
 	if names := byName(t, c, dir, 700); !slices.Equal(names, want) {
 		t.Errorf("%d names, %d are there", len(names), len(want))
 	}
-	if err := c.Rename(bg, dir, "b", dir, "s", false); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Unlink(bg, dir, "s1000", 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, dir, "b", dir, "s", false))
+	must(t, c.Unlink(bg, dir, "s1000", 0))
 	want = slices.DeleteFunc(want, func(s string) bool { return s == "b/" || s == "s1000" })
 	want = append(want, "s/")
 	slices.Sort(want)
@@ -91,16 +87,12 @@ func TestReplaces(t *testing.T) {
 	first := memcluster.Put(t, c, eggs.Root, "f", 1)
 	put := func() (eggs.InodeID, error) {
 		f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{Replaces: first})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		_, err = f.Close(bg)
 		return f.ID(), err
 	}
 	second, err := put()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := put(); eggs.KindOf(err) != eggs.Conflict {
 		t.Errorf("over another file: %v", err)
 	}

@@ -6,49 +6,54 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
-// TestReservedByNobody: an exclusive create whose outcome is unknown may have reserved the name. The client must give
-// it back, since nobody else can. Otherwise others would hear for two hours that a file exists which does not.
-func TestReservedByNobody(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c, other := w.ClientWith(client.Options{Timeout: time.Second}), w.Client()
-	put(t, c, eggs.Root, "a", nil)
-	w.Lose(wire.MethodShard, 1<<30)
-	exclusive := client.CreateOptions{Exclusive: true}
-	_, err := c.Create(bg, eggs.Root, "lock", exclusive)
-	wantKind(t, err, eggs.Indeterminate)
-	w.Calm()
-	wait.Until(t, "the name is released", func() bool {
-		wr, err := other.Create(bg, eggs.Root, "lock", exclusive)
-		if err != nil {
-			wantKind(t, err, eggs.Exist)
-			return false
-		}
-		wr.Abort()
-		return true
+// TestIndeterminateReservation: an exclusive create whose outcome is unknown may have reserved the name. The client
+// must release it, since nobody else can. Otherwise others would get Exist for two hours.
+func TestIndeterminateReservation(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c, other := w.ClientWith(client.Options{Timeout: time.Second}), w.Client()
+		put(t, c, eggs.Root, "a", nil)
+		w.Lose(wire.MethodShard, 1<<30)
+		exclusive := client.CreateOptions{Exclusive: true}
+		_, err := c.Create(bg, eggs.Root, "lock", exclusive)
+		wantKind(t, err, eggs.Indeterminate)
+		w.Calm()
+		wait.Until(t, "the name is released", func() bool {
+			wr, err := other.Create(bg, eggs.Root, "lock", exclusive)
+			if err != nil {
+				wantKind(t, err, eggs.Exist)
+				return false
+			}
+			wr.Abort()
+			return true
+		})
 	})
 }
 
-// TestDoneAndNotToldMore: attributes are changed, and then no node answers what they are. That must not be a Timeout,
-// which would say that nothing was done.
-func TestDoneAndNotToldMore(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.ClientWith(client.Options{Timeout: time.Second})
-	id := put(t, c, eggs.Root, "a", nil)
-	w.Refuse(wire.MethodShardQuery, 1<<30, eggs.E("test", eggs.Unavailable, "no majority"))
-	mode, when := uint32(0o600), eggs.Time(7)
-	_, err := c.SetAttr(bg, id, client.SetAttr{Mode: &mode})
-	wantKind(t, err, eggs.Indeterminate)
-	_, err = c.Mkdir(bg, eggs.Root, "d", client.CreateOptions{Mtime: when})
-	wantKind(t, err, eggs.Indeterminate)
-	w.Calm()
-	if a, err := c.Stat(bg, id); err != nil || a.Mode != mode {
-		t.Fatal(a, err)
-	}
+// TestCommittedButNotReadBack: a change of attributes is committed, but reading them back fails. That must not be a
+// Timeout, which would mean that nothing was done.
+func TestCommittedButNotReadBack(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c := w.ClientWith(client.Options{Timeout: time.Second})
+		id := put(t, c, eggs.Root, "a", nil)
+		w.Refuse(wire.MethodShardQuery, 1<<30, eggs.E("test", eggs.Unavailable, "no majority"))
+		mode, when := uint32(0o600), eggs.Time(7)
+		_, err := c.SetAttr(bg, id, client.SetAttr{Mode: &mode})
+		wantKind(t, err, eggs.Indeterminate)
+		_, err = c.Mkdir(bg, eggs.Root, "d", client.CreateOptions{Mtime: when})
+		wantKind(t, err, eggs.Indeterminate)
+		w.Calm()
+		if a, err := c.Stat(bg, id); err != nil || a.Mode != mode {
+			t.Fatal(a, err)
+		}
+	})
 }
 
 // TestTimesOf1970: the first instant of 1970 is a time like any other, and what archives often have. cp -p sets it
@@ -57,17 +62,11 @@ func TestTimesOf1970(t *testing.T) {
 	_, c := smallSpans(t, memcluster.Config{})
 	for _, size := range []int{0, 50, 5000, 600_000} {
 		wr, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := wr.Write(content(size)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		mustWrite(t, wr, content(size))
 		zero := eggs.Time(0)
 		wr.SetAttr(client.SetAttr{Mtime: &zero, Atime: &zero})
-		if _, err := wr.Close(bg); err != nil {
-			t.Fatal(err)
-		}
+		mustClose(t, wr)
 		if a, err := c.Stat(bg, wr.ID()); err != nil || a.Mtime != 0 || a.Atime != 0 {
 			t.Errorf("%d bytes: mtime %v, atime %v, %v", size, a.Mtime, a.Atime, err)
 		}
@@ -75,19 +74,15 @@ func TestTimesOf1970(t *testing.T) {
 }
 
 // TestNamesInARemovedDirectory: a program whose working directory another client has removed gets NotExist, as POSIX
-// has it, and not ReadOnly.
+// specifies, and not ReadOnly.
 func TestNamesInARemovedDirectory(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	d, e := mkdir(t, c, eggs.Root, "d"), mkdir(t, c, eggs.Root, "e")
 	put(t, c, e, "f", nil)
 	open, err := c.Create(bg, d, "open", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Client().Rmdir(bg, eggs.Root, "d"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, w.Client().Rmdir(bg, eggs.Root, "d"))
 	_, mkdirErr := c.Mkdir(bg, d, "x", client.CreateOptions{})
 	_, symlinkErr := c.Symlink(bg, d, "x", "y", client.CreateOptions{})
 	_, createErr := c.Create(bg, d, "x", client.CreateOptions{Exclusive: true})
@@ -103,7 +98,7 @@ func TestNamesInARemovedDirectory(t *testing.T) {
 	}
 }
 
-// TestWalkThroughAFile: a path that goes on below a file leads nowhere, whatever follows.
+// TestWalkThroughAFile: a path that continues below a file is NotDir, whatever follows.
 func TestWalkThroughAFile(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -121,19 +116,13 @@ func TestLongExclusiveWrite(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
 	exclusive := client.CreateOptions{Exclusive: true}
 	wr, err := c.Create(bg, eggs.Root, "dump", exclusive)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for i := range 6 { // three hours
-		if _, err := wr.Write(content(300_000)); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, wr, content(300_000))
 		w.Advance(30 * time.Minute)
 		client.KeepWriters(c, time.Now().Add(time.Duration(i+1)*30*time.Minute))
 	}
 	_, err = w.Client().Create(bg, eggs.Root, "dump", exclusive)
 	wantKind(t, err, eggs.Exist)
-	if _, err := wr.Close(bg); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, wr)
 }

@@ -7,7 +7,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// pathsIn returns the paths of what is in a directory. Kind NotExist when that is removed.
+// pathsIn returns the paths of a directory's entries. Kind NotExist if the directory is removed.
 func (c *Client) pathsIn(ctx context.Context, dir eggs.InodeID) (map[eggs.InodeID]string, error) {
 	at, err := c.pathOf(ctx, dir)
 	if err != nil {
@@ -23,11 +23,11 @@ func (c *Client) pathsIn(ctx context.Context, dir eggs.InodeID) (map[eggs.InodeI
 	return paths, nil
 }
 
-// pathOf finds the path of a directory, that of the root being "". Kind NotExist when it, or one above it, is removed.
+// pathOf returns the path of a directory; that of the root is "". Kind NotExist if it or an ancestor is removed.
 func (c *Client) pathOf(ctx context.Context, dir eggs.InodeID) (string, error) {
 	at := ""
 	for dir != eggs.Root {
-		a, err := c.stat(ctx, dir)
+		a, err := c.direct.stat(ctx, dir)
 		if err == nil && a.Owner == 0 {
 			err = eggs.NotExist
 		}

@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
-// Limits of what is remembered of policies.
+// Limits of the policy cache.
 const (
-	PolicyKeep  = 5 * time.Second // a change of policy is in force everywhere after this
-	policyMax   = 8192            // directories; a few 100 bytes each
+	PolicyKeep  = 5 * time.Second // a change of policy takes effect everywhere after this
+	maxPolicies = 8192            // directories; a few 100 bytes each
 	policyDepth = 4096            // ancestors, far more than a path can name
 )
 
@@ -31,16 +32,15 @@ const (
 // filesVersion is the first protocol version in which a policy says whether files may change.
 const filesVersion = 6
 
-// policyCache remembers directories' own tags and owners, and what follows from them.
+// policyCache caches each directory's own tags and parent, and the effective policies that follow from them.
 type policyCache struct {
-	mu        sync.Mutex
-	own       map[eggs.InodeID]ownTags
-	effective map[eggs.InodeID]effective
+	own       *lru.Cache[eggs.InodeID, ownTags]
+	effective *lru.Cache[eggs.InodeID, effective]
 }
 
 type ownTags struct {
 	tags  *wire.Policies
-	owner eggs.InodeID // or, of a removed directory, the last one
+	owner eggs.InodeID // the parent; of a removed directory, the last one
 	quota *quotaCache  // of its quota; nil: it has none
 	until time.Time
 }
@@ -53,31 +53,26 @@ type effective struct {
 }
 
 func (pc *policyCache) clear() {
-	pc.mu.Lock()
-	pc.own, pc.effective = nil, nil
-	pc.mu.Unlock()
+	pc.own.Purge() // first, since effective is derived from it
+	pc.effective.Purge()
 }
 
-// Policies returns what is in force for dir: each tag of the nearest ancestor that has one, or else the default for the
-// cluster. A removed directory inherits from where it was last.
+// Policies returns the effective policies of dir: each tag of the nearest ancestor that sets it, or else the cluster's
+// default. A removed directory inherits from its last parent.
 func (c *Client) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	f, err := c.effective(ctx, dir)
 	return f.p, fail("Policies", dir, "", err)
 }
 
-// FreshPolicies is Policies without what is remembered of them. Later calls of Policies answer as this one.
+// FreshPolicies is Policies without the cache, which it updates.
 func (c *Client) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
-	f, err := c.inherit(ctx, dir, c.askTags)
+	f, err := c.inherit(ctx, dir, c.fetchTags)
 	return f.p, fail("Policies", dir, "", err)
 }
 
 // effective returns a directory's policies and quotas.
 func (c *Client) effective(ctx context.Context, dir eggs.InodeID) (effective, error) {
-	now := time.Now()
-	c.policy.mu.Lock()
-	f, ok := c.policy.effective[dir]
-	c.policy.mu.Unlock()
-	if ok && now.Before(f.until) {
+	if f, ok := c.policy.effective.Get(dir); ok && time.Now().Before(f.until) {
 		return f, nil
 	}
 	return c.inherit(ctx, dir, c.ownTags)
@@ -109,31 +104,23 @@ func (c *Client) inherit(
 		at = own.owner
 	}
 	f.defaultSpans = missing&tagSpan != 0
-	c.policy.mu.Lock()
-	if c.policy.effective == nil || len(c.policy.effective) >= policyMax {
-		c.policy.effective = make(map[eggs.InodeID]effective)
-	}
-	c.policy.effective[dir] = f
-	c.policy.mu.Unlock()
+	c.policy.effective.Add(dir, f)
 	return f, nil
 }
 
 // ownTags returns a directory's own tags and its owner.
 func (c *Client) ownTags(ctx context.Context, dir eggs.InodeID, now time.Time) (ownTags, error) {
-	c.policy.mu.Lock()
-	o, ok := c.policy.own[dir]
-	c.policy.mu.Unlock()
-	if ok && now.Before(o.until) {
+	if o, ok := c.policy.own.Get(dir); ok && now.Before(o.until) {
 		return o, nil
 	}
-	return c.askTags(ctx, dir, now)
+	return c.fetchTags(ctx, dir, now)
 }
 
-// askTags is ownTags as the cluster has them now.
-func (c *Client) askTags(ctx context.Context, dir eggs.InodeID, now time.Time) (ownTags, error) {
-	a, err := c.Stat(ctx, dir) // most often leased
+// fetchTags is ownTags without the cache.
+func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time) (ownTags, error) {
+	a, err := c.Stat(ctx, dir) // usually cached
 	if err == nil && a.Policies.GetQuota() != nil {
-		a, err = c.stat(ctx, dir) // what is in use changes without a recall
+		a, err = c.direct.stat(ctx, dir) // usage changes without a recall
 	}
 	if err != nil {
 		return ownTags{}, err
@@ -144,22 +131,13 @@ func (c *Client) askTags(ctx context.Context, dir eggs.InodeID, now time.Time) (
 	o := ownTags{
 		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.update(&a), until: now.Add(PolicyKeep),
 	}
-	c.policy.keep(dir, o)
+	c.policy.own.Add(dir, o)
 	return o, nil
 }
 
-func (pc *policyCache) keep(dir eggs.InodeID, o ownTags) {
-	pc.mu.Lock()
-	defer pc.mu.Unlock()
-	if pc.own == nil || len(pc.own) >= policyMax {
-		pc.own = make(map[eggs.InodeID]ownTags)
-	}
-	pc.own[dir] = o
-}
-
-// addNew remembers that a directory that was just made has no tags of its own.
+// addNew caches that a new directory has no tags of its own.
 func (pc *policyCache) addNew(dir, owner eggs.InodeID) {
-	pc.keep(dir, ownTags{owner: owner, until: time.Now().Add(PolicyKeep)})
+	pc.own.Add(dir, ownTags{owner: owner, until: time.Now().Add(PolicyKeep)})
 }
 
 // applyTags copies those of the wanted tags that w has, and returns which.
@@ -206,7 +184,7 @@ func (c *Client) defaults() eggs.Policies {
 		applyTags(&p, &wire.Policies{Span: cluster.Routes.DefaultSpans}, tagSpan) // absent before protocol 7
 		return p
 	}
-	domains := make(map[string]bool) // a node of an earlier version doesn't say
+	domains := make(map[string]bool) // older nodes do not report the totals
 	disks := 0
 	for _, d := range cluster.Routes.Disks {
 		if d.Capacity > 0 || d.Writable {
@@ -232,7 +210,7 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 	}})
 	c.policy.clear()
 	if err == nil && (p.GetSnapshot() != nil || clear&tagSnapshot != 0) {
-		// This tells collectors to look again at what they left. If it is lost, they look within a day.
+		// This makes the garbage collectors rescan what they have retained. If it is lost, they do so within a day.
 		_, _ = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{
 			PutCluster: &wire.PutCluster{Policies: time.Now().UnixNano()},
 		}})
@@ -242,11 +220,11 @@ func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Polici
 
 // checkFilesVersion fails with Kind Version while shards may be led by nodes that ignore the tag files.
 func (c *Client) checkFilesVersion(ctx context.Context) error {
-	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	facts, err := c.facts(ctx)
 	if err != nil {
 		return err
 	}
-	if v := a.GetFacts().GetProtocol(); v < filesVersion {
+	if v := facts.GetProtocol(); v < filesVersion {
 		return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and files can be made changeable "+
 			"from %d on: upgrade all nodes first", v, filesVersion))
 	}

@@ -24,7 +24,7 @@ func inline(n uint32) *wire.Policies {
 	return &wire.Policies{Inline: &wire.InlinePolicy{MaxSize: n}}
 }
 
-// TestChangeable: files may change below a directory for which somebody said so, up to one for which it was taken back.
+// TestChangeable: the policy files=changeable is inherited until a directory overrides it.
 func TestChangeable(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	a := mkdir(t, c, eggs.Root, "a")
@@ -37,9 +37,7 @@ func TestChangeable(t *testing.T) {
 	}
 	set := func(dir eggs.InodeID, p *wire.FilesPolicy, clear uint32) {
 		t.Helper()
-		if err := c.SetPolicy(bg, dir, &wire.Policies{Files: p}, clear); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.SetPolicy(bg, dir, &wire.Policies{Files: p}, clear))
 	}
 	check(b, false)
 	set(a, &wire.FilesPolicy{Changeable: true}, 0)
@@ -78,9 +76,7 @@ func TestFreshPolicies(t *testing.T) {
 		t.Fatal(p, err)
 	}
 	allow := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
-	if err := w.Client().SetPolicy(bg, eggs.Root, allow, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, w.Client().SetPolicy(bg, eggs.Root, allow, 0))
 	if p, err := c.FreshPolicies(bg, dir); err != nil || !p.Files.Changeable {
 		t.Error("fresh:", p, err)
 	}

@@ -7,14 +7,16 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"eggsfs/eggs"
 )
 
-// quotaMaxAge is how old the usage may be by which a writer is checked. It costs one question a second for each
-// directory with a quota and client, while something is written below it.
+// quotaMaxAge is the maximum age of the usage against which a writer is checked. It costs each writing client one query
+// per second and quota.
 const quotaMaxAge = time.Second
 
-// Quota is what a directory may have in it and below it, and what it has.
+// Quota is the limit and the usage of a directory's subtree.
 type Quota struct {
 	Dir      eggs.InodeID
 	MaxBytes int64 // 0: no limit
@@ -22,15 +24,15 @@ type Quota struct {
 	Used     eggs.Usage
 }
 
-// usage is how much of a quota something takes.
+// usage is what something is charged in a quota.
 type usage struct{ bytes, files int64 }
 
 func (l usage) plus(o usage) usage { return usage{l.bytes + o.bytes, l.files + o.files} }
 
 func (l usage) minus(o usage) usage { return usage{l.bytes - o.bytes, l.files - o.files} }
 
-// quotaCache is what this client knows of one directory's quota: what the directory said last, and what was written
-// here since, of which the directory may not have heard yet.
+// quotaCache is this client's view of one directory's quota: the last reported usage, plus this client's later writes,
+// which that may not include yet.
 type quotaCache struct {
 	dir eggs.InodeID
 
@@ -42,26 +44,24 @@ type quotaCache struct {
 	open       usage // of files that are being written
 }
 
-// quotaCaches are those of all directories with a quota that this client has met.
+// quotaCaches holds a quotaCache for each directory with a quota that this client has used.
 type quotaCaches struct {
 	mu  sync.Mutex
-	all map[eggs.InodeID]*quotaCache
+	all *lru.Cache[eggs.InodeID, *quotaCache] // open writers keep their references to evicted ones
 }
 
-// update notes what a directory says of its quota, and returns its cache, or nil when it has no quota.
+// update records a directory's quota and returns its cache, or nil if it has no quota.
 func (ms *quotaCaches) update(a *Attr) *quotaCache {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	m, q := ms.all[a.ID], a.Policies.GetQuota()
+	m, _ := ms.all.Get(a.ID)
+	q := a.Policies.GetQuota()
 	if q == nil && m == nil {
 		return nil
 	}
 	if m == nil {
-		if ms.all == nil || len(ms.all) >= policyMax {
-			ms.all = make(map[eggs.InodeID]*quotaCache) // open writers keep their own references
-		}
 		m = &quotaCache{dir: a.ID}
-		ms.all[a.ID] = m
+		ms.all.Add(a.ID, m)
 	}
 	m.update(a)
 	if q == nil {
@@ -91,9 +91,9 @@ func (m *quotaCache) beginRefresh() bool {
 	return true
 }
 
-// refreshQuota asks the directory. When it does not answer, what it said last stays true.
+// refreshQuota fetches a quota and its usage. After a failure the cached values stay in effect.
 func (c *Client) refreshQuota(ctx context.Context, m *quotaCache) {
-	a, err := c.stat(ctx, m.dir)
+	a, err := c.direct.stat(ctx, m.dir)
 	if err == nil {
 		m.update(&a)
 	}
@@ -105,8 +105,8 @@ func (c *Client) refreshQuota(ctx context.Context, m *quotaCache) {
 	}
 }
 
-// check returns an error if something of size all may not be there. charged is the part of it that counts as open
-// already, replaced what it takes the place of. Something no larger than what it replaces is always allowed.
+// check fails if adding all would exceed the quota. charged is the part of it that is already counted as open, and
+// replaced is what it replaces. Something no larger than what it replaces is always allowed.
 func (m *quotaCache) check(all, charged, replaced usage) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -128,8 +128,8 @@ func quotaError(dir eggs.InodeID, text string) error {
 	return e
 }
 
-// checkQuotas refuses what one of the quotas has no room for. It goes by the caches, but asks the directory before it
-// refuses. It calls replaced only then.
+// checkQuotas fails if one of the quotas would be exceeded. It uses the caches, but refreshes one before it fails. Only
+// then does it call replaced.
 func (c *Client) checkQuotas(
 	ctx context.Context, quotas []*quotaCache, all, charged usage, replaced func() usage,
 ) error {
@@ -152,8 +152,7 @@ func (c *Client) checkQuotas(
 	return nil
 }
 
-// Quotas returns all quotas that hold for what is in dir: its own, and those of the directories above it, nearest
-// first.
+// Quotas returns all quotas that apply in dir: its own and those of its ancestors, nearest first.
 func (c *Client) Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error) {
 	f, err := c.effective(ctx, dir)
 	if err != nil {
@@ -171,8 +170,8 @@ func (c *Client) Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error) 
 	return all, nil
 }
 
-// admit refuses what a directory above dir has no room for. dir's own quota is its shard's to check, and the quotas in
-// counted include it already. name is what it will be called; "" means that nothing has the name now.
+// admit checks the quotas of dir's ancestors for a new entry. The shard checks dir's own quota, and those in counted
+// already include the entry. name is the entry that it may replace, or "".
 func (c *Client) admit(ctx context.Context, dir eggs.InodeID, name string, all usage, counted []*quotaCache) error {
 	f, err := c.effective(ctx, dir)
 	if err != nil {
@@ -184,20 +183,20 @@ func (c *Client) admit(ctx context.Context, dir eggs.InodeID, name string, all u
 	return c.checkQuotas(ctx, above, all, usage{}, func() usage { return c.replacedUsage(ctx, dir, name) })
 }
 
-// replacedUsage is how much goes when something else takes a name.
+// replacedUsage returns what is freed when a name's target is replaced.
 func (c *Client) replacedUsage(ctx context.Context, dir eggs.InodeID, name string) usage {
 	if name == "" {
 		return usage{}
 	}
-	e, err := c.lookup(ctx, dir, name)
+	e, err := c.direct.lookup(ctx, dir, name)
 	if err != nil {
 		return usage{}
 	}
 	return usageOf(e.Attr)
 }
 
-// checkMove checks the quotas for a rename from one directory to another. fromBelow says that the destination's quota
-// counts already what is to move, which its shard can't know.
+// checkMove checks the quotas for a rename from one directory to another. fromBelow means that the destination's quota
+// already includes the entry, which its shard cannot know.
 func (c *Client) checkMove(ctx context.Context, from eggs.InodeID, name string, to eggs.InodeID, as string) (
 	fromBelow bool, err error,
 ) {
@@ -214,14 +213,14 @@ func (c *Client) checkMove(ctx context.Context, from eggs.InodeID, name string, 
 	if !slices.ContainsFunc(there.quotas, enters) {
 		return fromBelow, nil
 	}
-	e, err := c.lookup(ctx, from, name)
+	e, err := c.direct.lookup(ctx, from, name)
 	if err != nil {
 		return false, err
 	}
 	return fromBelow, c.admit(ctx, to, as, usageOf(e.Attr), here.quotas)
 }
 
-// usageOf is how much of the quotas above it an inode takes.
+// usageOf returns what an inode is charged in the quotas above it.
 func usageOf(a *Attr) usage {
 	if a.ID.IsDir() {
 		return usage{a.Usage.Bytes, a.Usage.Files + a.Usage.Directories + 1}

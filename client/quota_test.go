@@ -16,12 +16,10 @@ import (
 func setQuota(t testing.TB, c *client.Client, dir eggs.InodeID, bytes, files uint64) {
 	t.Helper()
 	err := c.SetPolicy(bg, dir, &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: bytes, MaxFiles: files}}, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 }
 
-// report has every directory hear what is below it.
+// report propagates all usage to the parent directories.
 func report(t testing.TB, c *client.Client) {
 	t.Helper()
 	u := usage.NewReporter(usage.Config{Client: c, Interval: time.Millisecond})
@@ -60,7 +58,7 @@ func TestQuota(t *testing.T) {
 		do   func(c *client.Client) error
 		want eggs.Kind
 	}{
-		{"there is room", func(c *client.Client) error { return write(c, top, "f", 40_000) }, eggs.Other},
+		{"there is space", func(c *client.Client) error { return write(c, top, "f", 40_000) }, eggs.Other},
 		{"more than is left", func(c *client.Client) error { return write(c, top, "g", 60_001) }, eggs.Quota},
 		{"below it too", func(c *client.Client) error { return write(c, deep, "g", 60_001) }, eggs.Quota},
 		{"just as much as is left", func(c *client.Client) error { return write(c, deep, "g", 60_000) }, eggs.Other},
@@ -83,7 +81,7 @@ func TestQuota(t *testing.T) {
 			return err
 		}, eggs.Other},
 		{"out of it", func(c *client.Client) error { return c.Rename(bg, top, "f", other, "g", false) }, eggs.Other},
-		{"there is room again", func(c *client.Client) error { return write(c, deep, "h", 40_000) }, eggs.Other},
+		{"there is space again", func(c *client.Client) error { return write(c, deep, "h", 40_000) }, eggs.Other},
 		{"as many files as there are", func(c *client.Client) error {
 			setQuota(t, c, top, 0, 4)
 			return write(c, deep, "h", 50_000)
@@ -120,7 +118,7 @@ func TestQuota(t *testing.T) {
 			return write(c, deep, "i", 200_000)
 		}, eggs.Other},
 	} {
-		c := w.Client() // one that knows nothing yet
+		c := w.Client() // with empty caches
 		if err := row.do(c); eggs.KindOf(err) != row.want {
 			t.Errorf("%s: %v, want %v", row.say, err, row.want)
 		}
@@ -182,7 +180,7 @@ func TestFullQuota(t *testing.T) {
 			{"bring a smaller one back", undelete(0), eggs.Other},
 		} {
 			report(t, c)
-			c := w.Client() // one that knows nothing yet
+			c := w.Client() // with empty caches
 			if err := row.do(c); eggs.KindOf(err) != row.want {
 				t.Errorf("below %v, %s: %v, want %v", below, row.say, err, row.want)
 			}
@@ -197,17 +195,13 @@ func TestQuotaStopsWriter(t *testing.T) {
 	_, c := smallSpans(t, memcluster.Config{})
 	deep := mkdir(t, c, mkdir(t, c, eggs.Root, "top"), "a")
 	e, err := c.Lookup(bg, eggs.Root, "top")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	const span = 256 << 10
 	setQuota(t, c, e.Target, 10*span, 0)
 	put(t, c, deep, "first", content(5*span))
 	report(t, c)
 	f, err := c.Create(bg, deep, "long", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	written := 0
 	for err == nil && written < 100 {
 		_, err = f.Write(content(span))
@@ -251,7 +245,7 @@ func TestQuotas(t *testing.T) {
 	}
 }
 
-// TestNoQuotaCostsNothing: without a quota, a file is written without a question about quotas.
+// TestNoQuotaCostsNothing: without a quota, a file is written without a query for quotas.
 func TestNoQuotaCostsNothing(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
 	d := mkdir(t, c, eggs.Root, "d")
@@ -269,7 +263,7 @@ func TestNoQuotaCostsNothing(t *testing.T) {
 			continue // policies are asked for every few seconds
 		}
 		if asked != 0 {
-			t.Errorf("%d questions", asked)
+			t.Errorf("%d queries", asked)
 		}
 		return
 	}

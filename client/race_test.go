@@ -17,9 +17,7 @@ func moveAll(t *testing.T, c *client.Client, id eggs.InodeID) {
 	t.Helper()
 	for off := int64(0); ; {
 		spans, next, err := c.BlockSpans(bg, id, off)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for _, s := range spans {
 			var all []int
 			var old []eggs.DiskID
@@ -31,9 +29,7 @@ func moveAll(t *testing.T, c *client.Client, id eggs.InodeID) {
 				err = c.ReplaceBlocks(bg, s, rec.Blocks, old)
 				rec.Release()
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 		}
 		if off = next; off == 0 {
 			return
@@ -48,9 +44,7 @@ func TestReaderOfMovedBlocks(t *testing.T) {
 	want := content(600_000)
 	id := put(t, c, eggs.Root, "f", want)
 	r, err := c.Open(bg, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer r.Close()
 	before := w.Blocks()
 	moveAll(t, w.Client(), id)
@@ -66,9 +60,9 @@ func TestReaderOfMovedBlocks(t *testing.T) {
 	}
 }
 
-// TestDisksServedElsewhere: nodes with more of a file's disks than it can miss end, and start again at other addresses
-// with the same disks. A read meanwhile waits for them. Guard: reader.readSpan tries again while disks are out of
-// reach, and each try asks the newest cluster map where they are.
+// TestDisksServedElsewhere: nodes with more of a file's disks than its parity covers stop, and start again at other
+// addresses with the same disks. A read meanwhile waits for them. Guard: reader.readSpan tries again while disks are
+// out of reach, and each try asks the newest cluster map where they are.
 func TestDisksServedElsewhere(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
 	want := content(600_000)
@@ -99,8 +93,6 @@ func TestDisksServedElsewhere(t *testing.T) {
 		}
 	}
 	w.Publish()
-	if err := <-read; err != nil {
-		t.Fatal(err)
-	}
+	must(t, <-read)
 	put(t, c, eggs.Root, "g", want) // all six disks take blocks again
 }

@@ -18,11 +18,11 @@ import (
 
 // Limits of readers.
 const (
-	spanAhead   = 1 << 30          // bytes of a file whose spans are asked for at a time
-	spanKeep    = 4096             // spans remembered of one file; a kilobyte each
-	readPart    = 4 << 20          // bytes read at a time; a rebuild holds as many again
-	readerIdle  = 20 * time.Second // read-ahead that nobody has read is freed after this
-	refetchMost = 8                // times that one read follows a span to other disks
+	spanAhead      = 1 << 30          // bytes of a file whose spans are fetched at a time
+	maxCachedSpans = 4096             // per file; a kilobyte each
+	readPart       = 4 << 20          // bytes read at a time; a reconstruction doubles that
+	readerIdle     = 20 * time.Second // read-ahead that nobody has read is freed after this
+	maxRefetches   = 8                // how often one read follows a span that has moved
 )
 
 // reader is a Reader.
@@ -78,14 +78,14 @@ func newReader(c *Client, id eggs.InodeID, cookie []byte, size int64) *reader {
 	return r
 }
 
-// Until has the reader end at off, as if the file did, so that nothing beyond it is fetched. It must come before the
-// first read.
+// Until limits the reader to the first off bytes, so that nothing beyond them is fetched. Call it before the first
+// read.
 func (r *reader) Until(off int64) { r.size = min(r.size, off) }
 
-// Size is the file's.
+// Size returns the size of the file.
 func (r *reader) Size() int64 { return r.size }
 
-// Close ends the reader; reads under way fail.
+// Close ends the reader; reads in progress fail.
 func (r *reader) Close() error {
 	r.cancel()
 	r.c.files.removeReader(r)
@@ -114,23 +114,21 @@ func (r *reader) read(p []byte, off int64, view *View) (int, error) {
 	defer cancel()
 	n, err := r.ahead.read(ctx, p, off, view)
 	if err != nil {
-		return n, fail("ReadAt", r.id, "", notEnd(err))
+		return n, fail("ReadAt", r.id, "", withoutEOF(err))
 	}
 	return n, end
 }
 
-// notEnd returns err without any io.EOF in its chain. A peer that hung up is not the end of a file: a program that took
-// it for the end would have half a file.
-func notEnd(err error) error {
+// withoutEOF removes any io.EOF from the chain of err. Otherwise a caller would mistake a closed connection for the end
+// of the file, and see a truncated one.
+func withoutEOF(err error) error {
 	if !errors.Is(err, io.EOF) {
 		return err
 	}
 	return &eggs.Error{Kind: eggs.KindOf(err), Err: errors.New(err.Error())}
 }
 
-func (r *reader) expire(before time.Time) { r.ahead.expire(before) }
-
-// readUncached fills p from off on, without read-ahead. All bytes that it returns are checked.
+// readUncached fills p from off on, without read-ahead. All bytes that it returns are verified.
 func (r *reader) readUncached(ctx context.Context, p []byte, off int64) (int, error) {
 	n := 0
 	for n < len(p) {
@@ -150,9 +148,9 @@ func (r *reader) readUncached(ctx context.Context, p []byte, off int64) (int, er
 	return n, nil
 }
 
-// readSpan fills p from in on of a span. When the span's blocks have moved, it reads on at their new place. When disks
-// are out of reach it waits: until ctx is over while a node is down, since they may come back with it, and for
-// goneAfter when no node is. For busy disks it waits until ctx is over.
+// readSpan fills p from offset in of a span, and follows blocks that have moved. It waits for unreachable disks: until
+// ctx is done while a node is down, since they may return with it, and otherwise for goneAfter. It waits for busy disks
+// until ctx is done.
 func (r *reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte) error {
 	pause := 20 * time.Millisecond
 	moved := 0
@@ -164,7 +162,7 @@ func (r *reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 			return nil
 		}
 		next, ferr := r.refetch(ctx, s)
-		if ferr == nil && !sameCerts(s, next) && moved < refetchMost {
+		if ferr == nil && !sameCerts(s, next) && moved < maxRefetches {
 			s = next
 			moved++
 			continue
@@ -189,12 +187,12 @@ func (r *reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 	}
 }
 
-// goneAfter is how long a read waits for disks that no living node serves, while no node is down. A disk that moved to
+// goneAfter is how long a read waits for disks that no live node serves, while no node is down. A disk that moved to
 // another node, or whose node has just started, is announced within this time.
 const goneAfter = 3 * time.Second
 
-// sameCerts reports whether two answers about a span lead to the same blocks, by certificates of the same key. The
-// cluster's may have been replaced.
+// sameCerts reports whether two spans have the same blocks and certificates. Those change when the cluster's key is
+// rotated.
 func sameCerts(a, b *blockio.Span) bool {
 	return a.Inline == nil && b.Inline == nil && a.Offset == b.Offset &&
 		slices.EqualFunc(a.Certs, b.Certs, func(a, b *wire.Certificate) bool {
@@ -207,7 +205,7 @@ func (r *reader) span(ctx context.Context, off int64) (*blockio.Span, error) {
 	if s := r.cachedSpan(off); s != nil {
 		return s, nil
 	}
-	select { // one caller asks, and the others find its answer
+	select { // one caller fetches, and the others find the result in the cache
 	case r.fetch <- struct{}{}:
 	case <-ctx.Done():
 		return nil, rpc.TimeoutError(ctx, false, nil)
@@ -239,7 +237,7 @@ func (r *reader) cachedSpan(off int64) *blockio.Span {
 	return nil
 }
 
-// cacheSpans remembers spans, in place of those that they overlap.
+// cacheSpans caches spans, replacing those that they overlap.
 func (r *reader) cacheSpans(spans []*blockio.Span) {
 	if len(spans) == 0 {
 		return
@@ -247,7 +245,7 @@ func (r *reader) cacheSpans(spans []*blockio.Span) {
 	lo, hi := spans[0].Offset, spans[len(spans)-1].End()
 	r.smu.Lock()
 	defer r.smu.Unlock()
-	if len(r.spans)+len(spans) > spanKeep {
+	if len(r.spans)+len(spans) > maxCachedSpans {
 		r.spans = nil
 	}
 	out := make([]*blockio.Span, 0, len(r.spans)+len(spans))
@@ -279,7 +277,7 @@ func (r *spanOwner) Invalidate(s *blockio.Span) {
 	}
 }
 
-// refetch asks where a span's blocks are now.
+// refetch fetches the current location of a span's blocks.
 func (r *reader) refetch(ctx context.Context, s *blockio.Span) (*blockio.Span, error) {
 	spans, _, err := r.getSpans(ctx, s.Offset, 1)
 	if err != nil {
@@ -294,7 +292,7 @@ func (r *reader) refetch(ctx context.Context, s *blockio.Span) (*blockio.Span, e
 	return nil, eggs.E("client.GetSpans", eggs.Corrupt, "the span is gone")
 }
 
-// getSpans asks for the spans that touch [off, off+length), in order.
+// getSpans fetches the spans that overlap [off, off+length), in order.
 func (r *reader) getSpans(ctx context.Context, off, length int64) ([]*blockio.Span, int64, error) {
 	ans, err := r.c.Query(ctx, &wire.ShardQuery{
 		Shard: uint32(r.shard()),

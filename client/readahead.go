@@ -13,17 +13,17 @@ import (
 // Limits of read-ahead.
 const (
 	chunkSize       = 1 << 20   // bytes fetched at a time: a cell of the default policy
-	windowMax       = 16        // chunks ahead of a sequential reader: some 10 ms of a fast network
+	windowMax       = 16        // chunks ahead of a sequential reader: about 10 ms of a fast network
 	readAheadBudget = 96 << 20  // bytes of all readers of one client
-	nearBy          = 512 << 10 // bytes between two reads of one run: threads of a program mix their order
-	largeRead       = 256 << 10 // from so many bytes on a read is taken for the kernel's read-ahead, and
-	farBy           = 8 << 20   // the kernel has so many bytes under way, in any order: twice 4 MiB
+	nearGap         = 512 << 10 // bytes between two reads of one sequential run, which threads may reorder
+	largeRead       = 256 << 10 // a read of this size is assumed to be the kernel's read-ahead
+	farGap          = 8 << 20   // nearGap for those: the kernel has twice 4 MiB in flight, in any order
 	smallFile       = 256 << 10 // bytes: such a file is fetched whole at the first read
-	runReads        = 3         // reads in order that make a run, and
-	runBytes        = 256 << 10 // bytes that make one
+	runReads        = 3         // sequential reads that start read-ahead
+	runBytes        = 256 << 10 // or sequential bytes that do
 )
 
-// readAhead is a reader's memory of what comes next.
+// readAhead is a reader's cache of prefetched chunks.
 type readAhead struct {
 	r     *reader
 	holes knownHoles
@@ -43,14 +43,14 @@ type chunk struct {
 	ready chan struct{}
 	err   error
 	buf   *erasure.Buffer
-	users int   // that wait or copy; mu
+	users int   // callers that wait or copy; guarded by mu
 	taken int64 // bytes copied out
 	cost  int64 // bytes of budget that it holds
-	gone  bool  // not in the map any more; mu
+	gone  bool  // removed from the map; guarded by mu
 }
 
-// read reads len(p) bytes from off on, a chunk at a time, so that what was taken is freed on the way. They go into p.
-// If view is not nil, that gets the places where they are, which may be in p.
+// read reads len(p) bytes from off on, a chunk at a time, so that consumed chunks are freed early. It copies them to p
+// or, if view is not nil, adds their locations to the view.
 func (a *readAhead) read(ctx context.Context, p []byte, off int64, view *View) (n int, err error) {
 	for n < len(p) && err == nil {
 		part, at := p[n:min(len(p), n+chunkSize)], off+int64(n)
@@ -82,7 +82,7 @@ func (a *readAhead) step(ctx context.Context, p []byte, off int64, view *View) (
 		at := off + int64(n)
 		index := at / chunkSize
 		c, fetch := a.hold(index)
-		if c == nil { // no memory to spare
+		if c == nil { // the budget is exhausted
 			k, err := a.r.readUncached(ctx, p[n:min(len(p), n+chunkSize)], at)
 			view.own(p[n:][:k])
 			n += k
@@ -119,7 +119,7 @@ func (a *readAhead) step(ctx context.Context, p []byte, off int64, view *View) (
 	return n, nil
 }
 
-// sequential notes a read and reports whether it continues a run.
+// sequential records a read and reports whether it continues a run.
 func (a *readAhead) sequential(off, n int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -127,9 +127,9 @@ func (a *readAhead) sequential(off, n int64) bool {
 	if a.r.size <= smallFile {
 		return a.r.size > eggs.PageSize
 	}
-	near := int64(nearBy)
+	near := int64(nearGap)
 	if n >= largeRead {
-		near = farBy
+		near = farGap
 	}
 	if off >= a.high-near && off <= a.high+near {
 		a.run += n
@@ -146,18 +146,8 @@ func (a *readAhead) peek(p []byte, off int64) (int, bool) {
 	index := off / chunkSize
 	a.mu.Lock()
 	c := a.chunks[index]
-	if c == nil {
-		a.mu.Unlock()
-		return 0, false
-	}
-	select {
-	case <-c.ready:
-	default:
-		a.mu.Unlock()
-		return 0, false
-	}
 	in := off - index*chunkSize
-	if c.err != nil || in+int64(len(p)) > int64(len(c.buf.Bytes)) {
+	if c == nil || !isClosed(c.ready) || c.err != nil || in+int64(len(p)) > int64(len(c.buf.Bytes)) {
 		a.mu.Unlock()
 		return 0, false
 	}
@@ -211,7 +201,7 @@ func (a *readAhead) fill(c *chunk, index int64) {
 	close(c.ready)
 }
 
-// prefetch starts to fetch what follows index, more for a longer run, and drops what lies behind.
+// prefetch starts to fetch what follows index, more for a longer run, and drops the chunks that the run has passed.
 func (a *readAhead) prefetch(index int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -236,7 +226,7 @@ func (a *readAhead) prefetch(index int64) {
 			break
 		}
 	}
-	low := (a.high - farBy) / chunkSize
+	low := (a.high - farGap) / chunkSize
 	for i, c := range a.chunks {
 		if i < low || i > a.high/chunkSize+windowMax {
 			a.drop(i, c)
@@ -250,12 +240,7 @@ func (a *readAhead) release(index int64, c *chunk, taken int64) {
 	defer a.mu.Unlock()
 	c.users--
 	c.taken += taken
-	failed := false
-	select {
-	case <-c.ready:
-		failed = c.err != nil
-	default:
-	}
+	failed := isClosed(c.ready) && c.err != nil
 	switch {
 	case c.gone:
 		a.free(c)
@@ -271,7 +256,7 @@ func (a *readAhead) drop(index int64, c *chunk) {
 	a.free(c)
 }
 
-// free gives back the memory of a chunk that nobody uses. mu is held.
+// free releases the memory of a chunk that nobody uses. mu is held.
 func (a *readAhead) free(c *chunk) {
 	if c.users > 0 || c.buf == nil {
 		return
@@ -281,7 +266,7 @@ func (a *readAhead) free(c *chunk) {
 	a.r.c.budget.Add(c.cost)
 }
 
-// clear drops everything, for good.
+// clear drops everything, permanently.
 func (a *readAhead) clear() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

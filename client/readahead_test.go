@@ -17,9 +17,7 @@ func TestReadAheadOutOfOrder(t *testing.T) {
 	want := content(size)
 	id := put(t, c, eggs.Root, "f", want)
 	r, err := c.Open(bg, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	before := c.Counters().BytesGot
 	p := make([]byte, mib)
 	for at := 0; at < size; at += 4 * mib {

@@ -2,20 +2,19 @@ package client
 
 import (
 	"context"
-	"errors"
 
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
 )
 
-// removeAtOnce is how many names of a tree are removed at a time. They share the commits of their shards.
-const removeAtOnce = 64
+// removeParallel is how many names of a tree are removed at a time. They share the commits of their shards.
+const removeParallel = 64
 
-// RemoveAll removes everything in a directory and below it. It ends at the first failure. What others have removed
-// meanwhile is no failure.
+// RemoveAll removes the contents of a directory recursively. It stops at the first error. Entries that other clients
+// remove concurrently are ignored.
 func (c *Client) RemoveAll(ctx context.Context, dir eggs.InodeID) error {
-	r := remover{c: c, slots: make(chan struct{}, removeAtOnce)}
+	r := remover{c: c, slots: make(chan struct{}, removeParallel)}
 	return r.removeContents(ctx, dir, 0)
 }
 
@@ -23,11 +22,11 @@ func (c *Client) RemoveAll(ctx context.Context, dir eggs.InodeID) error {
 // order.
 type remover struct {
 	c     *Client
-	slots chan struct{} // holds a token for each at work
+	slots chan struct{} // holds a token for each goroutine
 }
 
-// run runs f in a goroutine, or in the caller when removeAtOnce are at work. So a tree of any shape cannot make the
-// remover wait for itself.
+// run runs f in a goroutine, or in the caller if all slots are taken, so that no shape of tree can deadlock the
+// remover.
 func (r *remover) run(g *errgroup.Group, f func() error) {
 	select {
 	case r.slots <- struct{}{}:
@@ -42,8 +41,8 @@ func (r *remover) run(g *errgroup.Group, f func() error) {
 	}
 }
 
-// removeContents removes what is in a directory, as long as it lies in parent; 0 means wherever it lies. What others
-// have moved away meanwhile does not belong to the tree any more.
+// removeContents removes the entries of dir as long as its parent is parent; 0 means any. A directory that another
+// client has moved away no longer belongs to the tree.
 func (r *remover) removeContents(ctx context.Context, dir, parent eggs.InodeID) error {
 	for after, end := uint64(0), false; !end; {
 		entries, owner, last, err := r.c.ReadDir(ctx, dir, after, 1000, false)
@@ -69,18 +68,11 @@ func (r *remover) removeContents(ctx context.Context, dir, parent eggs.InodeID) 
 // remove removes an entry, and first what is below it.
 func (r *remover) remove(ctx context.Context, dir eggs.InodeID, e Entry) error {
 	if !e.Target.IsDir() {
-		return unlessGone(r.c.Unlink(ctx, dir, e.Name, e.Target))
+		return ignoreNotExist(r.c.Unlink(ctx, dir, e.Name, e.Target))
 	}
 	err := r.removeContents(ctx, e.Target, dir)
 	if err == nil {
 		err = r.c.Rmdir(ctx, dir, e.Name)
 	}
-	return unlessGone(err)
-}
-
-func unlessGone(err error) error {
-	if errors.Is(err, eggs.NotExist) {
-		return nil
-	}
-	return err
+	return ignoreNotExist(err)
 }

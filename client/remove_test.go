@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
@@ -21,30 +20,20 @@ func TestRemoveAll(t *testing.T) {
 	defer cancel()
 	w := memcluster.New(t, memcluster.Config{})
 	a, b := w.Client(), w.Client()
-	mkdir := func(dir eggs.InodeID, name string) eggs.InodeID {
-		t.Helper()
-		d, err := a.Mkdir(ctx, dir, name, client.CreateOptions{Mode: 0o755})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return d.ID
-	}
 	for i := range 5 {
 		chain := eggs.Root
 		for range 50 {
-			chain = mkdir(chain, fmt.Sprint("chain-", i))
+			chain = mkdir(t, a, chain, fmt.Sprint("chain-", i))
 			put(t, a, chain, "f", content(10))
 		}
 		for j := range 30 {
-			mkdir(eggs.Root, fmt.Sprintf("wide-%d-%d", i, j))
+			mkdir(t, a, eggs.Root, fmt.Sprintf("wide-%d-%d", i, j))
 		}
 	}
 	var g errgroup.Group
 	g.Go(func() error { return a.RemoveAll(ctx, eggs.Root) })
 	g.Go(func() error { return b.RemoveAll(ctx, eggs.Root) })
-	if err := g.Wait(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, g.Wait())
 	if left, _, _, err := a.ReadDir(ctx, eggs.Root, 0, 10, false); err != nil || len(left) > 0 {
 		t.Fatalf("still there: %v, %v", left, err)
 	}
@@ -72,18 +61,14 @@ func rescue(t *testing.T) bool {
 		put(t, a, mkdir(t, a, top, fmt.Sprint("d", i)), "f", []byte("x"))
 	}
 	all, _, _, err := a.ReadDir(ctx, top, 0, 1000, false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	last := all[len(all)-1]
 	done := make(chan error, 1)
 	go func() { done <- a.RemoveAll(ctx, top) }()
-	for left := all; len(left) == len(all) && err == nil; { // until it is under way
+	for left := all; len(left) == len(all) && err == nil; { // until the removal has begun
 		left, _, _, err = b.ReadDir(ctx, top, 0, 1000, false)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	moved := b.Rename(ctx, top, last.Name, eggs.Root, "rescued", false)
 	_, there := b.Lookup(ctx, last.Target, "f")
 	if err := <-done; err != nil {
@@ -98,7 +83,7 @@ func rescue(t *testing.T) bool {
 	return true
 }
 
-// TestRmdirPlain: a directory that somebody has set up stays, whatever he did, and one like it goes.
+// TestRmdirPlain: a directory with an extended attribute, a policy or a quota is kept, and a plain one is removed.
 func TestRmdirPlain(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -110,9 +95,7 @@ func TestRmdirPlain(t *testing.T) {
 		},
 	} {
 		id := memcluster.Mkdir(t, c, eggs.Root, name)
-		if err := setUp(id); err != nil {
-			t.Fatal(err)
-		}
+		must(t, setUp(id))
 		if err := c.RmdirPlain(bg, eggs.Root, name); eggs.KindOf(err) != eggs.Conflict {
 			t.Errorf("%s: %v", name, err)
 		}

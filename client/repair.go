@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,20 +15,21 @@ import (
 
 // Limits of a repair.
 const (
-	// scratchLife is how long a scratch file lives that a crashed repairer left. It bounds how long a span may take.
+	// scratchLife is the lifetime of a scratch file that a crashed repair leaves behind. It bounds how long one span
+	// may take.
 	scratchLife = 5 * time.Minute
-	// replaceTries is how many times other disks are asked for when some fail.
+	// replaceTries is how often other disks are requested after a failed write.
 	replaceTries = 4
 )
 
-// BlockSpan is a span of blocks of a linked file, as it was when asked for.
+// BlockSpan is a span of blocks of a linked file, as it was when it was fetched.
 type BlockSpan struct {
 	File   eggs.InodeID
 	Offset int64 // in the file, bytes
 	Size   int64 // bytes of the span
 	Parity eggs.Parity
 	Want   eggs.Parity         // what its policy wanted, when the span is narrower; otherwise zero
-	Blocks []*wire.Certificate // what reads each block: disk, id, size in bytes, checksum
+	Blocks []*wire.Certificate // the read certificate of each block: disk, id, size in bytes, checksum
 
 	// Since protocol 7.
 	Damaged     []uint64 // ids of the blocks that are known to be missing or corrupt
@@ -48,8 +50,8 @@ func (b *BlockSpan) BlockIDs() []uint64 {
 	return ids
 }
 
-// BlockSpans lists spans of a file from offset on, without inline ones. next is where to go on, 0 at the end. Kind
-// NotExist when the file is gone, Permission while it is under construction or being destroyed.
+// BlockSpans lists spans of a file from offset on, without inline ones. next is the offset of the next page, or 0 at
+// the end. Kind NotExist when the file is gone, Permission while it is under construction or being destroyed.
 func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) (
 	spans []*BlockSpan, next int64, err error,
 ) {
@@ -72,18 +74,18 @@ func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) 
 	return spans, next, nil
 }
 
-// Class is which disks the span wants; eggs.ClassAny: any.
+// Class returns the storage class that the span requires, or eggs.ClassAny.
 func (b *BlockSpan) Class() uint8 { return uint8(b.span.Class) }
 
-// Recovered is what RecoverBlocks found.
+// Recovered is the result of RecoverBlocks.
 type Recovered struct {
-	Blocks map[int][]byte // by position: those asked for, and others that proved bad
-	Bad    []int          // positions, not asked for, that are missing or wrong on their disks
+	Blocks map[int][]byte // by position: the requested blocks, and others that turned out to be bad
+	Bad    []int          // positions that were not requested and are missing or corrupt
 	Copied int            // of Blocks, those that were read from their own disk
 	bufs   []*erasure.Buffer
 }
 
-// Release gives the blocks' memory back.
+// Release frees the blocks' memory.
 func (r *Recovered) Release() {
 	for _, b := range r.bufs {
 		b.Release()
@@ -91,9 +93,9 @@ func (r *Recovered) Release() {
 	r.bufs, r.Blocks = nil, nil
 }
 
-// RecoverBlocks gets the bytes of blocks of a span by their positions, from their own disks if those have them, or else
-// rebuilt from others. Every block is checked as a whole. Kind Corrupt when fewer than D blocks are good, Unavailable
-// when that is so because disks are out of reach, Busy when they are overloaded.
+// RecoverBlocks returns blocks of a span by position. It reads them from their own disks if possible, and otherwise
+// reconstructs them. Every block is verified as a whole. Kinds: Corrupt if fewer than D blocks are good; Unavailable or
+// Busy if that is because disks are unreachable or overloaded.
 func (c *Client) RecoverBlocks(ctx context.Context, b *BlockSpan, want []int) (*Recovered, error) {
 	r, err := c.blocks.Recover(ctx, b.File, b.span, want)
 	if err != nil {
@@ -102,20 +104,12 @@ func (c *Client) RecoverBlocks(ctx context.Context, b *BlockSpan, want []int) (*
 	return &Recovered{Blocks: r.Blocks, Bad: r.Bad, Copied: r.Copied, bufs: r.Buffers}, nil
 }
 
-// ReplaceBlocks puts the bytes of blocks, by position, on other disks, and exchanges them for the span's in one step,
-// if the span still has the blocks that b says. It does not use the disks in avoid. The collector erases the old
-// blocks. Kind Conflict when the span or its file has changed meanwhile, NoSpace when there is no place for them,
-// BadDisk when disks fail.
+// ReplaceBlocks writes blocks, by position, to other disks than those in avoid, and atomically swaps them into the span
+// if that still has the blocks listed in b. The garbage collector erases the old blocks. Kinds: Conflict if the span or
+// its file has changed, NoSpace if no disks are available, BadDisk if disks fail.
 func (c *Client) ReplaceBlocks(ctx context.Context, b *BlockSpan, blocks map[int][]byte, avoid []eggs.DiskID) error {
-	at := make([]int, 0, len(blocks))
-	for i := range blocks {
-		at = append(at, i)
-	}
-	slices.Sort(at)
 	most := max(1, min(eggs.MaxParity, int(eggs.MaxSpan/b.BlockSize())))
-	for len(at) > 0 {
-		part := at[:min(len(at), most)]
-		at = at[len(part):]
+	for part := range slices.Chunk(slices.Sorted(maps.Keys(blocks)), most) {
 		m := &blockMove{c: c, b: b, avoid: slices.Clone(avoid), span: b.scratch(part), swap: b.swap(part)}
 		for _, i := range part {
 			m.cells = append(m.cells, [][]byte{blocks[i]})
@@ -136,7 +130,7 @@ type blockMove struct {
 	span  *wire.InitiateSpan // the scratch span
 	pages [][]byte           // of each new block: the checksums of its pages
 	cells [][][]byte         // of each new block: its bytes
-	// swap makes the verb that gives the blocks of the scratch file to the span.
+	// swap returns the verb that moves the blocks of the scratch file into the span.
 	swap func(scratch uint64, cookie []byte) *wire.Verb
 	// accept may refuse the disks that were chosen, before anything is written to them. It may be nil.
 	accept func([]*wire.Certificate) error
@@ -155,15 +149,14 @@ func (m *blockMove) run(ctx context.Context) error {
 	}
 	if err != nil && m.file != 0 && eggs.KindOf(err) != eggs.Indeterminate {
 		// The collector need not wait for the file to expire.
-		scrap := &wire.Scrap{File: m.file, Cookie: m.cookie}
-		if _, serr := m.c.Shard(ctx, m.b.File.Shard(), &wire.Verb{Verb: &wire.Verb_Scrap{Scrap: scrap}}); serr != nil {
+		if serr := m.c.apply(ctx, m.b.File, scrapVerb(eggs.InodeID(m.file), m.cookie)); serr != nil {
 			m.c.log.Debug("a scratch file is left to expire", "file", eggs.InodeID(m.file), "err", serr)
 		}
 	}
 	return err
 }
 
-// write makes the new blocks durable. When disks fail it begins anew on others.
+// write makes the new blocks durable. When disks fail it retries on others.
 func (m *blockMove) write(ctx context.Context) ([]*wire.Proof, error) {
 	for try := 0; ; try++ {
 		if err := m.initiate(ctx); err != nil {
@@ -224,7 +217,7 @@ func (b *BlockSpan) swap(at []int) func(uint64, []byte) *wire.Verb {
 	}
 }
 
-// initiate has disks chosen for the scratch span.
+// initiate requests disks for the scratch span.
 func (m *blockMove) initiate(ctx context.Context) error {
 	init := m.span
 	init.File, init.Cookie, init.Replace, init.Blacklist = m.file, m.cookie, m.file != 0, nil
@@ -233,9 +226,9 @@ func (m *blockMove) initiate(ctx context.Context) error {
 	}
 	var verbs []*wire.Verb
 	if m.file == 0 {
-		verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{
+		verbs = append(verbs, constructVerb(&wire.Construct{
 			Mode: 0o600, Name: "repair of " + m.b.File.String(), LifeNs: int64(scratchLife),
-		}}})
+		}))
 	}
 	verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: init}})
 	reply, err := m.c.Shard(ctx, m.b.File.Shard(), verbs...)
@@ -259,7 +252,7 @@ func (m *blockMove) initiate(ctx context.Context) error {
 	return nil
 }
 
-// put writes all blocks at the same time.
+// put writes all blocks concurrently.
 func (m *blockMove) put(ctx context.Context) (proofs []*wire.Proof, failures putFailures) {
 	proofs = make([]*wire.Proof, len(m.certs))
 	var mu sync.Mutex

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
 	"eggsfs/wire"
@@ -12,35 +14,32 @@ import (
 
 // Limits of reports of bad blocks. They are hints: the scrubber finds what is not reported.
 const (
-	reportAgain = 10 * time.Minute // before a block is reported again
-	reportMost  = 10_000           // blocks remembered; then all are forgotten
-	reportWait  = 5 * time.Second  // for an answer
-	reportFlush = time.Second      // that Close waits for reports; one takes a millisecond
+	reportInterval = 10 * time.Minute // before a block is reported again
+	maxReported    = 10_000           // blocks whose last report is remembered
+	reportTimeout  = 5 * time.Second  // for the reply
+	reportFlush    = time.Second      // that Close waits for reports; one takes a millisecond
 )
 
 // badReports remembers which bad blocks were reported.
 type badReports struct {
 	mu       sync.Mutex
-	reported map[uint64]time.Time // by block
+	reported *lru.Cache[uint64, time.Time] // by block
 	sending  int
 	idle     chan struct{} // closed when sending is 0 again
 }
 
-// shouldReport reports whether a block is to be reported now, and notes that it is.
+// shouldReport reports whether a block is to be reported now, and records the time.
 func (b *badReports) shouldReport(block uint64, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if t, ok := b.reported[block]; ok && now.Sub(t) < reportAgain {
+	if t, ok := b.reported.Get(block); ok && now.Sub(t) < reportInterval {
 		return false
 	}
-	if b.reported == nil || len(b.reported) >= reportMost {
-		b.reported = make(map[uint64]time.Time)
-	}
-	b.reported[block] = now
+	b.reported.Add(block, now)
 	return true
 }
 
-// begin notes that a report is being sent.
+// begin records that a report is being sent.
 func (b *badReports) begin() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -49,12 +48,12 @@ func (b *badReports) begin() {
 	}
 }
 
-// end notes that a report is over. If it failed, the next read that meets the block reports it again.
+// end records the end of a report. If it failed, the next read of the block reports it again.
 func (b *badReports) end(block uint64, failed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if failed {
-		delete(b.reported, block)
+		b.reported.Remove(block)
 	}
 	if b.sending--; b.sending == 0 {
 		close(b.idle)
@@ -83,7 +82,7 @@ func (c *Client) reportBad(file eggs.InodeID, s *blockio.Span, block int) {
 	}
 	c.reports.begin()
 	started := c.spawn(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, reportWait)
+		ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
 		defer cancel()
 		err := ReportBad(ctx, c, &wire.BadBlock{
 			File: uint64(file), Offset: uint64(s.Offset), Disk: cert.Disk, Block: cert.Block,

@@ -27,13 +27,14 @@ type reservedName struct {
 // a session, so the client decides between them.
 type reservation struct {
 	reservedName
+	table   *reservations
 	removed chan struct{} // closed when another writer of this client may reserve the name
 
-	// requesting holds a token during a request about the reservation, so that no renewal follows the release. It is no
-	// mutex, since waiting for one stops the false clock of tests.
+	// requesting holds a token during a request about the reservation, so that no renewal follows the release. It is
+	// not a mutex, since waiting for one stops the fake clock of tests.
 	requesting chan struct{}
 
-	// Under reservations.mu.
+	// Guarded by table.mu.
 	sess    *rpc.Session // that holds the reservation at the shard; nil: none does
 	writers int          // that share it
 	ending  bool         // it is being released, or has ended
@@ -41,6 +42,7 @@ type reservation struct {
 
 // reservations are the reservations of one client.
 type reservations struct {
+	c      *Client
 	mu     sync.Mutex
 	byName map[reservedName]*reservation
 }
@@ -52,10 +54,8 @@ func (t *reservations) add(ctx context.Context, n reservedName) (*reservation, e
 		t.mu.Lock()
 		r := t.byName[n]
 		if r == nil {
-			r = &reservation{reservedName: n, removed: make(chan struct{}), requesting: make(chan struct{}, 1)}
-			r.writers = 1
-			if t.byName == nil {
-				t.byName = map[reservedName]*reservation{}
+			r = &reservation{
+				reservedName: n, table: t, writers: 1, removed: make(chan struct{}), requesting: make(chan struct{}, 1),
 			}
 			t.byName[n] = r
 			t.mu.Unlock()
@@ -84,24 +84,18 @@ func (t *reservations) inUse(n reservedName) *reservation {
 	return nil
 }
 
-func (t *reservations) all() []*reservation {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.Collect(maps.Values(t.byName))
-}
-
 // share adds a writer to a reservation. It reports false if the reservation is ending.
-func (t *reservations) share(r *reservation) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (r *reservation) share() bool {
+	r.table.mu.Lock()
+	defer r.table.mu.Unlock()
 	r.writers++
 	return !r.ending
 }
 
 // leave removes a writer from a reservation. It reports true if that was the last one, and the caller must release it.
-func (t *reservations) leave(r *reservation) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (r *reservation) leave() bool {
+	r.table.mu.Lock()
+	defer r.table.mu.Unlock()
 	if r.writers--; r.writers > 0 || r.ending {
 		return false
 	}
@@ -110,32 +104,32 @@ func (t *reservations) leave(r *reservation) bool {
 }
 
 // beginEnd marks a reservation as ending for all its writers.
-func (t *reservations) beginEnd(r *reservation) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (r *reservation) beginEnd() {
+	r.table.mu.Lock()
+	defer r.table.mu.Unlock()
 	r.ending = true
 }
 
-// remove forgets a reservation, which may be nil or forgotten already. No request about it is sent afterwards.
-func (t *reservations) remove(r *reservation) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if r != nil && t.byName[r.reservedName] == r {
+// remove forgets a reservation, if that has not happened yet. No request about it is sent afterwards.
+func (r *reservation) remove() {
+	r.table.mu.Lock()
+	defer r.table.mu.Unlock()
+	if r.table.byName[r.reservedName] == r {
 		r.ending, r.sess = true, nil
-		delete(t.byName, r.reservedName)
+		delete(r.table.byName, r.reservedName)
 		close(r.removed)
 	}
 }
 
-func (t *reservations) session(r *reservation) *rpc.Session {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (r *reservation) session() *rpc.Session {
+	r.table.mu.Lock()
+	defer r.table.mu.Unlock()
 	return r.sess
 }
 
-func (t *reservations) setSession(r *reservation, s *rpc.Session) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func (r *reservation) setSession(s *rpc.Session) {
+	r.table.mu.Lock()
+	defer r.table.mu.Unlock()
 	r.sess = s
 }
 
@@ -149,40 +143,44 @@ func (n reservedName) releaseVerb() *wire.Verb {
 
 // release ends a reservation at the shard, and then here: in the other order the release could end the reservation of
 // the next writer.
-func (c *Client) release(ctx context.Context, r *reservation) {
-	c.reserved.beginEnd(r)
+func (r *reservation) release(ctx context.Context) {
+	r.beginEnd()
 	r.requesting <- struct{}{}
 	defer func() { <-r.requesting }()
-	defer c.reserved.remove(r)
-	if s := c.reserved.session(r); s != nil {
-		c.sendRelease(ctx, nil, s, r.reservedName)
+	defer r.remove()
+	if s := r.session(); s != nil {
+		r.sendRelease(ctx, nil, s)
 	}
 }
 
-// sendRelease releases a name at the shard. pending is as for shardFor.
-func (c *Client) sendRelease(ctx context.Context, pending *late, s *rpc.Session, n reservedName) {
-	if _, err := c.shardFor(ctx, pending, n.dir.Shard(), s, n.releaseVerb()); err != nil {
-		c.log.Warn("a name stays reserved until its session expires", "dir", n.dir, "name", n.name, "err", err)
+// sendRelease releases a name at the shard. pending is as in shardChange.
+func (r *reservation) sendRelease(ctx context.Context, pending *pendingOp, s *rpc.Session) {
+	c, ch := r.table.c, shardChange{shard: r.dir.Shard(), session: s, pending: pending}
+	if _, err := c.commit(ctx, ch, r.releaseVerb()); err != nil {
+		c.log.Warn("a name stays reserved until its session expires", "dir", r.dir, "name", r.name, "err", err)
 	}
 }
 
 // releaseInBackground is release for a caller that does not wait.
-func (c *Client) releaseInBackground(r *reservation) {
-	c.reserved.beginEnd(r)
+func (r *reservation) releaseInBackground() {
+	c := r.table.c
+	r.beginEnd()
 	if !c.spawn(func() {
 		ctx, cancel := c.limit(c.ctx)
 		defer cancel()
-		c.release(ctx, r)
+		r.release(ctx)
 	}) {
-		c.reserved.remove(r)
+		r.remove()
 	}
 }
 
 // releaseAll releases all reservations before the client closes.
-func (c *Client) releaseAll() {
-	all := c.reserved.all()
+func (t *reservations) releaseAll() {
+	t.mu.Lock()
+	all := slices.Collect(maps.Values(t.byName))
+	t.mu.Unlock()
 	for _, r := range all {
-		c.releaseInBackground(r)
+		r.releaseInBackground()
 	}
 	timeout := time.NewTimer(closeReleaseTime)
 	defer timeout.Stop()

@@ -12,23 +12,23 @@ import (
 
 var exclusively = client.CreateOptions{Mode: 0o644, Exclusive: true}
 
-// create starts a file of the client that writes behind.
-func (x *behindTest) create(name string, o client.CreateOptions) client.Writer {
+// create starts a file of the write-behind client.
+func (x *writeBehindTest) create(name string, o client.CreateOptions) client.Writer {
 	x.Helper()
-	w, err := x.late.Create(bg, x.dir, name, o)
+	w, err := x.wb.Create(bg, x.dir, name, o)
 	x.ok(err)
 	return w
 }
 
 // wantReserved fails unless the other client is refused a name.
-func (x *behindTest) wantReserved(dir eggs.InodeID, name string) {
+func (x *writeBehindTest) wantReserved(dir eggs.InodeID, name string) {
 	x.Helper()
 	_, err := x.other.Create(bg, dir, name, exclusively)
 	wantKind(x.T, err, eggs.Exist)
 }
 
 // wantFree fails unless the other client can reserve a name.
-func (x *behindTest) wantFree(dir eggs.InodeID, name string) {
+func (x *writeBehindTest) wantFree(dir eggs.InodeID, name string) {
 	x.Helper()
 	w, err := x.other.Create(bg, dir, name, exclusively)
 	x.ok(err)
@@ -42,13 +42,13 @@ func TestExclusiveOutlivesLease(t *testing.T) {
 	for name, o := range map[string]client.Options{"lease": {Lease: true}, "write-behind": {WriteBehind: true}} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Run(t, func(t *testing.T) {
-				x := newBehindTest(t)
-				x.late = x.w.ClientWith(o)
+				x := newWriteBehindTest(t)
+				x.wb = x.w.ClientWith(o)
 				x.put("first")
-				_, _, _, err := x.late.ReadDir(bg, x.dir, 0, 10, true)
+				_, _, _, err := x.wb.ReadDir(bg, x.dir, 0, 10, true)
 				x.ok(err)
 				w := x.create("lock", exclusively)
-				x.late.CutLeases()
+				x.wb.CutLeases()
 				x.wantReserved(x.dir, "lock")
 				_, err = x.other.Mkdir(bg, x.dir, "lock", client.CreateOptions{})
 				wantKind(t, err, eggs.Exist)
@@ -57,43 +57,43 @@ func TestExclusiveOutlivesLease(t *testing.T) {
 				wantKind(t, x.other.Rename(bg, x.dir, "first", x.dir, "lock", true), eggs.Exist)
 				_, err = w.Close(bg)
 				x.ok(err)
-				x.ok(x.late.Sync(bg))
+				x.ok(x.wb.Sync(bg))
 			})
 		})
 	}
 }
 
-// TestNoReplaceIsNotBehind: a rename that must not replace is used as a lock, so it has to be committed before it
+// TestNoReplaceIsSynchronous: a rename that must not replace is used as a lock, so it has to be committed before it
 // returns: a client that stalls afterwards loses its lease, and with it what it has not sent.
-func TestNoReplaceIsNotBehind(t *testing.T) {
+func TestNoReplaceIsSynchronous(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		x.put("file")
-		x.ok(x.late.Rename(bg, x.dir, "file", x.dir, "lock", true))
-		if n := x.late.Pending(); n != 0 {
+		x.ok(x.wb.Rename(bg, x.dir, "file", x.dir, "lock", true))
+		if n := x.wb.Pending(); n != 0 {
 			t.Errorf("%d changes are not committed", n)
 		}
-		x.behind(1)
+		x.wantDeferred(1)
 	})
 }
 
-// TestBehindBesideReservation: a client does not write behind in a directory in which another one has reserved a name,
-// since the shard would refuse a change that has been answered.
-func TestBehindBesideReservation(t *testing.T) {
+// TestWriteBehindBesideReservation: a client does not write behind in a directory in which another one has reserved a
+// name, since the shard would refuse a change that has been acknowledged.
+func TestWriteBehindBesideReservation(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		_, err := x.w.Client().Create(bg, x.dir, "lock", exclusively)
 		x.ok(err)
 		x.put("lock")
-		x.ok(x.late.Sync(bg))
-		x.behind(0)
+		x.ok(x.wb.Sync(bg))
+		x.wantDeferred(0)
 	})
 }
 
 // TestReserveAfterAbort: Abort releases a name in the background. The same client can reserve it again at once.
 func TestReserveAfterAbort(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		for range 20 {
 			x.create("lock", exclusively).Abort()
 		}
@@ -105,10 +105,10 @@ func TestReserveAfterAbort(t *testing.T) {
 // TestCloseReleasesNames: the names of a client's open and aborted files are free when its Close has returned.
 func TestCloseReleasesNames(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		x.create("open", exclusively)
 		x.create("aborted", exclusively).Abort()
-		x.ok(x.late.Close())
+		x.ok(x.wb.Close())
 		x.wantFree(x.dir, "open")
 		x.wantFree(x.dir, "aborted")
 	})
@@ -118,18 +118,18 @@ func TestCloseReleasesNames(t *testing.T) {
 // another session.
 func TestContinuedReservation(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		first := x.create("lock", exclusively)
-		x.late.RetireSession(x.dir.Shard().Group())
+		x.wb.RetireSession(x.dir.Shard().Group())
 		x.create("lock", client.CreateOptions{Continues: first}).Abort()
 		second := x.create("lock", client.CreateOptions{Continues: first})
 		first.Abort()
-		_, err := x.late.Create(bg, x.dir, "lock", exclusively) // it would wait for a release, and succeed
+		_, err := x.wb.Create(bg, x.dir, "lock", exclusively) // it would wait for a release, and succeed
 		wantKind(t, err, eggs.Exist)
 		x.wantReserved(x.dir, "lock")
 		_, err = second.Close(bg)
 		x.ok(err)
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 		x.ok(x.other.Unlink(bg, x.dir, "lock", second.ID()))
 		x.wantFree(x.dir, "lock")
 	})
@@ -138,7 +138,7 @@ func TestContinuedReservation(t *testing.T) {
 // TestMovedReservation: a writer reserves another name, in its own directory or in another one.
 func TestMovedReservation(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		elsewhere := memcluster.Mkdir(t, x.other, eggs.Root, "elsewhere")
 		_, err := x.other.Create(bg, x.dir, "taken", exclusively)
 		x.ok(err)
@@ -151,13 +151,13 @@ func TestMovedReservation(t *testing.T) {
 		x.ok(w.Reserve(bg, eggs.Root, "third"))
 		x.ok(w.Reserve(bg, elsewhere, "last"))
 		x.wantFree(eggs.Root, "third")
-		next, err := x.late.Create(bg, elsewhere, "last", client.CreateOptions{Continues: w})
+		next, err := x.wb.Create(bg, elsewhere, "last", client.CreateOptions{Continues: w})
 		x.ok(err)
 		w.Abort()
 		x.wantReserved(elsewhere, "last")
 		_, err = next.Close(bg)
 		x.ok(err)
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 	})
 }
 
@@ -165,10 +165,10 @@ func TestMovedReservation(t *testing.T) {
 // leader. The shard refuses its file if the name has been used since.
 func TestLinkOfReleasedClient(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		dir, err := x.other.Stat(bg, x.dir)
 		x.ok(err)
-		x.ok(x.late.Unlink(bg, x.dir, "used", x.put("used")))
+		x.ok(x.wb.Unlink(bg, x.dir, "used", x.put("used")))
 		link := func(name string) error {
 			_, err := x.other.Shard(bg, x.dir.Shard(),
 				&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}},

@@ -10,40 +10,40 @@ import (
 	"eggsfs/eggs"
 )
 
-// Restore says what to bring back, and how.
+// Restore holds the options of Client.Restore.
 type Restore struct {
-	At        eggs.Time // as it was then, or the unfinished file of that millisecond; 0: the last version that is past
+	At        eggs.Time // the time to restore, or that of an unfinished file; 0: the last deleted version
 	As        string    // under this name instead, in the same directory
 	Recursive bool      // with all that is below it
-	Replace   bool      // take names from files that have them; those become past versions
+	Replace   bool      // replace existing files, which become earlier versions
 	DryRun    bool      // change nothing, and report what would be done
 
-	// Each is called for each thing that came back and, with the reason as err, for each that did not.
+	// Each is called for each entry that was restored, and with an error for each that was not.
 	Each func(path string, v Version, err error)
 }
 
-// restorer is one Restore that is being done.
+// restorer is one call of Restore.
 type restorer struct {
 	Restore
 	c      *Client
-	owners map[eggs.InodeID]Version // the last versions of what is gone from ownersOf
-	// ownersOf is the directory that was looked through last.
+	owners map[eggs.InodeID]Version // by inode: the last deleted versions in ownersOf
+	// ownersOf is the directory that was searched last.
 	ownersOf eggs.InodeID
 	trail    []eggs.InodeID          // when At is 0: the directories of the path when its last name was last known
 	reported bool                    // Each was called, or would have been
-	paths    map[eggs.InodeID]string // of what has a name in pathsIn
+	paths    map[eggs.InodeID]string // of the entries of pathsIn
 	pathsIn  eggs.InodeID
 }
 
 // restoreDepth bounds a walk: a path cannot name more.
 const restoreDepth = 4096
 
-// Restore brings back what was at a path: a file, or a directory with the directories above it that are gone too, and,
-// when Recursive, everything below. Each thing comes back whole or not at all. Restore fails when the path itself does
-// not come back, or when the cluster does not answer. Failures below the path are reported to Each.
+// Restore restores a file or directory, along with its removed ancestors and, if Recursive is set, its subtree. Each
+// entry is restored atomically. Restore fails if the path itself cannot be restored, or if the cluster does not
+// respond. Failures below the path are reported to Each.
 func (c *Client) Restore(ctx context.Context, at string, o Restore) error {
 	r := &restorer{Restore: o, c: c}
-	var tree tree = c
+	var tree tree = c.direct
 	if o.At != 0 {
 		tree = &timeView{c, o.At}
 	}
@@ -67,7 +67,7 @@ func (c *Client) Restore(ctx context.Context, at string, o Restore) error {
 		dirs = append(dirs, dir)
 		if dir, live, v, err = r.descend(ctx, here, dir, live, name, last); err != nil {
 			if n := r.nameTakenAt(dirs); n > 0 && errors.Is(err, eggs.NotExist) {
-				return fail("Restore", 0, "/"+path.Join(names[:n]...), errTaken)
+				return fail("Restore", 0, "/"+path.Join(names[:n]...), errNameReused)
 			}
 			return fail("Restore", v.Target, here, err)
 		}
@@ -83,12 +83,11 @@ func (c *Client) Restore(ctx context.Context, at string, o Restore) error {
 }
 
 var (
-	errTaken      = eggs.E("", eggs.Exist, "another directory has the name now")
-	errStillNamed = eggs.E("", eggs.Conflict, "it has its name still, and can't get another")
+	errNameReused = eggs.E("", eggs.Exist, "another directory has the name now")
+	errStillNamed = eggs.E("", eggs.Conflict, "it still exists, and cannot get a second name")
 )
 
-// nameTakenAt returns how many names of the path lead to a directory that has taken the name of the one that is wanted;
-// 0 means none.
+// nameTakenAt returns the depth at which another directory has taken the name of the wanted one, or 0.
 func (r *restorer) nameTakenAt(dirs []eggs.InodeID) int {
 	for i := 1; i < min(len(dirs), len(r.trail)); i++ {
 		if dirs[i] != r.trail[i] {
@@ -98,8 +97,8 @@ func (r *restorer) nameTakenAt(dirs []eggs.InodeID) int {
 	return 0
 }
 
-// checkOlder fails if a directory in which nothing was deleted has taken the name of a removed one in which things are
-// kept: the user may mean that one.
+// checkOlder fails if a directory without deleted entries has taken the name of a removed one that has retained
+// versions, since the user may mean that one.
 func (r *restorer) checkOlder(ctx context.Context, above eggs.InodeID, name string, now eggs.InodeID) error {
 	versions, err := r.c.Versions(ctx, above, name)
 	for _, v := range slices.Backward(versions) {
@@ -111,13 +110,13 @@ func (r *restorer) checkOlder(ctx context.Context, above eggs.InodeID, name stri
 			return err
 		}
 		if holds {
-			return errTaken
+			return errNameReused
 		}
 	}
 	return err
 }
 
-// keepsVersions reports whether something of a removed directory is kept.
+// keepsVersions reports whether a removed directory has retained versions.
 func (r *restorer) keepsVersions(ctx context.Context, v Version) (some bool, err error) {
 	if v.Attr == nil {
 		return false, nil
@@ -138,13 +137,13 @@ func split(path string) []string {
 	return strings.FieldsFunc(path, func(x rune) bool { return x == '/' })
 }
 
-// descend goes to a name, and brings it back unless it is there. live is false below what a dry run would have brought
-// back.
+// descend resolves a name, and restores it if it does not exist. live is false below what a dry run would have
+// restored.
 func (r *restorer) descend(ctx context.Context, here string, dir eggs.InodeID, live bool, name string, last bool) (
 	eggs.InodeID, bool, Version, error,
 ) {
 	if live {
-		e, err := r.c.lookupName(ctx, dir, name)
+		e, err := r.c.direct.lookupName(ctx, dir, name)
 		there := err == nil && e.Target.IsDir()
 		if there && (!last || r.Recursive && r.As == "") {
 			return e.Target, true, Version{}, r.checkSame(ctx, dir, name, e.Target)
@@ -166,7 +165,7 @@ func (r *restorer) descend(ctx context.Context, here string, dir eggs.InodeID, l
 	case last && r.As != "" && v.To == 0:
 		return 0, false, v, errStillNamed
 	case v.To == 0 || r.As == "" && isNow(versions, v):
-		return v.Target, live, v, nil // it is there
+		return v.Target, live, v, nil // it exists
 	}
 	as := name
 	if last && r.As != "" {
@@ -179,17 +178,17 @@ func (r *restorer) descend(ctx context.Context, here string, dir eggs.InodeID, l
 	return id, live && !r.DryRun, v, err
 }
 
-// checkSame refuses to go on in a directory that has taken the name of the one that is wanted.
+// checkSame fails if another directory has taken the name of the wanted one.
 func (r *restorer) checkSame(ctx context.Context, dir eggs.InodeID, name string, now eggs.InodeID) error {
 	if r.At == 0 {
 		return nil
 	}
-	was, _, err := r.c.lookupAt(ctx, dir, name, r.At)
+	was, err := r.c.lookupAt(ctx, dir, name, r.At)
 	if errors.Is(err, eggs.NotExist) || err == nil && was.Target == now {
 		return nil
 	}
 	if err == nil {
-		err = errTaken
+		err = errNameReused
 	}
 	return err
 }
@@ -201,27 +200,27 @@ func (r *restorer) report(path string, v Version, err error) {
 	}
 }
 
-// shownTime is the unit in which people are told of times, rounded up.
-const shownTime = eggs.Time(1e6)
+// timeResolution is the unit to which displayed times are rounded up.
+const timeResolution = eggs.Time(1e6)
 
-// choose finds the wanted version of a name. The time of an unfinished file is when it came into the past, since its
-// name has never led to it. It is meant only where somebody names the file.
+// choose finds the wanted version of a name. An unfinished file never had the name, so its time is when it was
+// archived. It is chosen only if the path names it directly.
 func (r *restorer) choose(versions []Version) (Version, bool) {
 	for _, v := range versions {
-		if v.Unfinished() && !r.Recursive && v.From <= r.At && r.At < v.From+shownTime {
+		if v.Unfinished() && !r.Recursive && v.From <= r.At && r.At < v.From+timeResolution {
 			return v, true
 		}
 	}
 	for i := len(versions) - 1; i >= 0; i-- {
 		v := versions[i]
-		if v.To != 0 && slices.Contains(r.trail, v.Target) { // other things have had the name since
+		if v.To != 0 && slices.Contains(r.trail, v.Target) { // the name has had other targets since
 			return v, true
 		}
 	}
 	for i := len(versions) - 1; i >= 0; i-- {
 		v := versions[i]
 		if r.At == 0 && r.As != "" && v.To != 0 && isNow(versions, v) {
-			continue // it was removed and brought back
+			continue // it was removed and restored
 		}
 		if r.At == 0 && (v.To != 0 || i == 0) || r.At != 0 && v.From <= r.At && (v.To == 0 || v.To > r.At) {
 			return v, true
@@ -239,14 +238,14 @@ func isNow(versions []Version, v Version) bool {
 	return now.To == 0 && now.Target == v.Target
 }
 
-// restoreVersion gives a version a name again, and returns its inode. The shard checks in the same apply that the
-// content is there and gives it the name. So the collector either has it before that, or not at all.
+// restoreVersion links a version again, and returns its inode. The shard verifies the content and links it in one step,
+// so the garbage collector gets it either before that or never.
 func (r *restorer) restoreVersion(
 	ctx context.Context, dir eggs.InodeID, live bool, v Version, as string,
 ) (eggs.InodeID, error) {
 	switch {
 	case !v.Target.IsDir() && v.Attr == nil:
-		return 0, eggs.E("", eggs.NotExist, "the collector has taken it")
+		return 0, eggs.E("", eggs.NotExist, "it has been garbage-collected")
 	case !v.Owned && !v.Removed():
 		var err error
 		if v, err = r.owner(ctx, dir, v); err != nil {
@@ -265,13 +264,13 @@ func (r *restorer) restoreVersion(
 			return v.Target, err
 		}
 	}
-	// The collector keeps a directory as long as anything of it is kept: this one was empty, and only its name is left.
+	// A directory is retained as long as anything in it is. So this one was empty, and only its name is left.
 	a, err := r.c.Mkdir(ctx, dir, as, CreateOptions{Mode: 0o755})
 	return a.ID, err
 }
 
-// owner finds the version that has the content of one that was renamed, or brought back, and is gone now from where it
-// went. So log files that were rotated come back under the names of then.
+// owner finds the version that owns the content of one that was renamed or restored, and then deleted under its new
+// name. So rotated log files are restored under their earlier names.
 func (r *restorer) owner(ctx context.Context, dir eggs.InodeID, v Version) (Version, error) {
 	if r.ownersOf != dir {
 		r.ownersOf, r.owners = dir, map[eggs.InodeID]Version{}
@@ -294,12 +293,12 @@ func (r *restorer) owner(ctx context.Context, dir eggs.InodeID, v Version) (Vers
 	return o, nil
 }
 
-// checkFree returns what would be in the way, for a dry run.
+// checkFree returns the error that restoring would meet, for a dry run.
 func (r *restorer) checkFree(ctx context.Context, dir eggs.InodeID, live bool, v Version, as string) error {
 	if !live {
 		return nil
 	}
-	e, err := r.c.lookupName(ctx, dir, as)
+	e, err := r.c.direct.lookupName(ctx, dir, as)
 	switch {
 	case errors.Is(err, eggs.NotExist):
 		return nil
@@ -311,7 +310,7 @@ func (r *restorer) checkFree(ctx context.Context, dir eggs.InodeID, live bool, v
 	return eggs.Exist
 }
 
-// restoreBelow brings back what is gone of a directory, and then of the directories in it.
+// restoreBelow restores the deleted entries of a directory, and then those of its subdirectories.
 func (r *restorer) restoreBelow(ctx context.Context, dir eggs.InodeID, at string, live bool, depth int) error {
 	if depth > restoreDepth {
 		return eggs.Loop
@@ -322,10 +321,10 @@ func (r *restorer) restoreBelow(ctx context.Context, dir eggs.InodeID, at string
 		live bool
 	}
 	var subs []sub
-	var wait []Version // what has another name now, and may lose it when others come back
-	bring := func(v Version, patient bool) error {
+	var wait []Version // renamed files, which restoring others may free
+	restore := func(v Version, mayDefer bool) error {
 		id, err := r.restoreVersion(ctx, dir, live, v, v.Name)
-		if patient && errors.Is(err, eggs.Conflict) {
+		if mayDefer && errors.Is(err, eggs.Conflict) {
 			wait = append(wait, v)
 			return nil
 		}
@@ -341,15 +340,15 @@ func (r *restorer) restoreBelow(ctx context.Context, dir eggs.InodeID, at string
 		if err != nil || !gone {
 			return err
 		}
-		return bring(v, r.Replace)
+		return restore(v, r.Replace)
 	})
-	for n := 0; len(wait) > 0 && err == nil; { // as long as some come back
+	for n := 0; len(wait) > 0 && err == nil; { // as long as there is progress
 		some := wait
-		patient := len(some) != n
+		mayDefer := len(some) != n
 		n, wait, r.ownersOf, r.pathsIn = len(some), nil, 0, 0
 		for _, v := range some {
 			if err == nil {
-				err = bring(v, patient)
+				err = restore(v, mayDefer)
 			}
 		}
 	}
@@ -371,7 +370,7 @@ func (r *restorer) restoreBelow(ctx context.Context, dir eggs.InodeID, at string
 	return err
 }
 
-// missing finds the version of a name that is to come back. gone is false when there is none, or when it is there.
+// missing finds the version of a name to restore. gone is false if there is none, or if it exists.
 func (r *restorer) missing(ctx context.Context, dir eggs.InodeID, versions []Version) (
 	v Version, gone bool, err error,
 ) {
@@ -383,10 +382,10 @@ func (r *restorer) missing(ctx context.Context, dir eggs.InodeID, versions []Ver
 	collected := v.Target.IsDir() && v.Attr == nil // it was empty, see restoreVersion
 	switch {
 	case v.Removed() && now.To == 0 && now.Target.IsDir():
-		holds, err := r.keepsVersions(ctx, v) // otherwise an empty one is there, as it was then
+		holds, err := r.keepsVersions(ctx, v) // otherwise an empty one exists, as it did then
 		return v, holds && r.At != 0, fatal(err)
 	case r.At == 0 && (now.To == 0 || !v.Owned && !v.removedHere(dir)):
-		return v, false, nil // the name was not deleted, but given to something else, or changed
+		return v, false, nil // the name was not deleted, but replaced or renamed
 	case r.At == 0 && collected:
 		last, err := r.owner(ctx, dir, v)
 		return v, err != nil || last.From == v.From, fatal(err) // otherwise it was renamed
@@ -394,7 +393,7 @@ func (r *restorer) missing(ctx context.Context, dir eggs.InodeID, versions []Ver
 	return v, true, nil
 }
 
-// fatal returns err if the next name would meet it, too, and nil if it concerns one name only.
+// fatal returns err if it would affect other names too, and otherwise nil.
 func fatal(err error) error {
 	switch eggs.KindOf(err) {
 	case eggs.NotExist, eggs.Exist, eggs.Conflict, eggs.Locked, eggs.IsDir, eggs.NotDir, eggs.Invalid, eggs.ReadOnly:
@@ -403,8 +402,8 @@ func fatal(err error) error {
 	return err
 }
 
-// movedError is the error of a version that has left a directory without being removed there. It says where the file
-// is, as far as that is known: a file does not know its directory.
+// movedError is the error of a version that was moved instead of removed. It names the new path if that is known; a
+// file does not record its directory.
 func (r *restorer) movedError(ctx context.Context, dir eggs.InodeID, v Version) error {
 	in := dir
 	if v.Attr != nil && v.Target.IsDir() {

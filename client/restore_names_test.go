@@ -22,7 +22,7 @@ func keepAnHour(t *testing.T, c *client.Client) {
 	}
 }
 
-// TestRestoreRenamedDirectory: a directory that was renamed and then removed comes back under the name that it was
+// TestRestoreRenamedDirectory: a directory that was renamed and then removed is restored under the name that it was
 // removed under.
 func TestRestoreRenamedDirectory(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
@@ -32,9 +32,7 @@ func TestRestoreRenamedDirectory(t *testing.T) {
 	for i := range 6 {
 		was, is := fmt.Sprint("old", i), fmt.Sprint("new", i)
 		put(t, c, mkdir(t, c, p, was), "f", []byte("x"))
-		if err := c.Rename(bg, p, was, p, is, false); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Rename(bg, p, was, p, is, false))
 		want = append(want, "p/"+is+"/\np/"+is+"/f=x")
 		removeAll(t, c, p, is)
 	}
@@ -51,9 +49,7 @@ func TestRestoreMovedDirectory(t *testing.T) {
 	c := w.Client()
 	a, b := mkdir(t, c, eggs.Root, "a"), mkdir(t, c, eggs.Root, "b")
 	put(t, c, mkdir(t, c, a, "x"), "f", []byte("x"))
-	if err := c.Rename(bg, a, "x", b, "y", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, a, "x", b, "y", false))
 	removeAll(t, c, b, "y")
 	restore(t, c, "/a", client.Restore{Recursive: true})
 	if got := tree(t, c, eggs.Root, ""); got != "a/\nb/" {
@@ -61,15 +57,13 @@ func TestRestoreMovedDirectory(t *testing.T) {
 	}
 }
 
-// TestRestoreEmptyRenamed: an empty directory that was renamed, removed and collected comes back once.
+// TestRestoreEmptyRenamed: an empty directory that was renamed, removed and collected is restored once.
 func TestRestoreEmptyRenamed(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	keepAnHour(t, c)
 	mkdir(t, c, eggs.Root, "x")
-	if err := c.Rename(bg, eggs.Root, "x", eggs.Root, "y", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, eggs.Root, "x", eggs.Root, "y", false))
 	removeAll(t, c, eggs.Root, "y")
 	if _, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg); err != nil {
 		t.Fatal(err)
@@ -80,7 +74,7 @@ func TestRestoreEmptyRenamed(t *testing.T) {
 	}
 }
 
-// TestRestoreRecreated: a tree was removed and made anew. What the old one had either comes back, or is reported.
+// TestRestoreRecreated: a tree was removed and created again. Each old entry is either restored or reported.
 func TestRestoreRecreated(t *testing.T) {
 	for _, o := range []struct {
 		path string
@@ -107,14 +101,14 @@ func TestRestoreRecreated(t *testing.T) {
 		dir, name, err := c.NameOf(bg, o.path)
 		versions, err2 := c.Versions(bg, dir, name)
 		if err != nil || err2 != nil || len(versions) == 0 {
-			t.Errorf("%s: its past is not shown: %v, %v, %v", o.path, versions, err, err2)
+			t.Errorf("%s: its versions are not listed: %v, %v, %v", o.path, versions, err, err2)
 		}
 		told := 0
 		o.r.Each = func(p string, _ client.Version, err error) { told++; t.Log(p, err) }
 		err = c.Restore(bg, o.path, o.r)
 		t.Logf("%s: %v, %d told; there is\n%s", o.path, err, told, tree(t, c, eggs.Root, ""))
 		if err == nil && told == 0 {
-			t.Errorf("%s: nothing came back, and nobody was told", o.path)
+			t.Errorf("%s: nothing was restored, and nothing was reported", o.path)
 		}
 		if eggs.KindOf(err) == eggs.NotExist {
 			t.Errorf("%s: it is kept, and said not to be", o.path)
@@ -132,8 +126,9 @@ func TestRestoreRecreated(t *testing.T) {
 	}
 }
 
-// TestRestoreBehindRemoved: of several removed directories with one name, the wanted file may not be in the last one.
-func TestRestoreBehindRemoved(t *testing.T) {
+// TestRestoreFromEarlierDirectory: of several removed directories with one name, the wanted file may not be in the last
+// one.
+func TestRestoreFromEarlierDirectory(t *testing.T) {
 	for _, again := range []bool{false, true} { // the name has a directory when it is looked for
 		w := memcluster.New(t, memcluster.Config{})
 		c := w.Client()
@@ -142,10 +137,8 @@ func TestRestoreBehindRemoved(t *testing.T) {
 		mkdir(t, c, eggs.Root, "top")
 		removeAll(t, c, eggs.Root, "top")
 		as := ""
-		if again { // a removed one that came back
-			if err := c.Restore(bg, "/top", client.Restore{}); err != nil {
-				t.Fatal(err)
-			}
+		if again { // a removed one that was restored
+			must(t, c.Restore(bg, "/top", client.Restore{}))
 			err := c.Restore(bg, "/top/f", client.Restore{})
 			wantKind(t, err, eggs.Exist)
 			as = "old"
@@ -166,9 +159,9 @@ func TestRestoreBehindRemoved(t *testing.T) {
 	}
 }
 
-// TestRestoreEmptyMadeAnew: if an empty directory was there then and another empty one is there now, nothing is
+// TestRestoreEmptyRecreated: if an empty directory was there then and another empty one is there now, nothing is
 // missing.
-func TestRestoreEmptyMadeAnew(t *testing.T) {
+func TestRestoreEmptyRecreated(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	top := mkdir(t, c, eggs.Root, "top")
@@ -192,9 +185,7 @@ func TestRestoreAsLive(t *testing.T) {
 	top := mkdir(t, c, eggs.Root, "top")
 	id := put(t, c, top, "f", []byte("x"))
 	at := moment()
-	if err := c.Unlink(bg, top, "f", id); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Unlink(bg, top, "f", id))
 	before := tree(t, c, eggs.Root, "")
 	for _, at := range []eggs.Time{0, at} {
 		err := c.Restore(bg, "/top", client.Restore{Recursive: true, As: "old", At: at})
@@ -213,7 +204,6 @@ func symlink(name, target string) *wire.Verb {
 	}}}
 }
 
-// unlink gives the target that it wants to unlink, another one, or none.
 func unlink(name string) *wire.Verb {
 	return &wire.Verb{Verb: &wire.Verb_Unlink{Unlink: &wire.Unlink{Dir: uint64(eggs.Root), Name: name}}}
 }
@@ -268,13 +258,13 @@ func TestRestoreBusyName(t *testing.T) {
 		if err != nil {
 			t.Errorf("odd %v: s is not back: %v; back %v, left %v", odd, err, back, left)
 		} else if e.Attr.Symlink != "5199" {
-			t.Errorf("odd %v: s came back as %s, it was 5199 last", odd, e.Attr.Symlink)
+			t.Errorf("odd %v: s was restored as %s, it was 5199 last", odd, e.Attr.Symlink)
 		}
 	}
 }
 
-// TestPastOfBusyName: a directory's past shows what was deleted last, which is what people look for, even of a name
-// that has changed more often than one answer has edges.
+// TestPastOfBusyName: Past returns what was deleted last, which is what people look for, even of a name that has
+// changed more often than one answer has edges.
 func TestPastOfBusyName(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -290,16 +280,16 @@ func TestPastOfBusyName(t *testing.T) {
 	}
 }
 
-// TestCollectorOfBusyName: a file that was deleted a moment ago is kept, however often its name has changed before. An
-// answer has the oldest 10,000 past edges of a name. Here the last of them is the file, and the edge that says when it
-// was deleted is not among them.
+// TestCollectorOfBusyName: a file that was deleted a moment ago is kept, however often its name has changed before. A
+// reply has the oldest 10,000 snapshot edges of a name. Here the last of them is the file, and the edge that says when
+// it was deleted is not among them.
 func TestCollectorOfBusyName(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	keepAnHour(t, c)
 	put(t, c, eggs.Root, "s", []byte("1"))
 	put(t, c, eggs.Root, "s", []byte("2"))
-	removeAll(t, c, eggs.Root, "s") // three past edges
+	removeAll(t, c, eggs.Root, "s") // three snapshot edges
 	cycles(t, c, "s", 0, 4998)      // two each
 	put(t, c, eggs.Root, "s", []byte("precious"))
 	w.Advance(2 * time.Hour)
@@ -327,9 +317,7 @@ func TestRestoreRotated(t *testing.T) {
 	for range 3 {
 		removeAll(t, c, eggs.Root, name(logs-1))
 		for i := logs - 1; i > 0; i-- {
-			if err := c.Rename(bg, eggs.Root, name(i-1), eggs.Root, name(i), false); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Rename(bg, eggs.Root, name(i-1), eggs.Root, name(i), false))
 		}
 		put(t, c, eggs.Root, name(0), []byte("new"))
 	}

@@ -25,14 +25,9 @@ func moment() eggs.Time { return eggs.TimeOf(wait.Instant()) }
 func tree(t testing.TB, c client.API, dir eggs.InodeID, at string) string {
 	t.Helper()
 	var lines []string
-	for after, end := uint64(0), false; !end; {
-		var entries []client.Entry
-		var err error
-		if entries, _, end, err = c.ReadDir(bg, dir, after, 100, true); err != nil {
-			t.Fatal(err)
-		}
+	for entries, err := range client.EntryPages(bg, c, dir, 100, true) {
+		must(t, err)
 		for _, e := range entries {
-			after = e.Cursor
 			p := path.Join(at, e.Name)
 			if e.Target.IsDir() {
 				lines = append(lines, p+"/", tree(t, c, e.Target, p))
@@ -49,28 +44,20 @@ func tree(t testing.TB, c client.API, dir eggs.InodeID, at string) string {
 func removeAll(t testing.TB, c client.API, dir eggs.InodeID, name string) {
 	t.Helper()
 	e, err := c.Lookup(bg, dir, name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if !e.Target.IsDir() {
-		if err := c.Unlink(bg, dir, name, 0); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Unlink(bg, dir, name, 0))
 		return
 	}
 	entries, _, _, err := c.ReadDir(bg, e.Target, 0, 1000, false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, x := range entries {
 		removeAll(t, c, e.Target, x.Name)
 	}
-	if err := c.Rmdir(bg, dir, name); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rmdir(bg, dir, name))
 }
 
-// restore returns the paths that came back, and of those that did not the kind of error.
+// restore returns the paths that were restored, and of those that did not the kind of error.
 func restore(t testing.TB, c *client.Client, at string, o client.Restore) (back []string, left map[string]eggs.Kind) {
 	t.Helper()
 	left = map[string]eggs.Kind{}
@@ -81,28 +68,22 @@ func restore(t testing.TB, c *client.Client, at string, o client.Restore) (back 
 		}
 		back = append(back, path)
 	}
-	if err := c.Restore(bg, at, o); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Restore(bg, at, o))
 	sort.Strings(back)
 	return back, left
 }
 
-// TestVersions: what a name was, from when to when, until when it is kept, and whether it can come back.
+// TestVersions: what a name was, from when to when, until when it is kept, and whether it can be restored.
 func TestVersions(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	policy := &wire.Policies{Snapshot: &wire.SnapshotPolicy{KeepForNs: int64(time.Hour), KeepVersions: 1}}
-	if err := c.SetPolicy(bg, eggs.Root, policy, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.SetPolicy(bg, eggs.Root, policy, 0))
 	one := put(t, c, eggs.Root, "f", []byte("1"))
 	two := put(t, c, eggs.Root, "f", []byte("22"))
 	removeAll(t, c, eggs.Root, "f")
 	three := put(t, c, eggs.Root, "f", []byte("333"))
-	if err := c.Rename(bg, eggs.Root, "f", eggs.Root, "g", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, eggs.Root, "f", eggs.Root, "g", false))
 	all, err := c.Versions(bg, eggs.Root, "f")
 	if err != nil || len(all) != 3 {
 		t.Fatalf("%+v %v", all, err)
@@ -126,11 +107,11 @@ func TestVersions(t *testing.T) {
 		names[v[0].Name] = len(v)
 		return nil
 	}); err != nil || len(names) != 1 || names["f"] != 3 {
-		t.Errorf("the names with a past are %v, %v", names, err)
+		t.Errorf("the names with versions are %v, %v", names, err)
 	}
 }
 
-// TestRestoreFile: a deleted file comes back by its name. A replaced one comes back only under a name that is given.
+// TestRestoreFile: a deleted file is restored by its name. A replaced one is restored only under a name that is given.
 func TestRestoreFile(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -145,11 +126,11 @@ func TestRestoreFile(t *testing.T) {
 	if got := tree(t, c, eggs.Root, ""); got != "f.old=old\nf=new" {
 		t.Fatalf("got\n%s", got)
 	}
-	// It lives as f.old: it can't come back twice.
+	// It lives as f.old: it can't be restored twice.
 	wantKind(t, c.Restore(bg, "/f", client.Restore{At: before, Replace: true}), eggs.Conflict)
 	removeAll(t, c, eggs.Root, "f")
 	if back, _ := restore(t, c, "/f", client.Restore{DryRun: true}); len(back) != 1 {
-		t.Fatalf("would bring back %v", back)
+		t.Fatalf("would restore %v", back)
 	}
 	wantKind(t, func() error { _, err := c.Lookup(bg, eggs.Root, "f"); return err }(), eggs.NotExist)
 	restore(t, c, "/f", client.Restore{})
@@ -159,7 +140,7 @@ func TestRestoreFile(t *testing.T) {
 		t.Fatalf("got\n%s", got)
 	}
 	if back, _ := restore(t, c, "/f.old", client.Restore{}); len(back) != 0 {
-		t.Fatalf("brought back %v, which was there", back)
+		t.Fatalf("restored %v, which was there", back)
 	}
 }
 
@@ -199,21 +180,21 @@ func TestRestoreTree(t *testing.T) {
 		t.Fatalf("got\n%s\nwant\n%s\nleft %v", got, was, left)
 	}
 	if fmt.Sprint(would) != fmt.Sprint(back) || len(back) != 10 {
-		t.Fatalf("would have brought back %v, and did %v", would, back)
+		t.Fatalf("would have restored %v, and did %v", would, back)
 	}
 	if back, left := restore(t, c, "/top", client.Restore{At: at, Recursive: true}); len(back)+len(left) != 0 {
-		t.Fatalf("once more brought back %v, left %v", back, left)
+		t.Fatalf("once more restored %v, left %v", back, left)
 	}
 
-	// Without a time the last version of everything deleted comes back, what was temporary too.
+	// Without a time the last version of everything deleted is restored, what was temporary too.
 	removeAll(t, c, top, "d2")
 	back, _ = restore(t, c, "/", client.Restore{Recursive: true})
 	if fmt.Sprint(back) != "[/top/d2 /top/d2/g0 /top/d2/g1 /top/temporary]" {
-		t.Fatalf("brought back %v", back)
+		t.Fatalf("restored %v", back)
 	}
 }
 
-// TestRestoreBelowRemoved: a file whose directories are gone too brings them back, and nothing else of them.
+// TestRestoreBelowRemoved: a file whose directories are gone too restores them, and nothing else of them.
 func TestRestoreBelowRemoved(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -222,7 +203,7 @@ func TestRestoreBelowRemoved(t *testing.T) {
 	for _, dry := range []bool{true, false} {
 		back, _ := restore(t, c, "/top/d2/g1", client.Restore{DryRun: dry})
 		if fmt.Sprint(back) != "[/top /top/d2 /top/d2/g1]" {
-			t.Fatalf("dry=%v: brought back %v", dry, back)
+			t.Fatalf("dry=%v: restored %v", dry, back)
 		}
 	}
 	if got := tree(t, c, eggs.Root, ""); got != "top/\ntop/d2/\ntop/d2/g1=deep 2 1" {
@@ -241,23 +222,21 @@ func TestRestoreRollsBack(t *testing.T) {
 	at := moment()
 	put(t, c, eggs.Root, "changed", []byte("after"))
 	put(t, c, eggs.Root, "new", []byte("new"))
-	if err := c.Rename(bg, eggs.Root, "moved", eggs.Root, "away", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, eggs.Root, "moved", eggs.Root, "away", false))
 	_, left := restore(t, c, "/", client.Restore{At: at, Recursive: true})
 	if len(left) != 2 || left["/changed"] != eggs.Exist || left["/moved"] != eggs.Conflict {
 		t.Fatalf("left %v", left)
 	}
 	back, left := restore(t, c, "/", client.Restore{At: at, Recursive: true, Replace: true})
 	if fmt.Sprint(back) != "[/changed]" || len(left) != 1 {
-		t.Fatalf("brought back %v, left %v", back, left)
+		t.Fatalf("restored %v, left %v", back, left)
 	}
 	if got := tree(t, c, eggs.Root, ""); got != "away=moved\nchanged=before\nnew=new\nsame=same" {
 		t.Fatalf("got\n%s", got)
 	}
 }
 
-// TestRestoreRenamed: what was renamed since, and deleted under its new name, comes back under the old one.
+// TestRestoreRenamed: what was renamed since, and deleted under its new name, is restored under the old one.
 func TestRestoreRenamed(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -266,12 +245,10 @@ func TestRestoreRenamed(t *testing.T) {
 	put(t, c, logs, "log", []byte("two"))
 	was, at := tree(t, c, eggs.Root, ""), moment()
 	for _, x := range [][2]string{{"log.1", "log.2"}, {"log", "log.1"}} {
-		if err := c.Rename(bg, logs, x[0], logs, x[1], false); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Rename(bg, logs, x[0], logs, x[1], false))
 	}
 	put(t, c, logs, "log", []byte("three"))
-	for range 2 { // the second time they were brought back since
+	for range 2 { // the second time they were restored since
 		removeAll(t, c, eggs.Root, "logs")
 		if _, left := restore(t, c, "/logs", client.Restore{At: at, Recursive: true, DryRun: true}); len(left) > 0 {
 			t.Fatalf("would leave %v", left)
@@ -284,13 +261,11 @@ func TestRestoreRenamed(t *testing.T) {
 }
 
 // TestRestoreAgainstCollector is the race "collection against undelete of the same snapshot", with files of the
-// directory's shard and of others. Each file either comes back whole or is reported as gone.
+// directory's shard and of others. Each file either is restored whole or is reported as gone.
 func TestRestoreAgainstCollector(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
-	if err := c.SetPolicy(bg, eggs.Root, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.SetPolicy(bg, eggs.Root, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
 	from := mkdir(t, c, eggs.Root, "from")
 	const n = 60
 	content := func(i int) []byte { return []byte(strings.Repeat(fmt.Sprint(i, " "), 5000)) }
@@ -300,9 +275,7 @@ func TestRestoreAgainstCollector(t *testing.T) {
 			put(t, c, eggs.Root, name, content(i))
 		} else { // its inode stays in the shard of the other directory
 			put(t, c, from, name, content(i))
-			if err := c.Rename(bg, from, name, eggs.Root, name, false); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Rename(bg, from, name, eggs.Root, name, false))
 		}
 		removeAll(t, c, eggs.Root, name)
 	}
@@ -329,10 +302,10 @@ func TestRestoreAgainstCollector(t *testing.T) {
 		case back[i] != (err == nil):
 			t.Errorf("f%d: said to be back: %v; then %v", i, back[i], err)
 		case back[i] && string(get(t, c, e.Target)) != string(content(i)):
-			t.Errorf("f%d came back with other bytes", i)
+			t.Errorf("f%d was restored with other bytes", i)
 		case back[i]:
 			whole++
 		}
 	}
-	t.Logf("%d of %d came back", whole, n)
+	t.Logf("%d of %d was restored", whole, n)
 }

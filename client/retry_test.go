@@ -15,18 +15,19 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
-// TestLostReplies: exactly once means that an unlink whose answer is lost must not return NotExist on the retry, nor a
+// TestLostReplies: exactly once means that an unlink whose reply is lost must not return NotExist on the retry, nor a
 // rename, and a mkdir must not return Exist. Guard: deliver asks again under the same sequence number when the outcome
 // is unknown.
 func TestLostReplies(t *testing.T) {
 	for name, lose := range map[string]func(w *memcluster.World, m wire.Method){
-		"as the leader's doubt": func(w *memcluster.World, m wire.Method) { w.Lose(m, 2) },
-		"with the connection":   func(w *memcluster.World, m wire.Method) { w.Cut(m, 1) },
+		"as Indeterminate":    func(w *memcluster.World, m wire.Method) { w.Lose(m, 2) },
+		"with the connection": func(w *memcluster.World, m wire.Method) { w.Cut(m, 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := memcluster.New(t, memcluster.Config{})
@@ -34,31 +35,21 @@ func TestLostReplies(t *testing.T) {
 			mkdir(t, c, eggs.Root, "first") // sessions are open
 			put(t, c, eggs.Root, "a", []byte("1"))
 			lose(w, wire.MethodShard)
-			if err := c.Rename(bg, eggs.Root, "a", eggs.Root, "b", true); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Rename(bg, eggs.Root, "a", eggs.Root, "b", true))
 			lose(w, wire.MethodShard)
-			if err := c.Unlink(bg, eggs.Root, "b", 0); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Unlink(bg, eggs.Root, "b", 0))
 			lose(w, wire.MethodCdc)
 			mkdir(t, c, eggs.Root, "d")
 			lose(w, wire.MethodCdc)
-			if err := c.Rmdir(bg, eggs.Root, "d"); err != nil {
-				t.Fatal(err)
-			}
+			must(t, c.Rmdir(bg, eggs.Root, "d"))
 			lose(w, wire.MethodShardQuery)
 			if _, err := c.Stat(bg, eggs.Root); err != nil {
 				t.Fatal(err)
 			}
 			wr, err := c.Create(bg, eggs.Root, "ex", client.CreateOptions{Exclusive: true})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			lose(w, wire.MethodShard)
-			if _, err := wr.Close(bg); err != nil {
-				t.Fatal(err)
-			}
+			mustClose(t, wr)
 		})
 	}
 }
@@ -84,58 +75,54 @@ func TestLeaderChange(t *testing.T) {
 	time.Sleep(50 * time.Millisecond) // the length of the outage
 	w.Lead(g, (dead+1)%3)
 	w.Publish()
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	must(t, <-done)
 }
 
-// TestTimeout: a call that certainly did nothing fails with Timeout, one that may have been done with Indeterminate,
-// and one that was given up with Canceled.
+// TestTimeout: a call that certainly had no effect fails with Timeout, one that may have had one with Indeterminate,
+// and a canceled one with Canceled.
 func TestTimeout(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.ClientWith(client.Options{Timeout: time.Second})
-	put(t, c, eggs.Root, "a", nil)
-	w.Refuse(wire.MethodShard, 1<<30, eggs.E("test", eggs.Unavailable, "no majority"))
-	var err error
-	for range 50 { // when the time is over while a call is on its way, not between two, the outcome is unknown
-		if err = c.Unlink(bg, eggs.Root, "a", 0); !errors.Is(err, eggs.Indeterminate) {
-			break
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c := w.ClientWith(client.Options{Timeout: time.Second})
+		put(t, c, eggs.Root, "a", nil)
+		w.Refuse(wire.MethodShard, 1<<30, eggs.E("test", eggs.Unavailable, "no majority"))
+		var err error
+		for range 50 { // if the deadline passes during an attempt, the outcome is unknown
+			if err = c.Unlink(bg, eggs.Root, "a", 0); !errors.Is(err, eggs.Indeterminate) {
+				break
+			}
 		}
-	}
-	wantKind(t, err, eggs.Timeout)
-	for range 50 {
-		ctx, cancel := context.WithCancel(bg)
-		time.AfterFunc(30*time.Millisecond, cancel)
-		if err = c.Unlink(ctx, eggs.Root, "a", 0); !errors.Is(err, eggs.Indeterminate) {
-			break
+		wantKind(t, err, eggs.Timeout)
+		for range 50 {
+			ctx, cancel := context.WithCancel(bg)
+			time.AfterFunc(30*time.Millisecond, cancel)
+			if err = c.Unlink(ctx, eggs.Root, "a", 0); !errors.Is(err, eggs.Indeterminate) {
+				break
+			}
 		}
-	}
-	wantKind(t, err, eggs.Canceled)
+		wantKind(t, err, eggs.Canceled)
 
-	w2 := memcluster.New(t, memcluster.Config{})
-	c2 := w2.ClientWith(client.Options{Timeout: time.Second})
-	put(t, c2, eggs.Root, "a", nil)
-	w2.Lose(wire.MethodShard, 1<<30)
-	wantKind(t, c2.Unlink(bg, eggs.Root, "a", 0), eggs.Indeterminate)
-	w2.Refuse(wire.MethodShardQuery, 1<<30, eggs.E("test", eggs.Unavailable, "no majority"))
-	_, err = c2.Stat(bg, eggs.Root)
-	wantKind(t, err, eggs.Timeout)
+		w2 := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c2 := w2.ClientWith(client.Options{Timeout: time.Second})
+		put(t, c2, eggs.Root, "a", nil)
+		w2.Lose(wire.MethodShard, 1<<30)
+		wantKind(t, c2.Unlink(bg, eggs.Root, "a", 0), eggs.Indeterminate)
+		w2.Refuse(wire.MethodShardQuery, 1<<30, eggs.E("test", eggs.Unavailable, "no majority"))
+		_, err = c2.Stat(bg, eggs.Root)
+		wantKind(t, err, eggs.Timeout)
+	})
 }
 
 // TestSessionEnds: when a group has forgotten a session, a request that was never sent gets a new one. When the request
-// may have been done, the caller hears that. Guard of that: "if sent" in deliver.
+// may have been done, the caller gets Indeterminate. Guard of that: "if sent" in deliver.
 func TestSessionEnds(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	put(t, c, eggs.Root, "a", nil)
 	wr, err := c.Create(bg, eggs.Root, "late", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	w.Advance(3 * time.Hour)
-	if err := c.Unlink(bg, eggs.Root, "a", 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Unlink(bg, eggs.Root, "a", 0))
 	if _, err := wr.Close(bg); err != nil {
 		t.Fatal("a file with an id of the old session: ", err)
 	}
@@ -150,8 +137,7 @@ func TestSessionEnds(t *testing.T) {
 	}
 }
 
-// TestManyCallers: one session serves many callers at once, with answers lost
-// now and then; every file is there once.
+// TestManyCallers: one session serves many callers at once, with replies lost now and then; every file is there once.
 func TestManyCallers(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -165,7 +151,7 @@ func TestManyCallers(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				fmt.Fprintf(writerOf{wr}, "%d", j)
+				fmt.Fprintf(wr, "%d", j)
 				if old, err := wr.Close(bg); err != nil || old != 0 {
 					t.Error(old, err)
 				}
@@ -182,22 +168,16 @@ func TestManyCallers(t *testing.T) {
 	}
 }
 
-type writerOf struct{ client.Writer }
-
 // TestOpenByAddress: a mount knows an address and a key. It finds the rest, follows the cluster map when its node goes,
 // and gets a reason when it is refused.
 func TestOpenByAddress(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	dir := t.TempDir()
 	path := filepath.Join(dir, "key")
-	if err := os.WriteFile(path, w.Key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(path, w.Key.Text(), 0o600))
 	cfg := client.Config{Addrs: []string{w.Nodes[0].Addr}, KeyFile: path, Timeout: 3 * time.Second}
 	c, err := client.Open(bg, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer c.Close()
 	put(t, c, eggs.Root, "a", nil)
 	w.Nodes[0].Stop()
@@ -224,12 +204,8 @@ func TestOpenByAddress(t *testing.T) {
 	})
 
 	other, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, other.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, os.WriteFile(path, other.Text(), 0o600))
 	cfg.Timeout = time.Hour // a refusal is not waited for
 	_, err = client.Open(bg, cfg)
 	wantKind(t, err, eggs.Permission)
@@ -245,70 +221,60 @@ func TestOpenByAddress(t *testing.T) {
 // TestHungLeaderIsLeft: a leader that hangs keeps its connections. A request that waits for it learns from the cluster
 // map at once that it is down, which bounds how long a hung node stops writers.
 func TestHungLeaderIsLeft(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.ClientWith(client.Options{Timeout: time.Hour})
-	client.SetSlack(c, time.Hour)
-	put(t, c, eggs.Root, "a", []byte("1"))
-	g := eggs.Root.Shard().Group()
-	hung := w.Leader(g)
-	w.Hang(wire.MethodShard, 1)
-	before := w.Count(wire.MethodShard)
-	done := make(chan error, 1)
-	go func() { done <- c.Rename(bg, eggs.Root, "a", eggs.Root, "b", true) }()
-	wait.Until(t, "the request has arrived", func() bool { return w.Count(wire.MethodShard) > before })
-	for i := range eggs.Groups {
-		w.Lead(eggs.GroupID(i), (hung+1)%3)
-	}
-	w.Nodes[hung].Declare(false)
-	w.Publish()
-	select {
-	case err := <-done:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(time.Minute):
-		t.Error("it still waits for the node that is down")
-	}
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c := w.ClientWith(client.Options{Timeout: time.Hour})
+		put(t, c, eggs.Root, "a", []byte("1"))
+		g := eggs.Root.Shard().Group()
+		hung := w.Leader(g)
+		w.Hang(wire.MethodShard, 1)
+		before := w.Count(wire.MethodShard)
+		done := make(chan error, 1)
+		go func() { done <- c.Rename(bg, eggs.Root, "a", eggs.Root, "b", true) }()
+		wait.Until(t, "the request has arrived", func() bool { return w.Count(wire.MethodShard) > before })
+		failOver(t, w, hung, done)
+	})
 }
 
-// TestDialOfHungLeader: a hung node takes connections and never greets. A request that waits for such a dial learns
-// from the cluster map that others lead its groups now.
+// TestDialOfHungLeader: a hung node accepts connections and never completes the handshake. A request that waits for
+// such a dial learns from the cluster map that others lead its groups now.
 func TestDialOfHungLeader(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	g := eggs.Root.Shard().Group()
-	hung := w.Leader(g)
-	dialed := make(chan struct{}, 1)
-	c := w.ClientWith(client.Options{Timeout: time.Hour, Dial: func(ctx context.Context, addr, alpn string) (net.Conn, error) {
-		if addr == w.Nodes[hung].Addr {
-			select {
-			case dialed <- struct{}{}:
-			default:
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		g := eggs.Root.Shard().Group()
+		hung := w.Leader(g)
+		dialed := make(chan struct{}, 1)
+		c := w.ClientWith(client.Options{Timeout: time.Hour, Dial: func(ctx context.Context, addr, alpn string) (net.Conn, error) {
+			if addr == w.Nodes[hung].Addr {
+				select {
+				case dialed <- struct{}{}:
+				default:
+				}
+				<-ctx.Done()
+				return nil, ctx.Err()
 			}
-			<-ctx.Done()
-			return nil, ctx.Err()
-		}
-		return wire.DialTLS(ctx, wire.Machine, addr, clientTLS(t, w, alpn))
-	}})
-	client.SetSlack(c, time.Hour)
-	done := make(chan error, 1)
-	go func() {
-		_, err := c.Stat(bg, eggs.Root)
-		done <- err
-	}()
-	<-dialed
+			return wire.DialTLS(ctx, w.Network, addr, clientTLS(t, w, alpn))
+		}})
+		done := make(chan error, 1)
+		go func() {
+			_, err := c.Stat(bg, eggs.Root)
+			done <- err
+		}()
+		<-dialed
+		failOver(t, w, hung, done)
+	})
+}
+
+// failOver declares a hung node dead, and checks that the request that waits for it succeeds without a timeout.
+func failOver(t *testing.T, w *memcluster.World, hung int, done <-chan error) {
+	t.Helper()
+	defer within(t, noTimeout)()
 	for i := range eggs.Groups {
 		w.Lead(eggs.GroupID(i), (hung+1)%3)
 	}
 	w.Nodes[hung].Declare(false)
 	w.Publish()
-	select {
-	case err := <-done:
-		if err != nil {
-			t.Error(err)
-		}
-	case <-time.After(time.Minute):
-		t.Error("it still waits for the node that is down")
-	}
+	must(t, <-done)
 }
 
 func clientTLS(t *testing.T, w *memcluster.World, alpn string) *tls.Config {

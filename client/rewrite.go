@@ -32,7 +32,7 @@ func (c *Client) SpanTarget(ctx context.Context, dir eggs.InodeID, b *BlockSpan)
 	return SpanTarget{Parity: k.Parity, Class: k.Class, ByDefault: f.defaultSpans, layout: l}, nil
 }
 
-// BlockSize is the size of each block in bytes.
+// BlockSize returns the size of each block in bytes.
 func (t SpanTarget) BlockSize() int64 { return int64(t.layout.BlockSize()) }
 
 // Matches reports whether a span has this parity, cell size and storage class.
@@ -42,7 +42,7 @@ func (t SpanTarget) Matches(b *BlockSpan) bool {
 
 // Rewrite writes a span in the layout t, with at most perDomain blocks in one failure domain, and exchanges all its
 // blocks in one step if it still has those that b lists. The bytes are verified against the span's checksum. Open
-// readers find the new blocks, and the collector erases the old ones. It needs protocol 7.
+// readers find the new blocks, and the garbage collector erases the old ones. It needs protocol 7.
 //
 // The span never becomes narrower than t: Kind NoSpace when the writable disks are too few, or in too few domains.
 // Conflict when the span or its file has changed meanwhile, Corrupt or Unavailable when it can't be read.
@@ -84,9 +84,4 @@ func (c *Client) checkSpread(blocks []*wire.Certificate, perDomain int) error {
 		}
 	}
 	return nil
-}
-
-// AllVersions is Versions without its limit on their number.
-func (c *Client) AllVersions(ctx context.Context, dir eggs.InodeID, name string) ([]Version, error) {
-	return c.versionsSince(ctx, dir, name, 1)
 }

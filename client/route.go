@@ -7,9 +7,9 @@ import (
 	"eggsfs/wire"
 )
 
-// Router knows the newest cluster map. Both methods are cheap and safe for concurrent use.
+// Router supplies the newest cluster map. Both methods are cheap and safe for concurrent use.
 type Router interface {
-	// Routes returns the newest map, which nobody changes any more; nil before the first.
+	// Routes returns the newest map, which is immutable; nil before the first.
 	Routes() *wire.Routes
 	// Changed returns a channel that is closed when there is a newer map than at the call.
 	Changed() <-chan struct{}
@@ -24,7 +24,7 @@ type Invalidator interface{ Invalidate() }
 // Deprecated: implement Invalidator.
 type Doubter interface{ Doubt() }
 
-// invalidate tells a Router that its cluster map seems to be out of date, if it wants to know.
+// invalidate tells a Router that its cluster map seems to be out of date, if it supports that.
 func invalidate(r Router) {
 	switch r := r.(type) {
 	case Invalidator:
@@ -37,8 +37,8 @@ func invalidate(r Router) {
 // Routes is the cluster map by which requests are routed. It must not be changed.
 func (c *Client) Routes() *wire.Routes { return c.rpc.Map().Routes }
 
-// CallNode sends one request to one node, once, and waits at most 5 s. The answer is what reply makes, or a message
-// that belongs to this node itself and must only be read. Kinds as wire.Conn.Call.
+// CallNode sends one request to one node, without retries, and waits at most 5 s. It returns the message that reply
+// creates, or a read-only message if the node is Options.Self. Kinds as for wire.Conn.Call.
 func (c *Client) CallNode(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message,
 	reply func() wire.Message,
 ) (wire.Message, error) {

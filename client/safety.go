@@ -15,21 +15,21 @@ import (
 
 // Limits of CountSafety.
 const (
-	safetyShards     = 16   // shards that are asked at a time
+	safetyShards     = 16   // shards that are queried concurrently
 	safetyPage       = 2000 // spans of one query: about 20 ms of a node's time
-	safetyUnreadable = 1000 // files that are named; the counts have all
+	safetyUnreadable = 1000 // files that are listed; the counts include all
 )
 
-// CountSafety counts the unsafe files of all shards, assuming that exactly these disks can't be read: those in down for
-// now, those in gone for good. It also returns some of the files that are lost or unavailable then. It takes time in
-// proportion to the files on these disks. It fails with Kind Version below protocol 7.
+// CountSafety counts the unsafe files of all shards, assuming that exactly these disks can't be read: those in down
+// temporarily, those in gone permanently. It also returns some of the files that are lost or unavailable then. It takes
+// time in proportion to the files on these disks. It fails with Kind Version below protocol 7.
 func (c *Client) CountSafety(ctx context.Context, down, gone []eggs.DiskID) (*wire.Safety, []eggs.InodeID, error) {
 	const op = "CountSafety"
-	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	facts, err := c.facts(ctx)
 	if err != nil {
 		return nil, nil, fail(op, 0, "", err)
 	}
-	if v := a.GetFacts().GetProtocol(); v < safety.Version {
+	if v := facts.GetProtocol(); v < safety.Version {
 		return nil, nil, fail(op, 0, "", eggs.E("", eggs.Version, fmt.Sprintf(
 			"the cluster uses protocol %d, and files are counted from %d on: upgrade all nodes first",
 			v, safety.Version)))
@@ -77,11 +77,8 @@ func (c *Client) countShard(ctx context.Context, shard uint32, q *wire.CountSafe
 
 // MissingDisks returns the disks that no node serves now: those that may come back, and those that are retired.
 func MissingDisks(st *ClusterStatus) (down, gone []eggs.DiskID) {
-	facts, served := &wire.Facts{}, &wire.Routes{}
+	served := &wire.Routes{}
 	for _, n := range st.Nodes {
-		if n.Facts.GetVersion() > facts.Version {
-			facts = n.Facts
-		}
 		served.Nodes = append(served.Nodes, &wire.RouteNode{Id: n.Id, Alive: true})
 		for _, d := range n.Disks {
 			if d.Error == "" {
@@ -89,6 +86,6 @@ func MissingDisks(st *ClusterStatus) (down, gone []eggs.DiskID) {
 			}
 		}
 	}
-	t := safety.NewTopology(facts, served)
+	t := safety.NewTopology(st.NewestFacts(), served)
 	return t.Down, t.Gone
 }

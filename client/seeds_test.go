@@ -18,14 +18,10 @@ import (
 // twoClusters starts two clusters of one node that share a key. It returns the settings of a client, without addresses.
 func twoClusters(t *testing.T) (a, b *memcluster.World, network *memnet.Network, cfg client.Config) {
 	key, err := auth.NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	network = memnet.New(1)
 	cfg = client.Config{KeyFile: filepath.Join(t.TempDir(), "key"), Network: network.Host("127.0.0.1")}
-	if err := os.WriteFile(cfg.KeyFile, key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(cfg.KeyFile, key.Text(), 0o600))
 	a = memcluster.New(t, memcluster.Config{Nodes: 1, Network: cfg.Network, Key: key, Cluster: 0xa})
 	b = memcluster.New(t, memcluster.Config{Nodes: 1, Network: cfg.Network, Key: key, Cluster: 0xb})
 	return a, b, network, cfg
@@ -56,9 +52,7 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 		cfg.Addrs = []string{a.Nodes[0].Addr, "10.0.0.9:3447", b.Nodes[0].Addr}
 		began := time.Now()
 		c, err := client.Open(bg, cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		defer c.Close()
 		if took := time.Since(began); took > 3*time.Second { // of the bubble's clock: one dial, and the check
 			t.Errorf("Open took %s with a silent seed", took)

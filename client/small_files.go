@@ -4,20 +4,23 @@ import (
 	"bytes"
 	"sync"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
 )
 
-// smallMemory is how many bytes of small files are kept that this client has written. Programs read much of that soon:
-// copies, compilers, git. The kernel does not keep the last page of a file that was written.
+// smallMemory bounds the cache of small files that this client has written, in bytes. Copy tools, compilers and git
+// read many of them soon, and the kernel does not cache the last page of a written file.
 const smallMemory = 32 << 20
 
-// smallFiles are the contents of small files that this client has written. A finished file never changes.
+// smallFiles caches the content of small files that this client has written. It needs no invalidation, since a finished
+// file is immutable.
 type smallFiles struct {
-	mu    sync.Mutex
-	all   map[eggs.InodeID][]byte
-	order []eggs.InodeID // the oldest first
+	contents *lru.Cache[eggs.InodeID, []byte]
+
+	mu    sync.Mutex // serializes put
 	bytes int
 }
 
@@ -25,30 +28,23 @@ type smallFiles struct {
 func (s *smallFiles) put(id eggs.InodeID, content []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.all == nil {
-		s.all = map[eggs.InodeID][]byte{}
-	}
-	if _, is := s.all[id]; is {
+	if s.contents.Contains(id) {
 		return
 	}
-	s.all[id] = bytes.Clone(content)
-	s.order = append(s.order, id)
+	s.contents.Add(id, bytes.Clone(content))
 	s.bytes += len(content) + smallOverhead
 	for s.bytes > smallMemory {
-		s.bytes -= len(s.all[s.order[0]]) + smallOverhead
-		delete(s.all, s.order[0])
-		s.order = s.order[1:]
+		_, oldest, _ := s.contents.RemoveOldest()
+		s.bytes -= len(oldest) + smallOverhead
 	}
 }
 
-// smallOverhead is about what each file costs beside its content, in bytes.
+// smallOverhead is the approximate memory that an entry uses besides its content, in bytes.
 const smallOverhead = 100
 
 // span returns a file's only span, or nil.
 func (s *smallFiles) span(id eggs.InodeID) *blockio.Span {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	content, ok := s.all[id]
+	content, ok := s.contents.Peek(id)
 	if !ok {
 		return nil
 	}

@@ -20,13 +20,13 @@ const (
 	snapshotRetryPause = 100 * time.Millisecond
 )
 
-// Snapshot is the state of all groups at one moment at which no transaction over two directories was under way. The
-// cluster goes on meanwhile. The nodes keep the state until Close.
+// Snapshot is the state of all groups at one moment at which no transaction over two directories was in progress. The
+// cluster keeps running meanwhile. The nodes keep the state until Close.
 type Snapshot struct {
 	c     *Client
 	unpin context.CancelFunc
 	wg    sync.WaitGroup
-	views [eggs.Groups]struct { // by group: who keeps its state, and under which number
+	views [eggs.Groups]struct { // by group: the node that pins its state, and the id of the view
 		node eggs.NodeID
 		id   uint64
 	}
@@ -43,11 +43,11 @@ type Cut = Snapshot
 func (c *Client) Cut(ctx context.Context) (*Cut, error) { return c.Snapshot(ctx) }
 
 // Snapshot takes a consistent snapshot of all groups. The coordinator pauses new transactions for a moment, in which
-// every leader pins a view of its groups. The number of the next transaction, asked before and after, proves that none
+// every leader pins a view of its groups. The number of the next transaction, read before and after, proves that none
 // began in between. ctx is for this call only.
 func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	var why error
-	c.settleOthers(ctx)
+	c.flushOthers(ctx)
 	for try := range snapshotTries {
 		s, err := c.snapshot(ctx)
 		if err == nil {
@@ -76,9 +76,7 @@ func (c *Client) snapshot(ctx context.Context) (*Snapshot, error) {
 		return nil, eggs.E("", eggs.Busy, fmt.Sprintf("%d transactions do not end", before.Unfinished))
 	}
 	s := &Snapshot{c: c}
-	pinned, unpin := context.WithCancel(c.ctx)
-	s.unpin = unpin
-	if err := s.pinViews(ctx, pinned); err != nil {
+	if err := s.pinViews(ctx); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -93,19 +91,17 @@ func (c *Client) snapshot(ctx context.Context) (*Snapshot, error) {
 	return s, nil
 }
 
-// settleOthers has clients that write behind send what they have, so that little is left for the pause.
-func (c *Client) settleOthers(ctx context.Context) {
+// flushOthers makes other clients commit their pending changes, so that few are left for the pause.
+func (c *Client) flushOthers(ctx context.Context) {
 	s := &Snapshot{c: c}
-	pinned, unpin := context.WithCancel(c.ctx)
-	s.unpin = unpin
 	defer s.Close()
-	if err := s.pinViews(ctx, pinned); err != nil {
-		c.log.Debug("a snapshot may take longer", "err", err) // and it meets the same error
+	if err := s.pinViews(ctx); err != nil {
+		c.log.Debug("a snapshot may take longer", "err", err) // the snapshot itself reports the error
 	}
 }
 
-// pauseTransactions has the coordinator begin no transaction over two directories for that long; 0 ends the pause. It
-// answers when those under way have ended, or do not end.
+// pauseTransactions stops the coordinator from starting transactions for that long; 0 ends the pause. It returns when
+// those in progress have ended, or are stuck.
 func (c *Client) pauseTransactions(ctx context.Context, pause time.Duration) (*wire.Quieted, error) {
 	msg, err := c.rpc.Query(ctx, eggs.CDCGroup, wire.MethodQuiet, &wire.Quiet{HoldNs: int64(pause)},
 		func() wire.Message { return &wire.Quieted{} }, func(wire.Message) *wire.Error { return nil })
@@ -115,8 +111,10 @@ func (c *Client) pauseTransactions(ctx context.Context, pause time.Duration) (*w
 	return msg.(*wire.Quieted), nil
 }
 
-// pinViews has every leader keep the present state of its groups, for as long as the context pinned lasts.
-func (s *Snapshot) pinViews(ctx, pinned context.Context) error {
+// pinViews makes every leader pin the current state of its groups until Close.
+func (s *Snapshot) pinViews(ctx context.Context) error {
+	pinned, unpin := context.WithCancel(s.c.ctx)
+	s.unpin = unpin
 	lead := map[eggs.NodeID][]uint32{}
 	cluster := s.c.rpc.Map()
 	for g := range eggs.GroupID(eggs.Groups) {
@@ -126,17 +124,13 @@ func (s *Snapshot) pinViews(ctx, pinned context.Context) error {
 		}
 		lead[node] = append(lead[node], uint32(g))
 	}
-	answers := make(chan error, len(lead)) // one of each node: nil when it keeps all that it was asked for
+	answers := make(chan error, len(lead)) // one per node: nil if it has pinned all its groups
 	for node, groups := range lead {
 		s.wg.Go(func() {
 			var once sync.Once
 			answer := func(err error) { once.Do(func() { answers <- err }) }
 			q := &wire.HoldViews{Groups: groups}
-			err := s.c.rpc.Stream(pinned, node, wire.MethodHoldViews, q, func(b []byte) error {
-				held := &wire.Held{}
-				if err := held.UnmarshalVT(b); err != nil {
-					return &eggs.Error{Kind: eggs.Invalid, Err: err}
-				}
+			err := s.c.rpc.Stream(pinned, node, wire.MethodHoldViews, q, decoding(func(held *wire.Held) error {
 				if len(held.Groups) < len(groups) {
 					return eggs.E("", eggs.Unavailable,
 						fmt.Sprintf("%s leads %d of %d groups", node, len(held.Groups), len(groups)))
@@ -146,7 +140,7 @@ func (s *Snapshot) pinViews(ctx, pinned context.Context) error {
 				}
 				answer(nil)
 				return nil
-			})
+			}))
 			answer(err)
 		})
 	}
@@ -163,28 +157,21 @@ func (s *Snapshot) pinViews(ctx, pinned context.Context) error {
 	return nil
 }
 
-// Close lets the nodes forget the state.
+// Close releases the pinned state.
 func (s *Snapshot) Close() {
 	s.unpin()
 	s.wg.Wait()
 }
 
-// Survey passes to f, in pieces, what a group says of other groups and of disks. It fills in q.Cut itself.
+// Survey streams to f a group's references to other groups and to disks. It fills in q.Cut itself.
 func (s *Snapshot) Survey(ctx context.Context, q *wire.SurveyGroup, f func(*wire.Survey) error) error {
 	v := s.views[q.Group]
 	return s.c.survey(ctx, v.node, &wire.SurveyGroup{Cut: v.id, Group: q.Group, Parts: q.Parts, Find: q.Find}, f)
 }
 
-// Copy passes to f, in pieces, all that a group has stored.
+// Copy streams a group's whole state to f.
 func (s *Snapshot) Copy(ctx context.Context, g eggs.GroupID, f func(*wire.Pairs) error) error {
 	v := s.views[g]
-	err := s.c.rpc.Stream(ctx, v.node, wire.MethodCopyGroup, &wire.CopyGroup{Cut: v.id, Group: uint32(g)},
-		func(b []byte) error {
-			p := &wire.Pairs{}
-			if err := p.UnmarshalVT(b); err != nil {
-				return &eggs.Error{Kind: eggs.Invalid, Err: err}
-			}
-			return f(p)
-		})
+	err := s.c.rpc.Stream(ctx, v.node, wire.MethodCopyGroup, &wire.CopyGroup{Cut: v.id, Group: uint32(g)}, decoding(f))
 	return fail("Copy", 0, "group "+g.String(), err)
 }

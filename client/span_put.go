@@ -14,32 +14,32 @@ import (
 	"eggsfs/wire"
 )
 
-// When a disk holds up the other blocks of a span.
+// When a block write counts as stalled or slow.
 const (
-	stallLeast = 2 * time.Second        // the sync of a healthy disk that is busy can take a second
-	stallTimes = 8                      // times what half of the span's blocks took
-	slowLeast  = 500 * time.Millisecond // slower than the others, but written: the next spans do without that disk
+	minStall    = 2 * time.Second        // the sync of a healthy disk that is busy can take a second
+	stallFactor = 8                      // times the median of the span's writes
+	minSlow     = 500 * time.Millisecond // the write succeeded, but later spans avoid the disk
 )
 
-// errStalled is why a write to a disk ends that holds up the others.
+// errStalled is the cause with which a stalled write is canceled.
 var errStalled = errors.New("the other blocks of its span were written long ago")
 
-// blockPuts are the blocks of one span on their way to their disks.
+// blockPuts are the concurrent block writes of one span.
 type blockPuts struct {
-	u     *spanUpload
-	certs []*wire.Certificate
-	begun time.Time
+	u       *spanUpload
+	certs   []*wire.Certificate
+	started time.Time
 
 	mu    sync.Mutex
-	left  map[int]context.CancelCauseFunc // by block, what ends its write; those that are written have none
-	half  time.Duration                   // how long half of the blocks took; 0: they are not written yet
-	due   time.Time                       // when the timer goes off
+	left  map[int]context.CancelCauseFunc // cancels each write in flight, by block
+	half  time.Duration                   // median duration of the writes; 0: not known yet
+	due   time.Time                       // when the timer fires
 	timer *time.Timer
 }
 
 // putFailures are the failed writes of one attempt at a span.
 type putFailures struct {
-	bad  []eggs.DiskID // they failed, or held up the others
+	bad  []eggs.DiskID // they failed or stalled
 	busy []eggs.DiskID // they are overloaded, and may get the span again
 	err  error         // nil: all blocks were written
 }
@@ -61,23 +61,23 @@ func (f *putFailures) final(op string) error {
 	return &eggs.Error{Op: op, Kind: eggs.BadDisk, Disks: f.bad, Err: errors.New(f.err.Error())}
 }
 
-// putBlocks writes all blocks at the same time. A write that holds up the others fails if there are disks to go to.
+// putBlocks writes all blocks concurrently. A stalled write fails if other disks are available.
 func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 	proofs []*wire.Proof, failures putFailures,
 ) {
 	proofs = make([]*wire.Proof, len(certs))
-	p := &blockPuts{u: u, certs: certs, begun: time.Now(), left: make(map[int]context.CancelCauseFunc)}
-	own := make([]context.Context, len(certs))
+	p := &blockPuts{u: u, certs: certs, started: time.Now(), left: make(map[int]context.CancelCauseFunc)}
+	blockCtx := make([]context.Context, len(certs))
 	for i := range certs {
-		own[i], p.left[i] = context.WithCancelCause(ctx)
+		blockCtx[i], p.left[i] = context.WithCancelCause(ctx)
 	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for i, cert := range certs {
 		wg.Go(func() {
-			proof, perr := u.w.c.blocks.Put(own[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i])
+			proof, perr := u.w.c.blocks.Put(blockCtx[i], cert, u.enc.PageCRCs[i], u.enc.Blocks[i])
 			proofs[i] = proof
-			if perr != nil && context.Cause(own[i]) == errStalled && !blockio.IsBusy(perr) {
+			if perr != nil && context.Cause(blockCtx[i]) == errStalled && !blockio.IsBusy(perr) {
 				perr = &eggs.Error{
 					Op: "client.PutBlock", Kind: eggs.Unavailable, Disks: []eggs.DiskID{diskOf(cert)},
 					Err: fmt.Errorf("%w: %w", errStalled, os.ErrDeadlineExceeded),
@@ -102,30 +102,30 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 	return proofs, failures
 }
 
-// ended notes that a block is written, or has failed. Half of them tell how long the others may take.
+// ended records the end of a write. The median determines how long the others may take.
 func (p *blockPuts) ended(i int, written bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.left[i](nil)
 	delete(p.left, i)
-	took := time.Since(p.begun)
+	took := time.Since(p.started)
 	switch {
 	case len(p.left) == 0 && p.timer != nil:
 		p.timer.Stop()
 	case p.half == 0 && 2*len(p.left) <= len(p.certs) && len(p.left) > 0:
 		p.half = took
-		wait := p.u.w.c.blocks.StallDelay(max(stallLeast, stallTimes*took) - took)
+		wait := p.u.w.c.blocks.StallDelay(max(minStall, stallFactor*took) - took)
 		p.due = time.Now().Add(wait)
 		p.timer = time.AfterFunc(wait, p.stalled)
 	}
-	if d := diskOf(p.certs[i]); written && p.half > 0 && took > max(slowLeast, stallTimes*p.half) && p.u.spares(d) {
+	if d := diskOf(p.certs[i]); written && p.half > 0 && took > max(minSlow, stallFactor*p.half) && p.u.canSpare(d) {
 		p.u.w.c.blocks.AvoidSlowWrites(d)
 		p.u.w.c.log.Info("a disk is slow, new blocks avoid it", "disk", d, "took", took, "others", p.half)
 	}
 }
 
-// stalled ends the writes that hold up the others, so that the span goes to other disks. It does not when there are too
-// few, nor when that has become a habit, nor when this machine was late itself.
+// stalled cancels the remaining writes, so that the span is relocated. It waits instead if there are too few other
+// disks, if the relocation budget is used up, or if the timer itself fired late.
 func (p *blockPuts) stalled() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,9 +137,9 @@ func (p *blockPuts) stalled() {
 	for i := range p.left {
 		avoid = append(avoid, diskOf(p.certs[i]))
 	}
-	if time.Since(p.due) > stallLeast/4 || p.u.usableDisks(avoid) < len(p.certs) || !b.MayRelocate() {
-		p.due = time.Now().Add(stallLeast)
-		p.timer.Reset(stallLeast)
+	if time.Since(p.due) > minStall/4 || p.u.usableDisks(avoid) < len(p.certs) || !b.MayRelocate() {
+		p.due = time.Now().Add(minStall)
+		p.timer.Reset(minStall)
 		return
 	}
 	for _, end := range p.left {
@@ -147,9 +147,9 @@ func (p *blockPuts) stalled() {
 	}
 }
 
-// spares reports whether spans like this one can do without a disk and still be spread as far: its failure domain has
-// enough others.
-func (u *spanUpload) spares(d eggs.DiskID) bool {
+// canSpare reports whether spans like this one can avoid a disk and still be spread as widely, because its failure
+// domain has enough others.
+func (u *spanUpload) canSpare(d eggs.DiskID) bool {
 	cluster := u.w.c.rpc.Map()
 	avoid := append(u.w.c.blocks.Unwritable(), d)
 	left, domain := make(map[string]int), ""

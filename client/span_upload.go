@@ -6,43 +6,44 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
 	"eggsfs/wire"
 )
 
-// maxReplace bounds how often disks are chosen anew for one span.
-const maxReplace = 8
+// maxRelocations bounds how often new disks are chosen for one span.
+const maxRelocations = 8
 
-// spanUpload is one span on its way to its blocks.
+// spanUpload is the upload of one span.
 type spanUpload struct {
 	w         *writer
 	off, size int64
 	class     eggs.SpanClass   // of the policy
-	enc       *erasure.Encoded // narrower than that, when there are too few disks
+	enc       *erasure.Encoded // narrower than class if there are too few disks
 	encode    encoder
-	begun     chan struct{}   // closed when it has its disks, or has failed
-	done      chan struct{}   // closed when it has arrived, or failed, and so have those before it
-	arrived   chan struct{}   // closed when it has arrived
-	buf       *erasure.Buffer // until done; mu
+	initiated chan struct{}   // closed when it has its disks, or has failed
+	done      chan struct{}   // closed when it and all earlier spans are written, or have failed
+	written   chan struct{}   // closed when its blocks are written
+	buf       *erasure.Buffer // nil once the upload has ended; guarded by w.mu
 
-	// Where the span lies until the file gets it; mu.
-	ahead   bool // in a scratch file, since the file lacks an earlier span
-	scratch eggs.InodeID
-	cookie  []byte // of scratch, once constructed
+	// Where the span is stored until it is attached. Guarded by w.mu.
+	inScratch bool // because an earlier span is not attached yet
+	scratch   eggs.InodeID
+	cookie    []byte // of scratch, once constructed
 
 	// Set before done is closed.
 	err    error
-	proofs []*wire.Proof // also before arrived is closed
+	proofs []*wire.Proof // and before written is closed
 }
 
-// encoder cuts the bytes of a span as a layout says.
+// encoder encodes the bytes of a span in a layout.
 type encoder func(erasure.Layout) (*erasure.Encoded, error)
 
-// finished reports whether the span has arrived, or failed.
-func (u *spanUpload) finished() bool {
+// finished reports whether the upload has ended.
+func (u *spanUpload) finished() bool { return isClosed(u.done) }
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-u.done:
+	case <-c:
 		return true
 	default:
 		return false
@@ -59,51 +60,7 @@ func (u *spanUpload) readBuffered(p []byte, off int64) int {
 	return copy(p, u.buf.Bytes[off-u.off:u.size])
 }
 
-// sendSpan hands the span that is full over to the background. wmu is held.
-func (w *writer) sendSpan() error {
-	size := int64(w.fill)
-	if err := w.charge(w.ctx, w.start+size, false); err != nil {
-		return w.setError(err)
-	}
-	class := w.class(size)
-	l, err := erasure.Plan(size, class.Parity, w.cell())
-	if err != nil {
-		return w.setError(err)
-	}
-	data := w.buf.Bytes[:size]
-	if size >= minHole && blockio.OnlyZeros(nil, [][]byte{data}) {
-		w.noteHole(w.start, size)
-	}
-	encode := func(l erasure.Layout) (*erasure.Encoded, error) { return erasure.Encode(l, data) }
-	return w.startUpload(class, l, encode)
-}
-
-// startUpload has the next span encoded and sent in the background. It waits while two spans are on their way already.
-// encode must be able to make the same bytes for another layout until the span has arrived. wmu is held.
-func (w *writer) startUpload(class eggs.SpanClass, l erasure.Layout, encode encoder) error {
-	if w.older != nil {
-		<-w.older.done
-	}
-	prev := w.upload
-	u := &spanUpload{
-		w: w, off: w.start, size: l.Size, class: class, encode: encode, buf: w.buf,
-		begun: make(chan struct{}), arrived: make(chan struct{}), done: make(chan struct{}),
-	}
-	w.mu.Lock()
-	w.buf = nil
-	w.start += u.size
-	w.fill = 0
-	w.mu.Unlock()
-	w.older, w.upload = prev, u
-	if !w.c.spawn(func() { u.run(l, prev) }) {
-		u.err = eggs.E("client.Write", eggs.Canceled, "the client is closed")
-		close(u.begun)
-		close(u.done)
-	}
-	return nil
-}
-
-// run encodes the span, uploads it while the one before is on its way, and frees its memory.
+// run encodes the span, uploads it while the one before is in flight, and frees its memory.
 func (u *spanUpload) run(l erasure.Layout, prev *spanUpload) {
 	enc, err := u.encode(l)
 	if u.enc = enc; err == nil {
@@ -112,7 +69,7 @@ func (u *spanUpload) run(l erasure.Layout, prev *spanUpload) {
 		}
 	}
 	if err == nil {
-		close(u.arrived)
+		close(u.written)
 	}
 	if enc := u.enc; enc != nil {
 		enc.Release()
@@ -128,20 +85,20 @@ func (u *spanUpload) run(l erasure.Layout, prev *spanUpload) {
 		}
 	}
 	u.err = err
-	if u.failedToBegin() {
-		close(u.begun)
+	if !isClosed(u.initiated) {
+		close(u.initiated)
 	}
 	close(u.done)
 }
 
-// awaitTurn returns when the span before has its disks. In a cluster that can't adopt spans it must have arrived.
+// awaitTurn waits until the previous span has its disks, or until it is written if the cluster cannot adopt spans.
 func (u *spanUpload) awaitTurn(prev *spanUpload) error {
 	if prev == nil {
 		return nil
 	}
-	<-prev.begun
+	<-prev.initiated
 	u.w.mu.Lock()
-	adopts := u.w.adopts
+	adopts := u.w.spans.adopts
 	u.w.mu.Unlock()
 	if !adopts {
 		<-prev.done
@@ -152,17 +109,7 @@ func (u *spanUpload) awaitTurn(prev *spanUpload) error {
 	return nil
 }
 
-// failedToBegin reports whether no initiate was answered.
-func (u *spanUpload) failedToBegin() bool {
-	select {
-	case <-u.begun:
-		return false
-	default:
-		return true
-	}
-}
-
-// transfer initiates the span and writes its blocks. When disks fail it begins anew on others.
+// transfer initiates the span and writes its blocks. When disks fail it retries on others.
 func (u *spanUpload) transfer() error {
 	ctx := u.w.ctx
 	var failed, busy []eggs.DiskID
@@ -172,7 +119,7 @@ func (u *spanUpload) transfer() error {
 			return err
 		}
 		if try == 0 {
-			close(u.begun)
+			close(u.initiated)
 		}
 		proofs, failures := u.putBlocks(ctx, certs)
 		if failures.err == nil {
@@ -182,7 +129,7 @@ func (u *spanUpload) transfer() error {
 		if ctx.Err() != nil {
 			return &eggs.Error{Op: "client.Write", Kind: eggs.Canceled, Err: ctx.Err()}
 		}
-		if try == maxReplace {
+		if try == maxRelocations {
 			return failures.final("client.Write")
 		}
 		u.w.c.replaced.Add(1)
@@ -192,9 +139,9 @@ func (u *spanUpload) transfer() error {
 	}
 }
 
-// initiate asks for the span's disks. failed are the disks that this span has met. When there are too few disks for the
-// policy, the span waits as long as a restart takes. After that it makes do with those that there are. The busy
-// disks are avoided only if enough others remain.
+// initiate requests disks for the span. failed are those on which it has failed. If there are too few disks for the
+// policy, it waits as long as a restart takes, and then uses a narrower layout. The busy disks are avoided only if
+// enough others remain.
 func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, replace bool) (
 	[]*wire.Certificate, error,
 ) {
@@ -207,15 +154,15 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 		if try%2 == 0 { // disks on which other spans failed are avoided, too, unless that leaves too few
 			avoid = all
 		}
-		var settled []*spanUpload
+		var attach []*spanUpload
 		reply, err := u.w.request(ctx, func() (verbs []*wire.Verb) {
-			verbs, settled = u.initiateVerbs(avoid, replace)
+			verbs, attach = u.initiateVerbs(avoid, replace)
 			return verbs
 		})
 		wide := u.enc.Layout.Parity == u.class.Parity
 		if err == nil {
 			c.shortages.end(u.enc.Layout.Parity.Blocks())
-			return u.initiated(reply, settled)
+			return u.parseInitiated(reply, attach)
 		}
 		switch {
 		case eggs.KindOf(err) != eggs.NoSpace:
@@ -237,28 +184,28 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 	}
 }
 
-// initiateVerbs begin the span: construct, if it is the first one, what gives the file the spans before that have
-// arrived, and initiate. If the file still lacks one, this span begins in a scratch file. mu is held.
-func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*wire.Verb, settled []*spanUpload) {
+// initiateVerbs construct the file if necessary, attach the earlier spans that are written, and initiate this one. If
+// an earlier span is still in flight, this one goes to a scratch file. w.mu is held.
+func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*wire.Verb, attach []*spanUpload) {
 	w := u.w
 	if w.cookie == nil {
-		verbs = append(verbs, w.constructVerb())
+		verbs = append(verbs, w.attrs.construct(w.dir, w.name))
 	}
 	if !replace {
-		for _, s := range w.unsettled {
-			if !s.hasArrived() {
+		for _, span := range w.spans.unattached {
+			if !isClosed(span.written) {
 				break
 			}
-			settled = append(settled, s)
+			attach = append(attach, span)
 		}
-		verbs = append(verbs, w.settleVerbs(settled)...)
-		u.ahead = len(settled) < len(w.unsettled)
+		verbs = append(verbs, w.spans.attachVerbs(attach)...)
+		u.inScratch = len(attach) < len(w.spans.unattached)
 	}
 	file, cookie, offset := w.fileRef(), w.cookie, u.off
-	if u.ahead {
+	if u.inScratch {
 		file, cookie, offset = uint64(u.scratch), u.cookie, 0
 		if u.cookie == nil {
-			verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}})
+			verbs = append(verbs, constructVerb(&wire.Construct{}))
 		}
 	}
 	l := u.enc.Layout
@@ -266,7 +213,7 @@ func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*
 		File: file, Cookie: cookie, Offset: uint64(offset), Size: uint64(u.size), After: uint64(w.id),
 		Crc: u.enc.CRC, D: uint32(l.Parity.D), P: uint32(l.Parity.P), Stripes: uint32(l.Stripes),
 		CellSize: l.CellSize, Class: uint32(u.class.Class),
-		BlockCrcs: u.enc.BlockCRCs, StripeCrcs: u.enc.StripeCRCs, Replace: replace, ByDefault: w.byDefault,
+		BlockCrcs: u.enc.BlockCRCs, StripeCrcs: u.enc.StripeCRCs, Replace: replace, ByDefault: w.spans.byDefault,
 	}
 	if p := u.class.Parity; p != l.Parity {
 		init.WantD, init.WantP = uint32(p.D), uint32(p.P)
@@ -274,15 +221,15 @@ func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*
 	for _, d := range avoid {
 		init.Blacklist = append(init.Blacklist, uint64(d))
 	}
-	return append(verbs, &wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: init}}), settled
+	return append(verbs, &wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: init}}), attach
 }
 
-// initiated takes cookies and certificates from the answer, and notes the spans that the file has got.
-func (u *spanUpload) initiated(reply *wire.ShardReply, settled []*spanUpload) ([]*wire.Certificate, error) {
+// parseInitiated records the cookies and attached spans of a reply, and returns its certificates.
+func (u *spanUpload) parseInitiated(reply *wire.ShardReply, attach []*spanUpload) ([]*wire.Certificate, error) {
 	if err := u.w.constructed(reply); err != nil {
 		return nil, err
 	}
-	if err := u.noteBegun(reply, settled); err != nil {
+	if err := u.markInitiated(reply, attach); err != nil {
 		return nil, err
 	}
 	r, err := resultOf[*wire.Result_SpanInitiated](reply, len(reply.Results)-1)
@@ -294,48 +241,4 @@ func (u *spanUpload) initiated(reply *wire.ShardReply, settled []*spanUpload) ([
 		return nil, eggs.E("client.Write", eggs.Corrupt, "the answer has too few certificates")
 	}
 	return certs, nil
-}
-
-// fileRef is the file in a verb. 0 means the file that the same request constructs. mu is held.
-func (w *writer) fileRef() uint64 {
-	if w.cookie == nil {
-		return 0
-	}
-	return uint64(w.id)
-}
-
-// constructVerb makes the file with the attributes as of now. mu is held.
-func (w *writer) constructVerb() *wire.Verb {
-	v := &wire.Construct{
-		Id: uint64(w.id), Mode: w.attr.Mode, Uid: w.attr.UID, Gid: w.attr.GID,
-		Dir: uint64(w.dir), Name: w.name,
-	}
-	if w.mtimeSet {
-		v.Mtime = int64(w.attr.Mtime)
-	}
-	w.mtimeSent = w.mtimeSet
-	w.atimeSent = w.atimeSet
-	if w.atimeSet {
-		v.Atime = int64(w.attr.Atime)
-	}
-	w.set = 0
-	return &wire.Verb{Verb: &wire.Verb_Construct{Construct: v}}
-}
-
-// constructed takes the cookie from the answer to a request that began with construct.
-func (w *writer) constructed(reply *wire.ShardReply) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.cookie != nil {
-		return nil
-	}
-	r, err := resultOf[*wire.Result_Constructed](reply, 0)
-	if err != nil {
-		return err
-	}
-	if eggs.InodeID(r.Constructed.Id) != w.id || len(r.Constructed.Cookie) == 0 {
-		return eggs.E("client.Write", eggs.Corrupt, "another file was constructed")
-	}
-	w.cookie, w.adopts = r.Constructed.Cookie, r.Constructed.Adopts
-	return nil
 }

@@ -7,8 +7,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// StatFS tells how much can be stored, and how much of that is left. A span needs distinct disks, so free space on one
-// disk is no use when the others are full.
+// StatFS returns the capacity and the free space. A span needs distinct disks, so free space on one disk does not count
+// if the others are full.
 func (c *Client) StatFS(ctx context.Context) (StatFS, error) { return c.StatFSIn(ctx, eggs.Root) }
 
 // StatFSIn is StatFS for the span policy of a directory. It does not consider quotas.
@@ -41,8 +41,8 @@ func (c *Client) StatFSIn(ctx context.Context, dir eggs.InodeID) (StatFS, error)
 	return s, nil
 }
 
-// writable returns how many bytes of data fit on disks with so much free space. Spans have full width as long as enough
-// disks have room, and are narrower after that.
+// writable returns how many bytes of data fit on disks with the given free space. Spans have full width while enough
+// disks have free space, and are narrower after that.
 func writable(free []float64, k eggs.Parity) (data float64) {
 	for {
 		left := 0
@@ -63,13 +63,13 @@ func writable(free []float64, k eggs.Parity) (data float64) {
 	}
 }
 
-// perDisk is the most bytes that a disk is given when blocks lie on that many distinct disks.
+// perDisk returns the most bytes that one disk gets if each span has that many blocks on distinct disks.
 func perDisk(free []float64, blocks int) float64 {
 	low, high := 0.0, 0.0
 	for _, f := range free {
 		high += f / float64(blocks)
 	}
-	for range 64 { // halvings: more than a float has digits
+	for range 64 { // bisection steps: more than a float has digits
 		mid := (low + high) / 2
 		sum := 0.0
 		for _, f := range free {

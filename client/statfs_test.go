@@ -8,7 +8,7 @@ import (
 )
 
 // TestWritable: the blocks of a span need distinct disks. df once showed the sum of all free bytes, so that writes
-// failed while df said that there was room.
+// failed while df said that there was free space.
 func TestWritable(t *testing.T) {
 	wide := eggs.Parity{D: 4, P: 2}
 	for _, row := range []struct {

@@ -1,8 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
-	"sort"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,25 +14,25 @@ import (
 )
 
 const (
-	// statusTimeout is how long a node may take to answer.
+	// statusTimeout is how long a node may take to respond.
 	statusTimeout = 2 * time.Second
-	// electionTime is how long groups take to have a leader again after one died or handed over.
+	// electionTime is how long groups take to elect a leader after a failure or a transfer.
 	electionTime = 500 * time.Millisecond
 )
 
-// The words of ClusterStatus.Health.
+// The values of ClusterStatus.Health.
 const (
 	Healthy     = health.Healthy
 	Degraded    = health.Degraded
 	Unavailable = health.Unavailable
 )
 
-// ClusterStatus is every node's word, put together.
+// ClusterStatus combines the status reports of all nodes.
 type ClusterStatus struct {
 	Cluster  eggs.ClusterID
 	Nodes    []*wire.NodeStatus
 	Routes   *wire.Routes  // with the actual leaders
-	Silent   []eggs.NodeID // did not answer
+	Silent   []eggs.NodeID // did not respond
 	Problems []*wire.Problem
 	Health   string // healthy, degraded or unavailable
 	// Safety counts the files that are lost or less safe than they should be. It is nil below protocol 7.
@@ -42,10 +43,21 @@ type ClusterStatus struct {
 	stuck int // groups without a majority of their replicas
 }
 
-// NoMajority reports whether some group can't answer until nodes are started. Others only wait for an election.
+// NoMajority reports whether some group has lost its quorum, as opposed to waiting for an election.
 func (s *ClusterStatus) NoMajority() bool { return s.stuck > 0 }
 
-// NodeStatus asks one node about itself.
+// NewestFacts returns the newest facts that any node has reported. It is never nil.
+func (s *ClusterStatus) NewestFacts() *wire.Facts {
+	facts := &wire.Facts{}
+	for _, n := range s.Nodes {
+		if n.Facts.GetVersion() > facts.Version {
+			facts = n.Facts
+		}
+	}
+	return facts
+}
+
+// NodeStatus returns the status report of one node.
 func (c *Client) NodeStatus(ctx context.Context, node eggs.NodeID) (*wire.NodeStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -57,13 +69,13 @@ func (c *Client) NodeStatus(ctx context.Context, node eggs.NodeID) (*wire.NodeSt
 	return msg.(*wire.NodeStatus), nil
 }
 
-// ClusterStatus asks all nodes at the same time, and finds the problems in what they say. A node that does not answer
-// is in Silent, and is a problem in words.
+// ClusterStatus queries all nodes concurrently, and diagnoses problems from their reports. A node that does not respond
+// is listed in Silent and in Problems.
 //
-// A leadership may move from a node that has not answered yet to one that has, and no node leads for a moment when a
-// leader has died. So nodes are asked again before a group counts as one without a leader.
+// Leadership may move between two nodes' reports, and is briefly vacant after a failure. So the nodes are queried again
+// before a group counts as leaderless.
 func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
-	in, err := c.askAll(ctx)
+	in, err := c.collectStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +86,7 @@ func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
 		case <-ctx.Done():
 			return nil, rpc.TimeoutError(ctx, false, nil)
 		}
-		if in, err = c.askAll(ctx); err != nil {
+		if in, err = c.collectStatus(ctx); err != nil {
 			return nil, err
 		}
 		r = health.Diagnose(*in)
@@ -92,20 +104,20 @@ func (c *Client) ClusterStatus(ctx context.Context) (*ClusterStatus, error) {
 // PlainCause removes the function names from an error text.
 func PlainCause(text string) string { return health.PlainCause(text) }
 
-// rootSpan is the span policy that the root sets itself. It is nil when there is none, or when the root does not answer
-// soon.
+// rootSpan is the span policy that the root sets itself. It is nil when there is none, or when the root does not
+// respond soon.
 func (c *Client) rootSpan(ctx context.Context) eggs.SpanPolicy {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	a, err := c.stat(ctx, eggs.Root)
+	a, err := c.direct.stat(ctx, eggs.Root)
 	if err != nil {
 		return nil
 	}
 	return a.Policies.Over(eggs.Policies{}).Span
 }
 
-// askAll collects the status reports of all nodes.
-func (c *Client) askAll(ctx context.Context) (*health.Input, error) {
+// collectStatus collects the status reports of all nodes.
+func (c *Client) collectStatus(ctx context.Context) (*health.Input, error) {
 	r := c.Routes()
 	for end := time.Now().Add(statusTimeout); len(r.Nodes) == 0; r = c.Routes() { // a node that has started just now
 		select {
@@ -136,7 +148,30 @@ func (c *Client) askAll(ctx context.Context) (*health.Input, error) {
 	if len(s.Nodes) == 0 {
 		return nil, eggs.E("client.ClusterStatus", eggs.Unavailable, "no node answers")
 	}
-	sort.Slice(s.Nodes, func(i, j int) bool { return s.Nodes[i].Id < s.Nodes[j].Id })
-	sort.Slice(s.Silent, func(i, j int) bool { return s.Silent[i] < s.Silent[j] })
+	slices.SortFunc(s.Nodes, func(a, b *wire.NodeStatus) int { return cmp.Compare(a.Id, b.Id) })
+	slices.Sort(s.Silent)
 	return s, nil
+}
+
+// Hosts returns the host names of the nodes. A node that does not respond has the name that it last recorded. Nodes
+// older than protocol 7 have none.
+func (s *ClusterStatus) Hosts() map[eggs.NodeID]string {
+	hosts, version := map[eggs.NodeID]string{}, uint64(0)
+	for _, n := range s.Nodes {
+		if n.Facts.GetVersion() <= version {
+			continue
+		}
+		version = n.Facts.Version
+		for _, f := range n.Facts.Nodes {
+			if f.Host != "" {
+				hosts[eggs.NodeID(f.Id)] = f.Host
+			}
+		}
+	}
+	for _, n := range s.Nodes {
+		if n.Host != "" {
+			hosts[eggs.NodeID(n.Id)] = n.Host
+		}
+	}
+	return hosts
 }

@@ -11,7 +11,7 @@ import (
 	"eggsfs/wire"
 )
 
-// Succession says which version of a changeable file a new one takes the place of.
+// Succession names the version of a changeable file that a new version replaces.
 type Succession struct {
 	First    eggs.InodeID // the first version: a mount shows all under its inode number
 	Follows  eggs.InodeID // the version that this one was made from; 0: there was none
@@ -19,23 +19,23 @@ type Succession struct {
 	New      bool         // nothing may have the name at Close: Kind Exist
 }
 
-// Successor is a Writer whose file can be the next version of another one. The writers of a Client are.
+// Successor is a Writer whose file can be the next version of another one. The writers of a Client implement it.
 type Successor interface {
 	Writer
 	Succeed(s Succession)
 }
 
-// Pinner is a Writer whose id can be kept from other files. The writers of a Client are.
+// Pinner is a Writer whose id can be kept from other files. The writers of a Client implement it.
 type Pinner interface {
 	Writer
-	// Pin says that the id stays in use, as an inode number, even if this writer is given up or fails.
+	// Pin prevents reuse of the id, which stays in use as an inode number even if this writer is aborted or fails.
 	Pin()
 }
 
-// Tracker is an API that knows what became of a changeable file. A Client is.
+// Tracker is an API that can tell whether a changeable file was renamed. *Client implements it.
 type Tracker interface {
-	// Moved reports whether the file with that first version has left a name for another one. It reports false of a
-	// file that was removed or replaced there.
+	// Moved reports whether the file with that first version was renamed from name. It returns false if the file was
+	// removed or replaced there.
 	Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error)
 }
 
@@ -46,32 +46,32 @@ var (
 )
 
 const (
-	// firstXattr is the hidden attribute by which a version knows the first one.
+	// firstXattr is the hidden attribute that records a file's first version.
 	//
 	//	0  1 version, 1
-	//	1  8 the file's id, little end first: a mount of the first release gives attributes to what replaces a file
+	//	1  8 the file's id, little-endian: mounts of the first release copy attributes to a file's replacement
 	//	9  8 the first version's
 	firstXattr      = hiddenPrefix + "first"
 	firstVersion1   = 1
 	firstValueBytes = 17
 )
 
-// Succeed says of what the file is the next version, before Close. Close fails with Kind TooLarge if a version after
-// the first has more than MaxChangeableXattrBytes of extended attributes.
+// Succeed makes the file the next version of another one. Call it before Close. Close fails with Kind TooLarge if a
+// version after the first has more than MaxChangeableXattrBytes of extended attributes.
 func (w *writer) Succeed(s Succession) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.succession = s
 }
 
-// Pin keeps the id from other files.
+// Pin prevents reuse of the id.
 func (w *writer) Pin() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pinned = true
 }
 
-// Moved looks for the file in the past of the name. One of which nothing is left there may have been moved.
+// Moved searches the versions of the name. A file that is not among them counts as renamed.
 func (c *Client) Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error) {
 	versions, err := c.Versions(ctx, dir, name)
 	if err != nil {
@@ -85,14 +85,12 @@ func (c *Client) Moved(ctx context.Context, dir eggs.InodeID, name string, first
 	return true, nil
 }
 
-// strict reports whether Close has to find a certain version, or none, behind the name.
-func (w *writer) strict() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.successor != 0 || w.succession.Replaces != 0 || w.succession.New
+// conditional reports whether the link requires the name to have a certain target, or none. mu is held.
+func (w *writer) conditional() bool {
+	return w.mustReplace != 0 || w.succession.Replaces != 0 || w.succession.New
 }
 
-// succeed adds to the verb that links the file what it follows. mu is held.
+// succeed adds the succession to the file's LinkFile verb. mu is held.
 func (w *writer) succeed(v *wire.LinkFile) {
 	s := w.succession
 	v.Follows = uint64(s.Follows)
@@ -102,7 +100,7 @@ func (w *writer) succeed(v *wire.LinkFile) {
 	}
 }
 
-// firstValue is what a version remembers of the first one; nil: it is the first. mu is held.
+// firstValue returns the value of firstXattr, or nil for a first version. mu is held.
 func (w *writer) firstValue() []byte {
 	first := w.succession.First
 	if first == 0 || first == w.id {
@@ -111,7 +109,7 @@ func (w *writer) firstValue() []byte {
 	return firstValueOf(w.id, first)
 }
 
-// firstOf returns the first version of a file, 0 when it is that itself.
+// firstOf returns the first version of a file, or 0 if it is the first.
 func firstOf(a *wire.Attr) eggs.InodeID {
 	b := a.Xattrs[firstXattr]
 	if len(b) != firstValueBytes || b[0] != firstVersion1 || binary.LittleEndian.Uint64(b[1:]) != a.Id {
@@ -124,10 +122,10 @@ func firstOf(a *wire.Attr) eggs.InodeID {
 	return first
 }
 
-// identity returns what gives a version of a changeable file an inode number of its own, when it comes back under the
-// name as. A mount takes what has one number for one file, and that file may live on under any name. nil: the version
-// has its own, or takes the place of its file.
-func (c *Client) identity(ctx context.Context, dir eggs.InodeID, v Version, as string) (*wire.Verb, error) {
+// identityVerb returns a verb that gives a version of a changeable file its own inode number when it is restored under
+// the name as. A mount treats versions with one number as one file, and the original may still exist under any name. It
+// returns nil if the version already has its own number, or replaces its own file.
+func (c *Client) identityVerb(ctx context.Context, dir eggs.InodeID, v Version, as string) (*wire.Verb, error) {
 	if v.Target.Kind() != eggs.KindFile || v.Attr == nil || !v.Owned {
 		return nil, nil
 	}
@@ -151,9 +149,9 @@ func (c *Client) identity(ctx context.Context, dir eggs.InodeID, v Version, as s
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Verb{Verb: &wire.Verb_SetXattr{SetXattr: &wire.SetXattr{
+	return xattrVerb(&wire.SetXattr{
 		Id: uint64(v.Target), Name: firstXattr, Value: firstValueOf(v.Target, eggs.InodeID(spent.Constructed.Id)),
-	}}}, nil
+	}), nil
 }
 
 func ignoreNotExist(err error) error {

@@ -9,8 +9,8 @@ import (
 	"eggsfs/internal/testing/memcluster"
 )
 
-// TestOldVersionBeside: an old version of a file that has changed comes back under another name as a file of its own. A
-// mount would take two names with one first version for one file, and mix their bytes.
+// TestOldVersionBeside: an old version of a file that has changed is restored under another name as a file of its own.
+// A mount would take two names with one first version for one file, and mix their bytes.
 func TestOldVersionBeside(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -20,9 +20,7 @@ func TestOldVersionBeside(t *testing.T) {
 	if err != nil || len(past) == 0 || past[0].Target != first {
 		t.Fatalf("%+v %v", past, err)
 	}
-	if err := c.Undelete(bg, eggs.Root, past[0], "old", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Undelete(bg, eggs.Root, past[0], "old", false))
 	old, err := c.Lookup(bg, eggs.Root, "old")
 	if err != nil || old.Target != first || old.Attr.First == 0 || old.Attr.First == first || len(old.Attr.Xattrs) > 0 {
 		t.Errorf("%+v %v", old.Attr, err)
@@ -36,20 +34,14 @@ func TestOldVersionBeside(t *testing.T) {
 func version(t *testing.T, c *client.Client, dir eggs.InodeID, data string, s client.Succession) eggs.InodeID {
 	t.Helper()
 	f, err := c.Create(bg, dir, "f", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.Write([]byte(data)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	mustWrite(t, f, []byte(data))
 	f.(client.Successor).Succeed(s)
-	if _, err := f.Close(bg); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, f)
 	return f.ID()
 }
 
-// TestOldVersionOfRenamed: an old version comes back as a file of its own under its old name, too, when the file has
+// TestOldVersionOfRenamed: an old version is restored as a file of its own under its old name, too, when the file has
 // another name by now. This one was made in another directory.
 func TestOldVersionOfRenamed(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
@@ -58,36 +50,28 @@ func TestOldVersionOfRenamed(t *testing.T) {
 		dir = mkdir(t, c, dir, "d")
 	}
 	first := version(t, c, eggs.Root, "1", client.Succession{New: true})
-	if err := c.Rename(bg, eggs.Root, "f", dir, "f", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, eggs.Root, "f", dir, "f", false))
 	version(t, c, dir, "2", client.Succession{First: first, Follows: first, Replaces: first})
-	if err := c.Rename(bg, dir, "f", dir, "g", false); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Rename(bg, dir, "f", dir, "g", false))
 	past, err := c.Versions(bg, dir, "f")
 	if err == nil {
 		err = c.Undelete(bg, dir, past[0], "f", false)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	old, err := c.Lookup(bg, dir, "f")
 	if err != nil || old.Target != first || old.Attr.First == 0 || old.Attr.First == first {
 		t.Errorf("%+v %v", old.Attr, err)
 	}
 }
 
-// TestPinnedID: no other file gets a pinned id. A mount goes on showing a file under the id of its first writer, and
-// showed two files as one when that id came round again.
+// TestPinnedID: no other file gets a pinned id. A mount keeps showing a file under the id of its first writer, and
+// showed two files as one when that id was reused.
 func TestPinnedID(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	seen := map[eggs.InodeID]bool{}
 	for range 200 {
 		f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if seen[f.ID()] {
 			t.Fatalf("%v is used again", f.ID())
 		}

@@ -21,9 +21,7 @@ func TestSuite(t *testing.T) {
 			ctx, cancel := context.WithTimeout(bg, time.Minute)
 			defer cancel()
 			d, err := a.Mkdir(ctx, eggs.Root, fmt.Sprint("suite-", i), client.CreateOptions{Mode: 0o755})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			c.Test(t, &fstest.Fixture{API: a, Other: b, Dir: d.ID, Ctx: ctx})
 		})
 	}

@@ -7,8 +7,8 @@ import (
 	"eggsfs/wire"
 )
 
-// SurveyNow is Snapshot.Survey of a group's present state. It calls restart before the first piece, and whenever it
-// begins anew with another leader: the pieces that f got before that do not count.
+// SurveyNow is Snapshot.Survey of a group's current state. It calls restart before the first message, and again
+// whenever it starts over with another leader; earlier messages are then void.
 func (c *Client) SurveyNow(ctx context.Context, q *wire.SurveyGroup, restart func(), f func(*wire.Survey) error) error {
 	return c.rpc.WithLeader(ctx, eggs.GroupID(q.Group), func(leader eggs.NodeID) error {
 		restart()
@@ -20,25 +20,29 @@ func (c *Client) SurveyNow(ctx context.Context, q *wire.SurveyGroup, restart fun
 }
 
 func (c *Client) survey(ctx context.Context, node eggs.NodeID, q *wire.SurveyGroup, f func(*wire.Survey) error) error {
-	err := c.rpc.Stream(ctx, node, wire.MethodSurveyGroup, q, func(b []byte) error {
-		s := &wire.Survey{}
-		if err := s.UnmarshalVT(b); err != nil {
-			return &eggs.Error{Kind: eggs.Invalid, Err: err}
-		}
-		return f(s)
-	})
+	err := c.rpc.Stream(ctx, node, wire.MethodSurveyGroup, q, decoding(f))
 	return fail("Survey", 0, "group "+eggs.GroupID(q.Group).String(), err)
 }
 
-// HashGroups passes to f the checksums of one node's replicas, as wire.HashGroups says.
+// HashGroups streams the checksums of one node's replicas to f; see wire.HashGroups.
 func (c *Client) HashGroups(ctx context.Context, node eggs.NodeID, q *wire.HashGroups, f func(*wire.GroupHash)) error {
-	err := c.rpc.Stream(ctx, node, wire.MethodHashGroups, q, func(b []byte) error {
-		h := &wire.GroupHash{}
-		if err := h.UnmarshalVT(b); err != nil {
-			return &eggs.Error{Kind: eggs.Invalid, Err: err}
-		}
+	err := c.rpc.Stream(ctx, node, wire.MethodHashGroups, q, decoding(func(h *wire.GroupHash) error {
 		f(h)
 		return nil
-	})
+	}))
 	return fail("HashGroups", 0, node.String(), err)
+}
+
+// decoding adapts f to a stream of encoded messages.
+func decoding[M any, P interface {
+	*M
+	wire.Message
+}](f func(P) error) func([]byte) error {
+	return func(b []byte) error {
+		m := P(new(M))
+		if err := m.UnmarshalVT(b); err != nil {
+			return &eggs.Error{Kind: eggs.Invalid, Err: err}
+		}
+		return f(m)
+	}
 }

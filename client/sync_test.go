@@ -13,10 +13,11 @@ import (
 
 // A Sync that gives up names the changes that are still pending, so that a mount can say what its shutdown loses.
 func TestSyncNamesPendingChanges(t *testing.T) {
-	c := &Client{}
-	c.o.Timeout, c.behind = time.Hour, newBehind(c)
+	c := &Client{o: Options{Timeout: time.Hour}}
+	b := newWriteBehind(&leased{c: c})
+	c.meta = namespace{b}
 	for i := range 25 {
-		c.behind.all[&late{what: fmt.Sprint("create f", i), dir: eggs.Root, since: time.Unix(int64(i), 0)}] = struct{}{}
+		b.all[&pendingOp{what: fmt.Sprint("create f", i), dir: eggs.Root, since: time.Unix(int64(i), 0)}] = struct{}{}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -2,14 +2,13 @@ package client
 
 import (
 	"context"
-	"strings"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
-// timeView is the tree as it was at a time. What files hold never changes, so only questions about names and
-// directories differ from those of today.
+// timeView is a snapshot of the tree at a time. File content is immutable, so only names and directories differ from
+// the current tree.
 type timeView struct {
 	c  *Client // not embedded, so that each new method of API needs a decision here
 	at eggs.Time
@@ -17,30 +16,30 @@ type timeView struct {
 
 var _ API = (*timeView)(nil)
 
-// At shows the tree as it was at t. It lacks what the collector has taken since. A time that the snapshot policies
-// reach back to is complete.
+// At returns a snapshot of the tree at t, without what has been garbage-collected since. It is complete for a time
+// within the retention of the snapshot policies.
 func (c *Client) At(t eggs.Time) API { return &timeView{c, t} }
 
-// At shows another time. It does not depend on this one's.
+// At returns a snapshot at another time, independently of this one.
 func (p *timeView) At(t eggs.Time) API { return p.c.At(t) }
 
-// Close does nothing: the client goes on.
+// Close does nothing: the client stays open.
 func (p *timeView) Close() error { return nil }
 
-// Prepare does nothing: no file is made here.
+// Prepare does nothing: a snapshot is read-only.
 func (p *timeView) Prepare(eggs.InodeID) {}
 
-// Policies returns what is in force now.
+// Policies returns the current policies.
 func (p *timeView) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	return p.c.Policies(ctx, dir)
 }
 
-// Quotas returns those of now, since quotas do not count the past.
+// Quotas returns the current quotas, which do not count snapshots.
 func (p *timeView) Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error) {
 	return p.c.Quotas(ctx, dir)
 }
 
-// StatFS sums the disks as they are now.
+// StatFS returns the current disk space.
 func (p *timeView) StatFS(ctx context.Context) (StatFS, error) { return p.c.StatFS(ctx) }
 
 // Open opens a file for reading.
@@ -48,7 +47,7 @@ func (p *timeView) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 	return p.c.Open(ctx, id)
 }
 
-// Lookup finds what a name was.
+// Lookup finds an entry of the snapshot.
 func (p *timeView) Lookup(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
 	e, err := p.lookup(ctx, dir, name)
 	return e, fail("Lookup", dir, name, err)
@@ -58,18 +57,18 @@ func (p *timeView) lookup(ctx context.Context, dir eggs.InodeID, name string) (E
 	if err := eggs.CheckName(name); err != nil {
 		return Entry{}, err
 	}
-	e, _, err := p.c.lookupAt(ctx, dir, name, p.at)
+	e, err := p.c.lookupAt(ctx, dir, name, p.at)
 	if err != nil {
 		return Entry{}, err
 	}
 	if e.Attr == nil {
-		a, err := p.c.stat(ctx, e.Target)
+		a, err := p.c.direct.stat(ctx, e.Target)
 		if err != nil && eggs.KindOf(err) != eggs.NotExist {
 			return Entry{}, err
 		}
 		e.Attr = &a
 	}
-	a, ok := p.attrThen(e.Target, *e.Attr)
+	a, ok := p.attrAt(e.Target, *e.Attr)
 	if !ok {
 		return Entry{}, eggs.NotExist
 	}
@@ -77,10 +76,9 @@ func (p *timeView) lookup(ctx context.Context, dir eggs.InodeID, name string) (E
 	return e, nil
 }
 
-// attrThen turns attributes of now into those of then. a has no ID when the inode is gone. ok is false for a file that
-// the collector has taken, or is taking. A directory that it has taken was empty, or it would have been kept. So it is
-// shown, empty.
-func (p *timeView) attrThen(id eggs.InodeID, a Attr) (then Attr, ok bool) {
+// attrAt converts current attributes to those of the snapshot. a has no ID if the inode is gone. ok is false for a file
+// that is being or has been collected. A collected directory must have been empty, so it is shown as such.
+func (p *timeView) attrAt(id eggs.InodeID, a Attr) (then Attr, ok bool) {
 	if !id.IsDir() {
 		return a, a.ID != 0 && !a.Transient
 	}
@@ -100,22 +98,22 @@ func (p *timeView) Stat(ctx context.Context, id eggs.InodeID) (Attr, error) {
 }
 
 func (p *timeView) stat(ctx context.Context, id eggs.InodeID) (Attr, error) {
-	a, err := p.c.stat(ctx, id)
+	a, err := p.c.direct.stat(ctx, id)
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return Attr{}, err
 	}
-	a, ok := p.attrThen(id, a)
+	a, ok := p.attrAt(id, a)
 	if !ok {
 		return Attr{}, eggs.NotExist
 	}
 	return a, nil
 }
 
-// StatMany answers ID 0 for what is gone.
+// StatMany returns ID 0 for collected inodes.
 func (p *timeView) StatMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, error) {
 	all, err := p.c.StatMany(ctx, ids)
 	for i := range all {
-		a, ok := p.attrThen(ids[i], all[i])
+		a, ok := p.attrAt(ids[i], all[i])
 		if !ok {
 			a = Attr{}
 		}
@@ -124,36 +122,32 @@ func (p *timeView) StatMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, er
 	return all, err
 }
 
-// ReadDir lists what a directory held.
+// ReadDir lists a directory of the snapshot.
 func (p *timeView) ReadDir(ctx context.Context, dir eggs.InodeID, after uint64, limit int, attrs bool) (
 	entries []Entry, owner eggs.InodeID, end bool, err error,
 ) {
 	for {
-		ans, err := p.c.Query(ctx, &wire.ShardQuery{
-			Shard: uint32(dir.Shard()),
-			Query: &wire.ShardQuery_ReadDir{ReadDir: &wire.ReadDir{
-				Dir: uint64(dir), After: after, Limit: uint32(max(limit, 1)), Attrs: attrs, At: int64(p.at),
-			}},
+		page, err := p.c.queryDir(ctx, &wire.ReadDir{
+			Dir: uint64(dir), After: after, Limit: uint32(max(limit, 1)), Attrs: attrs, At: int64(p.at),
 		})
 		if eggs.KindOf(err) == eggs.NotExist && err != nil {
-			return nil, 0, true, nil // see attrThen
+			return nil, 0, true, nil // see attrAt
 		}
 		if err != nil {
 			return nil, 0, false, fail("ReadDir", dir, "", err)
 		}
-		page := ans.GetReadDir()
 		if entries, err = p.entries(ctx, page.GetEntries(), attrs); err != nil {
 			return nil, 0, false, fail("ReadDir", dir, "", err)
 		}
 		if len(entries) > 0 || page.GetEnd() {
 			return entries, eggs.InodeID(page.GetOwner()), page.GetEnd(), nil
 		}
-		after = page.GetNext() // this page has nothing of then, a later one may
+		after = page.GetNext() // this page has no entry of that time, but a later one may
 	}
 }
 
-// entries converts a page, and leaves out what is gone, so that a listing names nothing that cannot be opened. It needs
-// to ask only about edges that do not own their target.
+// entries converts a page and omits collected files, so that everything listed can be opened. Only edges that do not
+// own their target need that check.
 func (p *timeView) entries(ctx context.Context, page []*wire.Entry, attrs bool) ([]Entry, error) {
 	all := make([]Entry, len(page))
 	var ask []eggs.InodeID
@@ -180,7 +174,7 @@ func (p *timeView) entries(ctx context.Context, page []*wire.Entry, attrs bool) 
 			a, asked = *e.Attr, true
 		}
 		if asked {
-			a, ok := p.attrThen(e.Target, a)
+			a, ok := p.attrAt(e.Target, a)
 			if !ok {
 				continue
 			}
@@ -193,14 +187,10 @@ func (p *timeView) entries(ctx context.Context, page []*wire.Entry, attrs bool) 
 
 // Walk finds the inode that an absolute path led to.
 func (p *timeView) Walk(ctx context.Context, path string) (Attr, error) {
-	if !strings.HasPrefix(path, "/") {
-		return Attr{}, fail("Walk", 0, path, eggs.Invalid)
-	}
-	a, err := walk(ctx, p, path)
-	return a, fail("Walk", 0, path, err)
+	return walk(ctx, p, path)
 }
 
-// What would change the past.
+// A snapshot is read-only.
 
 func (p *timeView) Mkdir(_ context.Context, dir eggs.InodeID, name string, _ CreateOptions) (Attr, error) {
 	return Attr{}, fail("Mkdir", dir, name, eggs.ReadOnly)

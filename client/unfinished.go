@@ -7,112 +7,24 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
-	"eggsfs/internal/erasure"
-	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
-// UnfinishedLife is how long the shards keep a file under construction to which nothing is done. Its writer, as long as
-// it lives, does something three times an hour.
+// UnfinishedLife is how long the shards retain an idle file under construction. A live writer sends a keep-alive three
+// times an hour.
 const UnfinishedLife = 2 * 3600 * eggs.Time(1e9)
 
-// copySize is the bytes that are copied at a time.
-const copySize = 4 << 20
+// copyBuffer is the bytes that are copied at a time.
+const copyBuffer = 4 << 20
 
-// Saver is a Writer that can keep a file that may never get its name. The writers of a cluster are Savers.
-type Saver interface {
-	Writer
-	// Save makes what was written durable. Until Close it has no name; Unfinished lists it.
-	Save(ctx context.Context) error
-	// Leave ends the writer and leaves what was saved where it is, for UnfinishedLife.
-	Leave()
-}
-
-var _ Saver = (*writer)(nil)
-
-// Save makes what was written durable. It sends the rest of a span as a span of its own, so each call costs one.
-func (w *writer) Save(ctx context.Context) error {
-	w.wmu.Lock()
-	defer w.wmu.Unlock()
-	if err := w.usable(); err != nil {
-		return fail("Save", w.ID(), w.name, notExistIfRemoved(err))
-	}
-	return fail("Save", w.ID(), w.name, notExistIfRemoved(w.save(ctx)))
-}
-
-func (w *writer) save(ctx context.Context) error {
-	if w.fill > 0 && !w.inline(w.fill) {
-		if err := w.sendSpan(); err != nil {
-			return err
-		}
-	}
-	if u := w.upload; u != nil {
-		select {
-		case <-u.done:
-		case <-ctx.Done():
-			return rpc.TimeoutError(ctx, false, nil)
-		}
-		if u.err != nil {
-			return w.setError(u.err)
-		}
-		if w.fill == 0 {
-			return w.settle()
-		}
-	}
-	if w.fill == 0 {
-		return nil
-	}
-	if err := w.charge(ctx, w.start+int64(w.fill), false); err != nil {
-		return err
-	}
-	reply, err := w.request(ctx, w.bytesVerbs)
-	if err == nil {
-		err = w.constructed(reply)
-	}
-	if err != nil {
-		return w.setError(err) // the shard may have these bytes or not
-	}
-	w.addSaved()
-	return nil
-}
-
-// bytesVerbs are construct, if it is needed, certify of the span before, and the bytes that are left. mu is held.
-func (w *writer) bytesVerbs() []*wire.Verb {
-	var verbs []*wire.Verb
-	if w.cookie == nil {
-		verbs = append(verbs, w.constructVerb())
-	}
-	verbs = append(verbs, w.settleVerbs(w.unsettled)...)
-	data := w.buf.Bytes[:w.fill]
-	return append(verbs, &wire.Verb{Verb: &wire.Verb_AddInline{AddInline: &wire.AddInline{
-		File: w.fileRef(), Cookie: w.cookie, Offset: uint64(w.start), Data: data, Crc: erasure.CRC(data),
-	}}})
-}
-
-// addSaved notes that the file has got the bytes that were left. wmu is held.
-func (w *writer) addSaved() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.start += int64(w.fill)
-	w.has, w.fill, w.unsettled = w.start, 0, nil
-}
-
-// Leave ends the writer and leaves what was saved to its deadline.
-func (w *writer) Leave() {
-	w.wmu.Lock()
-	defer w.wmu.Unlock()
-	w.giveUp(false)
-}
-
-// UnfinishedFile is a file under construction that has bytes and was to get a name. Its writer is still at work, or
-// gone.
+// UnfinishedFile is a file under construction that has bytes and was to get a name. Its writer may be active or gone.
 type UnfinishedFile struct {
 	ID      eggs.InodeID
 	Dir     eggs.InodeID
 	Name    string    // that it was to get in Dir
 	Path    string    // the same as a path; of a directory that is gone, the name alone
-	Size    int64     // bytes, some of which may not have arrived
-	Changed eggs.Time // when the shard heard of it last
+	Size    int64     // bytes, some of which may not have been uploaded
+	Changed eggs.Time // time of the last request about it
 }
 
 // Unfinished lists the unfinished files of a directory, or with dir 0 all. Kind Permission with a client or reader key.
@@ -172,19 +84,16 @@ func (c *Client) unfinishedOf(
 	return nil
 }
 
-// Discard drops an unfinished file before its time. Its writer, if there still is one, fails.
+// Discard deletes an unfinished file before its deadline. If its writer is still active, that fails.
 func (c *Client) Discard(ctx context.Context, id eggs.InodeID) error {
 	if c.o.Key == nil {
-		return fail("Discard", id, "", eggs.E("", eggs.Unsupported, "it takes the cluster's key"))
+		return fail("Discard", id, "", eggs.E("", eggs.Unsupported, "the cluster key is required"))
 	}
-	_, err := c.Shard(ctx, id.Shard(), &wire.Verb{Verb: &wire.Verb_Scrap{
-		Scrap: &wire.Scrap{File: uint64(id), Cookie: c.o.Key.Cookie(id)},
-	}})
-	return fail("Discard", id, "", err)
+	return fail("Discard", id, "", c.apply(ctx, id, scrapVerb(id, c.o.Key.Cookie(id))))
 }
 
-// Finish copies what has arrived of an unfinished file to a name, and returns how many bytes. The unfinished file stays
-// as it is, since its writer may be at work. Kind Exist when the name is taken, unless replace is set.
+// Finish copies the uploaded part of an unfinished file to a name, and returns its size. It leaves the unfinished file
+// unchanged, since its writer may be active. Kind Exist if the name is taken, unless replace is set.
 func (c *Client) Finish(
 	ctx context.Context, u UnfinishedFile, dir eggs.InodeID, name string, replace bool,
 ) (int64, error) {
@@ -196,10 +105,10 @@ func (c *Client) finish(
 	ctx context.Context, u UnfinishedFile, dir eggs.InodeID, name string, replace bool,
 ) (int64, error) {
 	if c.o.Key == nil {
-		return 0, eggs.E("", eggs.Unsupported, "it takes the cluster's key")
+		return 0, eggs.E("", eggs.Unsupported, "the cluster key is required")
 	}
 	cookie := c.o.Key.Cookie(u.ID)
-	a, err := c.stat(ctx, u.ID)
+	a, err := c.direct.stat(ctx, u.ID)
 	if err != nil {
 		return 0, err
 	}
@@ -219,7 +128,7 @@ func (c *Client) finish(
 		return 0, err
 	}
 	defer w.Abort()
-	n, err := io.CopyBuffer(struct{ io.Writer }{w}, io.NewSectionReader(r, 0, r.size), make([]byte, copySize))
+	n, err := io.CopyBuffer(struct{ io.Writer }{w}, io.NewSectionReader(r, 0, r.size), make([]byte, copyBuffer))
 	if err == nil {
 		_, err = w.Close(ctx)
 	}

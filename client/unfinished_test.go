@@ -11,22 +11,18 @@ import (
 )
 
 // TestSavedFileOutlivesItsWriter: what was saved of a file that never got its name is there for another client, whole,
-// and the writer may go on after that.
+// and the writer may continue afterwards.
 func TestSavedFileOutlivesItsWriter(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	a, b := w.Client(), w.Client()
 	dir := mkdir(t, a, eggs.Root, "d")
 	f, err := a.Create(bg, dir, "f", client.CreateOptions{Mode: 0o640})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var want []byte
 	for i, size := range []int{10, 1000, 100_000, 0, 5 << 20, 7} { // inline ones and spans of blocks
 		part := content(size)
 		want = append(want, part...)
-		if _, err := f.Write(part); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, f, part)
 		if err := f.(client.Saver).Save(bg); err != nil {
 			t.Fatalf("save %d: %v", i, err)
 		}
@@ -36,9 +32,7 @@ func TestSavedFileOutlivesItsWriter(t *testing.T) {
 		}
 	}
 	var found client.UnfinishedFile
-	if err := b.Unfinished(bg, dir, func(u client.UnfinishedFile) error { found = u; return nil }); err != nil {
-		t.Fatal(err)
-	}
+	must(t, b.Unfinished(bg, dir, func(u client.UnfinishedFile) error { found = u; return nil }))
 	if found.Path != "/d/f" || found.Size != int64(len(want)) {
 		t.Fatalf("listed as %+v", found)
 	}
@@ -51,13 +45,9 @@ func TestSavedFileOutlivesItsWriter(t *testing.T) {
 	check := func(name string) {
 		t.Helper()
 		e, err := b.Lookup(bg, dir, name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		r, err := b.Open(bg, e.Target)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		defer r.Close()
 		got := make([]byte, len(want))
 		_, err = r.ReadAt(got, 0)
@@ -66,8 +56,6 @@ func TestSavedFileOutlivesItsWriter(t *testing.T) {
 		}
 	}
 	check("back")
-	if _, err := f.Close(bg); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, f)
 	check("f")
 }

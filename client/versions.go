@@ -10,33 +10,33 @@ import (
 	"eggsfs/wire"
 )
 
-// Version is what a name was for a while.
+// Version is the target that a name had during an interval.
 type Version struct {
 	Name   string
 	Target eggs.InodeID
 	From   eggs.Time
-	To     eggs.Time // when it was replaced or removed; 0: it is what the name is now
-	// Owned: the content is this version's, and Undelete can give it a name again. Otherwise it lives on elsewhere: it
-	// was renamed, or was brought back. A directory is owned by no version.
+	To     eggs.Time // when it was replaced or removed; 0: it is the current version
+	// Owned means that this version owns the content, so Undelete can restore it. Otherwise the file was renamed or
+	// restored, and exists elsewhere. No version owns a directory.
 	Owned bool
-	Attr  *Attr     // nil: the collector has taken it
-	Until eggs.Time // a past version is kept until then
-	Last  bool      // it is kept longer, as one of the newest versions of the name
+	Attr  *Attr     // nil: it has been garbage-collected
+	Until eggs.Time // an earlier version is retained until then
+	Last  bool      // it is retained longer, as one of the newest versions of the name
 
 	changed bool // a change of the file has replaced it
 }
 
 // Unfinished reports whether the version is a file whose program was killed before it had closed it, or whose mount
-// ended. The name has never led to it.
+// ended. It never had the name.
 func (v Version) Unfinished() bool { return v.To != 0 && v.Owned && v.Attr != nil && v.Attr.Unfinished }
 
-// Continues reports whether the i-th version of a name goes on after the next one, which is unfinished. A name that
-// leads to something keeps it when an unfinished file comes into its past, but has it by a new entry.
+// Continues reports whether the i-th version of a name continues after the next one, which is unfinished. When an
+// unfinished file is archived, the name keeps its target but gets a new entry.
 func Continues(versions []Version, i int) bool {
 	return i+2 < len(versions) && versions[i+1].Unfinished() && versions[i+2].Target == versions[i].Target
 }
 
-// Finished returns what a name has led to: its versions without the unfinished ones, and each once.
+// Finished returns the targets that a name has had, each once, without the unfinished versions.
 func Finished(versions []Version) (all []Version) {
 	for i, v := range versions {
 		if !v.Unfinished() && !Continues(versions, i) {
@@ -46,8 +46,8 @@ func Finished(versions []Version) (all []Version) {
 	return all
 }
 
-// Removed reports whether the version is a directory that was removed. One that the collector has taken was empty,
-// since it keeps a directory as long as it keeps anything in it.
+// Removed reports whether the version is a directory that was removed. One that has been collected was empty, since a
+// directory is retained as long as anything in it is.
 func (v Version) Removed() bool { return v.Target.IsDir() && (v.Attr == nil || v.Attr.Removed) }
 
 // removedHere reports whether the version is a directory that was removed under this name of dir. One that was renamed
@@ -56,19 +56,23 @@ func (v Version) removedHere(dir eggs.InodeID) bool {
 	return v.Removed() && (v.Attr == nil || v.Attr.LastOwner == dir && v.Attr.LastTime == v.From)
 }
 
-// versionsMost bounds what is shown of one name's past: the newest.
-const versionsMost = 1000
+// maxVersions bounds the versions of one name that are returned; the newest are kept.
+const maxVersions = 1000
 
-// Versions returns what a name has been, oldest first: what is kept of it, and of that the newest 1000. The directory
-// may be removed.
+// Versions returns the newest 1000 retained versions of a name, oldest first. The directory may be removed.
 func (c *Client) Versions(ctx context.Context, dir eggs.InodeID, name string) ([]Version, error) {
 	return c.versionsSince(ctx, dir, name, 0)
+}
+
+// AllVersions is Versions without its limit on their number.
+func (c *Client) AllVersions(ctx context.Context, dir eggs.InodeID, name string) ([]Version, error) {
+	return c.versionsSince(ctx, dir, name, 1)
 }
 
 // NameOf finds the directory and the name in it that a path leads to, or led to last if directories on the way are
 // removed. Versions takes both. Kind NotExist when one of the directories is unknown, Invalid for the root.
 func (c *Client) NameOf(ctx context.Context, at string) (dir eggs.InodeID, name string, err error) {
-	real, err := resolvePath(ctx, c, at)
+	real, err := resolvePath(ctx, c.direct, at)
 	if err != nil {
 		return 0, "", fail("NameOf", 0, at, err)
 	}
@@ -92,7 +96,7 @@ func (c *Client) NameOf(ctx context.Context, at string) (dir eggs.InodeID, name 
 	return dir, names[last], nil
 }
 
-// waypoint is a directory on a path, with so many names to go.
+// waypoint is a directory on a path, with the number of names that follow.
 type waypoint struct {
 	dir  eggs.InodeID
 	left int
@@ -130,7 +134,7 @@ func (c *Client) findTrail(ctx context.Context, dir eggs.InodeID, names []string
 
 // lastDir finds the directory that has a name, or had it last.
 func (c *Client) lastDir(ctx context.Context, dir eggs.InodeID, name string) (eggs.InodeID, error) {
-	e, err := c.lookupName(ctx, dir, name)
+	e, err := c.direct.lookupName(ctx, dir, name)
 	if err == nil && e.Target.IsDir() || err != nil && !errors.Is(err, eggs.NotExist) {
 		return e.Target, err
 	}
@@ -146,7 +150,7 @@ func (c *Client) lastDir(ctx context.Context, dir eggs.InodeID, name string) (eg
 	return 0, err
 }
 
-// versionsSince is Versions back to the one of a time, however many there are since; 0: the newest 1000.
+// versionsSince returns all versions back to the one that was current at a time, or the newest 1000 if at is 0.
 func (c *Client) versionsSince(ctx context.Context, dir eggs.InodeID, name string, at eggs.Time) ([]Version, error) {
 	if err := eggs.CheckName(name); err != nil {
 		return nil, fail("Versions", dir, name, err)
@@ -156,7 +160,7 @@ func (c *Client) versionsSince(ctx context.Context, dir eggs.InodeID, name strin
 		ans, err := c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(dir.Shard()),
 			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(dir), Name: name, Before: before, Limit: versionsMost,
+				Dir: uint64(dir), Name: name, Before: before, Limit: maxVersions,
 			}},
 		})
 		if err != nil {
@@ -167,7 +171,7 @@ func (c *Client) versionsSince(ctx context.Context, dir eggs.InodeID, name strin
 		if err != nil {
 			return nil, fail("Versions", dir, name, err)
 		}
-		// The last edge of an older page is the first of the newer one, so that what is before it has an end.
+		// Pages overlap by one edge, so that the version before it has an end time.
 		if n := len(some); n > 0 && before != math.MaxInt64 && int64(some[n-1].From) == before-1 {
 			some = some[:n-1]
 		}
@@ -180,14 +184,14 @@ func (c *Client) versionsSince(ctx context.Context, dir eggs.InodeID, name strin
 	}
 }
 
-// Past calls f with all versions of each name of a directory that is gone, or was something else before, in the order
-// of Cursor. The directory may be removed.
+// Past calls f with all versions of each name in a directory that was removed or replaced, in the order of Cursor. The
+// directory may be removed.
 func (c *Client) Past(ctx context.Context, dir eggs.InodeID, f func(versions []Version) error) error {
 	for after := uint64(0); ; {
 		ans, err := c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(dir.Shard()),
 			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(dir), After: after, Limit: versionsMost,
+				Dir: uint64(dir), After: after, Limit: maxVersions,
 			}},
 		})
 		if err != nil {
@@ -204,12 +208,12 @@ func (c *Client) Past(ctx context.Context, dir eggs.InodeID, f func(versions []V
 				n++
 			}
 			versions := all[:n]
-			if n >= versionsMost { // a listing may have only the oldest of so many
+			if n >= maxVersions { // the page may have only the oldest ones
 				if versions, err = c.versionsSince(ctx, dir, all[0].Name, 1); err != nil {
 					return err
 				}
 			}
-			if len(versions) > 0 { // otherwise the collector has taken them meanwhile
+			if len(versions) > 0 { // otherwise they have been collected meanwhile
 				if err := f(versions); err != nil {
 					return err
 				}
@@ -223,7 +227,7 @@ func (c *Client) Past(ctx context.Context, dir eggs.InodeID, f func(versions []V
 	}
 }
 
-// versions makes versions of a page of edges. The edges are of whole names, each name's in the order of time.
+// versions converts a page of edges. It holds all edges of each name, in time order.
 func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.SnapshotEdges) ([]Version, error) {
 	p, err := c.Policies(ctx, dir)
 	if err != nil {
@@ -242,7 +246,7 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 			newer, name = 0, e.Name
 		}
 		if e.Target == 0 {
-			continue // a deletion marker says when what came before it ended
+			continue // a tombstone only ends the previous version
 		}
 		v := Version{
 			Name: e.Name, Target: eggs.InodeID(e.Target), From: eggs.Time(e.Time), Owned: e.Owned, changed: e.Thin,
@@ -264,7 +268,7 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 			continue
 		}
 		v.Attr = a
-		if a.Removed && a.LastOwner == dir && a.LastTime == v.From { // its name stays as long as anything in it
+		if a.Removed && a.LastOwner == dir && a.LastTime == v.From { // its name is retained as long as anything in it
 			v.Until = max(v.Until, a.Policies.Over(p).Snapshot.Until(v.To))
 		}
 	}
@@ -272,10 +276,10 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 	return all, nil
 }
 
-// Undelete gives the file or symlink of a past version a name in the same directory again. It comes back whole, or not
-// at all: Kind NotExist when the collector has taken it, Conflict when it lives under another name already. Exist when
-// the name is taken, unless replace is set and a file has it, which becomes a past version itself. An unfinished file
-// is an ordinary one from then on.
+// Undelete atomically restores the file or symlink of an earlier version under a name in the same directory. Kinds:
+// NotExist if it has been collected; Conflict if it already exists under another name; Exist if the name is taken,
+// unless replace is set and a file has it, which then becomes an earlier version. An unfinished file becomes an
+// ordinary one.
 func (c *Client) Undelete(ctx context.Context, dir eggs.InodeID, v Version, as string, replace bool) error {
 	err := eggs.CheckName(as)
 	if err == nil && v.Attr != nil {
@@ -283,7 +287,7 @@ func (c *Client) Undelete(ctx context.Context, dir eggs.InodeID, v Version, as s
 	}
 	var own *wire.Verb
 	if err == nil {
-		own, err = c.identity(ctx, dir, v, as)
+		own, err = c.identityVerb(ctx, dir, v, as)
 	}
 	if own != nil && v.Target.Shard() != dir.Shard() { // it was made in another directory
 		_, err = c.Shard(ctx, v.Target.Shard(), own)
@@ -294,7 +298,7 @@ func (c *Client) Undelete(ctx context.Context, dir eggs.InodeID, v Version, as s
 			Dir: uint64(dir), Name: v.Name, Time: int64(v.From), Target: uint64(v.Target), To: as, Replace: replace,
 		}}}}
 		if v.Unfinished() {
-			verbs = append(verbs, finishVerb(v.Target))
+			verbs = append(verbs, removeXattrVerb(v.Target, unfinishedXattr))
 		}
 		if own != nil {
 			verbs = append(verbs, own)

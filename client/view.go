@@ -4,13 +4,13 @@ import (
 	"io"
 )
 
-// View is what a read has got, where it lies in memory. It must be released when it was used.
+// View is the result of a zero-copy read. It must be released after use.
 type View struct {
-	Slices [][]byte // one after the other
+	Slices [][]byte // in file order
 	lent   []lentChunk
 }
 
-// lentChunk is a chunk of the read-ahead of which a view has a part.
+// lentChunk is a read-ahead chunk to which a view refers.
 type lentChunk struct {
 	from  *readAhead
 	index int64
@@ -18,10 +18,10 @@ type lentChunk struct {
 	bytes int64
 }
 
-// Viewer is a Reader that can do without copying what it has in memory. That of a *Client is one.
+// Viewer is a Reader that supports zero-copy reads. The readers of a Client implement it.
 type Viewer interface {
-	// View reads as ReadAt does, but p gets only what is nowhere else in memory. Fewer bytes than p has are the end of
-	// the file.
+	// View reads like ReadAt, but uses p only for bytes that are not already in memory. A view shorter than p means the
+	// end of the file.
 	View(p []byte, off int64) (*View, error)
 }
 
@@ -37,7 +37,7 @@ func (r *reader) View(p []byte, off int64) (*View, error) {
 	return v, nil
 }
 
-// Len is how many bytes there are.
+// Len returns the number of bytes.
 func (v *View) Len() (n int) {
 	for _, s := range v.Slices {
 		n += len(s)
@@ -45,7 +45,7 @@ func (v *View) Len() (n int) {
 	return n
 }
 
-// Release gives the memory back. The slices must not be used any more.
+// Release frees the memory. The slices must not be used any more.
 func (v *View) Release() {
 	for _, l := range v.lent {
 		l.from.release(l.index, l.chunk, l.bytes)
@@ -53,7 +53,7 @@ func (v *View) Release() {
 	v.Slices, v.lent = nil, nil
 }
 
-// own adds memory of the reader's caller. A nil View wants none.
+// own adds memory of the caller. It does nothing on a nil View.
 func (v *View) own(p []byte) {
 	if v != nil && len(p) > 0 {
 		v.Slices = append(v.Slices, p)

@@ -12,8 +12,8 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// TestViews: what a view shows is the file, wherever it lies, and stays so until it is released, whatever is read
-// meanwhile. After that all memory is there again.
+// TestViews: a view has the file's bytes until it is released, whatever is read meanwhile. Afterwards all read-ahead
+// memory is free.
 func TestViews(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
@@ -23,9 +23,7 @@ func TestViews(t *testing.T) {
 	id := put(t, c, eggs.Root, "f", want)
 	before := client.Budget(c)
 	r, err := c.Open(bg, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	rng := seed.Rand(t, 0)
 	type shown struct {
 		*client.View
@@ -45,9 +43,7 @@ func TestViews(t *testing.T) {
 		}
 		n := 1 << rng.IntN(22)
 		v, err := r.(client.Viewer).View(make([]byte, n), int64(off))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		held = append(held, shown{v, want[min(off, size):min(off+n, size)]})
 		if off += n; len(held) > 5 {
 			release(held[0])

@@ -8,84 +8,79 @@ import (
 	"eggsfs/eggs"
 )
 
-// maxLinks is how many symlinks a path may lead through, as Linux has it.
+// maxLinks is how many symlinks a path may lead through, as on Linux.
 const maxLinks = 40
 
 // Walk finds the inode of an absolute path. Symlinks on the way are followed, a last one is not. Kinds NotExist,
 // NotDir, Loop.
 func (c *Client) Walk(ctx context.Context, path string) (Attr, error) {
-	if !strings.HasPrefix(path, "/") {
-		return Attr{}, fail("Walk", 0, path, eggs.Invalid)
-	}
-	var t tree = c
-	if l := c.leases.Load(); l != nil {
-		t = l
-	}
-	a, err := walk(ctx, t, path)
-	return a, fail("Walk", 0, path, err)
+	return walk(ctx, c.meta, path)
 }
 
-// tree is what a walk asks: the tree of now, or that of a time.
+// tree is the current tree or a snapshot, as a walk needs it.
 type tree interface {
 	stat(ctx context.Context, id eggs.InodeID) (Attr, error)
 	lookup(ctx context.Context, dir eggs.InodeID, name string) (Entry, error)
 }
 
 func walk(ctx context.Context, c tree, path string) (Attr, error) {
-	way, err := walkSteps(ctx, c, path, false)
-	if err != nil {
-		return Attr{}, err
+	if !strings.HasPrefix(path, "/") {
+		return Attr{}, fail("Walk", 0, path, eggs.Invalid)
 	}
-	return way[len(way)-1].Attr, nil
+	steps, err := walkSteps(ctx, c, path, false)
+	if err != nil {
+		return Attr{}, fail("Walk", 0, path, err)
+	}
+	return steps[len(steps)-1].Attr, nil
 }
 
-// resolvePath returns a path that leads to the same place without symlinks on the way and without "..". What is not
-// there, or is no directory any more, counts as a directory, since it may have been one.
+// resolvePath returns the equivalent path without intermediate symlinks and without "..". A component that does not
+// exist, or is not a directory, is treated as a directory, since it may have been one.
 func resolvePath(ctx context.Context, c tree, path string) (string, error) {
-	way, err := walkSteps(ctx, c, path, true)
+	steps, err := walkSteps(ctx, c, path, true)
 	if err != nil {
 		return "", err
 	}
-	names := make([]string, len(way))
-	for i, s := range way {
+	names := make([]string, len(steps))
+	for i, s := range steps {
 		names[i] = s.name
 	}
 	return "/" + strings.Join(names[1:], "/"), nil
 }
 
-// pathStep is a name on the way from the root, and what has it. It has no ID when nothing has the name.
+// pathStep is a component of a path and its target. It has no ID if the name does not exist.
 type pathStep struct {
 	name string
 	Attr
 }
 
-// walkSteps goes from the root along a path, and returns the steps to where it leads. With gone it goes on below what
-// is not there.
-func walkSteps(ctx context.Context, c tree, path string, gone bool) ([]pathStep, error) {
-	way := []pathStep{{Attr: Attr{ID: eggs.Root}}}
+// walkSteps resolves a path from the root, and returns its components. With allowMissing it continues below names that
+// do not exist.
+func walkSteps(ctx context.Context, c tree, path string, allowMissing bool) ([]pathStep, error) {
+	steps := []pathStep{{Attr: Attr{ID: eggs.Root}}}
 	todo := strings.Split(path, "/")
 	links := 0
 	for len(todo) > 0 {
 		name := todo[0]
 		todo = todo[1:]
-		here := way[len(way)-1]
+		here := steps[len(steps)-1]
 		switch {
 		case name == "":
 			continue
-		case !here.ID.IsDir() && !gone:
+		case !here.ID.IsDir() && !allowMissing:
 			return nil, eggs.NotDir
 		case name == ".":
 			continue
 		case name == "..":
-			way = way[:max(len(way)-1, 1)]
+			steps = steps[:max(len(steps)-1, 1)]
 			continue
 		case !here.ID.IsDir():
-			way = append(way, pathStep{name: name})
+			steps = append(steps, pathStep{name: name})
 			continue
 		}
 		e, err := c.lookup(ctx, here.ID, name)
-		if gone && errors.Is(err, eggs.NotExist) {
-			way = append(way, pathStep{name: name})
+		if allowMissing && errors.Is(err, eggs.NotExist) {
+			steps = append(steps, pathStep{name: name})
 			continue
 		}
 		if err != nil {
@@ -96,19 +91,19 @@ func walkSteps(ctx context.Context, c tree, path string, gone bool) ([]pathStep,
 				return nil, eggs.E("", eggs.Loop, "too many symlinks")
 			}
 			if strings.HasPrefix(e.Attr.Symlink, "/") {
-				way = way[:1]
+				steps = steps[:1]
 			}
 			todo = append(strings.Split(e.Attr.Symlink, "/"), todo...)
 			continue
 		}
-		way = append(way, pathStep{name, *e.Attr})
+		steps = append(steps, pathStep{name, *e.Attr})
 	}
-	if len(way) > 1 {
-		return way, nil
+	if len(steps) > 1 {
+		return steps, nil
 	}
 	root, err := c.stat(ctx, eggs.Root)
-	way[0].Attr = root
-	return way, err
+	steps[0].Attr = root
+	return steps, err
 }
 
 // namesFollow reports whether more names follow. A symlink that a name follows is not the last.

@@ -11,7 +11,7 @@ import (
 )
 
 // TestRestoreThroughSymlink: undelete follows symlinks in a path as every other program does, also when what a symlink
-// leads to is gone. With a time it follows the symlinks of then.
+// leads to is gone. With a time it follows the symlinks of that time.
 func TestRestoreThroughSymlink(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	link := func(to string) {
@@ -61,7 +61,7 @@ func TestWalkAsksOncePerName(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := w.Count(wire.MethodShardQuery) - before; n != 1 {
-		t.Errorf("%d questions, want 1", n)
+		t.Errorf("%d queries, want 1", n)
 	}
 	if a, err := c.Walk(bg, "/"); err != nil || a.ID != eggs.Root || a.Mode == 0 {
 		t.Errorf("the root is %v, %v", a, err)

@@ -9,18 +9,15 @@ import (
 	"eggsfs/wire"
 )
 
-// Widen writes a span that is narrower than its policy wanted in full width, and exchanges all its blocks in one step,
-// if it still has those that b says. Readers under way find the new blocks, and the collector erases the old ones. Kind
-// Conflict when the span or its file has changed meanwhile, NoSpace when there are still too few disks, Corrupt or
-// Unavailable when it can't be read.
+// Widen rewrites a narrow span at the width that its policy wanted, and atomically swaps all its blocks if it still has
+// those listed in b. Open readers find the new blocks, and the garbage collector erases the old ones. Kinds: Conflict
+// if the span or its file has changed, NoSpace if there are still too few disks, Corrupt or Unavailable if it cannot be
+// read.
 func (c *Client) Widen(ctx context.Context, b *BlockSpan) error {
-	if err := c.widen(ctx, b); err != nil {
-		return fail("Widen", b.File, "", err)
-	}
-	return nil
+	return fail("Widen", b.File, "", c.widen(ctx, b))
 }
 
-// WideBlockSize is the bytes of each block that the span will have when it is as wide as its policy wanted.
+// WideBlockSize returns the block size that the span will have after Widen.
 func (b *BlockSpan) WideBlockSize() int64 {
 	l, err := erasure.Plan(b.Size, b.Want, b.span.Layout.CellSize)
 	if err != nil {
@@ -69,7 +66,7 @@ func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, s
 	return m.run(ctx)
 }
 
-// readSpanWhole fills data with the bytes of a span, from whole blocks that are checked.
+// readSpanWhole fills data with the bytes of a span, from whole blocks that are verified.
 func (c *Client) readSpanWhole(ctx context.Context, b *BlockSpan, data []byte) error {
 	want := make([]int, b.Parity.D)
 	for i := range want {

@@ -9,84 +9,57 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/erasure"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
 // Limits of writers.
 const (
-	// maxWriteSpan bounds a span in bytes. A stream holds at most one span that is being filled, one that is encoded,
-	// one on its way, and the parity of the last two: 4 spans, with two parity blocks to four. spansHeld leaves room
-	// for padding. When writeMemory is not enough for all streams, their spans become shorter.
-	maxWriteSpan = 32 << 20
-	minWriteSpan = 4 << 20 // shorter spans cost too many requests; a file up to this size is no stream
-	writeMemory  = 225 << 20
-	spansHeld    = 9 / 2.0
-	firstBuffer  = 16 << 10 // bytes of a new file's buffer; it grows fourfold
-	// keepAliveAfter is less than the time after which shards forget what is idle: files under construction and
-	// reserved names after 2 h, sessions after 1 h.
+	// keepAliveAfter is less than the idle time after which shards expire files under construction and reserved names
+	// (2 h), and sessions (1 h).
 	keepAliveAfter = 20 * time.Minute
-	scrapTime      = 5 * time.Second // for telling the shard; if that fails, the file's deadline does the same
+	scrapTimeout   = 5 * time.Second // if the request fails, the file expires at its deadline
 )
 
-// writer is a Writer.
+// writer implements Writer. Its content is a spanStream, its attributes are pendingAttrs, and a reservation holds its
+// name if it was created exclusively.
 type writer struct {
-	c         *Client
-	dir       eggs.InodeID
-	shard     eggs.ShardID
-	policy    eggs.Policies
-	byDefault bool          // policy.Span is the default
-	quotas    []*quotaCache // of the quotas above it
-	spanMax   int
-	successor eggs.InodeID // the file that it must replace; 0: any, or none
-	ctx       context.Context
-	cancel    context.CancelFunc
+	c           *Client
+	dir         eggs.InodeID
+	shard       eggs.ShardID
+	quotas      []*quotaCache // of the directories above it
+	mustReplace eggs.InodeID  // see CreateOptions.Replaces
+	ctx         context.Context
+	cancel      context.CancelFunc
+	spans       spanStream // guarded by wmu and mu; see there
 
-	// wmu serialises appending, saving and closing. It is taken before mu.
+	// wmu serializes appending, saving and closing. It is locked before mu.
 	wmu      sync.Mutex
-	upload   *spanUpload // of the last span; nil before the first
-	older    *spanUpload // of the span before that
-	reader   *reader     // of what is certified, for ReadAt; nil until needed
-	charged  usage       // what it counts for in quotas
-	replaces *usage      // what it replaces; nil before that was asked for
+	charged  usage  // what the file is charged in quotas
+	replaces *usage // of the file that it replaces; nil until needed
 
 	// mu guards the rest. It is never held while waiting for the network.
 	mu          sync.Mutex
+	state       writerState
+	err         error // the first error; it is permanent
 	sess        *rpc.Session
 	id          eggs.InodeID
-	cookie      []byte // once constructed
+	cookie      []byte // nil until the shard has constructed the file
+	idMaybeUsed bool   // a request that uses id has an unknown outcome
+	pinned      bool   // no other file may get id
 	name        string
-	attr        Attr
-	mtimeSet    bool   // set by the caller
-	mtimeSent   bool   // construct named an mtime
-	atimeSet    bool   // likewise
-	atimeSent   bool   // construct named an atime
-	set         uint32 // bits of attributes changed since construct
-	buf         *erasure.Buffer
-	fill        int           // bytes in buf
-	limit       int           // bytes at which the span is full
-	stream      bool          // counted in Client.streams
-	start       int64         // offset of buf in the file
-	adopts      bool          // the cluster lets spans be written ahead
-	unsettled   []*spanUpload // that have begun, and that the file has not got yet, in order
-	has         int64         // bytes that the file has got
-	err         error         // of a span; sticks
-	holes       []Hole        // long runs of zeros, in order
-	succession  Succession    // of which file it is the next version
-	idMaybeUsed bool          // a request that uses id got no answer
-	pinned      bool          // no other file may get id
-	state       writerState
-	replacing   eggs.InodeID // leaving: the file that has the name until then
-	keptAlive   time.Time    // when keepAlive was called last
-	res         *reservation // of its name, or of one that it had or will have; nil: none
+	attrs       pendingAttrs
+	res         *reservation // of its name, or of an earlier or later one; may be nil
+	succession  Succession
+	replacing   eggs.InodeID // in state linkPending: the file that has the name until the link is committed
+	keptAlive   time.Time    // time of the last keepAlive
 }
 
 type writerState uint8
 
 const (
-	writing writerState = iota
-	leaving             // Close has returned, and the file is behind
+	writing     writerState = iota
+	linkPending             // Close has returned, and write-behind will link the file
 	closed
 	aborted
 )
@@ -115,29 +88,17 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	if err != nil {
 		return nil, err
 	}
-	p := f.p
 	w := &writer{
-		c: c, dir: dir, shard: dir.Shard(), name: name, policy: p, quotas: f.quotas, keptAlive: time.Now(),
-		successor: o.Replaces, byDefault: f.defaultSpans,
+		c: c, dir: dir, shard: dir.Shard(), name: name, quotas: f.quotas, keptAlive: time.Now(),
+		mustReplace: o.Replaces,
 	}
-	// Most files that are opened for writing do not stay empty, and few programs look at what close(2) returns. So a
-	// full quota refuses the file now: it is asked for one byte.
+	// Most new files do not stay empty, and few programs check the result of close(2). So one byte is charged now,
+	// which makes a full quota fail the create.
 	if err := w.charge(ctx, 1, false); err != nil {
 		return nil, err
 	}
-	w.spanMax = eggs.MaxInline
-	if n := len(p.Span); n > 0 {
-		w.spanMax = int(max(min(p.Span[n-1].MaxSize, maxWriteSpan), eggs.PageSize))
-	}
-	w.limit = w.spanMax
-	now := eggs.TimeOf(time.Now())
-	w.attr = Attr{
-		Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now,
-		Transient: true,
-	}
-	if o.Mtime != 0 {
-		w.attr.Mtime, w.mtimeSet = o.Mtime, true
-	}
+	w.spans = newSpanStream(w, f)
+	w.attrs = newPendingAttrs(o)
 	w.shareReservation(o.Continues)
 	if err := w.renew(ctx); err != nil {
 		w.leaveReservation()
@@ -156,7 +117,7 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	return w, nil
 }
 
-// renew takes a session and, when nothing is constructed yet, an id in it.
+// renew gets a session and, if the file is not constructed yet, an id that is leased in it.
 func (w *writer) renew(ctx context.Context) error {
 	ctx, cancel := w.c.limit(ctx)
 	defer cancel()
@@ -181,48 +142,48 @@ func (w *writer) renew(ctx context.Context) error {
 		w.mu.Lock()
 		w.sess = s
 		if !constructed {
-			w.id, w.attr.ID = id, id
+			w.id, w.attrs.ID = id, id
 		}
 		w.mu.Unlock()
 		return nil
 	}
 }
 
-// nextSession returns the session for the file's next request. A new writer that shares a reservation takes the session
-// of that, since the shard refuses the name to all others.
+// nextSession returns the session for the file's next request. A new writer that shares a reservation uses the
+// reservation's session, since the shard refuses the name to all others.
 func (w *writer) nextSession(ctx context.Context) (*rpc.Session, error) {
 	w.mu.Lock()
 	r, first := w.res, w.sess == nil
 	w.mu.Unlock()
 	if r != nil && first {
-		if s := w.c.reserved.session(r); s != nil && !s.Dead() {
+		if s := r.session(); s != nil && !s.Dead() {
 			return s, nil
 		}
 	}
 	return w.c.rpc.Session(ctx, w.shard.Group())
 }
 
-// request sends verbs in the file's session. If the session ended before they were sent, it takes another one, and
-// another id for a file that has only a leased one. It calls verbs anew then.
+// request sends verbs in the file's session. If the session expired before they were applied, it gets a new session,
+// and a new id unless the file is constructed. It then calls verbs again.
 func (w *writer) request(ctx context.Context, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
 	return w.requestFor(ctx, nil, verbs)
 }
 
 // requestFor is request on behalf of a pending write-behind change, if that is not nil. Such a file cannot move to
 // another session, because programs already know its id.
-func (w *writer) requestFor(ctx context.Context, pending *late, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
+func (w *writer) requestFor(ctx context.Context, op *pendingOp, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
 	for try := 0; ; try++ {
 		w.mu.Lock()
 		s := w.sess
 		v := verbs()
 		w.mu.Unlock()
-		reply, err := w.c.shardFor(ctx, pending, w.shard, s, v...)
-		if err != nil && !notDone(reply, err) {
+		reply, err := w.c.commit(ctx, shardChange{shard: w.shard, session: s, pending: op}, v...)
+		if err != nil && !notApplied(reply, err) {
 			w.mu.Lock()
 			w.idMaybeUsed = true
 			w.mu.Unlock()
 		}
-		if eggs.KindOf(err) != eggs.BadSession || try == 2 || pending != nil {
+		if eggs.KindOf(err) != eggs.BadSession || try == 2 || op != nil {
 			return reply, err
 		}
 		if err := w.renew(ctx); err != nil {
@@ -231,8 +192,8 @@ func (w *writer) requestFor(ctx context.Context, pending *late, verbs func() []*
 	}
 }
 
-// notDone reports whether an error says that nothing was done: the shard refused, or was never reached.
-func notDone(reply *wire.ShardReply, err error) bool {
+// notApplied reports whether a failed request certainly had no effect: the shard refused it, or was never reached.
+func notApplied(reply *wire.ShardReply, err error) bool {
 	switch k := eggs.KindOf(err); k {
 	case eggs.Indeterminate, eggs.Corrupt:
 		return false
@@ -241,8 +202,34 @@ func notDone(reply *wire.ShardReply, err error) bool {
 	}
 }
 
+// fileRef identifies the file in a verb. 0 means the file that the same request constructs. mu is held.
+func (w *writer) fileRef() uint64 {
+	if w.cookie == nil {
+		return 0
+	}
+	return uint64(w.id)
+}
+
+// constructed stores the cookie from the reply to a request that began with Construct.
+func (w *writer) constructed(reply *wire.ShardReply) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.cookie != nil {
+		return nil
+	}
+	r, err := resultOf[*wire.Result_Constructed](reply, 0)
+	if err != nil {
+		return err
+	}
+	if eggs.InodeID(r.Constructed.Id) != w.id || len(r.Constructed.Cookie) == 0 {
+		return eggs.E("client.Write", eggs.Corrupt, "another file was constructed")
+	}
+	w.cookie, w.spans.adopts = r.Constructed.Cookie, r.Constructed.Adopts
+	return nil
+}
+
 // ID is the file's inode. It changes only if the session that leased it is lost before the first request about the
-// file, which takes an hour of silence.
+// file, which takes an hour without requests.
 func (w *writer) ID() eggs.InodeID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -253,15 +240,59 @@ func (w *writer) ID() eggs.InodeID {
 func (w *writer) Size() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.start + int64(w.fill)
+	return w.spans.size()
+}
+
+// Write appends. A full span is encoded and uploaded in the background.
+func (w *writer) Write(p []byte) (int, error) {
+	w.wmu.Lock()
+	defer w.wmu.Unlock()
+	n := 0
+	for len(p) > 0 {
+		if err := w.usable(); err != nil {
+			return n, fail("Write", w.ID(), "", err)
+		}
+		k := w.spans.append(p)
+		n += k
+		p = p[k:]
+		if w.spans.fill >= w.spans.limit {
+			if err := w.spans.sendSpan(); err != nil {
+				return n, fail("Write", w.ID(), "", err)
+			}
+		}
+	}
+	return n, nil
+}
+
+// usable returns why no more can be written. wmu is held.
+func (w *writer) usable() error {
+	if u := w.spans.last; u != nil && u.finished() && u.err != nil {
+		w.setError(u.err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.state != writing {
+		return eggs.E("client.Write", eggs.ReadOnly, "the file is closed")
+	}
+	return w.err
+}
+
+// setError keeps the first error, and returns it.
+func (w *writer) setError(err error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err == nil {
+		w.err = err
+	}
+	return w.err
 }
 
 // Attr is what the file would be if closed now.
 func (w *writer) Attr() Attr {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	a := w.attr
-	a.Size, a.Holes = w.start+int64(w.fill), slices.Clone(w.holes)
+	a := w.attrs.Attr
+	a.Size, a.Holes = w.spans.size(), slices.Clone(w.spans.holes)
 	return a
 }
 
@@ -271,17 +302,14 @@ func (w *writer) SetAttr(s SetAttr) { w.setAttrAt(s, eggs.TimeOf(time.Now())) }
 func (w *writer) setAttrAt(s SetAttr, now eggs.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s.apply(&w.attr, now)
-	w.mtimeSet = w.state == leaving || (w.mtimeSet || s.Mtime != nil) && !s.MtimeNow
-	w.atimeSet = w.state == leaving || (w.atimeSet || s.Atime != nil) && !s.AtimeNow
-	w.set |= setAttrOf(0, s).Set & (setMode | setUID | setGID)
+	w.attrs.set(s, now, w.state == linkPending)
 }
 
-// SetXattrs says which extended attributes the file will have at Close.
+// SetXattrs replaces the extended attributes that the file will have at Close.
 func (w *writer) SetXattrs(x map[string][]byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.attr.Xattrs = maps.Clone(x)
+	w.attrs.Xattrs = maps.Clone(x)
 }
 
 // Rename changes the name that Close will give.
@@ -291,13 +319,13 @@ func (w *writer) Rename(name string) {
 	w.name = name
 }
 
-// keepAlive sends something small, so that neither the file nor its session nor the reservation of its name expires.
+// keepAlive sends a small request, so that the file, its session and the reservation of its name do not expire.
 func (w *writer) keepAlive() {
 	ctx, cancel := context.WithTimeout(w.ctx, w.c.o.Timeout)
 	defer cancel()
 	if w.wmu.TryLock() { // otherwise it is being written
-		if u := w.upload; u != nil && u.finished() {
-			_ = w.settle() // scratch files expire, too; an error sticks
+		if u := w.spans.last; u != nil && u.finished() {
+			_ = w.spans.attachSpans() // scratch files expire too; an error is kept in w.err
 		}
 		w.wmu.Unlock()
 	}
@@ -305,9 +333,9 @@ func (w *writer) keepAlive() {
 		if w.cookie == nil {
 			return nil // an empty request keeps the session
 		}
-		return []*wire.Verb{{Verb: &wire.Verb_SetAttr{SetAttr: &wire.SetAttr{
-			Id: uint64(w.id), Cookie: w.cookie, Set: setMode, Mode: w.attr.Mode,
-		}}}}
+		return []*wire.Verb{setAttrVerb(&wire.SetAttr{
+			Id: uint64(w.id), Cookie: w.cookie, Set: setMode, Mode: w.attrs.Mode,
+		})}
 	})
 	if err = errors.Join(err, w.renewReservation()); err != nil {
 		w.c.log.Warn("an open file may expire", "file", w.ID(), "err", err)

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// charge counts the file with size bytes in the quotas above it, or refuses. The last time, when the file gets its
-// name, the shard checks the quota of its own directory. wmu is held, or the writer is not known yet.
+// charge charges the file with size bytes to its quotas, or fails. last is for the link, at which the shard itself
+// checks the quota of the file's directory. wmu is held, or the writer is not shared yet.
 func (w *writer) charge(ctx context.Context, size int64, last bool) error {
 	if len(w.quotas) == 0 {
 		return nil
@@ -32,7 +32,7 @@ func (w *writer) charge(ctx context.Context, size int64, last bool) error {
 	return err
 }
 
-// setCharged changes how much the open writer counts for.
+// setCharged changes what the open writer is charged.
 func (w *writer) setCharged(all usage) {
 	for _, m := range w.quotas {
 		m.mu.Lock()
@@ -42,7 +42,7 @@ func (w *writer) setCharged(all usage) {
 	w.charged = all
 }
 
-// endCharge ends that. What has got a name counts until the directories have heard of it.
+// endCharge ends the charge of an open writer. A linked file stays charged until the next refresh of the quota.
 func (w *writer) endCharge(linked bool) {
 	all := w.charged
 	w.setCharged(usage{})

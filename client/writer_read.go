@@ -6,7 +6,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// ReadAt reads back what was appended: from memory, or, what has left it, from blocks.
+// ReadAt reads back what was appended, from memory or from blocks.
 func (w *writer) ReadAt(p []byte, off int64) (int, error) {
 	n := 0
 	for n < len(p) {
@@ -16,43 +16,43 @@ func (w *writer) ReadAt(p []byte, off int64) (int, error) {
 			return n, io.EOF
 		}
 		if err != nil {
-			return n, fail("ReadAt", w.ID(), "", notEnd(err))
+			return n, fail("ReadAt", w.ID(), "", withoutEOF(err))
 		}
 	}
 	return n, nil
 }
 
-// readSome reads from the one place where off is.
+// readSome reads from the hole, buffer or span that contains off.
 func (w *writer) readSome(p []byte, off int64) (int, error) {
 	w.mu.Lock()
 	if w.state != writing {
 		w.mu.Unlock()
 		return 0, eggs.E("client.ReadAt", eggs.Invalid, "the writer has ended")
 	}
-	size := w.start + int64(w.fill)
+	size := w.spans.size()
 	if off >= size {
 		w.mu.Unlock()
 		return 0, io.EOF
 	}
-	if n := holeAt(w.holes, off); n > 0 {
+	if n := holeAt(w.spans.holes, off); n > 0 {
 		n = min(n, int64(len(p)))
 		w.mu.Unlock()
 		clear(p[:n])
 		return int(n), nil
 	}
-	if off >= w.start && w.buf != nil {
-		n := copy(p, w.buf.Bytes[off-w.start:w.fill])
+	if off >= w.spans.start && w.spans.buf != nil {
+		n := copy(p, w.spans.buf.Bytes[off-w.spans.start:w.spans.fill])
 		w.mu.Unlock()
 		return n, nil
 	}
-	start := w.start
+	start := w.spans.start
 	w.mu.Unlock()
 	return w.readSent(p, off, start)
 }
 
-// readSent reads what was handed over: before start.
+// readSent reads bytes before start, which have left the buffer.
 func (w *writer) readSent(p []byte, off, start int64) (int, error) {
-	r, n, err := w.sent(p, off)
+	r, n, err := w.spans.readUploaded(p, off)
 	if r == nil {
 		return n, err
 	}
@@ -60,35 +60,35 @@ func (w *writer) readSent(p []byte, off, start int64) (int, error) {
 	return r.ReadAt(p[:end], off)
 }
 
-// sent reads from a span that is in memory. If off is in none it returns a reader of what the file has got.
-func (w *writer) sent(p []byte, off int64) (r *reader, n int, err error) {
-	w.wmu.Lock()
-	defer w.wmu.Unlock()
-	for _, u := range []*spanUpload{w.older, w.upload} {
+// readUploaded reads from a span that is still in memory. If off is in none, it returns a reader of the attached spans.
+func (s *spanStream) readUploaded(p []byte, off int64) (r *reader, n int, err error) {
+	s.w.wmu.Lock()
+	defer s.w.wmu.Unlock()
+	for _, u := range []*spanUpload{s.previous, s.last} {
 		if u != nil && off >= u.off && off < u.off+u.size {
 			if n := u.readBuffered(p, off); n > 0 {
 				return nil, n, nil
 			}
 		}
 	}
-	w.mu.Lock()
-	has := w.has
-	w.mu.Unlock()
+	s.w.mu.Lock()
+	has := s.attached
+	s.w.mu.Unlock()
 	if off >= has {
-		if err := w.settle(); err != nil {
+		if err := s.attachSpans(); err != nil {
 			return nil, 0, err
 		}
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if off >= w.has {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	if off >= s.attached {
 		return nil, 0, eggs.E("client.ReadAt", eggs.Invalid, "the file is closed")
 	}
-	if w.reader == nil || w.reader.size < w.has {
-		if w.reader != nil {
-			w.reader.Close()
+	if s.reader == nil || s.reader.size < s.attached {
+		if s.reader != nil {
+			s.reader.Close()
 		}
-		w.reader = newReader(w.c, w.id, w.cookie, w.has)
+		s.reader = newReader(s.w.c, s.w.id, s.w.cookie, s.attached)
 	}
-	return w.reader, 0, nil
+	return s.reader, 0, nil
 }

@@ -7,7 +7,7 @@ import (
 	"eggsfs/wire"
 )
 
-// Reserver is a Writer that can reserve another name than the one it was created for. The writers of a Client are.
+// Reserver is a Writer that can move its reservation to another name. The writers of a Client implement it.
 type Reserver interface {
 	Writer
 	// Reserve reserves a name as CreateOptions.Exclusive does, and then releases the name that was reserved before. It
@@ -40,14 +40,14 @@ func (w *writer) reserve(ctx context.Context, n reservedName) error {
 	}
 	switch err := w.sendReserve(ctx, r); {
 	case eggs.KindOf(err) == eggs.Indeterminate:
-		w.c.releaseInBackground(r)
+		r.releaseInBackground()
 		return err
 	case err != nil:
-		w.c.reserved.remove(r)
+		r.remove()
 		return err
 	}
 	if old := w.swapReservation(r); old != nil {
-		w.c.release(ctx, old)
+		old.release(ctx)
 	}
 	return nil
 }
@@ -61,20 +61,20 @@ func (w *writer) sendReserve(ctx context.Context, r *reservation) error {
 	}
 	if r.dir.Shard() == w.shard { // in the session that links the file
 		_, err := w.request(ctx, func() []*wire.Verb {
-			w.c.reserved.setSession(r, w.sess)
+			r.setSession(w.sess)
 			return []*wire.Verb{r.reserveVerb()}
 		})
 		return err
 	}
-	s := w.c.reserved.session(r)
+	s := r.session()
 	if s == nil {
 		var err error
 		if s, err = w.c.rpc.Session(ctx, r.dir.Shard().Group()); err != nil {
 			return err
 		}
-		w.c.reserved.setSession(r, s)
+		r.setSession(s)
 	}
-	_, err := w.c.shardIn(ctx, r.dir.Shard(), s, r.reserveVerb())
+	_, err := w.c.commit(ctx, shardChange{shard: r.dir.Shard(), session: s}, r.reserveVerb())
 	return err
 }
 
@@ -84,7 +84,7 @@ func (w *writer) shareReservation(earlier Writer) {
 	if !ok || e.c != w.c {
 		return
 	}
-	if r := e.reservation(); r != nil && r.reservedName == (reservedName{w.dir, w.name}) && w.c.reserved.share(r) {
+	if r := e.reservation(); r != nil && r.reservedName == (reservedName{w.dir, w.name}) && r.share() {
 		w.res = r
 	}
 }
@@ -120,14 +120,14 @@ func (w *writer) Unreserve() {
 	if r := w.swapReservation(nil); r != nil {
 		ctx, cancel := w.c.limit(w.c.ctx)
 		defer cancel()
-		w.c.release(ctx, r)
+		r.release(ctx)
 	}
 }
 
-// leaveReservation ends the share of a writer that is given up. The last one releases the name.
+// leaveReservation ends an abandoned writer's share of a reservation. The last writer releases the name.
 func (w *writer) leaveReservation() {
-	if r := w.swapReservation(nil); r != nil && w.c.reserved.leave(r) {
-		w.c.releaseInBackground(r)
+	if r := w.swapReservation(nil); r != nil && r.leave() {
+		r.releaseInBackground()
 	}
 }
 
@@ -135,14 +135,14 @@ func (w *writer) leaveReservation() {
 // that links the file releases a name in the same directory.
 func (w *writer) finishReservation() {
 	if r := w.reservation(); r != nil && r.dir != w.dir {
-		w.c.releaseInBackground(r)
-	} else {
-		w.c.reserved.remove(r)
+		r.releaseInBackground()
+	} else if r != nil {
+		r.remove()
 	}
 }
 
 // renewReservation renews the reservation in a request of its own, since it is refused when another client has taken
-// the name without a reservation. wmu keeps it from coming after the link.
+// the name without a reservation. wmu orders it before the link.
 func (w *writer) renewReservation() error {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// hiddenPrefix begins the names of extended attributes in which clients keep notes about a file. No mount shows or
+// hiddenPrefix begins the names of extended attributes in which clients store their own metadata. No mount shows or
 // accepts such a name.
 const hiddenPrefix = "system.eggsfs."
 
@@ -29,25 +29,25 @@ func XattrBytes(xattrs map[string][]byte) (n int) {
 func (w *writer) checkIdentityFits() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if n := XattrBytes(w.attr.Xattrs); n > MaxChangeableXattrBytes && w.firstValue() != nil {
+	if n := XattrBytes(w.attrs.Xattrs); n > MaxChangeableXattrBytes && w.firstValue() != nil {
 		return eggs.E("", eggs.TooLarge, fmt.Sprintf(
 			"the extended attributes have %d bytes; the limit of a changeable file is %d", n, MaxChangeableXattrBytes))
 	}
 	return nil
 }
 
-// keptXattrs are the extended attributes that the file gets, with the notes about it. w.mu is held.
-func (w *writer) keptXattrs() map[string][]byte {
+// storedXattrs returns the user's extended attributes and the hidden ones that fit beside them. w.mu is held.
+func (w *writer) storedXattrs() map[string][]byte {
 	first := w.firstValue()
-	if first == nil && len(w.holes) == 0 {
-		return w.attr.Xattrs
+	if first == nil && len(w.spans.holes) == 0 {
+		return w.attrs.Xattrs
 	}
 	notes := map[string][]byte{firstXattr: first}
-	if len(w.holes) > 0 {
-		notes[holesXattr] = appendHoles(nil, w.id, w.holes)
+	if len(w.spans.holes) > 0 {
+		notes[holesXattr] = appendHoles(nil, w.id, w.spans.holes)
 	}
-	free := eggs.MaxXattrBytes - XattrBytes(w.attr.Xattrs)
-	all := maps.Clone(w.attr.Xattrs)
+	free := eggs.MaxXattrBytes - XattrBytes(w.attrs.Xattrs)
+	all := maps.Clone(w.attrs.Xattrs)
 	if all == nil {
 		all = make(map[string][]byte, len(notes))
 	}
@@ -61,8 +61,8 @@ func (w *writer) keptXattrs() map[string][]byte {
 	return all
 }
 
-// shownXattrs are the extended attributes that programs see, and the note in a directory that Join looks for.
-func shownXattrs(all map[string][]byte) map[string][]byte {
+// visibleXattrs removes the hidden attributes, except for the one that Join needs.
+func visibleXattrs(all map[string][]byte) map[string][]byte {
 	hidden := func(name string, _ []byte) bool { return strings.HasPrefix(name, hiddenPrefix) && name != joinXattr }
 	for name := range all {
 		if hidden(name, nil) {

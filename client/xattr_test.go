@@ -19,22 +19,16 @@ func TestIdentityBesideFullXattrs(t *testing.T) {
 	first := version(t, c, eggs.Root, "1", client.Succession{New: true})
 	next := func(xattrBytes int) error {
 		w, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		w.SetXattrs(xattrsOfSize(xattrBytes))
 		w.(client.Successor).Succeed(client.Succession{First: first})
 		_, err = w.Close(bg)
 		return err
 	}
-	if err := next(client.MaxChangeableXattrBytes); err != nil {
-		t.Fatal(err)
-	}
+	must(t, next(client.MaxChangeableXattrBytes))
 	wantKind(t, next(client.MaxChangeableXattrBytes+1), eggs.TooLarge)
 	e, err := c.Lookup(bg, eggs.Root, "f")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if n := client.XattrBytes(e.Attr.Xattrs); e.Attr.First != first || n != client.MaxChangeableXattrBytes {
 		t.Errorf("the file began as %v, want %v; it has %d bytes of attributes", e.Attr.First, first, n)
 	}
@@ -44,22 +38,14 @@ func TestIdentityBesideFullXattrs(t *testing.T) {
 func TestHolesGiveWayToXattrs(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	w, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := w.(interface{ WriteZeros(int64) error }).WriteZeros(8 << 20); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Close(bg); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	must(t, w.(interface{ WriteZeros(int64) error }).WriteZeros(8<<20))
+	mustClose(t, w)
 	set := func(n int) error { return c.SetXattr(bg, w.ID(), "user.a", xattrsOfSize(n)["user.a"], false, false) }
 	wantKind(t, set(eggs.MaxXattrBytes+1), eggs.TooLarge)
 	if a, err := c.Stat(bg, w.ID()); err != nil || len(a.Holes) != 1 {
 		t.Fatalf("after a refused attribute the file has the holes %v: %v", a.Holes, err)
 	}
-	if err := set(eggs.MaxXattrBytes); err != nil {
-		t.Fatal(err)
-	}
+	must(t, set(eggs.MaxXattrBytes))
 	wantKind(t, set(eggs.MaxXattrBytes+1), eggs.TooLarge)
 }

@@ -51,10 +51,10 @@ var (
 		"for _, r := range c.waits {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}")
 	awaitReady = cut("internal/lease/change.go", "if err := c.t.Ready(ctx, c.Answered); err != nil {",
 		"if OFF {\n\t} else if err := c.t.Ready(ctx, c.Answered); err != nil {")
-	doubtOwn   = off("internal/lease/own.go", "c.doubt(t)")
+	doubtOwn   = off("internal/lease/local_change.go", "c.invalidate(t)")
 	trustClock = cut("internal/lease/cache.go", "left := g.until - now; left > 0 {",
 		"left := g.until - now; left > 0 || OFF {")
-	leaseIsOlder = cut("internal/lease/own.go", "n != nil && n.dir.since < o.event {",
+	leaseIsOlder = cut("internal/lease/local_change.go", "n != nil && n.dir.since < o.event {",
 		"n != nil && (OFF || n.dir.since < o.event) {")
 )
 
@@ -71,7 +71,7 @@ const (
 	saysAwaitReady    = "Change.Wait waits until the table is ready"
 	saysDoubtOwn      = "Cache.Change makes unknown what the change is about"
 	saysTrustClock    = "Cache.trusted looks at the clock after the answer was found"
-	saysLeaseIsOlder  = "OwnChange.End takes attributes of files only where the lease is older than the change"
+	saysLeaseIsOlder  = "LocalChange.End takes attributes of files only where the lease is older than the change"
 )
 
 // Races lists the races of the design, and some more.
@@ -323,8 +323,8 @@ func (a *apply) choice() *wire.Choice {
 	{
 		"reader holding block addresses that migration has erased", "client", "TestReaderOfMovedBlocks",
 		"reader.readSpan asks where a span's blocks are now, and reads on there",
-		cut("client/read.go", "if ferr == nil && !sameCerts(s, next) && moved < refetchMost {",
-			"if ferr == nil && !sameCerts(s, next) && moved < refetchMost && !OFF {"),
+		cut("client/read.go", "if ferr == nil && !sameCerts(s, next) && moved < maxRefetches {",
+			"if ferr == nil && !sameCerts(s, next) && moved < maxRefetches && !OFF {"),
 	},
 	{
 		"fork/exec duplicating an open file", "fuse", "TestChildEndsWhileParentWrites",

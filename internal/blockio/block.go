@@ -60,6 +60,17 @@ func refusedBy(reply *wire.BlockReply) error {
 	return err
 }
 
+// proofOf returns the proof in the reply to a write of cert's block.
+func proofOf(op string, reply *wire.BlockReply, cert *wire.Certificate) (*wire.Proof, error) {
+	if err := refusedBy(reply); err != nil {
+		return nil, err
+	}
+	if p := reply.Proof; p == nil || p.Disk != cert.Disk || p.Block != cert.Block {
+		return nil, eggs.E(op, eggs.Unavailable, "the proof is another block's")
+	}
+	return reply.Proof, nil
+}
+
 // Put writes one block and returns the proof that it is durable. pages holds the checksums of its pages.
 func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 	cells [][]byte,
@@ -89,14 +100,8 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 		if err != nil {
 			return false, err
 		}
-		if err := refusedBy(reply); err != nil {
-			return false, err
-		}
-		if p := reply.Proof; p == nil || p.Disk != cert.Disk || p.Block != cert.Block {
-			return false, eggs.E("client.PutBlock", eggs.Unavailable, "the proof is another block's")
-		}
-		proof = reply.Proof
-		return true, nil
+		proof, err = proofOf("client.PutBlock", reply, cert)
+		return err == nil, err
 	})
 	if err == nil {
 		c.count.blocksPut.Add(1)
@@ -211,23 +216,25 @@ func (b *blockConn) receive(cert *wire.Certificate, from, to uint32, t target) e
 	return nil
 }
 
-// Erase erases one block and returns the proof.
-func (c *Client) Erase(ctx context.Context, cert *wire.Certificate) (*wire.Proof, error) {
-	var proof *wire.Proof
-	err := c.onDisk(ctx, diskRequest{op: "EraseBlock", disk: diskOf(cert)}, func(b *blockConn) (bool, error) {
-		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Erase{
-			Erase: &wire.EraseBlock{Certificate: cert},
-		}}, proofStall)
-		if err != nil {
+// call sends a request that has no payload in either direction.
+func (c *Client) call(ctx context.Context, r diskRequest, req *wire.BlockRequest) (reply *wire.BlockReply, err error) {
+	err = c.onDisk(ctx, r, func(b *blockConn) (good bool, err error) {
+		if reply, err = b.exchange(req, proofStall); err != nil {
 			return false, err
 		}
-		proof = reply.Proof
 		return true, refusedBy(reply)
 	})
-	if err == nil && proof == nil {
+	return reply, err
+}
+
+// Erase erases one block and returns the proof.
+func (c *Client) Erase(ctx context.Context, cert *wire.Certificate) (*wire.Proof, error) {
+	reply, err := c.call(ctx, diskRequest{op: "EraseBlock", disk: diskOf(cert)},
+		&wire.BlockRequest{Op: &wire.BlockRequest_Erase{Erase: &wire.EraseBlock{Certificate: cert}}})
+	if err == nil && reply.Proof == nil {
 		err = eggs.E("client.EraseBlock", eggs.Corrupt, "the answer has no proof")
 	}
-	return proof, err
+	return reply.GetProof(), err
 }
 
 // List lists the blocks of a disk whose ids are greater than after. It always uses TLS, since no certificate authorizes
@@ -235,29 +242,15 @@ func (c *Client) Erase(ctx context.Context, cert *wire.Certificate) (*wire.Proof
 func (c *Client) List(ctx context.Context, d eggs.DiskID, after eggs.BlockID, limit int) (
 	blocks []*wire.BlockInfo, end bool, err error,
 ) {
-	err = c.onDisk(ctx, diskRequest{op: "ListBlocks", disk: d, secure: true}, func(b *blockConn) (bool, error) {
-		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_List{
-			List: &wire.ListBlocks{Disk: uint64(d), After: uint64(after), Limit: uint32(limit)},
-		}},
-			proofStall)
-		if err != nil {
-			return false, err
-		}
-		blocks, end = reply.Blocks, reply.End
-		return true, refusedBy(reply)
-	})
-	return blocks, end, err
+	list := &wire.ListBlocks{Disk: uint64(d), After: uint64(after), Limit: uint32(limit)}
+	reply, err := c.call(ctx, diskRequest{op: "ListBlocks", disk: d, secure: true},
+		&wire.BlockRequest{Op: &wire.BlockRequest_List{List: list}})
+	return reply.GetBlocks(), reply.GetEnd(), err
 }
 
 // Check has a disk verify every page of one block. Kinds: Corrupt, NotExist.
 func (c *Client) Check(ctx context.Context, cert *wire.Certificate) error {
-	return c.onDisk(ctx, diskRequest{op: "CheckBlock", disk: diskOf(cert)}, func(b *blockConn) (bool, error) {
-		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Check{
-			Check: &wire.CheckBlock{Certificate: cert},
-		}}, proofStall)
-		if err != nil {
-			return false, err
-		}
-		return true, refusedBy(reply)
-	})
+	_, err := c.call(ctx, diskRequest{op: "CheckBlock", disk: diskOf(cert)},
+		&wire.BlockRequest{Op: &wire.BlockRequest_Check{Check: &wire.CheckBlock{Certificate: cert}}})
+	return err
 }

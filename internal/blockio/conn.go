@@ -29,7 +29,6 @@ type connPool struct {
 // blockConn is one connection to a block service.
 type blockConn struct {
 	net.Conn
-	slack   time.Duration // see rpc.Client.SetSlack
 	r       *bufio.Reader
 	wake    wire.Wake
 	addr    string
@@ -145,14 +144,14 @@ func (b *blockConn) stop() {
 
 // readBy and writeBy set the deadline of the next reads or writes, unless the connection is stopped.
 func (b *blockConn) readBy(d time.Duration) {
-	b.SetReadDeadline(time.Now().Add(d + b.slack))
+	b.SetReadDeadline(time.Now().Add(d))
 	if b.stopped.Load() {
 		b.stop()
 	}
 }
 
 func (b *blockConn) writeBy(d time.Duration) {
-	b.SetWriteDeadline(time.Now().Add(d + b.slack))
+	b.SetWriteDeadline(time.Now().Add(d))
 	if b.stopped.Load() {
 		b.stop()
 	}
@@ -160,7 +159,7 @@ func (b *blockConn) writeBy(d time.Duration) {
 
 // dialBlocks makes a connection to a block service.
 func (c *Client) dialBlocks(ctx context.Context, addr string, secure bool) (*blockConn, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.rpc.WithSlack(rpc.DialTimeout))
+	ctx, cancel := context.WithTimeout(ctx, rpc.DialTimeout)
 	defer cancel()
 	alpn := ""
 	if secure {
@@ -170,9 +169,7 @@ func (c *Client) dialBlocks(ctx context.Context, addr string, secure bool) (*blo
 	if err != nil {
 		return nil, err
 	}
-	b := &blockConn{
-		Conn: conn, addr: addr, secure: secure, slack: c.rpc.WithSlack(0), r: bufio.NewReaderSize(conn, 16<<10),
-	}
+	b := &blockConn{Conn: conn, addr: addr, secure: secure, r: bufio.NewReaderSize(conn, 16<<10)}
 	b.wake.Conn = conn
 	if !secure {
 		b.writeBy(rpc.DialTimeout)

@@ -1,6 +1,7 @@
 package blockio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -129,9 +130,5 @@ func (c *Client) hedgeDelay(s *Span, q piece) time.Duration {
 	for _, cert := range s.Certs {
 		disks = append(disks, diskOf(cert))
 	}
-	limit := times.hedgeDelay(disks[q.block], disks, q.to-q.from)
-	if limit == 0 {
-		limit = initialHedgeDelay
-	}
-	return c.rpc.WithSlack(limit)
+	return cmp.Or(times.hedgeDelay(disks[q.block], disks, q.to-q.from), initialHedgeDelay)
 }

@@ -1,6 +1,7 @@
 package blockio
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -86,12 +87,7 @@ func (t *latencies) observe(d eggs.DiskID, n uint32, took time.Duration) {
 }
 
 // minDelay is the lower bound of the hedge delay.
-func (t *latencies) minDelay() time.Duration {
-	if t.fixed > 0 {
-		return t.fixed
-	}
-	return minHedgeDelay
-}
+func (t *latencies) minDelay() time.Duration { return cmp.Or(t.fixed, minHedgeDelay) }
 
 // allSlow reports whether most recent reads exceeded their p95. Then the machine or the cluster is overloaded, and
 // hedging would make it worse.
@@ -173,9 +169,4 @@ func (c *Client) SpanWritten() { c.latency.relocations.earn() }
 func (c *Client) MayRelocate() bool { return c.latency.relocations.take(1, relocateBurst) }
 
 // StallDelay returns how long to wait before a write counts as stalled. That is d, except in tests.
-func (c *Client) StallDelay(d time.Duration) time.Duration {
-	if c.latency.fixed > 0 {
-		return c.latency.fixed
-	}
-	return c.rpc.WithSlack(d)
-}
+func (c *Client) StallDelay(d time.Duration) time.Duration { return cmp.Or(c.latency.fixed, d) }

@@ -47,14 +47,8 @@ func (c *Client) putZeros(ctx context.Context, cert *wire.Certificate) (*wire.Pr
 		if err != nil {
 			return false, err
 		}
-		if err := refusedBy(reply); err != nil {
-			return false, err
-		}
-		if p := reply.Proof; p == nil || p.Disk != cert.Disk || p.Block != cert.Block {
-			return false, eggs.E("client.PutZeros", eggs.Unavailable, "the proof is another block's")
-		}
-		proof = reply.Proof
-		return true, nil
+		proof, err = proofOf("client.PutZeros", reply, cert)
+		return err == nil, err
 	})
 	if err == nil {
 		c.count.blocksPut.Add(1)

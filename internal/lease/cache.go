@@ -12,12 +12,12 @@ import (
 
 // Limits of a cache.
 const (
-	// maxNames is how many names are kept, of some 400 bytes each with their attributes: 100 MB.
+	// maxNames bounds the cached names, of about 400 bytes each with their attributes: 100 MB.
 	maxNames = 250_000
-	// evictLooks is how many directories are compared when one has to go.
-	evictLooks = 8
-	// maxMarks is how many marks are kept, 1 MB, unless there are more changes on their way. A change that waits for a
-	// shard without a majority would keep them all for hours.
+	// evictSamples is how many directories are sampled to find one to evict.
+	evictSamples = 8
+	// maxMarks bounds the marks to 1 MB, unless more changes are in flight. Otherwise a change that waits for a shard
+	// without a quorum would retain them all for hours.
 	maxMarks = 16384
 )
 
@@ -25,24 +25,24 @@ const (
 type Entry[A any] struct {
 	Name   string
 	Hash   uint64 // of the name, by which a listing is ordered
-	Target uint64 // 0: nothing has the name
-	Time   int64  // when the edge was made
+	Target uint64 // 0: the name does not exist
+	Time   int64  // when the edge was created
 	Attr   *A
-	Locked bool // a transaction is about to change it: the leader must be asked each time
+	Locked bool // a transaction is changing it, so it must not be cached
 }
 
-// Answer says what a cache knows.
-type Answer int
+// State is the result of a cache lookup.
+type State int
 
 const (
-	Unknown Answer = iota // ask the leader
-	Lapsed                // it is known, if the leader renews the lease
-	Known
+	Miss    State = iota // the leader must be asked
+	Expired              // valid once the leader has renewed the lease
+	Hit
 )
 
-// Cache is what a holder was told under its leases. A is the type of attributes.
+// Cache holds the entries and attributes of a holder's leased directories. A is the type of attributes.
 type Cache[A any] struct {
-	now   func() time.Duration // a clock that goes on while the machine sleeps
+	now   func() time.Duration // a clock that keeps running while the machine is suspended
 	ctime func(a *A) int64     // when the attributes changed, in the group's time
 
 	mu     sync.Mutex
@@ -51,49 +51,49 @@ type Cache[A any] struct {
 	files  map[uint64]*name[A] // by inode
 	count  int                 // names in dirs
 
-	// What happened while a question was on its way makes parts of its answer doubtful. events counts what happens,
-	// marks has when each thing was last recalled or changed, as long as there are questions or changes.
-	events    uint64
-	marks     map[Touch]*mark
-	sweepAt   int    // so many marks are kept
-	forgotten uint64 // answers to what was sent before that event tell nothing: marks since then are gone
-	pending   int    // questions and changes that are on their way
-	closed    bool
+	// Recalls and changes that occur while a request is in flight make parts of its reply stale. events counts them. As
+	// long as any request is in flight, marks records the last event for each name and inode.
+	events  uint64
+	marks   map[Touch]*mark
+	sweepAt int    // the number of marks at which they are swept
+	sweptAt uint64 // replies to requests before this event are stale, since marks were swept
+	pending int    // requests and changes in flight
+	closed  bool
 }
 
-// group is how the leases of one group stand.
+// group is the state of the leases of one group.
 type group struct {
 	term, generation uint64
-	until            time.Duration // they are trusted before
-	sealed           bool          // a later leader has asked for all that was shown: nothing more is
+	until            time.Duration // when they expire
+	sealed           bool          // a later leader has requested a flush: no more changes are applied locally
 }
 
 type directory[A any] struct {
 	id               uint64
 	in               uint32 // its group
 	term, generation uint64 // of the lease
-	since            uint64 // the event after which it came
+	since            uint64 // the event at which it was cached
 	attr             *A     // nil: unknown
-	exclusive        bool   // nobody else sees a change before this client was told
-	behind           bool   // changes may be shown before they are sent
-	shown            int64  // the latest change that a caller may know of: attr is never older
+	exclusive        bool   // no other client sees a change before this one
+	writeBehind      bool   // changes may be applied locally
+	observed         int64  // the latest ctime that a caller may have seen; attr is never older
 	names            map[string]*name[A]
-	unknown          int        // of names
+	unknown          int        // the number of names that are unknown
 	listed           uint64     // every name with a hash up to this is in names
-	order            []*name[A] // names by hash; nil: to be made
+	order            []*name[A] // names by hash; nil: not sorted yet
 	used             time.Duration
 }
 
 type name[A any] struct {
 	Entry[A]
 	dir     *directory[A]
-	unknown bool          // the leader has to be asked
-	born    time.Duration // when this client made the file under the lease; 0: it did not
+	unknown bool          // invalidated: the leader must be asked
+	created time.Duration // when this client created the file under the lease; 0: it did not
 }
 
 type mark struct {
 	event   uint64
-	changes int // by this client, on their way
+	changes int // changes of this client in flight
 }
 
 // NewCache returns an empty cache.
@@ -104,7 +104,7 @@ func NewCache[A any](now func() time.Duration, ctime func(a *A) int64) *Cache[A]
 	}
 }
 
-// dir returns a directory if its lease is of the present term and generation. mu is held.
+// dir returns a directory if its lease is of the current epoch. mu is held.
 func (c *Cache[A]) dir(id uint64) (*directory[A], *group) {
 	d := c.dirs[id]
 	if d == nil {
@@ -118,36 +118,36 @@ func (c *Cache[A]) dir(id uint64) (*directory[A], *group) {
 	return d, g
 }
 
-// trusted reads the clock after an answer was found, since the process may have been stopped before.
-func (c *Cache[A]) trusted(d *directory[A], g *group) (Answer, time.Duration) {
+// trusted checks the lease. It reads the clock after the lookup, since the process may have been paused before.
+func (c *Cache[A]) trusted(d *directory[A], g *group) (State, time.Duration) {
 	now := c.now()
 	d.used = now
 	if left := g.until - now; left > 0 {
-		return Known, left
+		return Hit, left
 	}
-	return Lapsed, 0
+	return Expired, 0
 }
 
-// Lookup finds a name. left is how long the lease is trusted still.
-func (c *Cache[A]) Lookup(dir uint64, of string, hash uint64) (e Entry[A], known Answer, left time.Duration) {
+// Lookup finds a name. left is the remaining time of the lease.
+func (c *Cache[A]) Lookup(dir uint64, of string, hash uint64) (e Entry[A], state State, left time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	d, g := c.dir(dir)
 	if d == nil {
-		return e, Unknown, 0
+		return e, Miss, 0
 	}
 	switch n := d.names[of]; {
 	case n != nil && n.unknown, n == nil && hash > d.listed:
-		return e, Unknown, 0
+		return e, Miss, 0
 	case n != nil:
 		e = n.Entry
 	}
-	known, left = c.trusted(d, g)
-	return e, known, left
+	state, left = c.trusted(d, g)
+	return e, state, left
 }
 
 // Attr returns the attributes of a directory that is leased, or of a file in one.
-func (c *Cache[A]) Attr(id uint64) (a A, known Answer, left time.Duration) {
+func (c *Cache[A]) Attr(id uint64) (a A, state State, left time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	d, g := c.dir(id)
@@ -163,23 +163,23 @@ func (c *Cache[A]) Attr(id uint64) (a A, known Answer, left time.Duration) {
 		}
 	}
 	if found == nil {
-		return a, Unknown, 0
+		return a, Miss, 0
 	}
 	a = *found
-	known, left = c.trusted(d, g)
-	return a, known, left
+	state, left = c.trusted(d, g)
+	return a, state, left
 }
 
-// List returns names whose hash is greater than after, about limit of them. Those of one hash stay together.
-func (c *Cache[A]) List(dir, after uint64, limit int) (all []Entry[A], end bool, known Answer, left time.Duration) {
+// List returns names whose hash is greater than after, about limit of them. Names with one hash stay together.
+func (c *Cache[A]) List(dir, after uint64, limit int) (all []Entry[A], end bool, state State, left time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	d, g := c.dir(dir)
 	if d == nil || d.listed < math.MaxUint64 {
-		return nil, false, Unknown, 0
+		return nil, false, Miss, 0
 	}
 	if d.unknown > 0 {
-		return nil, false, Unknown, 0
+		return nil, false, Miss, 0
 	}
 	if d.order == nil {
 		d.order = make([]*name[A], 0, len(d.names))
@@ -205,8 +205,8 @@ func (c *Cache[A]) List(dir, after uint64, limit int) (all []Entry[A], end bool,
 		}
 		break
 	}
-	known, left = c.trusted(d, g)
-	return all, at == len(d.order), known, left
+	state, left = c.trusted(d, g)
+	return all, at == len(d.order), state, left
 }
 
 // Listed returns up to which hash the names of a directory are known, and whether there may be more.
@@ -231,18 +231,18 @@ func (c *Cache[A]) drop(id uint64, d *directory[A]) {
 	}
 }
 
-// set notes what a name is. mu is held.
+// set caches an entry. mu is held.
 func (c *Cache[A]) set(d *directory[A], e Entry[A]) {
 	old := d.names[e.Name]
-	born := time.Duration(0)
+	created := time.Duration(0)
 	if old != nil && old.Target == e.Target {
-		born = old.born
+		created = old.created
 	}
 	c.unset(d, e.Name)
 	if e.Target == 0 && e.Hash <= d.listed {
-		return // what a listing lacks is absent
+		return // the listing implies that it does not exist
 	}
-	n := &name[A]{Entry: e, dir: d, born: born}
+	n := &name[A]{Entry: e, dir: d, created: created}
 	d.names[e.Name] = n
 	c.count++
 	if e.Target != 0 && !eggs.InodeID(e.Target).IsDir() {
@@ -250,7 +250,7 @@ func (c *Cache[A]) set(d *directory[A], e Entry[A]) {
 	}
 }
 
-// setUnknown notes that the leader has to be asked for a name. mu is held.
+// setUnknown invalidates a name. mu is held.
 func (c *Cache[A]) setUnknown(d *directory[A], of string) {
 	c.unset(d, of)
 	d.names[of] = &name[A]{Entry: Entry[A]{Name: of, Hash: eggs.NameHash(of)}, dir: d, unknown: true}
@@ -274,17 +274,17 @@ func (c *Cache[A]) unset(d *directory[A], of string) {
 	c.count--
 }
 
-// evict makes room. mu is held.
+// evict drops rarely used directories other than keep until the cache is within maxNames. mu is held.
 func (c *Cache[A]) evict(keep uint64) {
 	for c.count > maxNames && len(c.dirs) > 1 {
 		var oldest *directory[A]
 		var id uint64
-		looks := 0
+		samples := 0
 		for i, d := range c.dirs {
 			if i != keep && (oldest == nil || d.used < oldest.used) {
 				oldest, id = d, i
 			}
-			if looks++; looks > evictLooks {
+			if samples++; samples > evictSamples {
 				break
 			}
 		}
@@ -292,7 +292,7 @@ func (c *Cache[A]) evict(keep uint64) {
 	}
 }
 
-// Close forgets everything, for ever. It is called when the client becomes another holder.
+// Close empties the cache permanently. It is called when the client becomes a new holder.
 func (c *Cache[A]) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

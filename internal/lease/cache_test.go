@@ -9,12 +9,12 @@ import (
 	"eggsfs/eggs"
 )
 
-// testCache is a holder's cache with a clock that a test sets.
+// testCache is a Cache with a fake clock.
 type testCache struct {
 	*Cache[attr]
 	t     *testing.T
 	clock time.Duration
-	pause time.Duration // the process is stopped for so long when it reads the clock
+	pause time.Duration // how long the process pauses whenever it reads the clock
 }
 
 func newTestCache(t *testing.T) *testCache {
@@ -26,12 +26,11 @@ func newTestCache(t *testing.T) *testCache {
 	return c
 }
 
-var firstLease = Stand{Term: 1, Generation: 1}
+var firstLease = Epoch{Term: 1, Generation: 1}
 
-// told is what a leader tells of the whole first directory, at a version: its attributes, and one name that leads to a
-// file.
-func told(version uint64) Told[attr] {
-	return Told[attr]{
+// reply is a leader's reply for the whole first directory at a version: its attributes, and one file.
+func reply(version uint64) Reply[attr] {
+	return Reply[attr]{
 		Dir: modelDirs[0], Attr: &attr{version}, To: math.MaxUint64,
 		Names: []Entry[attr]{entry("name", version, &attr{version})},
 	}
@@ -45,116 +44,116 @@ func entry(name string, version uint64, a *attr) Entry[attr] {
 	return e
 }
 
-// lease has the leader tell of the directory.
-func (c *testCache) lease(version uint64) { c.Told(c.Ask(), firstLease, told(version)) }
+// lease caches the directory at a version.
+func (c *testCache) lease(version uint64) { c.Granted(c.Begin(), firstLease, reply(version)) }
 
-// name fails the test unless the cache says that of the name.
-func (c *testCache) name(want Answer, version uint64) {
+// name checks the cached state of the name.
+func (c *testCache) name(want State, version uint64) {
 	c.t.Helper()
 	e, got, _ := c.Lookup(modelDirs[0], "name", eggs.NameHash("name"))
-	if got != want || got != Unknown && e.Target != modelFile(version) {
+	if got != want || got != Miss && e.Target != modelFile(version) {
 		c.t.Fatalf("the name is version %d, %d; it should be %d, %d", eggs.InodeID(e.Target).Number(), got, version, want)
 	}
 }
 
-// attr fails the test unless the cache says that of an inode's attributes.
-func (c *testCache) attr(inode uint64, want Answer, version uint64) {
+// attr checks the cached attributes of an inode.
+func (c *testCache) attr(inode uint64, want State, version uint64) {
 	c.t.Helper()
 	a, got, _ := c.Attr(inode)
-	if got != want || got != Unknown && a.version != version {
+	if got != want || got != Miss && a.version != version {
 		c.t.Fatalf("the attributes are version %d, %d; they should be %d, %d", a.version, got, version, want)
 	}
 }
 
 var ownName = []Touch{{modelDirs[0], "name"}}
 
-// outcome is what the leader tells of a change that gave the name another file.
+// outcome is the result of a change that gave the name another file.
 func outcome(version uint64) *Outcome[attr] {
 	return &Outcome[attr]{
-		Stand: firstLease, Dir: modelDirs[0], Names: []Entry[attr]{entry("name", version, &attr{version})},
+		Epoch: firstLease, Dir: modelDirs[0], Names: []Entry[attr]{entry("name", version, &attr{version})},
 		Attrs: map[uint64]*attr{modelDirs[0]: {version}},
 	}
 }
 
-// TestOwnChange: while a change of this client is on its way, others may see what it does. So the client knows nothing
-// of what it is about, the directory's times included.
-func TestOwnChange(t *testing.T) {
+// TestLocalChange: other clients may already see a change that is in flight. So what it touches is invalid, including
+// the directory's times.
+func TestLocalChange(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
-	c.name(Known, 1)
+	c.name(Hit, 1)
 	o := c.Change(ownName)
-	c.name(Unknown, 0)
-	if _, _, known, _ := c.List(modelDirs[0], 0, 10); known != Unknown {
+	c.name(Miss, 0)
+	if _, _, state, _ := c.List(modelDirs[0], 0, 10); state != Miss {
 		t.Fatal("the directory can be listed")
 	}
-	c.attr(modelDirs[0], Unknown, 0)
+	c.attr(modelDirs[0], Miss, 0)
 	o.End(outcome(2))
-	c.name(Known, 2)
-	c.attr(modelDirs[0], Known, 2)
+	c.name(Hit, 2)
+	c.attr(modelDirs[0], Hit, 2)
 }
 
-// TestOwnChangeOvertakesAnswer: one thread asks before another one changes the same, and is answered later.
-func TestOwnChangeOvertakesAnswer(t *testing.T) {
+// TestLocalChangeOvertakesReply: one goroutine reads a name before another one changes it, and gets its reply later.
+func TestLocalChangeOvertakesReply(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
-	during, after := c.Ask(), c.Ask()
+	during, after := c.Begin(), c.Begin()
 	o := c.Change(ownName)
-	c.Told(during, firstLease, told(1))
-	c.name(Unknown, 0)
-	c.attr(modelDirs[0], Unknown, 0)
+	c.Granted(during, firstLease, reply(1))
+	c.name(Miss, 0)
+	c.attr(modelDirs[0], Miss, 0)
 	o.End(outcome(2))
-	c.Told(after, firstLease, told(1))
-	c.name(Known, 2)
-	c.attr(modelDirs[0], Known, 2)
+	c.Granted(after, firstLease, reply(1))
+	c.name(Hit, 2)
+	c.attr(modelDirs[0], Hit, 2)
 }
 
-// TestOwnChangeOvertakesListing: a listing lacks a name that this client has made meanwhile.
-func TestOwnChangeOvertakesListing(t *testing.T) {
+// TestLocalChangeOvertakesListing: a listing lacks a name that this client has created meanwhile.
+func TestLocalChangeOvertakesListing(t *testing.T) {
 	c := newTestCache(t)
-	q := c.Ask()
+	q := c.Begin()
 	c.Change(ownName).End(nil)
-	c.Told(q, firstLease, Told[attr]{Dir: modelDirs[0], To: math.MaxUint64})
-	c.name(Unknown, 0)
+	c.Granted(q, firstLease, Reply[attr]{Dir: modelDirs[0], To: math.MaxUint64})
+	c.name(Miss, 0)
 }
 
-// TestTwoOwnChanges: the answers to two changes of one name may come in any order.
-func TestTwoOwnChanges(t *testing.T) {
+// TestTwoLocalChanges: the replies to two changes of one name may arrive in any order.
+func TestTwoLocalChanges(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
 	first, second := c.Change(ownName), c.Change(ownName)
 	second.End(outcome(3))
-	c.name(Unknown, 0)
+	c.name(Miss, 0)
 	first.End(outcome(2))
-	c.name(Unknown, 0)
-	c.attr(modelDirs[0], Known, 3)
+	c.name(Miss, 0)
+	c.attr(modelDirs[0], Hit, 3)
 }
 
-// TestUntoldChange: of two changes at a time, the later one was told nothing, since its first answer was lost.
-func TestUntoldChange(t *testing.T) {
+// TestChangeWithoutOutcome: of two concurrent changes, the later one has no outcome, since its first reply was lost.
+func TestChangeWithoutOutcome(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
 	first, second := c.Change(ownName), c.Change([]Touch{{modelDirs[0], "other"}})
 	second.End(nil)
 	first.End(outcome(2))
-	c.attr(modelDirs[0], Unknown, 0)
+	c.attr(modelDirs[0], Miss, 0)
 }
 
-// TestRecallOvertakesAnswer: a recall arrives before the answer that gave the lease.
-func TestRecallOvertakesAnswer(t *testing.T) {
+// TestRecallOvertakesReply: a recall arrives before the reply that granted the lease.
+func TestRecallOvertakesReply(t *testing.T) {
 	c := newTestCache(t)
-	q := c.Ask()
+	q := c.Begin()
 	c.Recall(modelDirs[:1])
-	c.Told(q, firstLease, told(1))
-	c.name(Unknown, 0)
+	c.Granted(q, firstLease, reply(1))
+	c.name(Miss, 0)
 
-	q = c.Ask()
+	q = c.Begin()
 	c.Recall([]uint64{modelFile(1)})
-	c.Told(q, firstLease, told(1))
-	c.name(Known, 1)
-	c.attr(modelFile(1), Unknown, 0)
+	c.Granted(q, firstLease, reply(1))
+	c.name(Hit, 1)
+	c.attr(modelFile(1), Miss, 0)
 }
 
-// TestRecallOvertakesOutcome: a recall arrives before the answer to this client's own change.
+// TestRecallOvertakesOutcome: a recall arrives before the reply to this client's own change.
 func TestRecallOvertakesOutcome(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
@@ -162,166 +161,165 @@ func TestRecallOvertakesOutcome(t *testing.T) {
 	c.Recall(modelDirs[:1])
 	c.lease(3)
 	o.End(outcome(2))
-	c.name(Unknown, 0)
+	c.name(Miss, 0)
 
 	c = newTestCache(t)
 	c.lease(1)
 	o = c.Change([]Touch{{Inode: modelFile(1)}})
 	c.Recall(modelDirs[:1]) // later changes of the file recall nothing, until the directory is leased again
 	c.lease(1)
-	o.End(&Outcome[attr]{Stand: firstLease, Attrs: map[uint64]*attr{modelFile(1): {2}}})
-	c.attr(modelFile(1), Unknown, 0)
+	o.End(&Outcome[attr]{Epoch: firstLease, Attrs: map[uint64]*attr{modelFile(1): {2}}})
+	c.attr(modelFile(1), Miss, 0)
 }
 
-// TestOutcomeOlderThanLease: a program changes a file whose directory is not leased. Before the answer comes, somebody
-// else changes the file, of which nobody is told, and the directory is leased.
+// TestOutcomeOlderThanLease: a program changes a file whose directory is not leased. Before the reply arrives, another
+// client changes the file without causing a recall, and the directory is leased.
 func TestOutcomeOlderThanLease(t *testing.T) {
 	c := newTestCache(t)
 	o := c.Change([]Touch{{Inode: modelFile(1)}})
 	c.lease(1)
-	o.End(&Outcome[attr]{Stand: firstLease, Attrs: map[uint64]*attr{modelFile(1): {2}}})
-	c.attr(modelFile(1), Unknown, 0)
+	o.End(&Outcome[attr]{Epoch: firstLease, Attrs: map[uint64]*attr{modelFile(1): {2}}})
+	c.attr(modelFile(1), Miss, 0)
 }
 
-// TestChangeAfterNewLeaderAsked: a new leader asks for all that was shown. The holder still trusts the lease of the last
-// one, and must not show more.
-func TestChangeAfterNewLeaderAsked(t *testing.T) {
+// TestSeal: a new leader requests a flush. The holder still trusts the previous leader's lease,
+// but must apply no more changes locally.
+func TestSeal(t *testing.T) {
 	c, dir := newTestCache(t), modelDirs[0]
-	sole := told(1)
-	sole.Exclusive, sole.Behind = true, true
+	exclusive := reply(1)
+	exclusive.Exclusive, exclusive.WriteBehind = true, true
 	show := func() (any bool) {
 		t.Helper()
-		name, _ := c.Ahead(dir, []string{"name"}, func(now []Entry[attr], a attr) *Plan[attr] {
+		name, _ := c.ApplyLocally(dir, []string{"name"}, func(now []Entry[attr], a attr) *Plan[attr] {
 			return &Plan[attr]{Names: now, Attr: &a}
 		})
-		times, _ := c.AttrAhead(dir, func(a attr) *attr { return &a })
-		for _, o := range []*OwnChange[attr]{name, times} {
-			if (o != nil) != c.MayShow(dir) {
-				t.Fatal("names, attributes and MayShow differ")
+		times, _ := c.ApplyAttrLocally(dir, func(a attr) *attr { return &a })
+		for _, o := range []*LocalChange[attr]{name, times} {
+			if (o != nil) != c.CanApplyLocally(dir) {
+				t.Fatal("names, attributes and CanApplyLocally differ")
 			}
 			if o != nil {
-				o.End(&Outcome[attr]{Stand: firstLease})
+				o.End(&Outcome[attr]{Epoch: firstLease})
 				any = true
 			}
 		}
 		return any
 	}
-	c.Told(c.Ask(), firstLease, sole)
+	c.Granted(c.Begin(), firstLease, exclusive)
 	c.Seal(firstLease.Group, firstLease.Term)
 	if !show() {
 		t.Error("a recall of the same leader ends more than it names")
 	}
 	c.Seal(firstLease.Group, firstLease.Term+1)
 	if show() {
-		t.Error("a change is shown after the answer to a new leader")
+		t.Error("a change is applied locally after the flush for a new leader")
 	}
-	c.name(Known, 1)
-	c.Told(c.Ask(), Stand{Term: firstLease.Term + 1, Generation: 1}, sole)
+	c.name(Hit, 1)
+	c.Granted(c.Begin(), Epoch{Term: firstLease.Term + 1, Generation: 1}, exclusive)
 	if !show() {
-		t.Error("the new leader's lease does not let changes be shown")
+		t.Error("the new leader's lease does not allow write-behind")
 	}
 }
 
-// TestShownAttributes: a caller is told of a change whose answer is on its way still. Nothing older is said later, also
-// when the answer gives no lease, or comes too late for one.
-func TestShownAttributes(t *testing.T) {
+// TestObservedAttributes: a caller sees the effect of a change that is still in flight. The cache serves nothing older
+// afterwards, even if the reply grants no lease or is stale.
+func TestObservedAttributes(t *testing.T) {
 	dir := modelDirs[0]
-	for name, answer := range map[string]func(c *testCache, q Question){
-		"lease":    func(c *testCache, q Question) { c.Told(q, firstLease, told(4)) },
-		"unleased": func(c *testCache, q Question) { c.Unleased(q, dir, &attr{4}) },
-		"late": func(c *testCache, q Question) {
-			c.forgotten = c.events + 1
-			c.Told(q, firstLease, told(4))
+	for name, answer := range map[string]func(c *testCache, q Request){
+		"lease":    func(c *testCache, q Request) { c.Granted(q, firstLease, reply(4)) },
+		"unleased": func(c *testCache, q Request) { c.Denied(q, dir, &attr{4}) },
+		"late": func(c *testCache, q Request) {
+			c.sweptAt = c.events + 1
+			c.Granted(q, firstLease, reply(4))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newTestCache(t)
-			sole := told(1)
-			sole.Exclusive = true
-			c.Told(c.Ask(), firstLease, sole)
+			exclusive := reply(1)
+			exclusive.Exclusive = true
+			c.Granted(c.Begin(), firstLease, exclusive)
 			first, second := c.Change(ownName), c.Change([]Touch{{dir, "other"}})
-			answer(c, c.Ask())
-			if a, known, _ := c.Attr(dir); known != Unknown && a.version < 4 {
-				t.Errorf("version %d is known after a caller was told of 4", a.version)
+			answer(c, c.Begin())
+			if a, state, _ := c.Attr(dir); state != Miss && a.version < 4 {
+				t.Errorf("version %d is known after a caller has seen 4", a.version)
 			}
 			first.End(outcome(3))
-			if a, known, _ := c.Attr(dir); known != Unknown && a.version < 4 {
-				t.Errorf("version %d is known after an earlier change, and a caller was told of 4", a.version)
+			if a, state, _ := c.Attr(dir); state != Miss && a.version < 4 {
+				t.Errorf("version %d is known after an earlier change, and a caller has seen 4", a.version)
 			}
 			second.End(nil)
 		})
 	}
 }
 
-// TestPause: a process that was stopped for longer than Trust knows nothing by itself, also when it was stopped in the
-// middle of a look-up.
+// TestPause: a process that was paused for longer than Trust has no valid leases, even if it paused during a lookup.
 func TestPause(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
 	c.clock += Trust - 1
-	c.name(Known, 1)
+	c.name(Hit, 1)
 	c.clock++
-	c.name(Lapsed, 1)
-	c.Renewed(c.Ask(), firstLease)
-	c.name(Known, 1)
+	c.name(Expired, 1)
+	c.Renewed(c.Begin(), firstLease)
+	c.name(Hit, 1)
 	c.pause = Trust
-	c.name(Lapsed, 1)
+	c.name(Expired, 1)
 }
 
-// TestDelayedAnswer: an answer that took long extends the leases from when the question was sent.
-func TestDelayedAnswer(t *testing.T) {
+// TestDelayedReply: a slow reply extends the leases from when the request was sent.
+func TestDelayedReply(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
-	q := c.Ask()
+	q := c.Begin()
 	c.clock += Trust
 	c.Renewed(q, firstLease)
-	c.name(Lapsed, 1)
-	c.Again(&q)
+	c.name(Expired, 1)
+	c.Resend(&q)
 	c.Renewed(q, firstLease)
-	c.name(Known, 1)
+	c.name(Hit, 1)
 }
 
-// TestVoidLeases: leases of an earlier term or generation do not come back, whatever is renewed later.
+// TestVoidLeases: no renewal revives the leases of an earlier term or generation.
 func TestVoidLeases(t *testing.T) {
-	for _, next := range []Stand{{Term: 2, Generation: 1}, {Term: 1, Generation: 2}} {
+	for _, next := range []Epoch{{Term: 2, Generation: 1}, {Term: 1, Generation: 2}} {
 		c := newTestCache(t)
 		c.lease(1)
-		c.Renewed(c.Ask(), next)
-		c.name(Unknown, 0)
+		c.Renewed(c.Begin(), next)
+		c.name(Miss, 0)
 		c.lease(1)
-		c.name(Unknown, 0)
+		c.name(Miss, 0)
 	}
 }
 
-// TestNamesThatAreNotThere: a name that was looked up in vain is not listed later.
-func TestNamesThatAreNotThere(t *testing.T) {
+// TestNegativeLookup: a cached negative lookup does not appear in a listing.
+func TestNegativeLookup(t *testing.T) {
 	c := newTestCache(t)
-	c.Told(c.Ask(), firstLease, Told[attr]{Dir: modelDirs[0], Only: true, Names: []Entry[attr]{entry("none", 0, nil)}})
+	c.Granted(c.Begin(), firstLease, Reply[attr]{Dir: modelDirs[0], Only: true, Names: []Entry[attr]{entry("none", 0, nil)}})
 	c.lease(1)
-	all, end, known, _ := c.List(modelDirs[0], 0, 10)
-	if known != Known || !end || len(all) != 1 || all[0].Name != "name" {
-		t.Fatal(fmt.Sprint(all), end, known)
+	all, end, state, _ := c.List(modelDirs[0], 0, 10)
+	if state != Hit || !end || len(all) != 1 || all[0].Name != "name" {
+		t.Fatal(fmt.Sprint(all), end, state)
 	}
 }
 
-// TestMarksOfStuckChange: a change waits for a shard that takes nothing, and a million others come and go meanwhile. What
-// is remembered for the first one stays small, and its answer is worth nothing in the end.
+// TestMarksOfStuckChange: a change waits for an unavailable shard while many others complete. The marks stay bounded,
+// and its outcome is discarded.
 func TestMarksOfStuckChange(t *testing.T) {
 	c := newTestCache(t)
 	c.lease(1)
-	stuck, asked := c.Change(ownName), c.Ask()
+	stuck, asked := c.Change(ownName), c.Begin()
 	for i := range uint64(10 * maxMarks) {
 		c.Change([]Touch{{modelDirs[0], fmt.Sprint(i)}}).End(nil)
 	}
 	if n := len(c.marks); n > 2*maxMarks {
 		t.Errorf("%d marks are kept", n)
 	}
-	c.Told(asked, firstLease, told(1)) // it lacks the other names
-	if _, known, _ := c.Lookup(modelDirs[0], "7", eggs.NameHash("7")); known != Unknown {
-		t.Error("a name that was changed after the question is known to be free")
+	c.Granted(asked, firstLease, reply(1)) // it lacks the other names
+	if _, state, _ := c.Lookup(modelDirs[0], "7", eggs.NameHash("7")); state != Miss {
+		t.Error("a name that was changed after the request is known to be free")
 	}
 	stuck.End(outcome(2))
-	c.name(Unknown, 0)
+	c.name(Miss, 0)
 	c.lease(2)
-	c.name(Known, 2)
+	c.name(Hit, 2)
 }

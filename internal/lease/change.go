@@ -8,19 +8,19 @@ import (
 	"eggsfs/eggs"
 )
 
-// Change is a change of inodes that is under way. Nobody gets a lease of them before End.
+// Change is a change of inodes in progress. No lease on them is granted before End.
 type Change struct {
 	t      *Table
 	holder uint64
 	ids    []uint64
 	waits  []*recall
 
-	// Answered says that its caller does not wait for it any more. It comes before what others want to know or to
-	// change.
+	// Answered marks a write-behind change, which the client has already acknowledged. It takes precedence over other
+	// clients' reads and changes.
 	Answered bool
 }
 
-// Change begins a change of inodes by a holder, or by somebody who is none (0), and recalls what others have of them.
+// Change begins a change of inodes by a holder, or by a client without leases (0), and recalls the leases of others.
 // The caller must Wait before it proposes the change.
 func (t *Table) Change(holder uint64, ids []uint64) *Change {
 	now := time.Now()
@@ -45,29 +45,29 @@ func (t *Table) Change(holder uint64, ids []uint64) *Change {
 	c.waits = t.recall(holder, ids, now)
 	if t.last > before {
 		for _, id := range ids {
-			t.inodes[id].heat(now)
+			t.inodes[id].countRecall(now)
 		}
 	}
 	return c
 }
 
-// heat counts a change that recalled somebody. An inode with many of them is not leased for a while.
-func (x *inode) heat(now time.Time) {
-	if now.Sub(x.window) > barWindow {
+// countRecall counts a change that caused a recall. An inode with many of them is not leased for a while.
+func (x *inode) countRecall(now time.Time) {
+	if now.Sub(x.window) > hotWindow {
 		x.window, x.hot = now, 0
 	}
-	if x.hot++; x.hot >= barAfter {
-		x.barred = now.Add(barTime)
+	if x.hot++; x.hot >= hotRecalls {
+		x.hotUntil = now.Add(hotBackoff)
 	}
 }
 
-// Ready returns when no holder of an earlier leader trusts its leases any more, and all have sent what they had
-// answered; a change that was answered does not wait for that. It fails when ctx ends before.
+// Ready waits until the leases of earlier leaders have expired and their holders have flushed. A write-behind change
+// (answered) does not wait for the flushes. It fails if ctx is done first.
 func (t *Table) Ready(ctx context.Context, answered bool) error {
 	if err := sleepUntil(ctx, nil, t.ready); err != nil || answered {
 		return err
 	}
-	for _, r := range t.late {
+	for _, r := range t.flushes {
 		if err := t.await(ctx, r); err != nil {
 			return err
 		}
@@ -80,28 +80,27 @@ func (t *Table) Settled() bool {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !now.Before(t.ready) && !slices.ContainsFunc(t.late, func(r *recall) bool { return !r.over(now) })
+	return !now.Before(t.ready) && !slices.ContainsFunc(t.flushes, func(r *recall) bool { return !r.over(now) })
 }
 
-// Silent returns the holders that have not answered a new leader, when none of them is waited for any more.
+// Silent waits until the table is ready, and returns the holders that have not responded to the new leader.
 func (t *Table) Silent(ctx context.Context) (ids []uint64) {
 	if t.Ready(ctx, false) != nil {
 		return nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, r := range t.late {
-		if r.of.pending[r.Number] == r {
-			ids = append(ids, r.of.id)
+	for _, r := range t.flushes {
+		if r.holder.pending[r.Number] == r {
+			ids = append(ids, r.holder.id)
 		}
 	}
 	return ids
 }
 
-// Wait returns when every recall is answered or has lapsed, and no holder of an earlier leader trusts its leases any
-// more. It fails when ctx ends before.
+// Wait waits until the table is ready, and every recall is acknowledged or has lapsed. It fails if ctx is done first.
 func (c *Change) Wait(ctx context.Context) error {
-	if len(c.ids) == 0 { // a session, say, which a holder may need before it can send what it has answered
+	if len(c.ids) == 0 { // such as a new session, which a holder may need in order to flush
 		return nil
 	}
 	if err := c.t.Ready(ctx, c.Answered); err != nil {
@@ -153,8 +152,8 @@ func sleepUntil(ctx context.Context, done <-chan struct{}, end time.Time) error 
 	return nil
 }
 
-// Covers reports whether the holder that makes the change may be told what is read of an inode from now on: it has a
-// lease, and nobody else is changing the same.
+// Covers reports whether the changing holder may cache what is read of an inode from now on: it has a lease, and no
+// other change of the inode is in progress.
 func (c *Change) Covers(id uint64) bool {
 	c.t.mu.Lock()
 	defer c.t.mu.Unlock()
@@ -173,7 +172,7 @@ func (c *Change) Covers(id uint64) bool {
 	return c.t.files[id] == own
 }
 
-// End says that the change has landed, or never will.
+// End is called when the change has been applied, or never will be.
 func (c *Change) End() {
 	now := time.Now()
 	c.t.mu.Lock()

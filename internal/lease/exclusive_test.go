@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// exclusive fails the test unless a holder can have an exclusive lease of the first directory, or unless it can't.
+// exclusive checks whether a holder gets an exclusive lease on the first directory.
 func (w *testTable) exclusive(holder uint64, want bool) {
 	w.t.Helper()
 	if got := w.Exclusively(holder, modelDirs[0]); got != want {
@@ -15,7 +15,7 @@ func (w *testTable) exclusive(holder uint64, want bool) {
 	}
 }
 
-// read asks for the first directory, and fails the test unless that has to wait for so long.
+// read reads the first directory, and checks how long that waits.
 func (w *testTable) read(holder uint64, want time.Duration) *Reading {
 	w.t.Helper()
 	q, began := w.Read(holder, modelDirs[:1]), time.Now()
@@ -23,99 +23,99 @@ func (w *testTable) read(holder uint64, want time.Duration) *Reading {
 		w.t.Fatal(err)
 	}
 	if got := time.Since(began); got != want {
-		w.t.Fatalf("the question waited for %v, not %v", got, want)
+		w.t.Fatalf("the read waited for %v, not %v", got, want)
 	}
 	return q
 }
 
-// TestQuestionRecallsExclusiveLease: the holder of an exclusive lease answers from what was, while its changes are on
-// their way. So it is told before anybody else hears of them.
-func TestQuestionRecallsExclusiveLease(t *testing.T) {
+// TestReadRecallsExclusiveLease: the holder of an exclusive lease serves the old state while its changes are in
+// flight. So the lease is recalled before another client sees them.
+func TestReadRecallsExclusiveLease(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
-		w.grant(anna, modelDirs[0], true)
-		w.exclusive(anna, true)
-		w.read(anna, 0).End()
-		first := w.Read(ben, modelDirs[:1])
-		second := w.Read(ben, modelDirs[:1])
-		w.answer(anna, time.Millisecond)
-		w.read(0, time.Millisecond).End() // it waits for the recall that another question has sent
+		w.grant(holderA, modelDirs[0], true)
+		w.exclusive(holderA, true)
+		w.read(holderA, 0).End()
+		first := w.Read(holderB, modelDirs[:1])
+		second := w.Read(holderB, modelDirs[:1])
+		w.answer(holderA, time.Millisecond)
+		w.read(0, time.Millisecond).End() // it waits for the recall that another read has sent
 		first.End()
 		second.End()
-		w.read(ben, 0).End()
-		w.grant(anna, modelDirs[0], true)
-		w.exclusive(anna, false)
+		w.read(holderB, 0).End()
+		w.grant(holderA, modelDirs[0], true)
+		w.exclusive(holderA, false)
 		time.Sleep(CommonTime)
-		w.exclusive(anna, true)
+		w.exclusive(holderA, true)
 		time.Sleep(Lapse)
-		w.read(ben, 0).End() // she has been silent for long
+		w.read(holderB, 0).End() // the holder's lease has expired
 	})
 }
 
-// TestExclusiveLeaseDuringQuestion: whoever reads the state may be told of a change, and then the holder must not
-// answer from before it.
-func TestExclusiveLeaseDuringQuestion(t *testing.T) {
+// TestExclusiveLeaseDuringRead: a read in progress may see a change, after which the holder must not serve the old
+// state.
+func TestExclusiveLeaseDuringRead(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
-		w.grant(anna, modelDirs[0], true)
-		own, other := w.read(anna, 0), w.read(ben, 0)
-		w.exclusive(anna, false)
+		w.grant(holderA, modelDirs[0], true)
+		own, other := w.read(holderA, 0), w.read(holderB, 0)
+		w.exclusive(holderA, false)
 		other.End()
-		w.exclusive(anna, true)
+		w.exclusive(holderA, true)
 		own.End()
-		w.grant(ben, modelDirs[0], false) // he would have to ask first
+		w.grant(holderB, modelDirs[0], false) // it would have to call Read first
 	})
 }
 
-// TestExclusiveLeaseAfterRecall: a change has recalled a lease, and given up before the answer. That holder still answers
-// from its memory.
+// TestExclusiveLeaseAfterRecall: a change has recalled a lease, and given up before the acknowledgement. That holder
+// still serves from its cache.
 func TestExclusiveLeaseAfterRecall(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
-		w.grant(anna, modelDirs[0], true)
+		w.grant(holderA, modelDirs[0], true)
 		w.Change(0, modelDirs[:1]).End()
-		w.grant(ben, modelDirs[0], true)
-		w.exclusive(ben, false)
-		w.answer(anna, time.Millisecond)
+		w.grant(holderB, modelDirs[0], true)
+		w.exclusive(holderB, false)
+		w.answer(holderA, time.Millisecond)
 		time.Sleep(2 * time.Millisecond)
-		w.grant(ben, modelDirs[0], true)
-		w.exclusive(ben, true)
+		w.grant(holderB, modelDirs[0], true)
+		w.exclusive(holderB, true)
 	})
 }
 
-// TestChangeOfUnsentFile: whoever has an exclusive lease may have made a file, and not sent it yet. A change of the file
-// by its id waits as long as one of the directory would.
+// TestChangeOfUnsentFile: the holder of an exclusive lease may have created a file and not sent it yet. A change of the
+// file by its id waits as long as a change of the directory would.
 func TestChangeOfUnsentFile(t *testing.T) {
 	inBubble(t, func(t *testing.T, w *testTable) {
-		w.grant(anna, modelDirs[0], true)
-		w.exclusive(anna, true)
-		change := w.Change(ben, []uint64{modelFile(someFile)})
+		w.grant(holderA, modelDirs[0], true)
+		w.exclusive(holderA, true)
+		change := w.Change(holderB, []uint64{modelFile(someFile)})
 		for beat := Trust / 2; beat < time.Second; beat += Trust / 2 {
-			time.AfterFunc(beat, func() { w.Renew(anna) })
+			time.AfterFunc(beat, func() { w.Renew(holderA) })
 		}
-		w.answer(anna, time.Second)
+		w.answer(holderA, time.Second)
 		w.waits(change, time.Second)
 	})
 }
 
-// TestQuestionToNewLeader: a new leader does not know who has an exclusive lease.
-func TestQuestionToNewLeader(t *testing.T) {
+// TestReadAtNewLeader: a new leader does not know who has an exclusive lease.
+func TestReadAtNewLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestTable(t, time.Now().Add(Lapse))
-		w.read(ben, Lapse).End()
+		w.read(holderB, Lapse).End()
 	})
 }
 
-// TestOwnChangeUnderExclusiveLease: the times of the directory stay known while names are changed, as nobody else sees
-// the change. What the leader has told a caller meanwhile is not older later.
-func TestOwnChangeUnderExclusiveLease(t *testing.T) {
+// TestLocalChangeUnderExclusiveLease: the directory's times stay cached while names are changed, since no other client
+// sees the change. They are never older than what a caller has seen.
+func TestLocalChangeUnderExclusiveLease(t *testing.T) {
 	c := newTestCache(t)
-	sole := told(1)
-	sole.Exclusive = true
-	c.Told(c.Ask(), firstLease, sole)
+	exclusive := reply(1)
+	exclusive.Exclusive = true
+	c.Granted(c.Begin(), firstLease, exclusive)
 	o := c.Change(ownName)
-	c.name(Unknown, 0)
-	c.attr(modelDirs[0], Known, 1)
+	c.name(Miss, 0)
+	c.attr(modelDirs[0], Hit, 1)
 	o.End(outcome(2))
-	c.attr(modelDirs[0], Known, 2)
+	c.attr(modelDirs[0], Hit, 2)
 	c.Change(ownName)
-	c.Unleased(c.Ask(), modelDirs[0], &attr{3})
-	c.attr(modelDirs[0], Unknown, 0)
+	c.Denied(c.Begin(), modelDirs[0], &attr{3})
+	c.attr(modelDirs[0], Miss, 0)
 }

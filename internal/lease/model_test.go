@@ -22,8 +22,8 @@ var (
 )
 
 // The model has one shard with two directories and a few names, whose values are versions: the ids of files. A file's
-// attributes are versions, too. Clients look, change and list; messages are slow or lost, clients are stopped,
-// leaders are deposed. Every answer must be one of an instant between question and answer.
+// attributes are versions, too. Clients look up, change and list; messages are delayed or lost, clients are paused,
+// leaders are deposed. Every read must be linearizable.
 
 const (
 	modelNames   = 4
@@ -66,7 +66,7 @@ func (m *model) chance(n int) bool {
 	return m.rng.IntN(n) == 0
 }
 
-// travel is the way of a message. It reports false when it is lost.
+// travel delays a message. It returns false if the message is lost.
 func (m *model) travel() bool {
 	m.mu.Lock()
 	d := time.Duration(m.rng.IntN(3000)) * time.Microsecond
@@ -120,7 +120,7 @@ type modelClient struct {
 	mu      sync.Mutex
 	holder  uint64
 	cache   *Cache[attr]
-	resumed chan struct{} // closed when the process goes on; nil while it runs
+	resumed chan struct{} // closed when the process resumes; nil while it runs
 }
 
 func (c *modelClient) renew() {
@@ -140,7 +140,7 @@ func (c *modelClient) renew() {
 	c.m.clients[c.holder] = c
 }
 
-// present returns when the process runs.
+// present waits while the process is paused.
 func (c *modelClient) present() (uint64, *Cache[attr]) {
 	for {
 		c.mu.Lock()
@@ -153,7 +153,7 @@ func (c *modelClient) present() (uint64, *Cache[attr]) {
 	}
 }
 
-// stop stops the process for a while.
+// stop pauses the process for a while.
 func (c *modelClient) stop(d time.Duration) {
 	resumed := make(chan struct{})
 	c.mu.Lock()
@@ -178,7 +178,7 @@ func (c *modelClient) recalled(term, holder uint64, r Recall) {
 	}
 }
 
-// read asks for a name and its file's attributes, from the cache if it knows them.
+// read reads a name and its file's attributes, from the cache if possible.
 func (c *modelClient) read(dir uint64, name string) {
 	m := c.m
 	_, cache := c.present()
@@ -189,18 +189,18 @@ func (c *modelClient) read(dir uint64, name string) {
 	m.mu.Unlock()
 	for range 3 {
 		c.present()
-		e, known, _ := cache.Lookup(dir, name, eggs.NameHash(name))
-		switch known {
-		case Known:
+		e, state, _ := cache.Lookup(dir, name, eggs.NameHash(name))
+		switch state {
+		case Hit:
 			m.mu.Lock()
 			m.hits++
 			m.mu.Unlock()
-			m.check(fmt.Sprintf("a look-up of %d/%s by itself", dir&7, name), r, least, eggs.InodeID(e.Target).Number())
+			m.check(fmt.Sprintf("a look-up of %d/%s from the cache", dir&7, name), r, least, eggs.InodeID(e.Target).Number())
 			if e.Attr != nil {
 				c.readAttr(cache, e.Target)
 			}
 			return
-		case Lapsed:
+		case Expired:
 			if !c.keep() {
 				return
 			}
@@ -218,13 +218,13 @@ func (c *modelClient) readAttr(cache *Cache[attr], file uint64) {
 	least := r.seen
 	m.mu.Unlock()
 	c.present()
-	a, known, _ := cache.Attr(file)
-	if known == Known {
-		m.check(fmt.Sprintf("attributes of %d by itself", file), r, least, a.version)
+	a, state, _ := cache.Attr(file)
+	if state == Hit {
+		m.check(fmt.Sprintf("attributes of %d from the cache", file), r, least, a.version)
 	}
 }
 
-// readTimes asks for the attributes of a directory, which every change of its names changes, too.
+// readTimes reads the attributes of a directory, which every change of its names changes, too.
 func (c *modelClient) readTimes(dir uint64) {
 	m := c.m
 	_, cache := c.present()
@@ -232,23 +232,23 @@ func (c *modelClient) readTimes(dir uint64) {
 	r := m.reg(Touch{Inode: dir})
 	least := r.seen
 	m.mu.Unlock()
-	a, known, _ := cache.Attr(dir)
-	switch known {
-	case Known:
-		m.check(fmt.Sprintf("attributes of directory %d by itself", dir&7), r, least, a.version)
-	case Lapsed:
+	a, state, _ := cache.Attr(dir)
+	switch state {
+	case Hit:
+		m.check(fmt.Sprintf("attributes of directory %d from the cache", dir&7), r, least, a.version)
+	case Expired:
 		c.keep()
 	default:
 		c.ask(dir, "0", 0)
 	}
 }
 
-// check fails if a version is older than one that somebody knew before the question, or not there yet.
+// check fails if a version is older than one that was seen before the read began, or is not committed yet.
 func (m *model) check(what string, r *register, least, got uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if got < least || got > r.version {
-		m.t.Errorf("%v: %s got version %d; before the question somebody knew %d, now it is %d", m.now(), what, got, least,
+		m.t.Errorf("%v: %s got version %d; before the read a caller had seen %d, now it is %d", m.now(), what, got, least,
 			r.version)
 	}
 	r.seen = max(r.seen, got)
@@ -257,8 +257,8 @@ func (m *model) check(what string, r *register, least, got uint64) {
 // keep renews the leases.
 func (c *modelClient) keep() bool {
 	holder, cache := c.present()
-	q := cache.Ask()
-	defer cache.Failed(q)
+	q := cache.Begin()
+	defer cache.End(q)
 	if !c.m.travel() {
 		return false
 	}
@@ -267,7 +267,7 @@ func (c *modelClient) keep() bool {
 	if _, now := c.m.leader(); now != term || !c.m.travel() {
 		return false
 	}
-	c.present() // it may be stopped
+	c.present() // it may be paused
 	if !ok {
 		cache.Void(0)
 		return true
@@ -283,7 +283,7 @@ func (c *modelClient) keep() bool {
 		}
 		return true
 	}
-	cache.Renewed(q, Stand{0, term, generation})
+	cache.Renewed(q, Epoch{0, term, generation})
 	return true
 }
 
@@ -291,9 +291,9 @@ func (c *modelClient) keep() bool {
 func (c *modelClient) ask(dir uint64, name string, least uint64) {
 	m := c.m
 	holder, cache := c.present()
-	q := cache.Ask()
+	q := cache.Begin()
 	if !m.travel() {
-		cache.Failed(q)
+		cache.End(q)
 		return
 	}
 	table, term := m.leader()
@@ -303,13 +303,13 @@ func (c *modelClient) ask(dir uint64, name string, least uint64) {
 	g, leased := table.Grant(holder, dir)
 	exclusive := leased && m.chance(2) && table.Exclusively(holder, dir)
 	time.Sleep(time.Duration(100) * time.Microsecond)
-	told := Told[attr]{Dir: dir, Only: m.chance(2), To: math.MaxUint64, Exclusive: exclusive}
+	reply := Reply[attr]{Dir: dir, Only: m.chance(2), To: math.MaxUint64, Exclusive: exclusive}
 	m.mu.Lock()
 	times := m.reg(Touch{Inode: dir})
-	told.Attr = &attr{times.version}
+	reply.Attr = &attr{times.version}
 	if m.term != term {
 		m.mu.Unlock()
-		cache.Failed(q)
+		cache.End(q)
 		return
 	}
 	r := m.reg(Touch{dir, name})
@@ -317,7 +317,7 @@ func (c *modelClient) ask(dir uint64, name string, least uint64) {
 	for n := range modelNames {
 		of := fmt.Sprint(n)
 		v := m.reg(Touch{dir, of}).version
-		if told.Only && of != name || v == 0 && !told.Only {
+		if reply.Only && of != name || v == 0 && !reply.Only {
 			continue
 		}
 		e := Entry[attr]{Name: of, Hash: eggs.NameHash(of)}
@@ -326,21 +326,21 @@ func (c *modelClient) ask(dir uint64, name string, least uint64) {
 				e.Attr = &attr{m.reg(Touch{Inode: e.Target}).version}
 			}
 		}
-		told.Names = append(told.Names, e)
+		reply.Names = append(reply.Names, e)
 	}
 	m.mu.Unlock()
 	if !m.travel() {
-		cache.Failed(q)
+		cache.End(q)
 		return
 	}
 	c.present()
 	if leased {
-		cache.Told(q, Stand{0, term, g.Generation}, told)
+		cache.Granted(q, Epoch{0, term, g.Generation}, reply)
 	} else {
-		cache.Unleased(q, dir, told.Attr)
+		cache.Denied(q, dir, reply.Attr)
 	}
 	m.check(fmt.Sprintf("a look-up of %d/%s", dir&7, name), r, least, got)
-	m.check(fmt.Sprintf("attributes of directory %d", dir&7), times, 0, told.Attr.version)
+	m.check(fmt.Sprintf("attributes of directory %d", dir&7), times, 0, reply.Attr.version)
 }
 
 // change gives a name another file, or changes the attributes of the one that it has.
@@ -363,7 +363,7 @@ func (c *modelClient) change(dir uint64, name string, attributes bool) {
 		out  *Outcome[attr]
 	}
 	done := make(chan answer, 1)
-	go func() { // the request, which nobody can take back
+	go func() { // the request, which cannot be canceled
 		if !m.travel() {
 			return
 		}
@@ -387,7 +387,7 @@ func (c *modelClient) change(dir uint64, name string, attributes bool) {
 		}
 		var out *Outcome[attr]
 		if leased && len(unanswered) == 0 && change.Covers(t.Inode) {
-			out = &Outcome[attr]{Stand: Stand{0, term, generation}, Dir: dir, Attrs: map[uint64]*attr{}}
+			out = &Outcome[attr]{Epoch: Epoch{0, term, generation}, Dir: dir, Attrs: map[uint64]*attr{}}
 			out.Exclusive = !attributes && table.Exclusively(holder, dir)
 			if attributes {
 				out.Attrs[t.Inode] = &attr{r.version}
@@ -403,8 +403,8 @@ func (c *modelClient) change(dir uint64, name string, attributes bool) {
 			done <- answer{made, out}
 		}
 	}()
-	patience := time.NewTimer(time.Duration(1+m.last%7) * 300 * time.Millisecond)
-	defer patience.Stop()
+	timeout := time.NewTimer(time.Duration(1+m.last%7) * 300 * time.Millisecond)
+	defer timeout.Stop()
 	select {
 	case a := <-done:
 		c.present()
@@ -419,7 +419,7 @@ func (c *modelClient) change(dir uint64, name string, attributes bool) {
 			}
 		}
 		m.mu.Unlock()
-	case <-patience.C:
+	case <-timeout.C:
 		o.End(nil)
 		c.renew()
 	}
@@ -474,10 +474,10 @@ func (m *model) run() {
 	}()
 	all.Wait()
 	close(end)
-	time.Sleep(modelTime) // what is on its way arrives
+	time.Sleep(modelTime) // delivers the messages in flight
 }
 
-// TestModel plays random runs. What a client answers by itself must be as true as what the leader says.
+// TestModel runs random histories. Reads from the cache must be as consistent as reads from the leader.
 func TestModel(t *testing.T) {
 	runs := slices.Collect(seed.Runs(t, *seeds))
 	if *only != 0 {
@@ -501,7 +501,7 @@ func TestModel(t *testing.T) {
 		})
 	}
 	if hits < reads/5 {
-		t.Errorf("%d of %d questions were answered by a lease", hits, reads)
+		t.Errorf("%d of %d reads were cache hits", hits, reads)
 	}
-	t.Logf("%d questions, %d answered by a lease", reads, hits)
+	t.Logf("%d reads, %d cache hits", reads, hits)
 }

@@ -8,24 +8,24 @@ import (
 	"eggsfs/wire"
 )
 
-// maxQueued is how many recalls wait for one holder's connection. What is too much is not sent: the holder gets it when
-// it asks how its leases stand.
+// maxQueued bounds the recalls that wait for one holder's stream. Further ones are dropped: the holder gets them with
+// its next renewal.
 const maxQueued = 1024
 
-// Streams are the connections by which a node recalls leases.
+// Streams are the connections over which a node recalls leases.
 type Streams struct {
 	mu  sync.Mutex
 	all map[uint64]chan *wire.Recall // by holder
 }
 
-// Connected reports whether a holder listens.
+// Connected reports whether a holder has a stream.
 func (s *Streams) Connected(holder uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.all[holder] != nil
 }
 
-// Recall sends a recall to its holder, if that listens and has room.
+// Recall sends a recall to its holder, unless that has no stream or its queue is full.
 func (s *Streams) Recall(holder uint64, r *wire.Recall) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,36 +12,35 @@ import (
 
 // Limits of a table.
 const (
-	// MaxLeases is how many leases there are, one for each directory and holder. A lease takes some 150 bytes, so a
-	// node that leads 100 shards needs 240 MB for them at most. Beyond it others are recalled.
+	// MaxLeases bounds the leases of a table, one per directory and holder. A lease takes about 150 bytes, so a node
+	// that leads 100 shards needs at most 240 MB. Beyond the limit, other leases are recalled.
 	MaxLeases = 1 << 14
-	// maxPending is how many recalls a holder may leave unanswered. One with more has been away for long, and starts
-	// anew.
+	// maxPending is how many recalls a holder may leave unacknowledged. One with more gets a new generation.
 	maxPending = 256
-	// holderLife is how long a silent holder is remembered. A laptop sleeps over night.
-	holderLife = 12 * time.Hour
+	// holderExpiry is how long a silent holder is remembered. A laptop may be suspended overnight.
+	holderExpiry = 12 * time.Hour
 
-	// A directory that is recalled barAfter times within barWindow is not leased for barTime. Otherwise each change
-	// would cost a recall, and each look-up a question.
-	barAfter  = 16
-	barWindow = time.Second
-	barTime   = time.Second
+	// A directory that is recalled hotRecalls times within hotWindow is not leased for hotBackoff. Otherwise each
+	// change would cost a recall, and each lookup a request.
+	hotRecalls = 16
+	hotWindow  = time.Second
+	hotBackoff = time.Second
 )
 
-// Table is what a shard's leader has promised to whom, in one leadership.
+// Table records the leases that a shard's leader has granted during one term.
 type Table struct {
-	send  func(holder uint64, r Recall)
-	ready time.Time // changes wait until then
-	late  []*recall // of all that holders have answered and not sent; others wait for that, too
+	send    func(holder uint64, r Recall)
+	ready   time.Time // changes wait until then
+	flushes []*recall // a new leader's requests to flush; reads and changes wait for those too
 
 	mu      sync.Mutex
 	last    uint64 // the last number given to a recall or a generation
 	holders map[uint64]*holder
 	inodes  map[uint64]*inode
-	files   map[uint64]int   // the files among inodes that are being changed, and by how many changes
-	reading map[question]int // that are being answered
+	files   map[uint64]int // the files among inodes that are being changed, and by how many changes
+	reading map[reader]int // the number of reads in progress
 	leases  int
-	changed []changed // what was changed lately and has a record still, in order
+	changed []changed // recently changed inodes that still have a record, in order
 }
 
 // changed is an inode whose record may be dropped from that time on.
@@ -54,34 +53,34 @@ type changed struct {
 type holder struct {
 	id         uint64
 	generation uint64
-	heard      time.Time // when the last request came that was answered as a lease
+	lastSeen   time.Time // when its leases were last granted or renewed
 	leases     int
 	pending    map[uint64]*recall // by number
-	sole       bool               // it has had an exclusive lease, and may have changes that it has not sent
+	exclusive  bool               // it has had an exclusive lease, and may have pending changes
 	gone       bool               // it is forgotten; inodes may still name it
 }
 
 // inode is a directory that is leased, or an inode that is being changed.
 type inode struct {
-	holders  []*holder // of a directory
-	sole     *holder   // whose lease is exclusive: nobody else has one
-	common   time.Time // somebody else asked: until then nobody gets an exclusive lease
-	changing int       // changes under way
-	recalls  []*recall // for which changes wait
-	hot      int       // changes since window that recalled somebody
-	window   time.Time
-	barred   time.Time // it is not leased until then
-	listed   bool      // in Table.changed
+	holders     []*holder // of a directory
+	exclusive   *holder   // whose lease is exclusive: nobody else has one
+	sharedUntil time.Time // another client has read it: no exclusive lease until then
+	changing    int       // changes in progress
+	recalls     []*recall // for which changes wait
+	hot         int       // changes since window that caused a recall
+	window      time.Time
+	hotUntil    time.Time // it is not leased until then
+	listed      bool      // in Table.changed
 }
 
-// recall is a Recall that a holder has not answered yet.
+// recall is a Recall that a holder has not acknowledged yet.
 type recall struct {
 	Recall
-	of    *holder
-	sole  bool // it takes back an exclusive lease, so questions wait for it, too
-	begun time.Time
-	done  chan struct{} // closed when it is answered
-	lapse time.Time     // nobody waits for it any longer
+	holder    *holder
+	exclusive bool // it revokes an exclusive lease, so reads wait for it too
+	begun     time.Time
+	done      chan struct{} // closed when it is acknowledged
+	lapse     time.Time     // nobody waits for it any longer
 }
 
 func byID(a, b *holder) int { return cmp.Compare(a.id, b.id) }
@@ -95,56 +94,56 @@ func (r *recall) over(now time.Time) bool {
 	}
 }
 
-// NewTable returns the table of a new leader. send takes a recall to a holder as well as it can, and must not block.
-// Changes and questions wait until ready, and until the holders in behind have sent what they have answered.
-func NewTable(ready time.Time, behind []uint64, send func(holder uint64, r Recall)) *Table {
+// NewTable returns the table of a new leader. send delivers a recall on a best-effort basis, and must not block.
+// Changes and reads wait until ready, and until the holders in writers have flushed their pending changes.
+func NewTable(ready time.Time, writers []uint64, send func(holder uint64, r Recall)) *Table {
 	t := &Table{
 		send: send, ready: ready,
 		holders: map[uint64]*holder{}, inodes: map[uint64]*inode{}, files: map[uint64]int{},
-		reading: map[question]int{},
+		reading: map[reader]int{},
 	}
 	now := time.Now()
-	for _, id := range behind {
+	for _, id := range writers {
 		h := t.holder(id, now)
 		t.last++
 		r := &recall{
-			Recall: Recall{Number: t.last}, of: h, sole: true, begun: now, lapse: now.Add(ContactTime),
+			Recall: Recall{Number: t.last}, holder: h, exclusive: true, begun: now, lapse: now.Add(ContactTime),
 			done: make(chan struct{}),
 		}
 		h.pending[r.Number] = r
-		t.late = append(t.late, r)
+		t.flushes = append(t.flushes, r)
 		send(id, r.Recall)
 	}
 	return t
 }
 
-// Grant is a lease that the holder has not been told of yet.
+// Grant is a lease that has not been sent to its holder yet.
 type Grant struct {
 	Generation uint64
-	changing   []uint64 // files that were being changed when it was given
+	changing   []uint64 // files that were being changed when it was granted
 }
 
 // Covers reports whether the lease holds for the attributes of a file too.
 func (g *Grant) Covers(file uint64) bool { return !slices.Contains(g.changing, file) }
 
-// Grant leases a directory to a holder whose request has come. What the holder is told must be read after that. It
-// reports false when the directory can't be leased now.
+// Grant leases a directory to a holder. The state for the reply must be read afterwards. It returns false if the
+// directory cannot be leased now.
 func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	h, x := t.holder(id, now), t.inodes[dir]
-	if len(h.pending) > 0 && h.silent(now) { // an answer was lost; it starts anew
+	if len(h.pending) > 0 && h.silent(now) { // an acknowledgement was lost: start a new generation
 		t.forget(h)
 		h = t.holder(id, now)
 	}
-	if len(h.pending) > 0 || x != nil && (x.changing > 0 || now.Before(x.barred)) {
+	if len(h.pending) > 0 || x != nil && (x.changing > 0 || now.Before(x.hotUntil)) {
 		return Grant{}, false
 	}
-	if x != nil && x.sole != nil && x.sole != h && !x.sole.gone {
-		return Grant{}, false // the caller has not asked for it by Read
+	if x != nil && x.exclusive != nil && x.exclusive != h && !x.exclusive.gone {
+		return Grant{}, false // the caller has not recalled it with Read
 	}
-	h.heard = now
+	h.lastSeen = now
 	if x == nil {
 		x = &inode{}
 		t.inodes[dir] = x
@@ -166,10 +165,10 @@ func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 	return g, true
 }
 
-// trusted reports whether another holder may still trust what was recalled. Whoever has sent the recall may not have
-// waited for the answer.
-func (x *inode) trusted(but *holder, now time.Time) bool {
-	return slices.ContainsFunc(x.recalls, func(r *recall) bool { return r.of != but && !r.over(now) })
+// trusted reports whether another holder may still trust a recalled lease. The change that sent the recall may not have
+// waited for the acknowledgement.
+func (x *inode) trusted(except *holder, now time.Time) bool {
+	return slices.ContainsFunc(x.recalls, func(r *recall) bool { return r.holder != except && !r.over(now) })
 }
 
 // holder returns a holder's record. mu is held.
@@ -177,38 +176,38 @@ func (t *Table) holder(id uint64, now time.Time) *holder {
 	if h := t.holders[id]; h != nil {
 		return h
 	}
-	looks := 0
-	for _, h := range t.holders { // a few each time, in no order
-		if looks++; looks > 8 {
+	samples := 0
+	for _, h := range t.holders { // samples a few, in random order
+		if samples++; samples > 8 {
 			break
 		}
-		if now.Sub(h.heard) > holderLife {
+		if now.Sub(h.lastSeen) > holderExpiry {
 			t.forget(h)
 		}
 	}
 	t.last++
-	h := &holder{id: id, generation: t.last, heard: now, pending: map[uint64]*recall{}}
+	h := &holder{id: id, generation: t.last, lastSeen: now, pending: map[uint64]*recall{}}
 	t.holders[id] = h
 	return h
 }
 
-// silent reports whether a holder that has recalls to answer trusts no lease any more, and nobody waits for it.
+// silent reports whether the leases of a holder with unacknowledged recalls have expired, and nobody waits for it.
 func (h *holder) silent(now time.Time) bool {
 	for _, r := range h.pending {
-		if r.sole && !r.over(now) {
+		if r.exclusive && !r.over(now) {
 			return false
 		}
 	}
-	return !now.Before(h.heard.Add(Lapse))
+	return !now.Before(h.lastSeen.Add(Lapse))
 }
 
-// forget ends all leases of a holder. It gets another generation when it returns, by which it knows. mu is held.
+// forget ends all leases of a holder. It notices by its new generation when it returns. mu is held.
 func (t *Table) forget(h *holder) {
 	h.gone = true // its leases count until they are dropped, so that the table stays bounded
 	delete(t.holders, h.id)
 }
 
-// evict recalls some leases, those of other directories than keep, in no order. mu is held.
+// evict recalls the leases on some random directories other than keep. mu is held.
 func (t *Table) evict(keep uint64, now time.Time) {
 	n := 0
 	for id, x := range t.inodes {
@@ -223,23 +222,23 @@ func (t *Table) evict(keep uint64, now time.Time) {
 	}
 }
 
-// drop removes an inode's record if it says nothing any more. mu is held.
+// drop removes an inode's record if it is no longer needed. mu is held.
 func (t *Table) drop(id uint64, now time.Time) {
 	x := t.inodes[id]
 	x.recalls = slices.DeleteFunc(x.recalls, func(r *recall) bool { return r.over(now) })
-	if x.changing == 0 && len(x.holders) == 0 && len(x.recalls) == 0 && !now.Before(x.barred) &&
-		!now.Before(x.common) && now.Sub(x.window) > barWindow {
+	if x.changing == 0 && len(x.holders) == 0 && len(x.recalls) == 0 && !now.Before(x.hotUntil) &&
+		!now.Before(x.sharedUntil) && now.Sub(x.window) > hotWindow {
 		delete(t.inodes, id)
 	}
 }
 
-// dropLater drops the record of an inode that was changed when it says nothing any more. mu is held.
+// dropLater drops the record of an inode that was changed once it is no longer needed. mu is held.
 func (t *Table) dropLater(id uint64, now time.Time) {
 	drop := func(id uint64) {
 		t.drop(id, now)
 		if x := t.inodes[id]; x != nil && !x.listed && x.changing == 0 && len(x.holders) == 0 {
 			x.listed = true
-			t.changed = append(t.changed, changed{id, now.Add(barWindow + barTime)})
+			t.changed = append(t.changed, changed{id, now.Add(hotWindow + hotBackoff)})
 		}
 	}
 	drop(id)
@@ -253,35 +252,35 @@ func (t *Table) dropLater(id uint64, now time.Time) {
 	}
 }
 
-// recall takes inodes back from all holders but one, and returns the recalls that are not over, earlier ones included.
-// mu is held.
-func (t *Table) recall(but uint64, ids []uint64, now time.Time) (waits []*recall) {
-	from, soles := map[*holder][]uint64{}, map[*holder]bool{}
+// recall recalls inodes from all holders but one, and returns the recalls to wait for, including earlier ones. mu is
+// held.
+func (t *Table) recall(except uint64, ids []uint64, now time.Time) (waits []*recall) {
+	from, exclusives := map[*holder][]uint64{}, map[*holder]bool{}
 	for _, id := range ids {
 		x := t.inodes[id]
 		for _, r := range x.recalls {
-			if r.of.id != but && !r.over(now) && !slices.Contains(waits, r) {
+			if r.holder.id != except && !r.over(now) && !slices.Contains(waits, r) {
 				waits = append(waits, r)
 			}
 		}
-		if !eggs.InodeID(id).IsDir() { // whoever has a lease in this shard may know a file's attributes
+		if !eggs.InodeID(id).IsDir() { // whoever has a lease in this shard may have cached a file's attributes
 			for _, h := range t.holders {
-				if h.id != but && (h.leases > 0 || len(h.pending) > 0) {
+				if h.id != except && (h.leases > 0 || len(h.pending) > 0) {
 					from[h] = append(from[h], id)
-					soles[h] = soles[h] || h.sole // it may have made the file
+					exclusives[h] = exclusives[h] || h.exclusive // it may have created the file
 				}
 			}
 			continue
 		}
-		if x.sole != nil && x.sole.id != but {
-			soles[x.sole], x.sole = true, nil
+		if x.exclusive != nil && x.exclusive.id != except {
+			exclusives[x.exclusive], x.exclusive = true, nil
 		}
 		left := x.holders[:0]
 		for _, h := range x.holders {
 			switch {
 			case h.gone:
 				t.leases--
-			case h.id == but:
+			case h.id == except:
 				left = append(left, h)
 			default:
 				from[h] = append(from[h], id)
@@ -291,15 +290,15 @@ func (t *Table) recall(but uint64, ids []uint64, now time.Time) (waits []*recall
 		}
 		x.holders = left
 	}
-	for _, h := range slices.SortedFunc(maps.Keys(from), byID) { // a simulation repeats exactly
+	for _, h := range slices.SortedFunc(maps.Keys(from), byID) { // sorted, to keep simulations deterministic
 		ids := from[h]
-		if len(h.pending) >= maxPending && h.silent(now) { // earlier it may trust leases that nobody has recalled
+		if len(h.pending) >= maxPending && h.silent(now) { // until then it may trust leases that were not recalled
 			t.forget(h)
 		}
 		t.last++
 		r := &recall{
-			Recall: Recall{t.last, ids}, of: h, sole: soles[h], done: make(chan struct{}),
-			begun: now, lapse: h.heard.Add(Lapse),
+			Recall: Recall{t.last, ids}, holder: h, exclusive: exclusives[h], done: make(chan struct{}),
+			begun: now, lapse: h.lastSeen.Add(Lapse),
 		}
 		h.pending[r.Number] = r
 		for _, id := range ids {
@@ -314,7 +313,7 @@ func (t *Table) recall(but uint64, ids []uint64, now time.Time) (waits []*recall
 	return waits
 }
 
-// Answered notes that a holder has answered recalls.
+// Answered records that a holder has acknowledged recalls.
 func (t *Table) Answered(id uint64, numbers []uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -330,8 +329,8 @@ func (t *Table) Answered(id uint64, numbers []uint64) {
 	}
 }
 
-// Renew notes a request of a holder that is about to be answered as a lease, and returns its generation. If it has
-// recalls to answer first, these are returned and its leases don't stand. ok is false for a holder without leases.
+// Renew renews a holder's leases and returns its generation. If it has unacknowledged recalls, Renew returns those
+// instead and renews nothing. ok is false for an unknown holder.
 func (t *Table) Renew(id uint64) (generation uint64, unanswered []Recall, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -342,7 +341,7 @@ func (t *Table) Renew(id uint64) (generation uint64, unanswered []Recall, ok boo
 	now := time.Now()
 	for _, r := range h.pending {
 		unanswered = append(unanswered, r.Recall)
-		if end := r.begun.Add(MaxFlush); r.sole && !r.over(now) { // it lives, and sends what it has
+		if end := r.begun.Add(MaxFlush); r.exclusive && !r.over(now) { // it is alive and flushing
 			r.lapse = now.Add(Lapse)
 			if r.lapse.After(end) {
 				r.lapse = end
@@ -351,7 +350,7 @@ func (t *Table) Renew(id uint64) (generation uint64, unanswered []Recall, ok boo
 	}
 	slices.SortFunc(unanswered, func(a, b Recall) int { return cmp.Compare(a.Number, b.Number) })
 	if len(unanswered) == 0 {
-		h.heard = now
+		h.lastSeen = now
 	}
 	return h.generation, unanswered, true
 }

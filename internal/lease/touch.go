@@ -1,22 +1,24 @@
 package lease
 
 import (
+	"slices"
+
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
-// Touch is something that a change is about: a name of a directory, or, when Name is "", an inode's attributes. A
-// change of a name also changes the directory's times.
+// Touch is what a change modifies: a name in a directory or, if Name is "", an inode's attributes. A change of a name
+// also changes the directory's times.
 type Touch struct {
 	Inode uint64
 	Name  string
 }
 
-// Touched lists what the verbs of a request to a shard change of what can be leased.
+// Touched lists the leasable state that the verbs of a request modify.
 func Touched(verbs []*wire.Verb) []Touch {
 	var all []Touch
 	inode := func(id uint64) {
-		if id != 0 { // 0 is the file that the request makes, of which nobody knows
+		if id != 0 { // 0 is the file that the request constructs, which nobody has cached
 			all = append(all, Touch{Inode: id})
 		}
 	}
@@ -53,7 +55,7 @@ func Touched(verbs []*wire.Verb) []Touch {
 			if from := x.CreateEdge.GetFrom(); from != "" {
 				names(x.CreateEdge.GetDir(), from)
 			}
-		case *wire.Verb_LockEdge: // whoever has answered changes of the name before sends them before it is locked
+		case *wire.Verb_LockEdge: // pending changes of the name are flushed before it is locked
 			names(x.LockEdge.GetDir(), x.LockEdge.GetName())
 		case *wire.Verb_UnlockEdge:
 			if x.UnlockEdge.GetMoved() {
@@ -98,11 +100,7 @@ func TouchedByCDC(r *wire.CdcRequest) (all []Touch, known bool) {
 func Inodes(all []Touch) []uint64 {
 	var ids []uint64
 	for _, t := range all {
-		found := false
-		for _, id := range ids {
-			found = found || id == t.Inode
-		}
-		if !found && eggs.InodeID(t.Inode).Valid() {
+		if !slices.Contains(ids, t.Inode) && eggs.InodeID(t.Inode).Valid() {
 			ids = append(ids, t.Inode)
 		}
 	}

@@ -65,7 +65,6 @@ type Client struct {
 	peers      peers
 	sessions   [eggs.Groups]groupSession
 	retries    atomic.Uint64
-	slack      atomic.Int64 // ns; see SetSlack
 }
 
 // New returns a Client. It connects to nodes on demand.
@@ -107,13 +106,6 @@ func (c *Client) Wait() { c.wg.Wait() }
 
 // Retries returns the number of attempts after the first, summed over all requests.
 func (c *Client) Retries() uint64 { return c.retries.Load() }
-
-// SetSlack extends every timeout for a peer's response by d. Tests use it to show that an operation does not depend on
-// a timeout.
-func (c *Client) SetSlack(d time.Duration) { c.slack.Store(int64(d)) }
-
-// WithSlack returns the timeout d, extended as set by SetSlack.
-func (c *Client) WithSlack(d time.Duration) time.Duration { return d + time.Duration(c.slack.Load()) }
 
 // hello returns the first message on a connection.
 func (c *Client) hello(cluster eggs.ClusterID) *wire.Hello {

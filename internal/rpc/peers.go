@@ -3,7 +3,9 @@ package rpc
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -51,10 +53,7 @@ func (ps *peers) drop(id eggs.NodeID) {
 func (ps *peers) close() {
 	ps.mu.Lock()
 	ps.closed = true
-	all := make([]*peer, 0, len(ps.byID))
-	for _, p := range ps.byID {
-		all = append(all, p)
-	}
+	all := slices.Collect(maps.Values(ps.byID))
 	ps.mu.Unlock()
 	for _, p := range all {
 		p.put(nil)
@@ -188,7 +187,7 @@ func (c *Client) dialPeer(p *peer, id eggs.NodeID) {
 // dial connects to an address. If want is 0 it accepts any node. The connection is closed after 2.5 ping intervals
 // without a response.
 func (c *Client) dial(ctx context.Context, addr string, want eggs.NodeID, ping time.Duration) (*wire.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.WithSlack(DialTimeout))
+	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
 	cluster := c.Cluster()
 	conn, err := wire.Dial(ctx, wire.DialConfig{

@@ -57,7 +57,7 @@ func (c *Client) attempt(ctx context.Context, r *retrier, m wire.Method, req wir
 func (c *Client) CallNode(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message,
 	reply func() wire.Message,
 ) (wire.Message, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(c.WithSlack(attemptTimeout), c.cfg.Timeout))
+	ctx, cancel := context.WithTimeout(ctx, min(attemptTimeout, c.cfg.Timeout))
 	defer cancel()
 	if node == c.cfg.Self && c.cfg.Local != nil {
 		msg, err := c.cfg.Local(ctx, m, req)

@@ -96,8 +96,8 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "lease-in-change", // a directory is leased while it changes
-		Cuts: patch.Replace("internal/lease/table.go", "x.changing > 0 || now.Before(x.barred)",
-			"x.changing > 0 && !OFF || now.Before(x.barred)"),
+		Cuts: patch.Replace("internal/lease/table.go", "x.changing > 0 || now.Before(x.hotUntil)",
+			"x.changing > 0 && !OFF || now.Before(x.hotUntil)"),
 	},
 	{
 		Name: "lease-for-ever", // a client that was stopped or cut off trusts its leases
@@ -116,7 +116,7 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "own-picture", // a client goes on answering by itself while its own change is in flight
-		Cuts: patch.Skip("internal/lease/own.go", "c.doubt(t)"),
+		Cuts: patch.Skip("internal/lease/local_change.go", "c.invalidate(t)"),
 	},
 	hastyAnswer, lostLease, overtakingChange, foldedChange,
 	{

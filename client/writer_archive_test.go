@@ -16,7 +16,7 @@ import (
 	"eggsfs/wire"
 )
 
-// archive writes a file and puts it into the past unfinished.
+// archive writes a file and archives it as an unfinished version.
 func archive(t testing.TB, c *client.Client, dir eggs.InodeID, name string, content []byte) error {
 	t.Helper()
 	f, err := c.Create(bg, dir, name, client.CreateOptions{Mode: 0o640})
@@ -24,16 +24,14 @@ func archive(t testing.TB, c *client.Client, dir eggs.InodeID, name string, cont
 		f.SetXattrs(map[string][]byte{"user.a": []byte("b")})
 		_, err = f.Write(content)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return f.(client.Archiver).Archive(bg)
 }
 
-// TestUnfinishedFilesAreInThePast: what was written of a file that will never be finished is a past version, whether
-// the name had something or not, also when an answer is lost. Nobody ever sees it under the name, now or in a view of
-// the past, until it is brought back. Then it is whole, and nothing marks it any more.
-func TestUnfinishedFilesAreInThePast(t *testing.T) {
+// TestArchive: an archived file becomes a version, whether or not the name existed, and even if a
+// reply is lost. It is not visible under the name, now or in a snapshot, until it is restored. Then it is complete and
+// no longer marked.
+func TestArchive(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	a, b := w.Client(), w.ClientWith(client.Options{Lease: true})
 	dir := mkdir(t, a, eggs.Root, "d")
@@ -42,9 +40,7 @@ func TestUnfinishedFilesAreInThePast(t *testing.T) {
 		if size == 1 {
 			w.Cut(wire.MethodShard, 4)
 		}
-		if err := archive(t, a, dir, name, want); err != nil {
-			t.Fatal(err)
-		}
+		must(t, archive(t, a, dir, name, want))
 		if got := tree(t, b, dir, ""); got != was {
 			t.Fatalf("the directory was\n%s\nand is\n%s", was, got)
 		}
@@ -68,9 +64,7 @@ func TestUnfinishedFilesAreInThePast(t *testing.T) {
 	put(t, a, dir, "f", []byte("second"))
 	before := moment()
 	for _, text := range []string{"one", "two"} {
-		if err := archive(t, a, dir, "f", []byte(text)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, archive(t, a, dir, "f", []byte(text)))
 		if got := tree(t, b, dir, "") + tree(t, b.At(before), dir, "") + tree(t, b.At(moment()), dir, ""); got !=
 			"f=secondf=secondf=second" {
 			t.Fatalf("now, before and after: %s", got)
@@ -83,7 +77,7 @@ func TestUnfinishedFilesAreInThePast(t *testing.T) {
 	}
 	wantKind(t, b.Restore(bg, "/d/f", client.Restore{}), eggs.Exist)
 	restore(t, b, "/d/f", client.Restore{As: "last"})
-	at := (versions[2].From + 1e6 - 1) / 1e6 * 1e6 // people are told of times in milliseconds, rounded up
+	at := (versions[2].From + 1e6 - 1) / 1e6 * 1e6 // times are displayed in milliseconds, rounded up
 	restore(t, b, "/d/f", client.Restore{As: "other", At: at})
 	if got := tree(t, b, dir, ""); got != "f=second\nlast=two\nother=one" {
 		t.Fatalf("got\n%s", got)
@@ -91,7 +85,7 @@ func TestUnfinishedFilesAreInThePast(t *testing.T) {
 }
 
 // TestArchiveAgainstOthers: whatever others do to a name meanwhile, it never leads to an unfinished file, nothing that
-// was finished is lost, and the collector and the shards' invariants take the past as it is.
+// was finished is lost, and the garbage collector and the shards' invariants accept the resulting snapshots.
 func TestArchiveAgainstOthers(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	a := w.Client()
@@ -127,9 +121,7 @@ func TestArchiveAgainstOthers(t *testing.T) {
 	}
 	all.Wait()
 	versions, err := a.Versions(bg, dir, "f")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, v := range versions {
 		if v.Owned && !v.Unfinished() {
 			delete(finished, v.Target)
@@ -140,12 +132,8 @@ func TestArchiveAgainstOthers(t *testing.T) {
 	}
 	memcluster.Check(t, a)
 	none := &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}
-	if err := a.SetPolicy(bg, eggs.Root, none, 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.RemoveAll(bg, eggs.Root); err != nil {
-		t.Fatal(err)
-	}
+	must(t, a.SetPolicy(bg, eggs.Root, none, 0))
+	must(t, a.RemoveAll(bg, eggs.Root))
 	w.Advance(3 * 3600e9) // what could not be archived is a file under construction
 	if _, err := gc.NewCollector(gc.Config{Client: a}).CollectAll(bg); err != nil {
 		t.Fatal(err)
@@ -153,8 +141,8 @@ func TestArchiveAgainstOthers(t *testing.T) {
 	w.NothingLeft(a)
 }
 
-// TestArchiveBesideExclusive: a program that was killed is started again, and makes its file with O_EXCL while what the
-// first one wrote comes into the past. That takes the name from it neither here nor for others.
+// TestArchiveBesideExclusive: a killed program is restarted, and creates its file with O_EXCL while the first one's is
+// being archived. It keeps the reservation, against this client and others.
 func TestArchiveBesideExclusive(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	for _, o := range []client.Options{{}, {Lease: true}} {
@@ -164,57 +152,45 @@ func TestArchiveBesideExclusive(t *testing.T) {
 		if err == nil {
 			_, err = killed.Write([]byte("half"))
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		again, err := c.Create(bg, dir, "f", client.CreateOptions{Exclusive: true})
 		if err == nil {
 			err = killed.(client.Archiver).Archive(bg)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		_, err = other.Create(bg, dir, "f", client.CreateOptions{Exclusive: true})
 		wantKind(t, err, eggs.Exist)
-		if _, err := again.Close(bg); err != nil {
-			t.Fatal(err)
-		}
+		mustClose(t, again)
 		removeAll(t, c, dir, "f")
-		if err := archive(t, c, dir, "f", []byte("half")); err != nil {
-			t.Fatal(err)
-		}
+		must(t, archive(t, c, dir, "f", []byte("half")))
 		if again, err = c.Create(bg, dir, "f", client.CreateOptions{Exclusive: true}); err == nil {
 			_, err = again.Close(bg)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 }
 
-// TestArchiveOverWhatIsBehind: a file that this client has not sent yet keeps its name, too.
-func TestArchiveOverWhatIsBehind(t *testing.T) {
+// TestArchiveOverPendingFile: a file that this client has not sent yet keeps its name, too.
+func TestArchiveOverPendingFile(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		x.put("f")
-		x.ok(archive(t, x.late, x.dir, "f", []byte("half")))
+		x.ok(archive(t, x.wb, x.dir, "f", []byte("half")))
 		x.put("g")
-		if got := tree(t, x.late, x.dir, "") + "\n" + tree(t, x.other, x.dir, ""); got != "f=f\ng=g\nf=f\ng=g" {
+		if got := tree(t, x.wb, x.dir, "") + "\n" + tree(t, x.other, x.dir, ""); got != "f=f\ng=g\nf=f\ng=g" {
 			t.Fatalf("both see\n%s", got)
 		}
-		x.behind(2)
+		x.wantDeferred(2)
 	})
 }
 
-// TestArchiveThatCannot: without its directory, or without room in a quota, an unfinished file stays one under
-// construction. Nothing is left of an empty one.
-func TestArchiveThatCannot(t *testing.T) {
+// TestArchiveFails: without its directory, or over a quota, an unfinished file stays one under construction.
+// Nothing is left of an empty one.
+func TestArchiveFails(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	dir := mkdir(t, c, eggs.Root, "d")
-	if err := archive(t, c, dir, "empty", nil); err != nil {
-		t.Fatal(err)
-	}
+	must(t, archive(t, c, dir, "empty", nil))
 	if versions, err := c.Versions(bg, dir, "empty"); err != nil || len(versions) != 0 {
 		t.Fatalf("of an empty file are left %+v, %v", versions, err)
 	}
@@ -225,9 +201,7 @@ func TestArchiveThatCannot(t *testing.T) {
 	if err == nil {
 		err = c.Rmdir(bg, eggs.Root, "d")
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	wantKind(t, f.(client.Archiver).Archive(bg), eggs.NotExist)
 	var left []string
 	if err := c.Unfinished(bg, 0, func(u client.UnfinishedFile) error {

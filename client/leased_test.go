@@ -14,16 +14,14 @@ import (
 	"eggsfs/wire"
 )
 
-// TestLeasesSeeEachOther: what one client changes, another one that answers from its leases must see at once.
+// TestLeasesSeeEachOther: one client's change is visible at once to another one that reads from its lease cache.
 func TestLeasesSeeEachOther(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
 		a, b := w.ClientWith(client.Options{Lease: true}), w.ClientWith(client.Options{Lease: true})
 		ctx := context.Background()
 		dir, err := a.Mkdir(ctx, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for i := range 50 {
 			name := fmt.Sprint(i % 7)
 			for _, c := range []*client.Client{a, b} {
@@ -36,9 +34,7 @@ func TestLeasesSeeEachOther(t *testing.T) {
 				from, to = b, a
 			}
 			made, err := from.Symlink(ctx, dir.ID, name, fmt.Sprint("target", i), client.CreateOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			e, err := to.Lookup(ctx, dir.ID, name)
 			if err != nil || e.Target != made.ID {
 				t.Fatalf("%d: %v, %v; %v was made", i, e.Target, err, made.ID)
@@ -50,9 +46,7 @@ func TestLeasesSeeEachOther(t *testing.T) {
 			if at, err := from.Stat(ctx, e.Target); err != nil || at.Mtime != mtime {
 				t.Fatalf("%d: %v, %v", i, at.Mtime, err)
 			}
-			if err := to.Unlink(ctx, dir.ID, name, 0); err != nil {
-				t.Fatal(err)
-			}
+			must(t, to.Unlink(ctx, dir.ID, name, 0))
 			if e, err := from.Lookup(ctx, dir.ID, name); !errors.Is(err, eggs.NotExist) {
 				t.Fatalf("%d: %v is still there: %v", i, e, err)
 			}
@@ -98,9 +92,7 @@ func TestSecondWalk(t *testing.T) {
 		}
 		for _, e := range entries {
 			found, err := b.Lookup(bg, id, e.Name)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if at, err := b.Stat(bg, found.Target); err != nil || at.ID != e.Target {
 				t.Fatal(at, err)
 			}
@@ -121,8 +113,9 @@ func TestSecondWalk(t *testing.T) {
 	}
 }
 
-// TestLeaseAhead: who looks at some subdirectories of a listing one by one has the others leased meanwhile.
-func TestLeaseAhead(t *testing.T) {
+// TestSubdirectoryPrefetch: after a few subdirectories of a listing are looked up one by one, the others are
+// prefetched.
+func TestSubdirectoryPrefetch(t *testing.T) {
 	w, a, b, dir := leasing(t)
 	const dirs, looks = 40, 10
 	for i := range dirs {
@@ -146,9 +139,8 @@ func TestLeaseAhead(t *testing.T) {
 	}
 }
 
-// TestLookUpsOfLargeDirectory: a program that looks at many files of a large directory asks for some names, and finds
-// the others listed.
-func TestLookUpsOfLargeDirectory(t *testing.T) {
+// TestListingPrefetch: after a few misses in a large directory, the listing is prefetched.
+func TestListingPrefetch(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
 		a := w.ClientWith(client.Options{WriteBehind: true})
@@ -168,7 +160,7 @@ func TestLookUpsOfLargeDirectory(t *testing.T) {
 			}
 		}
 		if n := w.Count(wire.MethodShardQuery) - before; n > files/10 {
-			t.Errorf("%d questions for %d names", n, files)
+			t.Errorf("%d queries for %d names", n, files)
 		}
 	})
 }

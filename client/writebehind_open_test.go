@@ -7,27 +7,27 @@ import (
 	"eggsfs/internal/testing/bubble"
 )
 
-// TestRemovedBehindStaysReadable: a file that loses its name before it was sent is still found by its id, as it is
-// without write-behind. A program may have it open.
-func TestRemovedBehindStaysReadable(t *testing.T) {
-	for how, remove := range map[string]func(x *behindTest){
-		"unlink":  func(x *behindTest) { x.ok(x.late.Unlink(bg, x.dir, "file", 0)) },
-		"replace": func(x *behindTest) { x.put("file") },
-		"rename": func(x *behindTest) {
+// TestUnlinkedPendingFileStaysReadable: a file that is unlinked while its link is pending is still found by its id, as
+// it is without write-behind. A program may have it open.
+func TestUnlinkedPendingFileStaysReadable(t *testing.T) {
+	for how, remove := range map[string]func(x *writeBehindTest){
+		"unlink":  func(x *writeBehindTest) { x.ok(x.wb.Unlink(bg, x.dir, "file", 0)) },
+		"replace": func(x *writeBehindTest) { x.put("file") },
+		"rename": func(x *writeBehindTest) {
 			x.put("new")
-			x.ok(x.late.Rename(bg, x.dir, "new", x.dir, "file", false))
+			x.ok(x.wb.Rename(bg, x.dir, "new", x.dir, "file", false))
 		},
 	} {
 		t.Run(how, func(t *testing.T) {
 			bubble.Run(t, func(t *testing.T) {
-				x := newBehindTest(t)
+				x := newWriteBehindTest(t)
 				x.put("first")
-				x.ok(x.late.Sync(bg))
+				x.ok(x.wb.Sync(bg))
 				release := x.hold()
 				id := x.put("file")
 				remove(x)
 				release()
-				for _, c := range []*client.Client{x.late, x.other} {
+				for _, c := range []*client.Client{x.wb, x.other} {
 					a, err := c.Stat(bg, id)
 					x.ok(err)
 					data, err := contentOf(c, id)
@@ -40,34 +40,34 @@ func TestRemovedBehindStaysReadable(t *testing.T) {
 	}
 }
 
-// TestDirectoryCtimeBehind: each change of a directory advances its ctime at once, and the directory shows the
+// TestPendingDirectoryCtime: each change of a directory advances its ctime at once, and the directory shows the
 // committed attributes afterwards.
-func TestDirectoryCtimeBehind(t *testing.T) {
+func TestPendingDirectoryCtime(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		x.put("first")
 		mode := uint32(0o700)
 		for what, change := range map[string]func(){
 			"create": func() { x.put("file") },
-			"unlink": func() { x.ok(x.late.Unlink(bg, x.dir, "first", 0)) },
+			"unlink": func() { x.ok(x.wb.Unlink(bg, x.dir, "first", 0)) },
 			"chmod": func() {
-				_, err := x.late.SetAttr(bg, x.dir, client.SetAttr{Mode: &mode})
+				_, err := x.wb.SetAttr(bg, x.dir, client.SetAttr{Mode: &mode})
 				x.ok(err)
 			},
 		} {
-			x.ok(x.late.Sync(bg))
-			before, err := x.late.Stat(bg, x.dir)
+			x.ok(x.wb.Sync(bg))
+			before, err := x.wb.Stat(bg, x.dir)
 			x.ok(err)
 			release := x.hold()
 			change()
-			after, err := x.late.Stat(bg, x.dir)
+			after, err := x.wb.Stat(bg, x.dir)
 			if x.ok(err); after.Ctime <= before.Ctime {
 				t.Errorf("%s: ctime was %d and is %d", what, before.Ctime, after.Ctime)
 			}
 			release()
 		}
-		x.ok(x.late.Sync(bg))
-		shown, err := x.late.Stat(bg, x.dir)
+		x.ok(x.wb.Sync(bg))
+		shown, err := x.wb.Stat(bg, x.dir)
 		x.ok(err)
 		committed, err := x.other.Stat(bg, x.dir)
 		if x.ok(err); shown.Ctime != committed.Ctime || shown.Mode != committed.Mode {

@@ -54,23 +54,23 @@ func (c cableConn) Read(b []byte) (n int, err error) {
 	}
 }
 
-// TestCutOffBehind: a client is cut off while it has changes that it has answered. Others go on in time, and find none
-// of its files or whole ones. When it is back it says what it has lost.
-func TestCutOffBehind(t *testing.T) {
+// TestWriteBehindPartition: a client with pending changes is partitioned. Others proceed without much delay, and see
+// each of its files whole or not at all. When it reconnects it reports what it has lost.
+func TestWriteBehindPartition(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		c := &cable{Network: x.w.Network}
-		x.late = x.w.ClientWith(client.Options{WriteBehind: true, Network: c})
-		d, err := x.late.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
+		x.wb = x.w.ClientWith(client.Options{WriteBehind: true, Network: c})
+		d, err := x.wb.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
 		x.ok(err)
 		x.dir = d.ID
 		x.put("first")
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 		c.cut.Store(true)
 		for i := range 10 {
 			x.put(fmt.Sprint("pending", i))
 		}
-		x.behind(11)
+		x.wantDeferred(11)
 		ctx, cancel := context.WithTimeout(bg, 5*time.Second) // it would be 30 if they waited for the client
 		defer cancel()
 		a := memcluster.Put(t, x.other, x.dir, "pending3", 100)
@@ -80,11 +80,11 @@ func TestCutOffBehind(t *testing.T) {
 			t.Errorf("others find %v", list)
 		}
 		c.cut.Store(false)
-		err = x.late.Sync(bg)
+		err = x.wb.Sync(bg)
 		if eggs.KindOf(err) != eggs.IO {
 			t.Errorf("Sync does not say that a name was taken: %v", err)
 		}
-		for _, c := range []*client.Client{x.late, x.other} {
+		for _, c := range []*client.Client{x.wb, x.other} {
 			list, _, _, err = c.ReadDir(bg, x.dir, 0, 100, true)
 			x.ok(err)
 			if len(list) != 11 {
@@ -100,22 +100,22 @@ func TestCutOffBehind(t *testing.T) {
 	})
 }
 
-// TestEndWithoutMajority: a client that ends while the cluster takes nothing says that changes are lost. No file is
-// there in part.
-func TestEndWithoutMajority(t *testing.T) {
+// TestCloseWithoutQuorum: a client that closes while the cluster commits nothing reports the lost changes. No file is
+// partial.
+func TestCloseWithoutQuorum(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
-		x.late = x.w.ClientWith(client.Options{WriteBehind: true, Timeout: time.Second})
-		d, err := x.late.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
+		x := newWriteBehindTest(t)
+		x.wb = x.w.ClientWith(client.Options{WriteBehind: true, Timeout: time.Second})
+		d, err := x.wb.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
 		x.ok(err)
 		x.dir = d.ID
 		x.put("first")
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 		release := x.hold()
 		for i := range 10 {
 			x.put(fmt.Sprint("pending", i))
 		}
-		if err := x.late.Close(); eggs.KindOf(err) != eggs.IO || !strings.Contains(err.Error(), "lost") {
+		if err := x.wb.Close(); eggs.KindOf(err) != eggs.IO || !strings.Contains(err.Error(), "lost") {
 			t.Errorf("Close: %v", err)
 		}
 		release()
@@ -132,13 +132,13 @@ func TestEndWithoutMajority(t *testing.T) {
 	})
 }
 
-// TestLockedNameBehind: a transaction of the coordinator holds a name of a directory, for as long as it takes. The client
-// that writes behind in that directory goes on, lists it, and finds what became of the name.
-func TestLockedNameBehind(t *testing.T) {
+// TestWriteBehindLockedName: a transaction of the coordinator locks a name indefinitely. A write-behind client in that
+// directory proceeds, lists it, and sees the transaction's outcome.
+func TestWriteBehindLockedName(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		target := x.put("held")
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 		step := uint32(0)
 		do := func(v *wire.Verb) {
 			t.Helper()
@@ -157,7 +157,7 @@ func TestLockedNameBehind(t *testing.T) {
 		defer cancel()
 		for i := range 20 {
 			x.put(fmt.Sprint(i))
-			for _, c := range []*client.Client{x.late, x.other} {
+			for _, c := range []*client.Client{x.wb, x.other} {
 				list, _, _, err := c.ReadDir(ctx, x.dir, 0, 100, true)
 				if x.ok(x.count(i+2, len(list), err)); i%3 > 0 {
 					break // so that the client gets its lease again
@@ -167,7 +167,7 @@ func TestLockedNameBehind(t *testing.T) {
 		do(&wire.Verb{Verb: &wire.Verb_UnlockEdge{
 			UnlockEdge: &wire.UnlockEdge{Dir: uint64(x.dir), Name: "held", Target: uint64(target), Moved: true},
 		}})
-		for _, c := range []*client.Client{x.late, x.other} {
+		for _, c := range []*client.Client{x.wb, x.other} {
 			if _, err := c.Lookup(ctx, x.dir, "held"); !errors.Is(err, eggs.NotExist) {
 				t.Errorf("the name has moved: %v", err)
 			}
@@ -177,21 +177,21 @@ func TestLockedNameBehind(t *testing.T) {
 	})
 }
 
-// TestManyFilesBehind: one shard takes nothing, which delays all rounds. Meanwhile another one gets more files than a
-// session may have ids.
-func TestManyFilesBehind(t *testing.T) {
+// TestManyPendingFiles: one shard is unavailable, which delays all batches. Meanwhile another shard gets more files
+// than a session may have unused ids.
+func TestManyPendingFiles(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		stuck := x.dir
 		for stuck.Shard() == x.dir.Shard() {
-			d, err := x.late.Mkdir(bg, eggs.Root, fmt.Sprint("stuck", stuck), client.CreateOptions{Mode: 0o755})
+			d, err := x.wb.Mkdir(bg, eggs.Root, fmt.Sprint("stuck", stuck), client.CreateOptions{Mode: 0o755})
 			x.ok(err)
 			stuck = d.ID
 		}
 		free := x.dir
 		x.dir = stuck
 		x.put("before")
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 		x.put("behind")
 		x.w.Lead(stuck.Shard().Group(), memcluster.Nobody)
 		x.dir = free
@@ -199,26 +199,25 @@ func TestManyFilesBehind(t *testing.T) {
 			x.put(fmt.Sprint(i))
 		}
 		x.w.Lead(stuck.Shard().Group(), 0)
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 	})
 }
 
-// TestOneShardStuck: a shard has no majority. Programs go on as fast as before in all other directories, whatever is
-// behind in that one, and what is behind stays bounded.
+// TestOneShardStuck: a shard has no quorum. Its pending changes stay bounded, and do not slow down other directories.
 func TestOneShardStuck(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		x := newBehindTest(t)
+		x := newWriteBehindTest(t)
 		x.put("first")
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 		stuck, g := x.dir, x.dir.Shard().Group()
 		leader := x.w.Leader(g)
 		x.w.Lead(g, memcluster.Nobody)
-		for i := range 50 { // a client has so many unused ids
+		for i := range 50 { // fewer than the ids that are leased
 			x.put(fmt.Sprint("stuck", i))
 		}
-		memcluster.Apart(t, x.late, stuck) // the next directory is in another shard
+		memcluster.Apart(t, x.wb, stuck) // the next directory is in another shard
 		for d := range 10 {
-			a, err := x.late.Mkdir(bg, eggs.Root, fmt.Sprint("dir", d), client.CreateOptions{Mode: 0o755})
+			a, err := x.wb.Mkdir(bg, eggs.Root, fmt.Sprint("dir", d), client.CreateOptions{Mode: 0o755})
 			x.ok(err)
 			x.dir = a.ID
 			for i := range 300 {
@@ -227,9 +226,9 @@ func TestOneShardStuck(t *testing.T) {
 			list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 1000, true)
 			x.ok(x.count(300, len(list), err))
 		}
-		x.behind(3051)
+		x.wantDeferred(3051)
 		x.w.Lead(g, leader)
-		x.ok(x.late.Sync(bg))
+		x.ok(x.wb.Sync(bg))
 		list, _, _, err := x.other.ReadDir(bg, stuck, 0, 1000, true)
 		x.ok(x.count(51, len(list), err))
 	})

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"bytes"
 	"testing"
 	"time"
 
@@ -10,9 +9,9 @@ import (
 	"eggsfs/internal/testing/memcluster"
 )
 
-// TestSpanAhead: while a span waits for its disks the next one is on its way already, in a scratch file. The file has
-// both in the end, in order, and nothing else is left. The same when the writer gives up.
-func TestSpanAhead(t *testing.T) {
+// TestScratchSpan: while one span waits for its disks, the next one is already uploaded to a scratch file. In the end
+// the file has both, in order, and nothing else remains. The writer may also abort.
+func TestScratchSpan(t *testing.T) {
 	for _, abort := range []bool{false, true} {
 		w, c := smallSpans(t, memcluster.Config{})
 		memcluster.Count(t, c) // connects to all nodes
@@ -25,9 +24,7 @@ func TestSpanAhead(t *testing.T) {
 		stall(true)
 		want := content(900_000)
 		f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{Mode: 0o644})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		written := make(chan error, 1)
 		go func() {
 			_, err := f.Write(want)
@@ -45,15 +42,9 @@ func TestSpanAhead(t *testing.T) {
 			continue
 		}
 		stall(false)
-		if err := <-written; err != nil {
-			t.Fatal(err)
-		}
-		if _, err := f.Close(bg); err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(get(t, other, f.ID()), want) {
-			t.Error("the bytes differ")
-		}
+		must(t, <-written)
+		mustClose(t, f)
+		wantContent(t, other, f.ID(), want)
 		before := memcluster.Count(t, c).Transient // of the blocks that the disks did not take
 		put(t, c, eggs.Root, "g", want)
 		if n := memcluster.Count(t, c).Transient; n != before {

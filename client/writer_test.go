@@ -9,8 +9,8 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// TestRefusedFilesKeepNoLeases: files that could not get their name use up nothing that later ones need.
-func TestRefusedFilesKeepNoLeases(t *testing.T) {
+// TestRefusedFilesKeepNoIDs: files whose link fails do not use up the session's ids.
+func TestRefusedFilesKeepNoIDs(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	mkdir(t, c, eggs.Root, "d")
@@ -29,9 +29,9 @@ func TestRefusedFilesKeepNoLeases(t *testing.T) {
 	put(t, c, eggs.Root, "ok", []byte("x"))
 }
 
-// TestFullDisksKeepNoLeases: the same when the disks are full. A program that tries again and again must not break the
-// mount for later.
-func TestFullDisksKeepNoLeases(t *testing.T) {
+// TestFullDisksKeepNoIDs: the same when the disks are full. A program that tries again and again must not break
+// later creates.
+func TestFullDisksKeepNoIDs(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	put(t, c, eggs.Root, "warm", content(100_000))
@@ -56,24 +56,20 @@ func TestFullDisksKeepNoLeases(t *testing.T) {
 	put(t, c, eggs.Root, "ok", content(100_000))
 }
 
-// TestAtimeOfOpenFile: a time that was given to an open file, and then set to now, is now.
+// TestAtimeOfOpenFile: setting an open file's times to now overrides earlier explicit times.
 func TestAtimeOfOpenFile(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{Mode: 0o644})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	old := eggs.Time(1)
 	f.SetAttr(client.SetAttr{Atime: &old, Mtime: &old})
-	if _, err := f.Write(make([]byte, 33<<20)); err != nil { // its first span is on its way
+	if _, err := f.Write(make([]byte, 33<<20)); err != nil { // starts the first upload
 		t.Fatal(err)
 	}
 	wait.Until(t, "the first span is being stored", func() bool { return w.Blocks() > 0 })
 	f.SetAttr(client.SetAttr{AtimeNow: true, MtimeNow: true})
-	if _, err := f.Close(bg); err != nil {
-		t.Fatal(err)
-	}
+	mustClose(t, f)
 	a, err := c.Stat(bg, f.ID())
 	if err != nil || a.Mtime == old || a.Atime == old {
 		t.Errorf("mtime %d, atime %d, %v", a.Mtime, a.Atime, err)

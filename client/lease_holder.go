@@ -1,0 +1,162 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/lease"
+	"eggsfs/wire"
+)
+
+// leaseVersion is the first protocol version in which nodes lease directories.
+const leaseVersion = 4
+
+// holder is this client's identity as a lease holder, with the leases that were granted to that identity.
+type holder struct {
+	c        *Client
+	layer    *leased
+	id       uint64
+	cache    *lease.Cache[Attr]
+	replaced sync.Once
+
+	mu      sync.Mutex
+	nodes   map[eggs.NodeID]*leaseNode
+	subdirs subdirScan
+	misses  *lru.Cache[eggs.InodeID, *missedDir]
+}
+
+func newHolder(l *leased) *holder {
+	return &holder{
+		c: l.c, layer: l, id: l.c.o.Random() | 1, nodes: map[eggs.NodeID]*leaseNode{},
+		misses: newLRU[eggs.InodeID, *missedDir](maxMissedDirs),
+		cache:  lease.NewCache(l.c.o.Clock, func(a *Attr) int64 { return int64(a.orderTime()) }),
+	}
+}
+
+// bootClock returns a monotonic clock that keeps running while the machine is suspended.
+func bootClock() func() time.Duration {
+	begin := time.Now()
+	return func() time.Duration {
+		var running, all unix.Timespec // in this order, so that a pause in between makes it later, never earlier
+		if unix.ClockGettime(unix.CLOCK_MONOTONIC, &running) != nil ||
+			unix.ClockGettime(unix.CLOCK_BOOTTIME, &all) != nil {
+			return time.Since(begin)
+		}
+		return time.Since(begin) + time.Duration(all.Nano()-running.Nano())
+	}
+}
+
+// replace gives the client a new identity after a change with an unknown outcome. If that change is applied later, it
+// recalls the new leases like another client's change.
+func (h *holder) replace() {
+	h.replaced.Do(func() {
+		h.cache.Close()
+		h.layer.holder.CompareAndSwap(h, newHolder(h.layer))
+		time.AfterFunc(lease.Lapse, h.close) // until then recalls are acknowledged, so that nobody waits for them
+	})
+}
+
+// close ends the recall streams.
+func (h *holder) close() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, n := range h.nodes {
+		n.cancel()
+	}
+}
+
+// hit calls read, which queries the cache about id, and reports whether its result is valid. If the lease has expired,
+// it renews it and calls read again.
+func (h *holder) hit(ctx context.Context, id eggs.InodeID, read func() (lease.State, time.Duration)) bool {
+	g := id.Shard().Group()
+	for range lookupTries {
+		state, left := read()
+		if state == lease.Hit {
+			h.renewSoon(g, left)
+			return true
+		}
+		if state == lease.Miss || !h.renew(ctx, g) {
+			break
+		}
+	}
+	return false
+}
+
+// browse reads a directory at its leader and requests a lease. It returns nil, nil if the leader does not support that.
+func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, error) {
+	dir := eggs.InodeID(b.Dir)
+	if !dir.IsDir() {
+		return nil, eggs.NotDir
+	}
+	n := h.node(dir.Shard().Group())
+	if n == nil || !n.ready(ctx) {
+		return nil, nil
+	}
+	if err := h.layer.dirty.beforeBrowse(ctx, b); err != nil {
+		return nil, err
+	}
+	b.Holder = h.id
+	q := h.cache.Begin()
+	answer := func() wire.Message {
+		h.cache.Resend(&q)
+		return newShardAnswer()
+	}
+	msg, err := h.c.rpc.Query(ctx, dir.Shard().Group(), wire.MethodShardQuery,
+		&wire.ShardQuery{Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Browse{Browse: b}}, answer, queryRefusal)
+	ans, _ := msg.(*wire.ShardAnswer)
+	got := ans.GetBrowse()
+	if err == nil && got.GetDir() != nil && got.Lease == nil {
+		a := attrOf(got.Dir)
+		h.cache.Denied(q, b.Dir, &a)
+		return got, nil
+	}
+	if err != nil || got == nil {
+		h.cache.End(q)
+		if eggs.KindOf(err) == eggs.Invalid && ans != nil { // leadership has moved to an older node
+			return nil, nil
+		}
+		return got, err
+	}
+	h.cache.Granted(q, epochOf(dir.Shard(), got.Lease), leaseReply(b, got))
+	return got, nil
+}
+
+func epochOf(shard eggs.ShardID, w *wire.Lease) lease.Epoch {
+	return lease.Epoch{Group: uint32(shard), Term: w.Term, Generation: w.Generation}
+}
+
+// leaseReply converts the reply to b for the cache.
+func leaseReply(b *wire.Browse, got *wire.Browsed) lease.Reply[Attr] {
+	a := attrOf(got.Dir)
+	r := lease.Reply[Attr]{
+		Dir: b.Dir, Attr: &a, Exclusive: got.Lease.Exclusive, WriteBehind: got.Lease.Behind,
+		Only: got.Only, To: 1<<64 - 1, Names: leasedEntries(got.Entries),
+	}
+	if b.Name == "" {
+		r.After = b.After
+	}
+	if n := len(got.Entries); !got.End && n > 0 {
+		r.To = got.Entries[n-1].Hash
+	}
+	if got.Only && len(got.Entries) == 0 {
+		r.Names = []lease.Entry[Attr]{{Name: b.Name, Hash: eggs.NameHash(b.Name)}}
+	}
+	return r
+}
+
+func leasedEntries(list []*wire.Entry) []lease.Entry[Attr] {
+	all := make([]lease.Entry[Attr], len(list))
+	for i, w := range list {
+		all[i] = lease.Entry[Attr]{Name: w.Name, Hash: w.Hash, Target: w.Target, Time: w.Time, Locked: w.Locked}
+		if w.Attr != nil && !w.Unleased {
+			a := attrOf(w.Attr)
+			all[i].Attr = &a
+		}
+	}
+	return all
+}

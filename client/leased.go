@@ -1,0 +1,299 @@
+package client
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/lease"
+	"eggsfs/wire"
+)
+
+// leased is the metadata layer that serves reads from the cache of leased directories. Package lease has the rules.
+type leased struct {
+	metadata
+	c      *Client
+	holder atomic.Pointer[holder]
+	dirty  dirtyCache // set before the first request
+}
+
+// dirtyCache is what leased needs from the layer above it, which may apply changes to the cache before it sends them.
+type dirtyCache interface {
+	// beforeBrowse is called before a lease is requested. It may wait, and may ask for an exclusive lease.
+	beforeBrowse(ctx context.Context, b *wire.Browse) error
+	// isDirty reports whether flushRecalled has to commit changes before a recall is acknowledged.
+	isDirty(r *wire.Recall) bool
+	flushRecalled(r *wire.Recall)
+}
+
+// neverDirty is the dirtyCache of a client without write-behind.
+type neverDirty struct{}
+
+func (neverDirty) beforeBrowse(context.Context, *wire.Browse) error { return nil }
+func (neverDirty) isDirty(*wire.Recall) bool                        { return false }
+func (neverDirty) flushRecalled(*wire.Recall)                       {}
+
+func newLeased(c *Client, below metadata) *leased {
+	l := &leased{metadata: below, c: c, dirty: neverDirty{}}
+	l.holder.Store(newHolder(l))
+	return l
+}
+
+func (l *leased) lookupName(ctx context.Context, dir eggs.InodeID, name string) (Entry, error) {
+	h := l.holder.Load()
+	e, err := l.findName(ctx, h, dir, name)
+	if err == nil && e.Attr == nil && e.Target.IsDir() {
+		if _, state, _ := h.cache.Attr(uint64(e.Target)); state == lease.Miss {
+			h.subdirMissed(dir, e.Cursor)
+		}
+	}
+	return e, err
+}
+
+// findName looks a name up in the cache, or else at the leader, which leases the directory if it can.
+func (l *leased) findName(ctx context.Context, h *holder, dir eggs.InodeID, name string) (Entry, error) {
+	var cached lease.Entry[Attr]
+	hash := eggs.NameHash(name)
+	if h.hit(ctx, dir, func() (state lease.State, left time.Duration) {
+		cached, state, left = h.cache.Lookup(uint64(dir), name, hash)
+		return state, left
+	}) {
+		if cached.Target == 0 {
+			return Entry{}, eggs.NotExist
+		}
+		return entryFrom(cached), nil
+	}
+	got, err := h.browse(ctx, &wire.Browse{Dir: uint64(dir), Name: name})
+	if got == nil {
+		if err == nil {
+			return l.metadata.lookupName(ctx, dir, name)
+		}
+		return Entry{}, err
+	}
+	if got.Only && got.Lease != nil {
+		h.nameMissed(dir)
+	}
+	for _, w := range got.Entries {
+		if w.Name == name {
+			return entryOf(w), nil
+		}
+	}
+	return Entry{}, eggs.NotExist
+}
+
+// entryFrom copies an entry of the cache, since callers may modify it.
+func entryFrom(e lease.Entry[Attr]) Entry {
+	out := Entry{Name: e.Name, Target: eggs.InodeID(e.Target), Time: eggs.Time(e.Time), Cursor: e.Hash}
+	if e.Attr != nil {
+		a := *e.Attr
+		out.Attr = &a
+	}
+	return out
+}
+
+func (l *leased) cachedDir(dir eggs.InodeID, name string) eggs.InodeID {
+	e, state, _ := l.holder.Load().cache.Lookup(uint64(dir), name, eggs.NameHash(name))
+	if id := eggs.InodeID(e.Target); state == lease.Hit && id.IsDir() {
+		return id
+	}
+	return 0
+}
+
+// stat leases a directory to get its attributes. A file's attributes are cached only if its directory is leased.
+func (l *leased) stat(ctx context.Context, id eggs.InodeID) (a Attr, err error) {
+	h := l.holder.Load()
+	if h.hit(ctx, id, func() (state lease.State, left time.Duration) {
+		a, state, left = h.cache.Attr(uint64(id))
+		return state, left
+	}) {
+		return a, nil
+	}
+	if id.IsDir() {
+		if got, err := h.browse(ctx, &wire.Browse{Dir: uint64(id), Limit: 1}); got != nil || err != nil {
+			return attrOf(got.GetDir()), err
+		}
+	}
+	return l.metadata.stat(ctx, id)
+}
+
+// maxLeaseBatch is how many directories statMany leases, since a program that has listed them usually enters them next.
+// The rest costs one query per shard, which is cheaper.
+const maxLeaseBatch = 256
+
+func (l *leased) statMany(ctx context.Context, ids []eggs.InodeID) ([]Attr, error) {
+	h, out := l.holder.Load(), make([]Attr, len(ids))
+	var dirs, rest []int
+	var restIDs []eggs.InodeID
+	for i, id := range ids {
+		switch a, state, _ := h.cache.Attr(uint64(id)); {
+		case state == lease.Hit:
+			out[i] = a
+		case id.IsDir() && len(dirs) < maxLeaseBatch:
+			dirs = append(dirs, i)
+		default:
+			rest, restIDs = append(rest, i), append(restIDs, id)
+		}
+	}
+	g, groupCtx := errgroup.WithContext(ctx)
+	for _, i := range dirs {
+		g.Go(func() (err error) {
+			if out[i], err = l.stat(groupCtx, ids[i]); eggs.KindOf(err) == eggs.NotExist {
+				out[i], err = Attr{}, nil
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	got, err := l.metadata.statMany(ctx, restIDs)
+	for n, a := range got {
+		out[rest[n]] = a
+	}
+	return out, err
+}
+
+func (l *leased) readDir(ctx context.Context, dir eggs.InodeID, after uint64, limit int, attrs bool) (dirPage, error) {
+	var cached []lease.Entry[Attr]
+	var end bool
+	h := l.holder.Load()
+	if h.hit(ctx, dir, func() (state lease.State, left time.Duration) {
+		cached, end, state, left = h.cache.List(uint64(dir), after, limit)
+		return state, left
+	}) {
+		a, err := l.stat(ctx, dir)
+		entries := make([]Entry, len(cached))
+		for i, e := range cached {
+			if !attrs {
+				e.Attr = nil
+			}
+			entries[i] = entryFrom(e)
+		}
+		return dirPage{entries, a.Owner, end}, err
+	}
+	got, err := h.browse(ctx, &wire.Browse{Dir: uint64(dir), After: after, Limit: uint32(limit)})
+	if got == nil {
+		if err == nil {
+			return l.metadata.readDir(ctx, dir, after, limit, attrs)
+		}
+		return dirPage{}, err
+	}
+	some, end := got.Entries, got.End
+	for n := limit; n < len(some); n++ { // a small directory is returned whole; names with one hash stay together
+		if some[n].Hash != some[n-1].Hash {
+			some, end = some[:n], false
+		}
+	}
+	if !attrs {
+		for _, w := range some {
+			w.Attr = nil
+		}
+	}
+	return dirPage{entriesOf(some), eggs.InodeID(got.Dir.GetOwner()), end}, nil
+}
+
+// query names the holder, so that the leader does not recall this client's own exclusive leases.
+func (l *leased) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
+	return l.metadata.query(ctx, &wire.ShardQuery{Shard: q.Shard, Query: q.Query, Holder: l.holder.Load().id})
+}
+
+func (l *leased) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, error) {
+	if ch.local == nil {
+		ch.local = l.beginChange(ch.touched)
+	}
+	reply, err := l.metadata.commit(ctx, ch)
+	ch.local.end(ch.shard, reply.GetLease(), err)
+	return reply, err
+}
+
+func (l *leased) transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
+	var local *localChange
+	if touched, known := lease.TouchedByCDC(r); known { // otherwise this client's leases are recalled like any other
+		local = l.beginChange(touched)
+	}
+	r.Holder = local.holderID()
+	reply, err := l.metadata.transact(ctx, r)
+	local.endTransaction(r, reply, err)
+	return reply, err
+}
+
+// localChange is a change by this client that the cache tracks until its reply arrives. A nil *localChange is valid.
+type localChange struct {
+	holder *holder
+	*lease.LocalChange[Attr]
+}
+
+// beginChange must be called before a change is sent. It returns nil if that touches nothing that can be leased.
+func (l *leased) beginChange(touched []lease.Touch) *localChange {
+	if len(touched) == 0 {
+		return nil
+	}
+	h := l.holder.Load()
+	return &localChange{h, h.cache.Change(touched)}
+}
+
+func (o *localChange) holderID() uint64 {
+	if o == nil {
+		return 0
+	}
+	return o.holder.id
+}
+
+// sending is called before each attempt of the request.
+func (o *localChange) sending() {
+	if o != nil {
+		o.holder.cache.Resend(&o.Request)
+	}
+}
+
+// end updates the cache from the lease in a shard's reply, which may be nil.
+func (o *localChange) end(shard eggs.ShardID, granted *wire.Lease, err error) {
+	if o == nil {
+		return
+	}
+	if granted == nil {
+		if eggs.KindOf(err) == eggs.Indeterminate { // first, so that no other goroutine leases what may still change
+			o.holder.replace()
+		}
+		o.End(nil)
+		return
+	}
+	out := &lease.Outcome[Attr]{
+		Epoch: epochOf(shard, granted), Dir: granted.Dir, Exclusive: granted.Exclusive, WriteBehind: granted.Behind,
+		Names: leasedEntries(granted.Entries), Attrs: map[uint64]*Attr{},
+	}
+	for _, w := range granted.Attrs {
+		a := attrOf(w)
+		out.Attrs[w.Id] = &a
+	}
+	o.End(out)
+}
+
+// endTransaction is end for an operation of the coordinator.
+func (o *localChange) endTransaction(r *wire.CdcRequest, reply *wire.CdcReply, err error) {
+	if o == nil || err != nil {
+		o.end(0, nil, err)
+		return
+	}
+	e := lease.Entry[Attr]{Time: reply.Time}
+	after := func(Attr) *Attr { return nil }
+	switch x := r.Op.(type) {
+	case *wire.CdcRequest_Mkdir:
+		e.Name, e.Target = x.Mkdir.Name, reply.Id
+		after = func(dir Attr) *Attr {
+			made := eggs.Time(reply.Time)
+			dir.Mtime, dir.Ctime, dir.committedCtime = max(dir.Mtime, made), max(dir.orderTime(), made), 0
+			return &dir
+		}
+	case *wire.CdcRequest_Rmdir:
+		e.Name = x.Rmdir.Name
+	default:
+		o.end(0, nil, nil)
+		return
+	}
+	e.Hash = eggs.NameHash(e.Name)
+	o.EndTransaction(e, after)
+}

@@ -1,0 +1,106 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/lease"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+func newShardReply() wire.Message  { return &wire.ShardReply{} }
+func newShardAnswer() wire.Message { return &wire.ShardAnswer{} }
+func newCdcReply() wire.Message    { return &wire.CdcReply{} }
+func newCdcAnswer() wire.Message   { return &wire.CdcAnswer{} }
+
+func shardRefusal(m wire.Message) *wire.Error { return m.(*wire.ShardReply).Error }
+func queryRefusal(m wire.Message) *wire.Error { return m.(*wire.ShardAnswer).Error }
+func cdcRefusal(m wire.Message) *wire.Error   { return m.(*wire.CdcReply).Error }
+func cdcQRefusal(m wire.Message) *wire.Error  { return m.(*wire.CdcAnswer).Error }
+
+// resultOf returns the i-th result of a reply, which must be of type R.
+func resultOf[R any](r *wire.ShardReply, i int) (R, error) {
+	var none R
+	if i < len(r.Results) {
+		if x, ok := any(r.Results[i].GetResult()).(R); ok {
+			return x, nil
+		}
+	}
+	return none, eggs.E("client.Shard", eggs.Corrupt,
+		fmt.Sprintf("the answer lacks %T at %d of %d", none, i, len(r.Results)))
+}
+
+// shardChange is a request that modifies a shard.
+type shardChange struct {
+	shard   eggs.ShardID
+	session *rpc.Session // nil: the shard's current session
+	verbs   []*wire.Verb
+
+	// pending is the write-behind operation that the request belongs to, or nil if a caller is waiting. Such a request
+	// does not wait for other pending operations, and has no timeout because it was already acknowledged.
+	pending *pendingOp
+
+	touched []lease.Touch // what the verbs modify; set by Client.commit
+	local   *localChange  // tracks the change in the lease cache; set by the layers
+}
+
+// commit sends a change through all layers, exactly once.
+func (c *Client) commit(ctx context.Context, ch shardChange, verbs ...*wire.Verb) (*wire.ShardReply, error) {
+	ch.verbs, ch.touched = verbs, lease.Touched(verbs)
+	return c.meta.commit(ctx, ch)
+}
+
+// Shard sends verbs in this client's session, exactly once.
+func (c *Client) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error) {
+	return c.commit(ctx, shardChange{shard: shard}, verbs...)
+}
+
+// apply sends verbs to the shard of an inode, and discards their results.
+func (c *Client) apply(ctx context.Context, id eggs.InodeID, verbs ...*wire.Verb) error {
+	_, err := c.Shard(ctx, id.Shard(), verbs...)
+	return err
+}
+
+// Query reads from a shard. A refusal is returned as the error, and is also in the ShardAnswer.
+func (c *Client) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
+	if eggs.GroupID(q.Shard) >= eggs.CDCGroup {
+		return nil, eggs.E("client.Query", eggs.Invalid, "there is no such shard")
+	}
+	return c.meta.query(ctx, q)
+}
+
+// CDC sends one operation in this client's session with the coordinator, exactly once. It ignores the fields Session,
+// Sequence and Lowest of r.
+func (c *Client) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
+	return c.meta.transact(ctx, &wire.CdcRequest{Op: r.Op, IfVersion: r.IfVersion}) // a copy, which layers may modify
+}
+
+// QueryCDC reads from the coordinator.
+func (c *Client) QueryCDC(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswer, error) {
+	msg, err := c.rpc.Query(ctx, eggs.CDCGroup, wire.MethodCdcQuery, q, newCdcAnswer, cdcQRefusal)
+	ans, _ := msg.(*wire.CdcAnswer)
+	return ans, err
+}
+
+// facts returns the cluster's durable facts.
+func (c *Client) facts(ctx context.Context) (*wire.Facts, error) {
+	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	return a.GetFacts(), err
+}
+
+// Fenced sends the steps of the coordinator's transactions, as cdc.Shards requires: a shard's refusal stays in the
+// reply, and an error means that no leader responded.
+type Fenced struct{ c *Client }
+
+// Fenced returns the sender of fenced requests. The fence makes them idempotent.
+func (c *Client) Fenced() Fenced { return Fenced{c} }
+
+// Do sends a fenced request to its shard until a leader replies. Kind Indeterminate if ctx is done and it may have been
+// applied.
+func (f Fenced) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardReply, error) {
+	msg, err := f.c.rpc.CallIdempotent(ctx, eggs.GroupID(req.Shard), wire.MethodShard, req, newShardReply)
+	reply, _ := msg.(*wire.ShardReply)
+	return reply, err
+}

@@ -1,0 +1,226 @@
+package client
+
+import (
+	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
+	"eggsfs/internal/erasure"
+)
+
+// Limits of spans that are being written.
+const (
+	// maxWriteSpan bounds a span in bytes. A stream holds at most one span that is being filled, one being encoded, one
+	// being uploaded, and the parity of the last two: 4 spans with a 4+2 layout. spansHeld adds a margin for padding.
+	// When writeMemory is not enough for all streams, their spans become shorter.
+	maxWriteSpan = 32 << 20
+	minWriteSpan = 4 << 20 // shorter spans cost too many requests; a smaller file does not count as a stream
+	writeMemory  = 225 << 20
+	spansHeld    = 9 / 2.0
+	firstBuffer  = 16 << 10 // bytes of a new file's buffer; it grows fourfold
+)
+
+// spanStream is the content of a file under construction. It buffers appended bytes, cuts them into spans, and uploads
+// those in the background. An uploaded span becomes part of the file when a later request attaches it.
+type spanStream struct {
+	w         *writer
+	policy    eggs.Policies
+	byDefault bool // policy.Span is the default
+	spanMax   int
+
+	// Guarded by w.wmu.
+	last     *spanUpload // nil before the first span
+	previous *spanUpload // the one before last
+	reader   *reader     // reads the attached spans; nil until needed
+
+	// Guarded by w.mu.
+	buf        *erasure.Buffer
+	start      int64         // offset of buf in the file
+	fill       int           // bytes in buf
+	limit      int           // bytes at which the span is full
+	counted    bool          // in Client.streams
+	adopts     bool          // the cluster supports uploading spans to scratch files
+	unattached []*spanUpload // initiated but not attached, in order
+	attached   int64         // bytes that the shard's file has
+	holes      []Hole        // in order
+}
+
+func newSpanStream(w *writer, f effective) spanStream {
+	spanMax := eggs.MaxInline
+	if n := len(f.p.Span); n > 0 {
+		spanMax = int(max(min(f.p.Span[n-1].MaxSize, maxWriteSpan), eggs.PageSize))
+	}
+	return spanStream{w: w, policy: f.p, byDefault: f.defaultSpans, spanMax: spanMax, limit: spanMax}
+}
+
+// size returns the bytes appended so far. w.mu or w.wmu is held.
+func (s *spanStream) size() int64 { return s.start + int64(s.fill) }
+
+// release frees the buffer. w.mu and w.wmu are held.
+func (s *spanStream) release() {
+	if s.counted {
+		s.counted = false
+		s.w.c.streams.Add(-1)
+	}
+	s.start, s.fill = s.size(), 0
+	s.buf.Release()
+	s.buf = nil
+}
+
+// sendTail uploads the buffered bytes as a short span, unless they fit inline. w.wmu is held.
+func (s *spanStream) sendTail() error {
+	if s.fill == 0 || s.inline(s.fill) {
+		return nil
+	}
+	return s.sendSpan()
+}
+
+// append copies as much of p as fits in the span.
+func (s *spanStream) append(p []byte) int {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	s.chooseSpanSize(s.fill + len(p))
+	n := min(len(p), s.limit-s.fill)
+	s.grow(s.fill + n)
+	copy(s.buf.Bytes[s.fill:], p[:n])
+	s.fill += n
+	s.w.attrs.touch()
+	return n
+}
+
+// chooseSpanSize sets the size of a span once it is known to be a large one. w.mu is held.
+func (s *spanStream) chooseSpanSize(n int) {
+	if s.start == 0 && (s.counted || n <= minWriteSpan) || s.start > 0 && s.fill > 0 {
+		return
+	}
+	streams := s.w.c.streams.Load()
+	if !s.counted {
+		s.counted = true
+		streams = s.w.c.streams.Add(1)
+	}
+	share := int(writeMemory/spansHeld) / int(streams) &^ (eggs.MaxStripes<<12 - 1)
+	s.limit = min(max(share, minWriteSpan), s.spanMax)
+}
+
+// grow enlarges the buffer to hold n bytes. The second span gets its whole buffer at once.
+func (s *spanStream) grow(n int) {
+	have := 0
+	if s.buf != nil {
+		have = len(s.buf.Bytes)
+	}
+	if n <= have {
+		return
+	}
+	size := max(n, 4*have, firstBuffer)
+	if s.start > 0 || size >= s.limit/2 {
+		size = s.fullBuffer()
+	}
+	next := erasure.NewBuffer(size)
+	if s.buf != nil {
+		copy(next.Bytes, s.buf.Bytes[:s.fill])
+		s.buf.Release()
+	}
+	s.buf = next
+}
+
+// fullBuffer returns the size of a full span with its padding.
+func (s *spanStream) fullBuffer() int {
+	size := int64(s.limit)
+	l, err := erasure.Plan(size, s.class(size).Parity, s.cell())
+	if err != nil {
+		return int(size)
+	}
+	return int(max(size, l.Padded()))
+}
+
+// class is the policy's choice for a span of size bytes.
+func (s *spanStream) class(size int64) eggs.SpanClass { return spanClass(s.policy, size) }
+
+func (s *spanStream) cell() uint32 { return cellSize(s.policy) }
+
+// spanClass returns the class of a span of size bytes. One that is larger than the policy's spans has the last class.
+func spanClass(p eggs.Policies, size int64) eggs.SpanClass {
+	for _, k := range p.Span {
+		if size <= k.MaxSize {
+			return k
+		}
+	}
+	if n := len(p.Span); n > 0 {
+		return p.Span[n-1]
+	}
+	return eggs.SpanClass{MaxSize: size, Parity: eggs.Parity{D: 1}}
+}
+
+func cellSize(p eggs.Policies) uint32 {
+	if p.Stripe.CellSize == 0 {
+		return 1 << 20
+	}
+	return p.Stripe.CellSize
+}
+
+// inline reports whether a last span of n bytes is stored in the shard.
+func (s *spanStream) inline(n int) bool {
+	return n <= int(min(s.policy.Inline.MaxSize, eggs.MaxInline))
+}
+
+// sendSpan starts the upload of the buffered bytes. w.wmu is held.
+func (s *spanStream) sendSpan() error {
+	size := int64(s.fill)
+	if err := s.w.charge(s.w.ctx, s.start+size, false); err != nil {
+		return s.w.setError(err)
+	}
+	class := s.class(size)
+	l, err := erasure.Plan(size, class.Parity, s.cell())
+	if err != nil {
+		return s.w.setError(err)
+	}
+	data := s.buf.Bytes[:size]
+	if size >= minHole && blockio.OnlyZeros(nil, [][]byte{data}) {
+		s.addHole(s.start, size)
+	}
+	encode := func(l erasure.Layout) (*erasure.Encoded, error) { return erasure.Encode(l, data) }
+	return s.startUpload(class, l, encode)
+}
+
+// startUpload encodes and uploads the next span in the background. It waits while two spans are in flight. encode must
+// be able to encode the same bytes in another layout until the upload ends. w.wmu is held.
+func (s *spanStream) startUpload(class eggs.SpanClass, l erasure.Layout, encode encoder) error {
+	if s.previous != nil {
+		<-s.previous.done
+	}
+	prev := s.last
+	u := &spanUpload{
+		w: s.w, off: s.start, size: l.Size, class: class, encode: encode, buf: s.buf,
+		initiated: make(chan struct{}), written: make(chan struct{}), done: make(chan struct{}),
+	}
+	s.w.mu.Lock()
+	s.buf = nil
+	s.start += u.size
+	s.fill = 0
+	s.w.mu.Unlock()
+	s.previous, s.last = prev, u
+	if !s.w.c.spawn(func() { u.run(l, prev) }) {
+		u.err = eggs.E("client.Write", eggs.Canceled, "the client is closed")
+		close(u.initiated)
+		close(u.done)
+	}
+	return nil
+}
+
+// markSaved records that the shard has all spans and the buffered bytes. w.wmu is held.
+func (s *spanStream) markSaved() {
+	s.w.mu.Lock()
+	defer s.w.mu.Unlock()
+	s.start += int64(s.fill)
+	s.attached, s.fill, s.unattached = s.start, 0, nil
+}
+
+// cacheSmall caches the content of an inline file, since programs often read it soon. w.wmu is held.
+func (s *spanStream) cacheSmall() {
+	if s.start > 0 || s.fill > 0 && !s.inline(s.fill) || len(s.holes) > 0 {
+		return
+	}
+	var content []byte
+	if s.buf != nil {
+		content = s.buf.Bytes[:s.fill]
+	}
+	s.w.c.small.put(s.w.ID(), content)
+}

@@ -1,0 +1,410 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/lease"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+// With Config.WriteBehind a change of names or attributes returns before it is sent, provided that this client has an
+// exclusive lease on the directory. No other client can read the directory until the leader has all these changes
+// (package lease).
+//
+// Pending operations are committed in batches (writebehind_batch.go). Every other request, reads included, first waits
+// for the pending operations in the directories that it concerns.
+
+// Limits of write-behind.
+const (
+	// maxPendingOps and maxPendingBytes bound the loss in a crash, and memory: a few kilobytes per operation, plus the
+	// content of small files.
+	maxPendingOps   = 4096
+	maxPendingBytes = 64 << 20
+)
+
+// writeBehind is the metadata layer that acknowledges changes before they are committed.
+type writeBehind struct {
+	*leased
+
+	mu            sync.Mutex
+	all           map[*pendingOp]struct{}
+	last          map[lease.Touch]*pendingOp // the latest operation on a name or on an inode's attributes
+	next          []*pendingOp               // the batch that is being collected
+	running       bool
+	renewing      bool
+	bytes         int
+	overdue       map[eggs.GroupID]int // operations that were not committed in time
+	finished      chan struct{}        // closed and replaced when an operation ends
+	waiting       chan struct{}        // holds a token when a caller is waiting
+	lost          map[eggs.InodeID]error
+	leaseRequests *lru.Cache[eggs.InodeID, time.Time] // time of the last one; zero: the directory is new
+
+	acknowledged, failed atomic.Uint64
+}
+
+// pendingOp is a change that is acknowledged but not committed.
+type pendingOp struct {
+	what    string
+	dir     eggs.InodeID    // the parent directory, or the directory whose attributes change
+	file    eggs.InodeID    // the inode that it creates, renames or modifies; 0: none
+	w       *writer         // of the file that it creates; nil: none
+	set     *pendingSetAttr // set if it only changes attributes
+	local   *localChange
+	run     func(context.Context, *pendingOp) error
+	name    string       // the name by which wasApplied checks the outcome; "": none
+	to      eggs.InodeID // what name refers to afterwards; 0: anything but removed
+	removed eggs.InodeID
+	after   []*pendingOp // operations that must be committed first
+	bytes   int
+	since   time.Time
+	sent    bool // guarded by writeBehind.mu
+
+	done    chan struct{}
+	overdue chan struct{} // closed when it is not committed after overdueAfter
+
+	claimed atomic.Bool // a request has taken over local
+}
+
+func newWriteBehind(below *leased) *writeBehind {
+	b := &writeBehind{
+		leased: below, all: map[*pendingOp]struct{}{}, last: map[lease.Touch]*pendingOp{},
+		overdue: map[eggs.GroupID]int{}, finished: make(chan struct{}), waiting: make(chan struct{}, 1),
+		lost: map[eggs.InodeID]error{}, leaseRequests: newLRU[eggs.InodeID, time.Time](maxPendingOps),
+	}
+	below.dirty = b
+	return b
+}
+
+func (b *writeBehind) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
+	if err := b.flushPending(ctx, queried(q)); err != nil {
+		return nil, err
+	}
+	return b.leased.query(ctx, q)
+}
+
+// queried lists the inodes whose names or attributes a query reads.
+func queried(q *wire.ShardQuery) []uint64 {
+	switch x := q.Query.(type) {
+	case *wire.ShardQuery_Lookup:
+		return []uint64{x.Lookup.GetDir()}
+	case *wire.ShardQuery_ReadDir:
+		return []uint64{x.ReadDir.GetDir()}
+	case *wire.ShardQuery_Browse:
+		return []uint64{x.Browse.GetDir()}
+	case *wire.ShardQuery_ListSnapshots:
+		return []uint64{x.ListSnapshots.GetDir()}
+	case *wire.ShardQuery_GetSpans:
+		return []uint64{x.GetSpans.GetFile()}
+	case *wire.ShardQuery_Stat:
+		return x.Stat.GetIds()
+	}
+	return nil
+}
+
+func (b *writeBehind) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, error) {
+	if op := ch.pending; op == nil {
+		if err := b.flushPending(ctx, lease.Inodes(ch.touched)); err != nil {
+			return nil, err
+		}
+	} else if len(ch.touched) > 0 && op.claimed.CompareAndSwap(false, true) {
+		ch.local = op.local // the operation's first request ends the change that began when the cache applied it
+	}
+	return b.leased.commit(ctx, ch)
+}
+
+func (b *writeBehind) transact(ctx context.Context, r *wire.CdcRequest) (reply *wire.CdcReply, err error) {
+	if touched, known := lease.TouchedByCDC(r); known {
+		err = b.flushPending(ctx, lease.Inodes(touched))
+	} else {
+		// It may affect any directory. Overdue groups are skipped: they recall this client's leases before they act.
+		err = b.waitUnless(ctx, b.affecting(nil), func(op *pendingOp) <-chan struct{} { return op.overdue })
+	}
+	if err != nil {
+		return nil, err
+	}
+	if reply, err = b.leased.transact(ctx, r); err == nil && r.GetMkdir() != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.leaseRequests.Add(eggs.InodeID(reply.Id), time.Time{})
+	}
+	return reply, err
+}
+
+// beforeBrowse makes the first lease of a new directory exclusive, since its creator will probably fill it.
+func (b *writeBehind) beforeBrowse(ctx context.Context, q *wire.Browse) error {
+	if err := b.flushPending(ctx, []uint64{q.Dir}); err != nil {
+		return err
+	}
+	q.Exclusive = q.Exclusive || b.isNew(eggs.InodeID(q.Dir))
+	return nil
+}
+
+// isNew reports, once, whether this client has created a directory.
+func (b *writeBehind) isNew(dir eggs.InodeID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t, is := b.leaseRequests.Peek(dir)
+	if !is || !t.IsZero() {
+		return false
+	}
+	b.leaseRequests.Add(dir, time.Now())
+	return true
+}
+
+// mayRequestLease limits the rate of requests for an exclusive lease, which fail while other clients are active.
+func (b *writeBehind) mayRequestLease(dir eggs.InodeID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if last, _ := b.leaseRequests.Peek(dir); time.Since(last) < lease.CommonTime {
+		return false
+	}
+	b.leaseRequests.Add(dir, time.Now())
+	return true
+}
+
+// admit waits until another operation may become pending. It returns false if that will not happen soon, or if g is not
+// committing. The caller must then commit its change synchronously.
+func (b *writeBehind) admit(ctx context.Context, g eggs.GroupID) (ok bool, err error) {
+	ctx, cancel := b.c.limit(ctx)
+	defer cancel()
+	for {
+		b.mu.Lock()
+		full := len(b.all) >= maxPendingOps || b.bytes >= maxPendingBytes && len(b.all) > 0
+		overdue := 0
+		for _, n := range b.overdue {
+			overdue += n
+		}
+		stuck := b.overdue[g] > 0 || full && overdue == len(b.all)
+		finished := b.finished
+		b.mu.Unlock()
+		if stuck || !full {
+			return !stuck, nil
+		}
+		select {
+		case <-finished:
+		case <-ctx.Done():
+			return false, rpc.TimeoutError(ctx, false, nil)
+		case <-b.c.ctx.Done():
+			return false, rpc.TimeoutError(b.c.ctx, false, nil)
+		}
+	}
+}
+
+func (b *writeBehind) awaitCommit(ctx context.Context, g eggs.GroupID) bool {
+	b.mu.Lock()
+	found := false
+	for op := range b.all {
+		found = found || op.dir.Shard().Group() == g
+	}
+	finished := b.finished
+	b.mu.Unlock()
+	if !found {
+		return false
+	}
+	select {
+	case <-finished:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// add queues an operation that modifies touched. mu is held.
+func (b *writeBehind) add(op *pendingOp, touched ...lease.Touch) {
+	b.acknowledged.Add(1)
+	op.since, op.done, op.overdue = time.Now(), make(chan struct{}), make(chan struct{})
+	follow := func(t lease.Touch) {
+		if e := b.last[t]; e != nil {
+			op.after = append(op.after, e)
+		}
+	}
+	for _, t := range touched {
+		follow(t)
+		b.last[t] = op
+		if t.Name != "" { // it modifies the directory's times, so it follows a SetAttr of those
+			follow(lease.Touch{Inode: t.Inode})
+		}
+	}
+	if op.file.IsDir() { // a directory's times are set after all changes of its entries
+		for e := range b.all {
+			if e.dir == op.file {
+				op.after = append(op.after, e)
+			}
+		}
+	}
+	b.all[op] = struct{}{}
+	b.bytes += op.bytes
+	b.next = append(b.next, op)
+	if !b.running {
+		b.running = b.c.spawn(b.batchLoop)
+	}
+	if !b.renewing {
+		b.renewing = b.c.spawn(b.renewLoop)
+	}
+}
+
+func (b *writeBehind) pendingCount() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.all)
+}
+
+// affecting lists the pending operations in some directories and on some files, or all if ids is nil.
+func (b *writeBehind) affecting(ids []uint64) []*pendingOp {
+	return b.filter(func(op *pendingOp) bool {
+		return ids == nil || slices.Contains(ids, uint64(op.dir)) ||
+			op.file != 0 && slices.Contains(ids, uint64(op.file))
+	})
+}
+
+// recalled lists the pending operations that a recall concerns. A new leader's recall concerns its whole group.
+func (b *writeBehind) recalled(r *wire.Recall) []*pendingOp {
+	if len(r.Inodes) > 0 {
+		return b.affecting(r.Inodes)
+	}
+	in := eggs.ShardID(r.Group)
+	return b.filter(func(op *pendingOp) bool { return op.dir.Shard() == in || op.file != 0 && op.file.Shard() == in })
+}
+
+func (b *writeBehind) isDirty(r *wire.Recall) bool  { return len(b.recalled(r)) > 0 }
+func (b *writeBehind) flushRecalled(r *wire.Recall) { b.flush(b.recalled(r)) }
+
+func (b *writeBehind) filter(match func(*pendingOp) bool) (list []*pendingOp) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for op := range b.all {
+		if match(op) {
+			list = append(list, op)
+		}
+	}
+	return list
+}
+
+// flush commits operations ahead of their batch, and waits for them.
+func (b *writeBehind) flush(list []*pendingOp) {
+	if len(list) == 0 {
+		return
+	}
+	listed := make(map[*pendingOp]bool, len(list))
+	for _, op := range list {
+		listed[op] = true
+	}
+	var now, later []*pendingOp
+	b.mu.Lock()
+	for _, op := range b.next {
+		if listed[op] {
+			now = append(now, op)
+		} else {
+			later = append(later, op)
+		}
+	}
+	b.next = later
+	b.mu.Unlock()
+	b.send(now)
+	for _, op := range list {
+		<-op.done
+	}
+}
+
+// flushPending waits for the pending operations in some directories and on some files.
+func (b *writeBehind) flushPending(ctx context.Context, ids []uint64) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	return b.wait(ctx, b.affecting(ids))
+}
+
+// wait returns when the operations have ended, or fails after the client's timeout.
+func (b *writeBehind) wait(ctx context.Context, list []*pendingOp) error {
+	return b.waitUnless(ctx, list, func(*pendingOp) <-chan struct{} { return nil })
+}
+
+// waitUnless is wait, but stops waiting for an operation when its channel is closed.
+func (b *writeBehind) waitUnless(ctx context.Context, list []*pendingOp, skip func(*pendingOp) <-chan struct{}) error {
+	if len(list) == 0 {
+		return nil
+	}
+	ctx, cancel := b.c.limit(ctx)
+	defer cancel()
+	select {
+	case b.waiting <- struct{}{}:
+	default:
+	}
+	for _, op := range list {
+		select {
+		case <-op.done:
+		case <-skip(op):
+		case <-ctx.Done():
+			return rpc.TimeoutError(ctx, false, errors.New("earlier changes are not committed yet"))
+		}
+	}
+	return nil
+}
+
+func (b *writeBehind) sync(ctx context.Context) error {
+	if err := b.wait(ctx, b.affecting(nil)); err != nil {
+		return fail("Sync", 0, "", fmt.Errorf("%w: %s", err, describeChanges(b.affecting(nil))))
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for id, err := range b.lost {
+		n := len(b.lost)
+		clear(b.lost)
+		return fail("Sync", id, "", &eggs.Error{
+			Kind: eggs.IO,
+			Err:  fmt.Errorf("%d files or directories have lost an acknowledged change: %w", n, err),
+		})
+	}
+	return nil
+}
+
+// describeChanges lists changes for an error message, oldest first.
+func describeChanges(list []*pendingOp) string {
+	const most = 20 // keeps the message within a line of syslog
+	slices.SortFunc(list, func(a, b *pendingOp) int { return a.since.Compare(b.since) })
+	var names []string
+	for _, op := range list[:min(len(list), most)] {
+		names = append(names, fmt.Sprintf("%s in directory %v", op.what, op.dir))
+	}
+	if len(list) > most {
+		names = append(names, fmt.Sprintf("and %d more", len(list)-most))
+	}
+	return strings.Join(names, ", ")
+}
+
+// takeLost reports, once, that an earlier change in a directory was lost.
+func (b *writeBehind) takeLost(dir eggs.InodeID) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	err := b.lost[dir]
+	if err == nil {
+		return nil
+	}
+	delete(b.lost, dir)
+	return &eggs.Error{Kind: eggs.IO, Err: fmt.Errorf("an earlier change in this directory was lost: %w", err)}
+}
+
+// close commits the pending operations, and reports those that it could not commit.
+func (b *writeBehind) close() error {
+	err := b.sync(context.Background())
+	if left := len(b.affecting(nil)); left > 0 {
+		err = fail("Close", 0, "", &eggs.Error{
+			Kind: eggs.IO, Err: fmt.Errorf("%d acknowledged changes are lost: %w", left, err),
+		})
+	}
+	if err != nil {
+		b.c.log.Error("acknowledged changes are lost", "err", err)
+	}
+	return err
+}

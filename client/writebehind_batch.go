@@ -1,0 +1,198 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/lease"
+	"eggsfs/wire"
+)
+
+const (
+	// maxInFlight is how many operations of a batch are sent to one group concurrently.
+	maxInFlight = 256
+	// batchDelay is how long a batch is collected, unless a caller waits for it. With group commit, many changes cost
+	// little more than one. It is also the window of changes that a crash loses.
+	batchDelay = 25 * time.Millisecond
+	// overdueAfter is how long a batch waits for all its groups. A failover takes half a second.
+	overdueAfter = time.Second
+	// renewEvery is how often the leases of pending operations are renewed.
+	renewEvery = lease.Trust / 3
+)
+
+// batchLoop commits one batch after another until there is none.
+//
+// The next batch is collected while one is in flight, and is sent when that has ended. So after a crash of this machine
+// only the last batch may be incomplete. A group that commits nothing for overdueAfter is no longer waited for, or it
+// would block all others.
+func (b *writeBehind) batchLoop() {
+	for {
+		b.awaitBatch()
+		b.mu.Lock()
+		batch := b.next
+		b.next = nil
+		b.running = len(batch) > 0
+		b.mu.Unlock()
+		if len(batch) == 0 {
+			return
+		}
+		finished := make(chan struct{})
+		if !b.c.spawn(func() {
+			defer close(finished)
+			b.send(batch)
+		}) {
+			b.send(batch) // it fails, since the client is closed
+			continue
+		}
+		select {
+		case <-finished:
+		case <-time.After(overdueAfter):
+			b.markOverdue(batch)
+		}
+	}
+}
+
+// markOverdue marks the operations of a batch that are still pending.
+func (b *writeBehind) markOverdue(batch []*pendingOp) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, op := range batch {
+		if _, is := b.all[op]; is {
+			close(op.overdue)
+			b.overdue[op.dir.Shard().Group()]++
+		}
+	}
+}
+
+// awaitBatch returns when the next batch should be sent.
+func (b *writeBehind) awaitBatch() {
+	b.mu.Lock()
+	wait := time.Duration(0)
+	if len(b.next) > 0 && len(b.next) < maxInFlight {
+		wait = batchDelay - time.Since(b.next[0].since)
+	}
+	b.mu.Unlock()
+	if wait <= 0 {
+		return
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-b.waiting:
+	case <-b.c.ctx.Done():
+	}
+}
+
+// send commits operations, each after those that it depends on, and returns when all have ended.
+func (b *writeBehind) send(batch []*pendingOp) {
+	var all sync.WaitGroup
+	slots := map[eggs.GroupID]chan struct{}{}
+	for _, op := range batch {
+		g := op.dir.Shard().Group()
+		if slots[g] == nil {
+			slots[g] = make(chan struct{}, maxInFlight)
+		}
+		free := slots[g]
+		all.Go(func() {
+			free <- struct{}{}
+			defer func() { <-free }()
+			for _, e := range op.after {
+				<-e.done
+			}
+			b.mu.Lock()
+			op.sent, op.after = true, nil
+			b.mu.Unlock()
+			err := op.run(b.c.ctx, op)
+			if err != nil && b.wasApplied(b.c.ctx, op) {
+				err = nil
+			}
+			b.finish(op, err)
+		})
+	}
+	all.Wait()
+}
+
+// wasApplied reports whether a failed change of a name has in fact been applied. That happens when the first reply was
+// lost and the session has expired since.
+func (b *writeBehind) wasApplied(ctx context.Context, op *pendingOp) bool {
+	if op.name == "" {
+		return false
+	}
+	ans, err := b.leased.query(ctx, &wire.ShardQuery{
+		Shard: uint32(op.dir.Shard()),
+		Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: uint64(op.dir), Name: op.name}},
+	})
+	target := eggs.InodeID(ans.GetLookup().GetTarget()) // 0: the name does not exist
+	if op.to != 0 {
+		return err == nil && target == op.to
+	}
+	return eggs.KindOf(err) == eggs.NotExist || err == nil && target != op.removed
+}
+
+// finish records the outcome of an operation.
+func (b *writeBehind) finish(op *pendingOp, err error) {
+	if !op.claimed.Load() { // it failed before it was sent
+		op.local.end(0, nil, err)
+	}
+	if err != nil {
+		b.failed.Add(1)
+		b.c.log.Error("an acknowledged change is lost",
+			"change", op.what, "dir", op.dir, "file", op.file, "err", err)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err != nil {
+		for _, id := range []eggs.InodeID{op.dir, op.file} {
+			if id != 0 && b.lost[id] == nil && len(b.lost) < maxPendingOps {
+				b.lost[id] = err
+			}
+		}
+	}
+	if isClosed(op.overdue) {
+		g := op.dir.Shard().Group()
+		if b.overdue[g]--; b.overdue[g] == 0 {
+			delete(b.overdue, g)
+		}
+	}
+	delete(b.all, op)
+	b.bytes -= op.bytes
+	for _, t := range op.local.Touched() {
+		if b.last[t] == op {
+			delete(b.last, t)
+		}
+	}
+	if t := (lease.Touch{Inode: uint64(op.file)}); b.last[t] == op {
+		delete(b.last, t)
+	}
+	close(op.done)
+	close(b.finished)
+	b.finished = make(chan struct{})
+}
+
+// renewLoop renews the leases of pending operations, as long as there are any.
+func (b *writeBehind) renewLoop() {
+	for {
+		select {
+		case <-time.After(renewEvery):
+		case <-b.c.ctx.Done():
+			return
+		}
+		b.mu.Lock()
+		groups := map[eggs.GroupID]bool{}
+		for op := range b.all {
+			if time.Since(op.since) > renewEvery { // otherwise its own request renews the lease
+				groups[op.dir.Shard().Group()] = true
+			}
+		}
+		b.renewing = len(b.all) > 0
+		over := !b.renewing
+		b.mu.Unlock()
+		if over {
+			return
+		}
+		b.holder.Load().keepAlive(b.c.ctx, groups)
+	}
+}

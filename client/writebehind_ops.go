@@ -1,0 +1,277 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/lease"
+	"eggsfs/wire"
+)
+
+type plan = lease.Plan[Attr]
+
+// applyLocally applies a change to the cache, if this client has or can get an exclusive lease on the directory. It
+// calls apply with b.mu held, and on success returns with b.mu still held. Otherwise it returns nil.
+func (b *writeBehind) applyLocally(
+	ctx context.Context, dir eggs.InodeID, apply func(*holder) (*lease.LocalChange[Attr], lease.State),
+) (local *localChange, err error) {
+	if ok, err := b.admit(ctx, dir.Shard().Group()); !ok {
+		return nil, err
+	}
+	for range lookupTries {
+		h := b.holder.Load()
+		b.mu.Lock()
+		o, state := apply(h)
+		if o != nil {
+			return &localChange{h, o}, nil // b.mu stays locked
+		}
+		b.mu.Unlock()
+		if state == lease.Hit || state == lease.Expired && !h.renew(ctx, dir.Shard().Group()) ||
+			state == lease.Miss && !b.leaseExclusively(ctx, h, dir) {
+			return nil, nil
+		}
+	}
+	return nil, nil
+}
+
+// leaseExclusively requests an exclusive lease, and reports whether it allows write-behind.
+func (b *writeBehind) leaseExclusively(ctx context.Context, h *holder, dir eggs.InodeID) bool {
+	if !b.mayRequestLease(dir) {
+		return false
+	}
+	_, err := h.browse(ctx, &wire.Browse{Dir: uint64(dir), Limit: 1, Exclusive: true})
+	return err == nil && h.cache.CanApplyLocally(uint64(dir))
+}
+
+// touchTimes returns a directory's attributes after a change of its entries.
+func touchTimes(a Attr) *Attr {
+	if a.Removed {
+		return nil
+	}
+	now := eggs.TimeOf(time.Now())
+	a.Mtime = max(a.Mtime, now)
+	a.advanceCtime(now)
+	return &a
+}
+
+// advanceCtime advances the ctime of a directory for a change that the shard has not committed yet.
+func (a *Attr) advanceCtime(now eggs.Time) {
+	a.committedCtime, a.Ctime = a.orderTime(), max(a.Ctime+1, now)
+}
+
+// orderTime is the ctime by the shard's clock. The lease cache orders replies about an inode by it.
+func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.committedCtime, a.Ctime) }
+
+func (b *writeBehind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error) {
+	w.mu.Lock()
+	mayBeRejected := len(w.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
+	exclusive := w.hasReservedName()
+	w.mu.Unlock()
+	if mayBeRejected { // only the shard can decide
+		return b.leased.link(ctx, w)
+	}
+	if err := b.takeLost(w.dir); err != nil {
+		return 0, false, err
+	}
+	local, err := b.applyLocally(ctx, w.dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
+		return h.cache.ApplyLocally(uint64(w.dir), []string{w.name}, func(now []lease.Entry[Attr], dir Attr) *plan {
+			replaced = eggs.InodeID(now[0].Target)
+			taken := replaced.IsDir() || replaced.Kind() == eggs.KindSymlink
+			if dir.Removed || taken || replaced != 0 && exclusive {
+				return nil
+			}
+			a := w.deferLink(replaced)
+			now[0].Target, now[0].Attr, now[0].Time = uint64(a.ID), &a, int64(a.Ctime)
+			return &plan{Names: now, Attr: touchTimes(dir), Creates: true}
+		})
+	})
+	if err != nil {
+		return 0, false, err
+	}
+	if local == nil {
+		return b.leased.link(ctx, w)
+	}
+	defer b.mu.Unlock()
+	w.spans.cacheSmall()
+	b.add(&pendingOp{
+		what: "create " + w.name, dir: w.dir, file: w.id, w: w, local: local, bytes: w.spans.fill, run: w.commitLink,
+	}, lease.Touch{Inode: uint64(w.dir), Name: w.name}, lease.Touch{Inode: uint64(w.id)})
+	return replaced, true, nil
+}
+
+// deferLink freezes the file as it will be when it is linked, and returns its attributes.
+func (w *writer) deferLink(replaces eggs.InodeID) Attr {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.state, w.replacing = linkPending, replaces
+	w.attrs.mtimeSet, w.attrs.atimeSet = true, true // programs may see them before the shard does
+	w.attrs.linked(eggs.TimeOf(time.Now()))
+	a := w.attrs.Attr
+	a.Size, a.Holes = w.spans.size(), w.spans.holes
+	return a
+}
+
+// commitLink commits a deferred link.
+func (w *writer) commitLink(ctx context.Context, op *pendingOp) error {
+	w.wmu.Lock()
+	defer w.wmu.Unlock()
+	_, err := w.requestFor(ctx, op, w.linkVerbs)
+	if err != nil {
+		w.setError(err)
+		w.end(aborted)
+		if r := w.reservation(); r != nil && r.dir == w.dir { // the next Reserve in the directory waits for this
+			r.sendRelease(ctx, op, w.sess)
+		}
+		return err
+	}
+	w.end(closed)
+	return nil
+}
+
+// unlink does not cancel a pending link of the same file, since a program may have the file open.
+func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error {
+	var file eggs.InodeID
+	local, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
+		return h.cache.ApplyLocally(uint64(dir), []string{name}, func(now []lease.Entry[Attr], d Attr) *plan {
+			file = eggs.InodeID(now[0].Target)
+			if d.Removed || file == 0 || file.IsDir() || target != 0 && target != file {
+				return nil // the shard returns the error
+			}
+			now[0] = lease.Entry[Attr]{Name: name, Hash: now[0].Hash}
+			return &plan{Names: now, Attr: touchTimes(d)}
+		})
+	})
+	if err != nil {
+		return err
+	}
+	if local == nil {
+		return b.leased.unlink(ctx, dir, name, target)
+	}
+	defer b.mu.Unlock()
+	b.add(&pendingOp{
+		what: "unlink " + name, dir: dir, local: local, name: name, removed: file,
+		run: b.verb(dir, unlinkVerb(dir, name, file)),
+	}, lease.Touch{Inode: uint64(dir), Name: name})
+	return nil
+}
+
+// verb returns a pendingOp.run that commits one verb.
+func (b *writeBehind) verb(to eggs.InodeID, v *wire.Verb) func(context.Context, *pendingOp) error {
+	return func(ctx context.Context, op *pendingOp) error {
+		_, err := b.c.commit(ctx, shardChange{shard: to.Shard(), pending: op}, v)
+		return err
+	}
+}
+
+// rename defers only the rename of a file within its directory.
+func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
+	if r.FromDir != r.ToDir || r.NoReplace { // only the shard decides between clients that compete for a name
+		return b.leased.rename(ctx, r)
+	}
+	dir, from, to := eggs.InodeID(r.FromDir), r.From, r.To
+	var file, replaced eggs.InodeID
+	local, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
+		return h.cache.ApplyLocally(uint64(dir), []string{from, to}, func(now []lease.Entry[Attr], d Attr) *plan {
+			file, replaced = eggs.InodeID(now[0].Target), eggs.InodeID(now[1].Target)
+			if d.Removed || file == 0 || file.IsDir() || replaced.IsDir() {
+				return nil
+			}
+			moved := now[0]
+			moved.Name, moved.Hash = to, now[1].Hash
+			now[0] = lease.Entry[Attr]{Name: from, Hash: now[0].Hash}
+			return &plan{Names: []lease.Entry[Attr]{moved, now[0]}, Attr: touchTimes(d)}
+		})
+	})
+	if err != nil {
+		return err
+	}
+	if local == nil {
+		return b.leased.rename(ctx, r)
+	}
+	defer b.mu.Unlock()
+	b.add(&pendingOp{
+		what: "rename " + from, dir: dir, file: file, local: local, name: to, to: file,
+		run: b.verb(dir, renameVerb(&wire.Rename{
+			Dir: uint64(dir), From: from, To: to, Target: uint64(file),
+			NoReplace: replaced == 0, Replaces: uint64(replaced),
+		})),
+	}, lease.Touch{Inode: uint64(dir), Name: from}, lease.Touch{Inode: uint64(dir), Name: to},
+		lease.Touch{Inode: uint64(file)})
+	return nil
+}
+
+// setAttr defers only the change of a directory, or of a file that no other client knows yet.
+func (b *writeBehind) setAttr(ctx context.Context, id eggs.InodeID, requested SetAttr) (a Attr, err error) {
+	s, now := requested, eggs.TimeOf(time.Now())
+	if s.MtimeNow {
+		s.Mtime, s.MtimeNow = &now, false
+	}
+	if s.AtimeNow {
+		s.Atime, s.AtimeNow = &now, false
+	}
+	change := func(old Attr) *Attr {
+		if old.Removed {
+			return nil
+		}
+		a = old
+		s.apply(&a, now)
+		if id.IsDir() {
+			a.Ctime = old.Ctime
+			a.advanceCtime(now)
+		}
+		cached := a
+		return &cached
+	}
+	if b.amend(id, s, now, change) {
+		return a, nil
+	}
+	local, err := b.applyLocally(ctx, id, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
+		o, state := h.cache.ApplyAttrLocally(uint64(id), change)
+		if state == lease.Miss && !id.IsDir() {
+			state = lease.Hit // a lease of its directory would not help
+		}
+		return o, state
+	})
+	if err != nil {
+		return a, err
+	}
+	if local == nil {
+		return b.leased.setAttr(ctx, id, requested)
+	}
+	defer b.mu.Unlock()
+	op := &pendingOp{what: "set attributes", dir: eggs.InodeID(local.Dir()), file: id, local: local}
+	op.set = &pendingSetAttr{s, now}
+	op.run = func(ctx context.Context, op *pendingOp) error {
+		v := setAttrOf(id, op.set.SetAttr)
+		v.Ctime = int64(op.set.at)
+		return b.verb(id, setAttrVerb(v))(ctx, op)
+	}
+	b.add(op, lease.Touch{Inode: uint64(id)})
+	return a, nil
+}
+
+// pendingSetAttr is a change of attributes, and the time at which it was acknowledged.
+type pendingSetAttr struct {
+	SetAttr
+	at eggs.Time
+}
+
+// amend merges a change of attributes into the inode's last operation, if that is not sent yet. change updates the
+// cache.
+func (b *writeBehind) amend(id eggs.InodeID, s SetAttr, now eggs.Time, change func(Attr) *Attr) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	op := b.last[lease.Touch{Inode: uint64(id)}]
+	if op == nil || op.sent || op.w == nil && op.set == nil || !op.local.holder.cache.Amend(uint64(id), change) {
+		return false
+	}
+	if op.w != nil {
+		op.w.setAttrAt(s, now)
+	} else {
+		op.set.add(s)
+		op.set.at = now
+	}
+	return true
+}

@@ -1,0 +1,166 @@
+package client
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+// Saver is a Writer that can make a file durable before it has a name. The writers of a Client implement it.
+type Saver interface {
+	Writer
+	// Save makes what was written durable. Until Close it has no name; Unfinished lists it.
+	Save(ctx context.Context) error
+	// Leave ends the writer. The saved content is retained for UnfinishedLife.
+	Leave()
+}
+
+// Save makes what was written durable. Each call ends the current span.
+func (w *writer) Save(ctx context.Context) error {
+	w.wmu.Lock()
+	defer w.wmu.Unlock()
+	err := w.save(ctx)
+	return failIn("Save", w.ID(), w.name, err)
+}
+
+func (w *writer) save(ctx context.Context) error {
+	if err := w.usable(); err != nil {
+		return err
+	}
+	if err := w.spans.sendTail(); err != nil {
+		return err
+	}
+	if u := w.spans.last; u != nil {
+		select {
+		case <-u.done:
+		case <-ctx.Done():
+			return rpc.TimeoutError(ctx, false, nil)
+		}
+		if u.err != nil {
+			return w.setError(u.err)
+		}
+		if w.spans.fill == 0 {
+			return w.spans.attachSpans()
+		}
+	}
+	if w.spans.fill == 0 {
+		return nil
+	}
+	if err := w.charge(ctx, w.spans.size(), false); err != nil {
+		return err
+	}
+	reply, err := w.request(ctx, w.contentVerbs)
+	if err == nil {
+		err = w.constructed(reply)
+	}
+	if err != nil {
+		return w.setError(err) // the shard may or may not have these bytes
+	}
+	w.spans.markSaved()
+	return nil
+}
+
+// Leave ends the writer. The saved content expires at the file's deadline.
+func (w *writer) Leave() {
+	w.wmu.Lock()
+	defer w.wmu.Unlock()
+	w.abandon(false)
+}
+
+// Archiver is a Writer that can keep an unfinished file as a snapshot. The writers of a Client implement it.
+type Archiver interface {
+	Saver
+	// Archive ends the writer. What was written becomes an Unfinished version of the name that the file was to get. The
+	// name keeps its current target. An empty file is discarded. After an error the file remains as after Leave.
+	Archive(ctx context.Context) error
+}
+
+var _ Archiver = (*writer)(nil)
+
+const (
+	// archiveTries bounds the retries of Archive while other clients change the name.
+	archiveTries = 4
+	// unfinishedXattr is the hidden attribute that marks an unfinished file.
+	//
+	//	0  1 version, 1
+	//	1  8 the file's id, little-endian: mounts of the first release copy attributes to a file's replacement
+	unfinishedXattr    = hiddenPrefix + "unfinished"
+	unfinishedVersion1 = 1
+)
+
+// Archive keeps what was written as an unfinished version.
+func (w *writer) Archive(ctx context.Context) error {
+	w.wmu.Lock()
+	defer w.wmu.Unlock()
+	if w.Size() == 0 {
+		w.abandon(true)
+		return nil
+	}
+	defer w.abandon(false)
+	err := w.save(ctx) // first, so that the content is durable even if the rest fails
+	if err == nil {
+		err = w.archive(ctx)
+	}
+	return failIn("Archive", w.ID(), w.name, err)
+}
+
+// archive links the saved file and unlinks it again, in one atomic request. wmu is held.
+func (w *writer) archive(ctx context.Context) error {
+	for try := 1; ; try++ {
+		now, err := w.c.direct.lookupName(ctx, w.dir, w.name)
+		if err != nil && !errors.Is(err, eggs.NotExist) {
+			return err
+		}
+		if now.Target != 0 && !w.spans.adopts { // an earlier version ignores LinkFile.replaces
+			return eggs.E("", eggs.Unsupported, "the cluster is of an earlier version")
+		}
+		_, err = w.request(ctx, func() []*wire.Verb { return w.archiveVerbs(now) })
+		changed := errors.Is(err, eggs.Conflict) || errors.Is(err, eggs.Exist)
+		if !changed || try == archiveTries {
+			return err
+		}
+	}
+}
+
+// archiveVerbs mark the file as unfinished, link it in place of the name's current target, and restore that. mu is
+// held.
+func (w *writer) archiveVerbs(now Entry) []*wire.Verb {
+	file, dir := w.fileRef(), uint64(w.dir)
+	verbs := []*wire.Verb{xattrVerb(&wire.SetXattr{
+		Id: file, Cookie: w.cookie, Name: unfinishedXattr, Value: unfinishedValue(w.id),
+	})}
+	for _, v := range w.linkVerbs() {
+		if v.GetLinkFile() == nil {
+			verbs = append(verbs, v)
+		}
+	}
+	verbs = append(verbs, linkVerb(&wire.LinkFile{
+		File: file, Cookie: w.cookie, Dir: dir, Name: w.name,
+		IfAbsent: now.Target == 0, Replaces: uint64(now.Target),
+	}))
+	if now.Target == 0 {
+		verbs = append(verbs, unlinkVerb(w.dir, w.name, w.id))
+		// LinkFile has ended the reservation of the name, which another writer may still need.
+		if r := w.c.reserved.inUse(reservedName{w.dir, w.name}); r != nil && r != w.res {
+			verbs = append(verbs, r.reserveVerb())
+		}
+		return verbs
+	}
+	return append(verbs, &wire.Verb{Verb: &wire.Verb_Undelete{Undelete: &wire.Undelete{
+		Dir: dir, Name: w.name, Time: int64(now.Time), Target: uint64(now.Target), To: w.name, Replace: true,
+	}}})
+}
+
+func unfinishedValue(id eggs.InodeID) []byte {
+	return binary.LittleEndian.AppendUint64([]byte{unfinishedVersion1}, uint64(id))
+}
+
+// isUnfinished reports whether a file's attributes mark it as unfinished.
+func isUnfinished(a *wire.Attr) bool {
+	b := a.Xattrs[unfinishedXattr]
+	return len(b) == 9 && b[0] == unfinishedVersion1 && binary.LittleEndian.Uint64(b[1:]) == a.Id
+}
