@@ -209,8 +209,8 @@ func TestChooseSaysWhy(t *testing.T) {
 	}
 	_, err := r.Choose(want)
 	const message = "a span of 4+2 needs 6 disks with 4096 bytes free each, there are 3; not counted: " +
-		"1 not writable or draining, 2 full, 1 of another storage class, 2 unreachable, " +
-		"1 that just failed the writer"
+		"2 full, 1 not writable or draining, 1 of another storage class, " +
+		"1 that just failed the writer, 2 unreachable"
 	if eggs.KindOf(err) != eggs.NoSpace || !strings.Contains(err.Error(), message) {
 		t.Errorf("%v; it should say: %s", err, message)
 	}
