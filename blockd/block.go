@@ -20,7 +20,6 @@ const (
 	crcBytes    = 4 // of one page's checksum
 	pageSize    = eggs.PageSize
 	blocksName  = "blocks"
-	maxTable    = eggs.MaxBlock / pageSize * crcBytes
 	// aheadBytes is the size of a read from which on the kernel is asked for readahead.
 	aheadBytes = 128 << 10
 )

@@ -25,7 +25,6 @@ func (c *conn) erase(wc *wire.Certificate) error {
 	if err := s.erase(record{kind: kindErased, id: cert.Block, mark: cert.Mark}); err != nil {
 		return c.fail(err, 0)
 	}
-	s.stats.erases.Add(1)
 	return c.reply(&wire.BlockReply{Proof: &wire.Proof{
 		Disk: wc.Disk, Block: wc.Block, Mac: c.server.config.Auth.EraseProof(cert),
 	}})

@@ -44,7 +44,6 @@ func (c *conn) get(req *wire.GetBlock) error {
 		return c.fail(err, 0)
 	}
 	defer c.server.end(s)
-	s.stats.gets.Add(1)
 	first := req.Offset / pageSize
 	end := (req.Offset + req.Length + pageSize - 1) / pageSize
 	sums := table(int(end-first) * crcBytes)
@@ -152,7 +151,6 @@ func (c *conn) check(wc *wire.Certificate) error {
 	if err := s.verify(cert, c.progress); err != nil {
 		return c.fail(s.readError(cert.Block, err), 0)
 	}
-	s.stats.checks.Add(1)
 	return c.reply(&wire.BlockReply{})
 }
 

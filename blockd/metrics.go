@@ -14,9 +14,6 @@ import (
 type DiskStats struct {
 	Disk     eggs.DiskID
 	Puts     uint64 // proved
-	Gets     uint64
-	Erases   uint64 // proved
-	Checks   uint64 // blocks found good
 	BytesIn  uint64 // of data, verified
 	BytesOut uint64 // of data
 	Corrupt  uint64 // requests that met a wrong checksum on the disk, or could not read it
@@ -30,7 +27,7 @@ type DiskStats struct {
 
 // counters is what DiskStats is made of.
 type counters struct {
-	puts, gets, erases, checks, in, out, corrupt, unreadable atomic.Uint64
+	puts, in, out, corrupt, unreadable atomic.Uint64
 }
 
 // Stats returns each served disk's counters, in the order of the configuration.
@@ -42,8 +39,7 @@ func (s *Server) Stats() []DiskStats {
 		}
 		c := &d.stats
 		out = append(out, DiskStats{
-			Disk: d.id, Puts: c.puts.Load(), Gets: c.gets.Load(), Erases: c.erases.Load(),
-			Checks: c.checks.Load(), BytesIn: c.in.Load(), BytesOut: c.out.Load(),
+			Disk: d.id, Puts: c.puts.Load(), BytesIn: c.in.Load(), BytesOut: c.out.Load(),
 			Corrupt: c.corrupt.Load(), Busy: d.slots.inUse(), Unreadable: c.unreadable.Load(),
 			Class: d.config.Class, Calls: d.diskDir.Calls(),
 		})

@@ -108,7 +108,6 @@ func (a *query) readByName(v *wire.ReadDir) error {
 	if v.Attrs {
 		a.fillAttrs(out)
 	}
-	a.s.stats.entries.Add(uint64(len(out.Entries)))
 	a.answer.Answer = &wire.ShardAnswer_ReadDir{ReadDir: out}
 	return nil
 }

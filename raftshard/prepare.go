@@ -309,7 +309,6 @@ func (s *Shard) prepare(
 	}
 	defer p.view.close()
 	if reply := s.sessionAnswer(&p.view, req); reply != nil {
-		s.stats.answered.Add(1)
 		return reply, nil, nil
 	}
 	if err := p.checkFilesPolicy(); err != nil {

@@ -45,7 +45,7 @@ func (s *Shard) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswe
 	}
 	defer s.queries.Add(-1)
 	if s.queries.Add(1) > maxQueries {
-		return nil, s.busy(queryOp)
+		return nil, busy(queryOp)
 	}
 	for {
 		a, again, err := s.ask(ctx, q)
@@ -117,9 +117,7 @@ func (s *Shard) answer(ctx context.Context, q *wire.ShardQuery, leased *granted)
 			e.Op = queryOp
 		}
 		a.answer = &wire.ShardAnswer{Error: wire.ErrorOf(err)}
-		return a, nil
 	}
-	s.stats.queries.Add(1)
 	return a, nil
 }
 
@@ -292,7 +290,6 @@ func (a *query) readDir(v *wire.ReadDir) error {
 	if v.GetAttrs() {
 		a.fillAttrs(out)
 	}
-	a.s.stats.entries.Add(uint64(len(out.Entries)))
 	a.answer.Answer = &wire.ShardAnswer_ReadDir{ReadDir: out}
 	return nil
 }

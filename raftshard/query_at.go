@@ -78,7 +78,6 @@ func (a *query) readDirAt(v *wire.ReadDir) error {
 			out.Next = out.Entries[kept-1].Hash
 		}
 	}
-	a.s.stats.entries.Add(uint64(len(out.Entries)))
 	a.answer.Answer = &wire.ShardAnswer_ReadDir{ReadDir: out}
 	return nil
 }

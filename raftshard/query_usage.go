@@ -49,7 +49,6 @@ func (a *query) subdirectories(v *wire.ReadDir) error {
 			return left > 0
 		})
 	}
-	a.s.stats.entries.Add(uint64(len(out.Entries)))
 	a.answer.Answer = &wire.ShardAnswer_ReadDir{ReadDir: out}
 	return nil
 }

@@ -94,29 +94,11 @@ type Shard struct {
 	changes  atomic.Int64
 	bytes    atomic.Int64
 	queries  atomic.Int64
-	stats    counters
 	bad      badBlocks
 
 	holders   Holders
 	leases    atomic.Pointer[leaseTable] // of the last leadership
 	newLeases sync.Mutex
-}
-
-// counters are what Stats shows.
-type counters struct {
-	changes, answered, refused, failed, busy, queries, entries atomic.Uint64
-}
-
-// Stats counts what a shard did on this node since it started.
-type Stats struct {
-	Changes  uint64 // requests that were replicated
-	Answered uint64 // of them, retries answered from memory without the log
-	Refused  uint64 // of them, answered with an error
-	Failed   uint64 // requests that were not, or not surely, replicated
-	Busy     uint64 // requests and queries turned away at a limit
-	Queries  uint64 // queries answered
-	Entries  uint64 // directory entries listed
-	Underway int64  // requests under way now
 }
 
 // New returns a shard that answers from its group.
@@ -190,7 +172,6 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 	}
 	leases, err := s.leaseTable(ctx)
 	if err != nil {
-		s.stats.failed.Add(1)
 		return nil, err
 	}
 	if len(req.Steps) > 0 {
@@ -220,7 +201,7 @@ func (s *Shard) replicate(ctx context.Context, term uint64, req *wire.ShardReque
 	defer s.changes.Add(-1)
 	defer s.bytes.Add(-size)
 	if n, sum := s.changes.Add(1), s.bytes.Add(size); n > maxChanges || sum > maxChangeBytes {
-		return nil, false, s.busy("raftshard.Do")
+		return nil, false, busy("raftshard.Do")
 	}
 	reply, data, err := s.prepare(ctx, term, req)
 	if reply != nil {
@@ -230,7 +211,6 @@ func (s *Shard) replicate(ctx context.Context, term uint64, req *wire.ShardReque
 		return &wire.ShardReply{Error: wire.ErrorOf(err)}, false, nil
 	}
 	if err != nil {
-		s.stats.failed.Add(1)
 		return nil, false, err
 	}
 	res, err := s.group.Propose(ctx, data)
@@ -238,17 +218,11 @@ func (s *Shard) replicate(ctx context.Context, term uint64, req *wire.ShardReque
 		err = undone
 	}
 	if err != nil {
-		s.stats.failed.Add(1)
 		return nil, true, err
 	}
 	reply, ok := res.(*wire.ShardReply)
 	if !ok {
-		s.stats.failed.Add(1)
 		return nil, true, eggs.E("raftshard.Do", eggs.Indeterminate, "the answer was lost")
-	}
-	s.stats.changes.Add(1)
-	if reply.Error != nil {
-		s.stats.refused.Add(1)
 	}
 	return signReply(s.key, reply), true, nil
 }
@@ -257,17 +231,4 @@ func (s *Shard) replicate(ctx context.Context, term uint64, req *wire.ShardReque
 // as this replica has applied. It is cheap.
 func (s *Shard) Unreported() uint64 { return s.machine.unreported.Load() }
 
-func (s *Shard) busy(op string) error {
-	s.stats.busy.Add(1)
-	return eggs.E(op, eggs.Busy, "the shard has all it can do")
-}
-
-// Stats returns what was counted.
-func (s *Shard) Stats() Stats {
-	return Stats{
-		Changes: s.stats.changes.Load(), Answered: s.stats.answered.Load(),
-		Refused: s.stats.refused.Load(), Failed: s.stats.failed.Load(),
-		Busy: s.stats.busy.Load(), Queries: s.stats.queries.Load(),
-		Entries: s.stats.entries.Load(), Underway: s.changes.Load(),
-	}
-}
+func busy(op string) error { return eggs.E(op, eggs.Busy, "the shard has all it can do") }

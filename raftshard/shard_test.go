@@ -51,8 +51,8 @@ func TestNotLeader(t *testing.T) {
 	if !errors.Is(err, eggs.NotLeader) {
 		t.Fatal(err)
 	}
-	if s := b.s.Stats(); s.Failed != 1 || s.Underway != 0 {
-		t.Fatalf("%+v", s)
+	if n := b.s.changes.Load(); n != 0 {
+		t.Fatalf("%d requests are still counted", n)
 	}
 }
 
@@ -125,17 +125,20 @@ func TestBusy(t *testing.T) {
 			results <- err
 		})
 	}
-	busy := 0
 	for range 64 - maxChangeBytes/(31*eggs.MaxInline) {
 		if err := <-results; !errors.Is(err, eggs.Busy) {
 			t.Fatal(err)
 		}
-		busy++
 	}
 	close(g.let)
 	wg.Wait()
-	if s := b.s.Stats(); s.Busy != uint64(busy) || s.Underway != 0 || b.s.bytes.Load() != 0 {
-		t.Fatalf("%d busy, %+v", busy, s)
+	for range len(results) {
+		if errors.Is(<-results, eggs.Busy) {
+			t.Fatal("a request within the limit was refused")
+		}
+	}
+	if n, size := b.s.changes.Load(), b.s.bytes.Load(); n != 0 || size != 0 {
+		t.Fatalf("%d requests of %d bytes are still counted", n, size)
 	}
 }
 

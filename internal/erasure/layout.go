@@ -7,7 +7,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// Layout is how one span is cut. Use Plan or Of to make one; those check it.
+// Layout is how one span is cut. Plan makes a valid one, and Check validates others.
 type Layout struct {
 	Size     int64 // bytes of the span, without padding
 	Parity   eggs.Parity
@@ -35,13 +35,6 @@ func Plan(size int64, p eggs.Parity, cell uint32) (Layout, error) {
 	c = roundUp(ceilDiv(size, d*stripes), eggs.CellAlign)
 	stripes = ceilDiv(size, d*c) // rounding the cell up may have emptied the last ones
 	return Layout{Size: size, Parity: p, Stripes: uint8(stripes), CellSize: uint32(c)}, nil
-}
-
-// Of returns the layout of a location of a span of size bytes. It fails with
-// Kind Invalid if the location cannot hold a span of that size.
-func Of(size int64, loc *eggs.Location) (Layout, error) {
-	l := Layout{Size: size, Parity: loc.Parity, Stripes: loc.Stripes, CellSize: loc.CellSize}
-	return l, l.Check()
 }
 
 // Check fails with Kind Invalid or TooLarge unless the layout is one that Plan could make

@@ -86,7 +86,7 @@ func Open(cfg Config) (*Host, error) {
 	h := &Host{
 		cfg: cfg, log: cfg.Logger, store: st, start: time.Now(),
 		incarnation: binary.LittleEndian.Uint64(random[:]),
-		leaders:     newLeaderTable(cfg.Node),
+		leaders:     newLeaderTable(),
 		events:      make(chan *Group, eggs.Groups),
 		sending:     make(chan struct{}, maxSnapshots),
 		receiving:   make(chan struct{}, maxSnapshots),

@@ -10,8 +10,6 @@ import (
 // term, the leader's own report does. It is a hint: a leader proves itself by a majority, never by this
 // table.
 type leaderTable struct {
-	self eggs.NodeID
-
 	mu      sync.Mutex
 	rows    [eggs.Groups]leaderRow
 	changed chan struct{}
@@ -22,8 +20,8 @@ type leaderRow struct {
 	term uint64
 }
 
-func newLeaderTable(self eggs.NodeID) *leaderTable {
-	return &leaderTable{self: self, changed: make(chan struct{})}
+func newLeaderTable() *leaderTable {
+	return &leaderTable{changed: make(chan struct{})}
 }
 
 func (t *leaderTable) get(g eggs.GroupID) leaderRow {

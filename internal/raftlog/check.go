@@ -30,8 +30,6 @@ const (
 	boltLeaf       = 0x02
 	boltMeta       = 0x04
 	boltNoFreelist = ^uint64(0)
-	boltMinPage    = 1 << 10
-	boltMaxPage    = 1 << 16
 	boltMaxDepth   = 32
 )
 

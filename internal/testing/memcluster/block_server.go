@@ -137,7 +137,7 @@ func (d *Disk) put(conn net.Conn, r io.Reader, c auth.BlockCert, mac []byte) err
 		}
 		return wire.WriteBlockFrame(conn, proof)
 	}
-	b := &block{data: make([]byte, c.Size), crc: c.CRC, written: time.Now(), pages: make([]byte, pageBytes)}
+	b := &block{data: make([]byte, c.Size), written: time.Now(), pages: make([]byte, pageBytes)}
 	if _, err := io.ReadFull(r, b.pages); err != nil {
 		return err
 	}
@@ -155,7 +155,6 @@ func (d *Disk) put(conn net.Conn, r io.Reader, c auth.BlockCert, mac []byte) err
 		return refuse(conn, eggs.E("memcluster.Put", eggs.Stale, "the block was erased"))
 	}
 	d.blocks[c.Block] = b
-	d.puts++
 	d.mu.Unlock()
 	return wire.WriteBlockFrame(conn, proof)
 }

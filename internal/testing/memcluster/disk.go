@@ -24,13 +24,11 @@ type Disk struct {
 	slow    time.Duration         // before each answer
 	old     bool                  // a disk of the first release
 	discard bool                  // acknowledges blocks without storing them
-	puts    int
 	gets    int
 }
 
 type block struct {
 	data, pages []byte
-	crc         uint32
 	written     time.Time
 }
 

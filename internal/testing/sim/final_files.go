@@ -15,7 +15,6 @@ type storedFile struct {
 	id    eggs.InodeID
 	size  uint64
 	at    []place
-	past  int // versions that own the file
 	spans []writtenSpan
 }
 
@@ -53,11 +52,6 @@ func (w *World) checkFinalFiles() {
 		each(r, 'e', func(k, v []byte) {
 			if f := byID[record[raftshard.EdgeRecord](v).Target]; f != nil {
 				f.at = append(f.at, place{eggs.InodeID(u64(k[1:])), string(k[17:])})
-			}
-		})
-		each(r, 's', func(_, v []byte) {
-			if e := record[raftshard.SnapshotRecord](v); e.Owned && byID[e.Target] != nil {
-				byID[e.Target].past++
 			}
 		})
 	}
