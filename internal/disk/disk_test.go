@@ -256,7 +256,7 @@ func TestSyncDirShares(t *testing.T) {
 		stacks := make([]byte, 1<<20)
 		joined := 0
 		for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
-			if strings.Contains(stack, "(*Folder).SyncDir(") && strings.Contains(stack, "(*Once).doSlow(") {
+			if strings.Contains(stack, "(*Dir).SyncDir(") && strings.Contains(stack, "(*Once).doSlow(") {
 				joined++
 			}
 		}
