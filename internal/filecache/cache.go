@@ -88,7 +88,7 @@ type Cache struct {
 }
 
 // Capacity is how many bytes the cache may use.
-func (c *Cache) Room() int64 { return c.config.Size }
+func (c *Cache) Capacity() int64 { return c.config.Size }
 
 // diskError is an error of the cache's own disk.
 type diskError struct{ error }
