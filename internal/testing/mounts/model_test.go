@@ -1,0 +1,367 @@
+package mounts
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+)
+
+// model is the reference: what docs/guide/mount.md and docs/guide/changeable.md promise. Its methods return the error
+// that the system call must return.
+type model struct {
+	dirs   map[string]bool
+	files  map[string]*file // published files, by path
+	drafts []*draft
+	// earlier has, for each write-behind mount, what a path held before the changes that may not be durable yet. A nil
+	// file stands for a free name.
+	earlier map[*mount]map[string][]*file
+	kept    map[string]bool // contents that must be a current, old or unfinished version of some name
+}
+
+// file is a published file. A changeable one keeps its identity from version to version.
+type file struct {
+	data string
+	ino  eggs.InodeID // 0 until a mount has shown it
+}
+
+// draft is a file as the processes on one mount that have it open see it.
+type draft struct {
+	mount      *mount
+	path       string // the name that this mount knows; "": this mount has removed or replaced it
+	data       string
+	base       *file // nil: a new file, or the replacement of a write-once file
+	changeable bool
+	dirty      bool // it has unpublished changes
+	replaces   bool // its name belongs to a published file
+	exclusive  bool // O_EXCL or RENAME_NOREPLACE gave it its name
+	reserves   bool // and that name is still reserved
+	opens      int  // open file descriptions
+	writers    int  // those that may write, and that their opener has not closed
+
+	// Write-once files only.
+	finished     bool // it is published and has content, so it can't be written
+	torn         bool // a writer was killed, and nobody has written since
+	acknowledged bool // close(2) has told a writer that its content is safe
+	synced       bool
+	failed       bool // close(2) has failed, and the content is lost
+
+	// Changeable files only.
+	from      int  // the size of the version that the changes build on
+	rewritten bool // a change was not an append
+	log       logState
+	displaces bool // a new file that was renamed: it replaces the file of that name and is no version of it
+	renamed   bool // another mount has renamed the file
+	merged    bool // it was created on two mounts at once, and became a version of the other mount's file
+}
+
+// logState tells whether the writes since the last version or truncation were all appends.
+type logState struct{ appended, inPlace bool }
+
+// openFile is an open file description.
+type openFile struct {
+	*draft
+	wrote bool
+}
+
+// optional is an error that a call may or may not return.
+type optional struct{ error }
+
+func isChangeable(p string) bool { return strings.HasPrefix(p, changeableDir) }
+
+// isNew reports whether the draft hides whatever the cluster has under its name.
+func (d *draft) isNew() bool { return d.dirty && d.base == nil && (d.changeable || !d.replaces) }
+
+func (m *model) pathOf(f *file) string {
+	for p, x := range m.files {
+		if x == f {
+			return p
+		}
+	}
+	return ""
+}
+
+func (m *model) anyDraft(match func(*draft) bool) bool { return slices.ContainsFunc(m.drafts, match) }
+
+func (m *model) isReserved(p string, except *mount) bool {
+	return m.anyDraft(func(d *draft) bool { return d.reserves && d.path == p && d.mount != except })
+}
+
+// observe notes that a mount has seen a name. What other mounts did to it is durable from then on.
+func (m *model) observe(by *mount, p string) {
+	for other, earlier := range m.earlier {
+		if other != by {
+			delete(earlier, p)
+		}
+	}
+}
+
+// set gives a name to a file, or removes it if f is nil.
+func (m *model) set(by *mount, p string, f *file) {
+	if m.observe(by, p); by.writeBehind {
+		m.earlier[by][p] = append(m.earlier[by][p], m.files[p])
+	}
+	if m.files[p] = f; f == nil {
+		delete(m.files, p)
+	}
+}
+
+// lookup returns what a new process finds under a name: a draft, a published file, both, or neither.
+func (m *model) lookup(by *mount, p string) (*draft, *file) {
+	for _, d := range slices.Backward(m.drafts) {
+		if d.mount == by && d.path == p && d.isNew() {
+			return d, nil
+		}
+	}
+	m.observe(by, p)
+	f := m.files[p]
+	for _, d := range m.drafts {
+		if f != nil && d.mount == by && d.base == f && (d.changeable || d.dirty) {
+			if d.changeable {
+				d.path = p
+				m.refresh(d)
+			}
+			return d, f
+		}
+	}
+	return nil, f
+}
+
+// locate follows renames of a changeable file within its directory. It reports false if the file has left it.
+func (m *model) locate(d *draft) bool {
+	p := m.pathOf(d.base)
+	if p == "" || d.path == "" || path.Dir(p) != path.Dir(d.path) {
+		return false
+	}
+	d.path = p
+	return true
+}
+
+// refresh switches a changeable file without changes to the newest version.
+func (m *model) refresh(d *draft) {
+	if d.changeable && !d.dirty && m.locate(d) {
+		d.data = d.base.data
+	}
+}
+
+// draftsAt returns a mount's drafts that have a name, or will get it.
+func (m *model) draftsAt(by *mount, p string) (list []*draft) {
+	for _, d := range m.drafts {
+		if d.mount == by && (!d.changeable || d.base == nil || m.locate(d)) && d.path == p {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
+func (m *model) readDir(by *mount, dir string) []string {
+	all := slices.Concat(slices.Collect(maps.Keys(m.files)), slices.Collect(maps.Keys(m.dirs)))
+	for _, d := range m.drafts {
+		if d.mount == by && d.isNew() {
+			all = append(all, d.path)
+		}
+	}
+	var names []string
+	for _, p := range all {
+		if path.Dir(p) == dir {
+			names = append(names, path.Base(p))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
+	d, f := m.lookup(by, p)
+	exists, exclusive, truncates := d != nil || f != nil, flags&unix.O_EXCL != 0, flags&unix.O_TRUNC != 0
+	o := &openFile{draft: d}
+	if d == nil {
+		o.draft = &draft{mount: by, path: p, base: f, changeable: isChangeable(p), replaces: exists}
+	}
+	switch {
+	case !exists && flags&unix.O_CREAT == 0:
+		return nil, eggs.NotExist
+	case exclusive && (exists || m.isReserved(p, nil)):
+		return nil, eggs.Exist
+	case !exists:
+		o.dirty, o.wrote, o.exclusive, o.reserves = true, true, exclusive, exclusive
+	case d != nil:
+	case o.changeable || f.data == "" || !mayWrite(flags):
+		o.data = f.data
+	case truncates:
+		o.base, o.dirty, o.wrote = nil, true, true
+	case flags&unix.O_APPEND != 0:
+		return nil, eggs.ReadOnly
+	default:
+		o.data, o.finished = f.data, true
+	}
+	if exists && truncates && (o.dirty || o.data != "") {
+		o.beginChange()
+		o.data, o.rewritten, o.log = "", true, logState{}
+	}
+	if d == nil {
+		m.drafts = append(m.drafts, o.draft)
+	}
+	if o.opens++; mayWrite(flags) {
+		o.writers++
+	}
+	return o, nil
+}
+
+func (o *openFile) beginChange() {
+	if !o.dirty {
+		o.from, o.rewritten, o.log = len(o.data), false, logState{}
+	}
+	o.dirty, o.wrote, o.torn = true, true, false
+}
+
+func (o *openFile) write(off int, p string, appends bool) error {
+	if o.finished {
+		return eggs.ReadOnly
+	}
+	if o.beginChange(); appends {
+		o.data, o.log.appended = o.data+p, true
+	} else {
+		o.data, o.rewritten, o.log.inPlace = overwrite(o.data, off, p), true, true
+	}
+	return nil
+}
+
+// close is the opener's close of its last descriptor. It reports whether the draft must be published.
+func (o *openFile) close(flags uint32, killed bool) (publishes bool) {
+	if !mayWrite(flags) {
+		return false
+	}
+	o.writers--
+	switch {
+	case !o.dirty:
+		return false
+	case o.changeable:
+		return o.wrote
+	case o.wrote && killed:
+		o.torn = !o.acknowledged
+	case o.wrote:
+		o.torn, o.acknowledged = false, true
+	}
+	return o.writers == 0 && !o.torn
+}
+
+// release ends an open file description. Content that is unpublished after the last one is kept as unfinished.
+func (m *model) release(d *draft) {
+	if d.opens--; d.opens > 0 {
+		return
+	}
+	m.drafts = slices.DeleteFunc(m.drafts, func(x *draft) bool { return x == d })
+	if d.dirty && d.path != "" && d.data != "" && !m.isReserved(d.path, d.mount) {
+		m.kept[d.data] = true
+	}
+}
+
+func (m *model) publish(d *draft) error {
+	if !d.dirty || d.path == "" {
+		return nil
+	}
+	if d.changeable && d.base != nil && !m.locate(d) {
+		return m.orphanError(d)
+	}
+	f := m.files[d.path]
+	// The guide lets a plain create take a reserved name. The first version of a changeable file that was only appended
+	// to does not: it is linked only if the name is free, and a reserved name is not.
+	needsFreeName := d.exclusive || d.changeable && f == nil && !d.rewritten && !d.displaces
+	if needsFreeName && (f != nil || m.isReserved(d.path, d.mount)) {
+		if d.reserves = false; !d.changeable {
+			d.fail()
+		}
+		return eggs.Exist
+	}
+	if m.observe(d.mount, d.path); d.changeable && f != nil && !d.displaces {
+		if !d.rewritten { // otherwise the last close wins
+			d.data = f.data + d.data[d.from:]
+		}
+		f.data, d.merged = d.data, d.merged || d.base == nil
+	} else {
+		f = &file{data: d.data}
+		m.set(d.mount, d.path, f)
+	}
+	for _, other := range m.draftsAt(d.mount, d.path) {
+		if other.replaces = true; !other.dirty && !other.changeable {
+			other.path = ""
+		}
+	}
+	d.base, d.dirty, d.exclusive, d.reserves, d.displaces = f, false, false, false, false
+	m.kept[d.data] = true
+	return nil
+}
+
+// fail drops a write-once file whose close has failed.
+func (d *draft) fail() { d.path, d.dirty, d.reserves, d.failed = "", false, false, true }
+
+// orphanError is the result of publishing a file that another mount has removed or moved to another directory.
+func (m *model) orphanError(d *draft) error {
+	switch {
+	case m.pathOf(d.base) != "":
+		return eggs.Stale
+	case d.renamed: // and then removed, which a mount can't tell from a move unless it had noticed the rename
+		return optional{eggs.Stale}
+	}
+	return nil
+}
+
+func (m *model) unlinkDrafts(by *mount, p string) {
+	for _, d := range m.draftsAt(by, p) {
+		d.path, d.reserves = "", false
+	}
+}
+
+// unlink removes a name that lookup has found. Removing a new file uncovers one that another mount has published.
+func (m *model) unlink(by *mount, p string) error {
+	d, _ := m.lookup(by, p)
+	if m.unlinkDrafts(by, p); d == nil || d.replaces {
+		m.set(by, p, nil)
+	}
+	return nil
+}
+
+// rename renames what lookup has found. The rename of a new file is invisible to other mounts.
+func (m *model) rename(by *mount, from, to string, noReplace bool) error {
+	d, f := m.lookup(by, from)
+	if noReplace && m.isReserved(to, by) {
+		return eggs.Exist
+	}
+	moved := m.draftsAt(by, from)
+	m.unlinkDrafts(by, to)
+	if f == nil {
+		if d.replaces {
+			m.set(by, from, nil)
+		}
+		d.path, d.replaces, d.displaces = to, m.files[to] != nil, true
+		d.exclusive, d.reserves = noReplace, noReplace
+		return nil
+	}
+	for _, d := range moved {
+		d.path = to
+	}
+	for _, d := range m.drafts {
+		d.renamed = d.renamed || d.base == f && d.mount != by
+	}
+	m.set(by, from, nil)
+	m.set(by, to, f)
+	return nil
+}
+
+func (m *model) mkdir(p string) error {
+	m.dirs[p] = true
+	return nil
+}
+
+func (m *model) rmdir(by *mount, p string) error {
+	if len(m.readDir(by, p)) > 0 {
+		return eggs.NotEmpty
+	}
+	delete(m.dirs, p)
+	return nil
+}

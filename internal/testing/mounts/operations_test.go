@@ -1,0 +1,439 @@
+package mounts
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/vfs"
+)
+
+const (
+	outageOneIn    = 12 // of the calls that change the cluster
+	maxDescriptors = 5  // of one mount
+	subdirName     = "sub"
+)
+
+// names are few, so that mounts often meet at one.
+var names = []string{"a", "b", "c"}
+
+var openModes = []struct {
+	name  string
+	flags uint32
+}{
+	{"r", unix.O_RDONLY},
+	{"r+", unix.O_RDWR},
+	{"w+", unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC},
+	{"w+x", unix.O_RDWR | unix.O_CREAT | unix.O_EXCL},
+	{"a+", unix.O_RDWR | unix.O_CREAT | unix.O_APPEND},
+	{"a+", unix.O_RDWR | unix.O_CREAT | unix.O_APPEND},
+	{"w+a", unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC | unix.O_APPEND},
+}
+
+// operations are repeated by weight. Each makes its calls on a mount, and compares the results with the model.
+var operations = slices.Concat(
+	weigh(16, (*world).openSome), weigh(8, (*world).put), weigh(4, (*world).stat), weigh(3, (*world).list),
+	weigh(8, (*world).renameSome), weigh(4, (*world).unlinkSome), weigh(2, (*world).toggleDir),
+	weigh(20, onDescriptor((*world).writeSome)), weigh(8, onDescriptor((*world).read)),
+	weigh(5, onDescriptor((*world).fsync)), weigh(3, onDescriptor((*world).dup)),
+	weigh(14, onDescriptor((*world).close)), weigh(3, onDescriptor((*world).killProcess)),
+	weigh(2, (*world).idle), weigh(1, (*world).sync), weigh(2, (*world).stall), weigh(1, (*world).killMount),
+	weigh(2, func(w *world, _ *mount) { w.checkTree() }),
+)
+
+type operation func(*world, *mount)
+
+func weigh(n int, op operation) []operation { return slices.Repeat([]operation{op}, n) }
+
+func onDescriptor(op func(*world, *mount, *descriptor)) operation {
+	return func(w *world, m *mount) {
+		if len(m.descriptors) > 0 {
+			op(w, m, pick(w, m.descriptors))
+		}
+	}
+}
+
+func pick[T any](w *world, list []T) T { return list[w.rng.IntN(len(list))] }
+
+func (w *world) chance(oneIn int) bool { return w.rng.IntN(oneIn) == 0 }
+
+// generate runs bursts of operations by one mount, since write-behind needs a directory that no other mount is using.
+func (w *world) generate() {
+	for i := 0; i < steps; {
+		at := w.rng.IntN(len(w.mounts))
+		if w.chance(8) {
+			w.top = pick(w, []string{writeOnceDir, changeableDir})
+		}
+		for range 1 + w.rng.IntN(8) {
+			if m := w.mounts[at]; m.stalled {
+				w.resume(m)
+			} else {
+				pick(w, operations)(w, m)
+			}
+			i++
+		}
+	}
+	for _, m := range w.mounts {
+		for w.partition(m, false); len(m.descriptors) > 0; {
+			w.close(m, m.descriptors[0])
+		}
+		w.require(m.fs.Stats().Files == 0, "%s has state for %d files, but none is open", m.host, m.fs.Stats().Files)
+	}
+	w.checkTree()
+	w.checkKept()
+}
+
+// someDir returns an existing directory and its node. Most are in the tree that the mounts are working in.
+func (w *world) someDir(m *mount) (string, eggs.InodeID) {
+	dir := w.top
+	if w.chance(16) {
+		dir = pick(w, []string{writeOnceDir, changeableDir})
+	}
+	if sub := path.Join(dir, subdirName); w.dirs[sub] && w.chance(4) {
+		dir = sub
+	}
+	e, err := m.lookup(0, dir)
+	w.expect(err, nil)
+	w.dirIDs[e.ID] = true
+	return dir, e.ID
+}
+
+// target is a name, and what it leads to in the model.
+type target struct {
+	path  string
+	dir   eggs.InodeID
+	draft *draft
+	file  *file
+}
+
+func (t target) exists() bool { return t.draft != nil || t.file != nil }
+
+func (w *world) newPID() uint32 { return uint32(10 * w.next()) }
+
+// someName looks a name up, which precedes every call that takes a path.
+func (w *world) someName(m *mount) target {
+	dir, node := w.someDir(m)
+	t := target{path: path.Join(dir, pick(w, names)), dir: node}
+	w.logf(m, "  stat %s", t.path)
+	e, err := m.lookup(w.newPID(), t.path)
+	if t.draft, t.file = w.lookup(m, t.path); !t.exists() {
+		w.expect(err, eggs.NotExist)
+		return t
+	}
+	w.expect(err, nil)
+	var data string
+	if t.draft != nil {
+		data = t.draft.data
+	} else {
+		data = t.file.data
+	}
+	w.require(e.Size == int64(len(data)), "the size is %d, want that of %q", e.Size, data)
+	if t.file != nil && (t.draft == nil || !t.draft.merged) {
+		w.require(t.file.ino == 0 || t.file.ino == e.ID, "the inode number has changed from %v to %v", t.file.ino, e.ID)
+		t.file.ino = e.ID
+	}
+	return t
+}
+
+func (w *world) stat(m *mount) { w.someName(m) }
+
+func (w *world) list(m *mount) {
+	dir, node := w.someDir(m)
+	w.logf(m, "readdir %s", dir)
+	got, err := m.readDir(node)
+	w.expect(err, nil)
+	want := w.readDir(m, dir)
+	w.require(slices.Equal(got, want), "the names are %q, want %q", got, want)
+}
+
+func (w *world) openSome(m *mount) { w.openAs(m, w.rng.IntN(len(openModes))) }
+
+// put writes a file and closes it at once.
+func (w *world) put(m *mount) {
+	if d := w.openAs(m, 2+w.rng.IntN(3)); d != nil {
+		w.writeSome(m, d)
+		w.close(m, d)
+	}
+}
+
+// openAs opens a file in a new process.
+func (w *world) openAs(m *mount, mode int) *descriptor {
+	t, flags := w.someName(m), openModes[mode].flags
+	// A published write-once file that is written in place keeps its inode. The guides don't say what other descriptors
+	// of that inode see or may do.
+	inPlace := t.draft == nil && t.file != nil && (t.file.data == "" || mayWrite(flags) && flags&unix.O_TRUNC == 0)
+	if len(m.descriptors) >= maxDescriptors ||
+		inPlace && w.anyDraft(func(d *draft) bool { return d.mount == m && d.base == t.file }) {
+		return nil
+	}
+	pid := w.newPID()
+	w.logf(m, "open %s %q in process %d", t.path, openModes[mode].name, pid)
+	d, err := m.open(pid, t.dir, t.path, flags)
+	o, want := w.open(m, t.path, flags)
+	if w.expect(err, want); d != nil {
+		d.open = o
+	}
+	return d
+}
+
+func (w *world) writeSome(m *mount, d *descriptor) {
+	if !mayWrite(d.flags) || d.parent != 0 {
+		return
+	}
+	data, off := fmt.Sprintf("<%d>", w.next()), w.rng.IntN(len(d.open.data)+2)
+	w.logf(m, "write %d: %q at %d", d.pid, data, off)
+	w.expect(m.write(d, off, data), d.open.write(off, data, d.flags&unix.O_APPEND != 0))
+}
+
+func (w *world) read(m *mount, d *descriptor) {
+	if d.open.failed {
+		return
+	}
+	w.logf(m, "read %d", d.pid)
+	got, size, err := m.read(d)
+	w.expect(err, nil)
+	w.refresh(d.open.draft)
+	w.require(got == d.open.data && size == int64(len(got)), "read %q of %d bytes, want %q", got, size, d.open.data)
+}
+
+// fsync publishes a changeable file. After an outage it is repeated, and must not append anything twice.
+//
+// Write-once files meet no outage here, because that fails their writer for good.
+func (w *world) fsync(m *mount, d *descriptor) {
+	if d.open.failed {
+		return
+	}
+	if d.open.changeable && !d.open.exclusive && (!m.writeBehind || d.open.base != nil) && w.chance(outageOneIn/2) {
+		w.syncAll()
+		w.logf(m, "fsync %d", d.pid)
+		if err := w.duringOutage(m, d.handle.Fsync); !isOutage(err) {
+			w.expect(err, w.publish(d.open.draft))
+		} else if d.flags&unix.O_APPEND != 0 {
+			w.writeSome(m, d)
+		}
+	}
+	w.logf(m, "fsync %d", d.pid)
+	var want error
+	if d.open.changeable {
+		want = w.publish(d.open.draft)
+	}
+	d.open.synced = true
+	err := d.handle.Fsync()
+	if w.expect(err, want); err == nil && !d.open.dirty {
+		clear(w.earlier[m])
+	}
+}
+
+// dup duplicates a descriptor, or passes it to a child that never writes.
+func (w *world) dup(m *mount, d *descriptor) {
+	if d.parent != 0 || len(m.descriptors) >= maxDescriptors {
+		return
+	}
+	dup := *d
+	if w.chance(2) {
+		dup.pid, dup.parent = d.pid+1, d.pid
+	}
+	w.logf(m, "dup %d into %d", d.pid, dup.pid)
+	m.descriptors = append(m.descriptors, &dup)
+}
+
+func (w *world) close(m *mount, d *descriptor) {
+	w.logf(m, "close %d", d.pid)
+	m.remove(func(x *descriptor) bool { return x == d })
+	w.flush(m, d)
+}
+
+func (w *world) killProcess(m *mount, d *descriptor) {
+	w.logf(m, "kill %d", d.pid)
+	m.killed = d.pid
+	m.remove(func(x *descriptor) bool { return x.pid == d.pid })
+	w.flush(m, d)
+}
+
+// flush sends FLUSH for a descriptor that was closed, and RELEASE if it was the last one of its open file description.
+func (w *world) flush(m *mount, d *descriptor) {
+	o, flush := d.open, func() error { return d.handle.Flush(vfs.Caller{PID: d.pid}, uint64(d.pid)) }
+	publish := func() error { return w.publish(o.draft) }
+	last := !slices.ContainsFunc(m.descriptors, func(x *descriptor) bool { return x.open == o })
+	reserved := o.reserves
+	switch publishes := d.parent == 0 && m.Gone(d.pid) && o.close(d.flags, d.pid == m.killed); {
+	case o.failed:
+		_ = flush() // it may repeat the error
+	case publishes && o.changeable:
+		w.expect(flush(), publish())
+	case publishes:
+		// An outage may leave a name reserved for an hour.
+		if w.change(m, !o.exclusive && !(m.writeBehind && o.synced), flush, publish) {
+			o.fail()
+		}
+	default:
+		w.mayPublish(d, flush)
+	}
+	if last {
+		w.mayPublish(d, func() error { d.handle.Release(); return nil })
+		w.release(o.draft)
+	}
+	if reserved || o.reserves {
+		time.Sleep(settleTime) // the name is released in the background
+	}
+}
+
+// mayPublish makes a call after which the guide lets a changeable file be published, but does not demand it.
+func (w *world) mayPublish(d *descriptor, call func() error) {
+	var err error
+	if o := d.open; !o.changeable || !o.dirty || !mayWrite(d.flags) {
+		w.expect(call(), nil)
+	} else if w.changesTree(func() { err = call() }) || err != nil {
+		w.expect(err, w.publish(o.draft))
+	}
+}
+
+func (w *world) renameSome(m *mount) {
+	from, to, flags := w.someName(m), w.someName(m), uint32(0)
+	if !to.exists() && w.chance(3) {
+		flags = unix.RENAME_NOREPLACE
+	}
+	if !from.exists() || from.path == to.path || w.avoidRename(m, from, to) {
+		return
+	}
+	w.logf(m, "rename %s %s, flags %d", from.path, to.path, flags)
+	w.change(m, w.isClosed(m, from) && w.isClosed(m, to), func() error {
+		by := vfs.Caller{PID: w.newPID()}
+		return m.fs.Rename(m.fs.Context(), by, from.dir, path.Base(from.path), to.dir, path.Base(to.path), flags)
+	}, func() error { return w.rename(m, from.path, to.path, flags != 0) })
+}
+
+// avoidRename reports whether the guides leave the result of a rename open.
+func (w *world) avoidRename(m *mount, from, to target) bool {
+	return w.anyDraft(func(d *draft) bool {
+		open := d == from.draft || from.file != nil && (d.base == from.file || d.path == from.path)
+		changesPolicy := isChangeable(from.path) != isChangeable(to.path)
+		// A mount that has lost track of a file may or may not notice that it is back.
+		returns := d.mount != m && path.Dir(d.path) != path.Dir(from.path) && path.Dir(d.path) == path.Dir(to.path)
+		// A mount would have two inodes for the file, which don't share their writes.
+		splits := d.mount != m && d.changeable && (d.merged || w.anyDraft(func(x *draft) bool {
+			return x.mount == d.mount && x.isNew() && x.path == to.path
+		}))
+		return open && (changesPolicy || returns || splits)
+	})
+}
+
+// isClosed reports whether a mount has no file open under a name. An open file does not follow a rename or unlink whose
+// outcome is unknown, so those meet no outage.
+func (w *world) isClosed(m *mount, t target) bool { return len(w.draftsAt(m, t.path)) == 0 }
+
+func (w *world) unlinkSome(m *mount) {
+	if t := w.someName(m); t.exists() {
+		w.logf(m, "unlink %s", t.path)
+		w.change(m, w.isClosed(m, t),
+			func() error { return m.fs.Unlink(vfs.Caller{PID: w.newPID()}, t.dir, path.Base(t.path)) },
+			func() error { return w.unlink(m, t.path) })
+	}
+}
+
+// toggleDir makes or removes a subdirectory.
+func (w *world) toggleDir(m *mount) {
+	p := path.Join(w.top, subdirName)
+	top, err := m.lookup(0, w.top)
+	w.expect(err, nil)
+	if !w.dirs[p] {
+		w.logf(m, "mkdir %s", p)
+		w.change(m, true, func() error {
+			_, err := m.fs.Mkdir(vfs.Caller{}, top.ID, subdirName, 0o755)
+			return err
+		}, func() error { return w.mkdir(p) })
+		return
+	}
+	// A directory counts as empty although another mount is writing a file in it, and that file is then lost.
+	if len(w.readDir(m, p)) > 0 || !w.anyDraft(func(d *draft) bool { return path.Dir(d.path) == p }) {
+		w.logf(m, "rmdir %s", p)
+		w.change(m, true, func() error { return m.fs.Rmdir(m.fs.Context(), top.ID, subdirName) },
+			func() error { return w.rmdir(m, p) })
+	}
+}
+
+// idle lets leases expire and the kernel evict inodes. The mount then refreshes open files and publishes open logs.
+func (w *world) idle(m *mount) {
+	w.logf(m, "idle")
+	time.Sleep(30 * time.Second) // a log is published less often if that is slow
+	m.forget()
+	m.fs.Poll()
+	for _, d := range w.drafts {
+		if d.mount == m && d.changeable {
+			if w.refresh(d); d.log == (logState{appended: true}) {
+				_ = w.publish(d) // no program sees the error
+			}
+		}
+	}
+	time.Sleep(settleTime)
+}
+
+// sync is an fsync(2) of a directory.
+func (w *world) sync(m *mount) {
+	w.logf(m, "sync")
+	w.expect(m.fs.Sync(), nil)
+	clear(w.earlier[m])
+}
+
+func (w *world) syncAll() {
+	for _, m := range w.mounts {
+		if len(w.earlier[m]) > 0 {
+			w.sync(m)
+		}
+	}
+}
+
+// stall disconnects a mount that holds leases, while the others go on. Write-behind that is pending at that moment must
+// survive. It is committed first, since conflicting changes by others may discard it.
+func (w *world) stall(m *mount) {
+	if len(w.earlier[m]) > 0 {
+		w.logf(m, "a short partition")
+		w.partition(m, true)
+		time.Sleep(settleTime)
+		w.durable(m)
+		w.partition(m, false)
+		w.sync(m)
+	}
+	w.stat(m)
+	w.logf(m, "stall")
+	w.partition(m, true)
+	m.stalled = true
+}
+
+// resume reconnects a stalled mount. Before that, it answers correctly or not at all.
+func (w *world) resume(m *mount) {
+	p := path.Join(writeOnceDir, pick(w, names))
+	w.logf(m, "stat %s, and resume", p)
+	if _, err := m.lookup(w.newPID(), p); !isOutage(err) {
+		d, f := w.lookup(m, p)
+		w.require((err == nil) == (d != nil || f != nil), "a stale answer: %v", err)
+	}
+	w.partition(m, false)
+	m.stalled = false
+}
+
+// killMount replaces a mount with a new one. Its open files and its pending write-behind are lost.
+func (w *world) killMount(m *mount) {
+	if w.anyDraft(func(d *draft) bool { return d.mount == m && d.reserves }) {
+		return // the name would stay reserved for an hour
+	}
+	w.logf(m, "kill the mount")
+	w.stop(m)
+	w.drafts = slices.DeleteFunc(w.drafts, func(d *draft) bool { return d.mount == m })
+	for p, earlier := range w.earlier[m] {
+		for _, f := range append(earlier, w.files[p]) {
+			if f != nil {
+				delete(w.kept, f.data)
+			}
+		}
+	}
+	maps.Copy(w.files, w.durable(m))
+	maps.DeleteFunc(w.files, func(_ string, f *file) bool { return f == nil })
+	w.mounts[slices.Index(w.mounts, m)] = w.start()
+	w.checkTree()
+}
