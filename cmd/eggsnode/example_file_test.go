@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -125,6 +126,17 @@ func TestExitCode(t *testing.T) {
 		}
 		if code := exitCode(eggs.E("", eggs.Permission, "")); code != exitFailure {
 			t.Errorf("another refusal is %d", code)
+		}
+	}
+}
+
+// TestExitCodeOfMissingAddress: systemd restarts a node whose address is not assigned yet.
+func TestExitCodeOfMissingAddress(t *testing.T) {
+	missing := &eggs.Error{Op: "wire.Listen", Kind: eggs.Invalid, Err: os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)}
+	for socket, want := range map[string]int{"": exitUsage, "/run/systemd/notify": exitFailure} {
+		t.Setenv("NOTIFY_SOCKET", socket)
+		if code := exitCode(missing); code != want {
+			t.Errorf("with NOTIFY_SOCKET=%s the exit code is %d, want %d", socket, code, want)
 		}
 	}
 }
