@@ -52,8 +52,10 @@ func Restore(cfg Config, file string, o RestoreOptions) (*Restored, error) {
 		return nil, invalid("--restore makes the first node; the others --join it")
 	}
 	f, err := os.Open(file)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &eggs.Error{Op: "node.Restore", Name: file, Kind: eggs.NotExist, Err: err}
+	} else if err != nil {
+		return nil, &eggs.Error{Op: "node.Restore", Name: file, Err: err}
 	}
 	defer f.Close()
 	n := &Node{cfg: cfg, log: cfg.Logger, events: newEvents(cfg.Logger), ctx: context.Background()}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -201,5 +202,16 @@ func TestRememberBackups(t *testing.T) {
 	}
 	if err := id.rememberBackups(&Config{BackupDir: "off"}); err != nil || id.Backup != nil {
 		t.Errorf("off: %+v, %v", id.Backup, err)
+	}
+}
+
+// TestRestoreUnreadableBackup: only a backup that is missing is reported as missing.
+func TestRestoreUnreadableBackup(t *testing.T) {
+	dir := t.TempDir()
+	for cause, file := range map[error]string{syscall.ENOENT: dir + "/missing", syscall.ENOTDIR: "/dev/null/backup"} {
+		_, err := Restore(Config{Data: dir + "/data"}, file, RestoreOptions{})
+		if !errors.Is(err, cause) || (eggs.KindOf(err) == eggs.NotExist) != (cause == syscall.ENOENT) {
+			t.Errorf("restore from %s: %v", file, err)
+		}
 	}
 }
