@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
@@ -115,10 +116,8 @@ func waitDrained(ctx context.Context, o *options, name string, look func() (drai
 			o.say("%s: %s", name, text)
 			last = time.Now()
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, every) {
 			return ctx.Err()
-		case <-time.After(every):
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"sort"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/display"
 )
 
@@ -55,15 +57,10 @@ func watchEvents(
 		if len(all) > 0 {
 			newest = all[len(all)-1].Nanoseconds
 		}
-		if !follow {
+		if !follow || !backoff.Sleep(ctx, time.Second) {
 			return nil
 		}
-		last = 1 << 30
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(time.Second):
-		}
+		last = math.MaxInt
 	}
 }
 

@@ -3,12 +3,15 @@ package main
 import (
 	"context"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 	"golang.org/x/term"
+
+	"eggsfs/internal/backoff"
 )
 
 // progress shows how far a copy is: by a bar on a terminal, by a line every 10 s elsewhere, and not at all with -q or
@@ -73,22 +76,16 @@ const progressEvery = 10 * time.Second
 // tellProgress prints a line of progress every 10 s until stop is called.
 func tellProgress(ctx context.Context, o *options, line func(took time.Duration) string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
 	began := time.Now()
-	go func() {
-		defer close(done)
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(progressEvery):
-				o.say("%s", line(time.Since(began)))
-			}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for backoff.Sleep(ctx, progressEvery) {
+			o.say("%s", line(time.Since(began)))
 		}
-	}()
+	})
 	return func() {
 		cancel()
-		<-done
+		wg.Wait()
 	}
 }
 

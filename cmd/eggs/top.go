@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"eggsfs/client"
+	"eggsfs/internal/backoff"
 )
 
 func topCommand(o *options) *cobra.Command {
@@ -59,12 +60,7 @@ func follow[T any, R printer](
 	if err != nil {
 		return err
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(every):
-		}
+	for backoff.Sleep(ctx, every) {
 		after, err := look(ctx)
 		var out bytes.Buffer
 		switch {
@@ -89,6 +85,7 @@ func follow[T any, R printer](
 			return err
 		}
 	}
+	return nil
 }
 
 // brief returns a duration with three digits or so, and "-" for none.

@@ -46,7 +46,7 @@ var Rules = []Rule{
 		[]string{"eggs", "wire", "internal/raftlog", "internal/statestore"},
 		"a group does not know what it replicates",
 	},
-	{"internal/safety", []string{"eggs", "wire"}, "definitions and counts; it stores and repairs nothing"},
+	{"internal/safety", []string{"eggs", "wire", "internal/backoff"}, "definitions and counts; it repairs nothing"},
 	{"gossip", []string{"eggs", "wire"}, "spreads hints; it owns no fact"},
 	{
 		"raftshard",
@@ -96,9 +96,9 @@ var Rules = []Rule{
 		[]string{"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety"},
 		"an ordinary user, no back door",
 	},
-	{"internal/usage", []string{"eggs", "wire", "client"}, "an ordinary user, no back door"},
+	{"internal/usage", []string{"eggs", "wire", "client", "internal/backoff"}, "an ordinary user, no back door"},
 	{"internal/fsck", []string{"eggs", "wire", "client", "internal/repair"}, "an ordinary user, no back door"},
-	{"internal/backup", []string{"eggs", "wire", "client"}, "a file of keys and values, whatever they mean"},
+	{"internal/backup", []string{"eggs", "wire", "client", "internal/backoff"}, "keys and values, whatever they mean"},
 	{
 		"internal/salvage",
 		[]string{"eggs", "wire", "cdc", "raftshard", "internal/statestore", "internal/backup", "internal/fsck"},
@@ -147,9 +147,8 @@ var Rules = []Rule{
 		"cmd/eggs",
 		[]string{
 			".", "client", "internal/gc", "internal/repair", "internal/clusterfacts", "internal/fsck",
-			"internal/safety",
-			"internal/backup", "internal/procs", "internal/mountctl", "internal/metrics", "eggs", "wire",
-			"internal/display",
+			"internal/safety", "internal/backup", "internal/procs", "internal/mountctl", "internal/metrics", "eggs",
+			"wire", "internal/display", "internal/backoff",
 		},
 		"one file a verb",
 	},

@@ -1,5 +1,6 @@
 // Package backoff remembers what background work leaves alone for a while, such as a file whose disk does not answer.
 // Each failure doubles the pause. Nothing is persisted: a process that starts tries everything again.
+// Sleep and Every pace the loops of such work.
 package backoff
 
 import (

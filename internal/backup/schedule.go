@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -87,10 +88,8 @@ func (s *Scheduler) Run(ctx context.Context) {
 		case failed:
 			s.event("info", "automatic backups work again")
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, min(pause, s.schedule.Interval)) {
 			return
-		case <-time.After(min(pause, s.schedule.Interval)):
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package gc
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -72,9 +73,7 @@ func NewCollector(cfg Config) *Collector {
 	if cfg.Clock == nil {
 		cfg.Clock = func() eggs.Time { return eggs.TimeOf(time.Now()) }
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Event == nil {
 		cfg.Event = func(string, string) {}
 	}
@@ -97,20 +96,12 @@ func (g *Collector) Run(ctx context.Context) {
 		g.limit.SetBurst(runRate)
 		g.limit.SetLimit(runRate)
 	}
-	t := time.NewTimer(g.cfg.Interval)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
+	for backoff.Sleep(ctx, g.cfg.Interval) {
 		r := g.round(ctx, g.cfg.Leads, g.refresh(ctx))
 		if r.Any() || r.Left > 0 || r.Failed > 0 {
 			g.log.Info("collection", "report", r.String())
 		}
 		g.notify(r)
-		t.Reset(g.cfg.Interval)
 	}
 }
 
@@ -146,10 +137,7 @@ func (g *Collector) refresh(ctx context.Context) (policies bool) {
 	g.retired, g.policies = retired, f.GetPolicies()
 	g.mu.Unlock()
 	if policies { // this node's client caches policies for as long
-		select {
-		case <-time.After(client.PolicyKeep):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, client.PolicyKeep)
 	}
 	if more || policies {
 		g.left.Clear()

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -105,9 +106,7 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 	if cfg.GrowthDelay <= 0 {
 		cfg.GrowthDelay = growthDelay
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Event == nil {
 		cfg.Event = func(string, string) {}
 	}
@@ -142,41 +141,19 @@ func (m *Migrator) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	// A round can take hours, and the status must learn of damage meanwhile.
-	wg.Go(func() { m.again(ctx, m.verify) })
-	wg.Go(func() { m.again(ctx, newBalancer(m).look) })
+	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, m.verify) })
+	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newBalancer(m).look) })
 	if _, ok := m.c.(widening); ok {
-		wg.Go(func() { m.again(ctx, newWidener(m).look) })
+		wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newWidener(m).look) })
 	}
-	t := time.NewTimer(m.cfg.Interval)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
+	for next := m.cfg.Interval; backoff.Sleep(ctx, next); {
 		done, _, err := m.round(ctx, m.cfg.Leads, nil)
 		if err != nil && ctx.Err() == nil {
 			m.log.Info("repair", "err", err)
 		}
-		next := m.cfg.Interval
+		next = m.cfg.Interval
 		if done > 0 {
 			next = time.Millisecond // there may be more
-		}
-		t.Reset(next)
-	}
-}
-
-// again calls f once in each interval until ctx ends.
-func (m *Migrator) again(ctx context.Context, f func(context.Context)) {
-	t := time.NewTicker(m.cfg.Interval)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-			f(ctx)
 		}
 	}
 }
@@ -201,10 +178,8 @@ func (m *Migrator) Once(ctx context.Context, disks []eggs.DiskID) (MigratorStats
 // awaitRepair waits while there are leaving disks or bad blocks to see to, which go before anything else.
 func (m *Migrator) awaitRepair(ctx context.Context) error {
 	for m.Stats().Queued > 0 {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, balanceYield) {
 			return &eggs.Error{Op: "repair.Wait", Kind: eggs.Canceled, Err: ctx.Err()}
-		case <-time.After(balanceYield):
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ type parityUpgrader struct {
 // UpgradeParity rewrites provisional spans whenever the shards count files that have any, until ctx ends. It works only
 // while leads reports true, which it should on one node at a time. Two nodes at once waste work and do no harm.
 func (m *Migrator) UpgradeParity(ctx context.Context, c *client.Client, leads func() bool) {
-	m.again(ctx, (&parityUpgrader{m: m, c: c, leads: leads}).look)
+	backoff.Every(ctx, m.cfg.Interval, (&parityUpgrader{m: m, c: c, leads: leads}).look)
 }
 
 // look counts provisional files when that is due, and walks the tree if there are any.
@@ -95,7 +95,7 @@ func (u *parityUpgrader) walk(ctx context.Context) (RewriteStats, error) {
 	defer watcher.Wait()
 	defer cancel()
 	watcher.Go(func() {
-		u.m.again(ctx, func(context.Context) {
+		backoff.Every(ctx, u.m.cfg.Interval, func(context.Context) {
 			if !u.leads() {
 				cancel()
 			}

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -59,9 +61,7 @@ func NewScrubber(cfg ScrubberConfig) *Scrubber {
 	if cfg.Bad == nil {
 		cfg.Bad = func(*wire.BadBlock) {}
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Pause <= 0 {
 		cfg.Pause = scrubPause
 	}
@@ -78,13 +78,7 @@ func (s *Scrubber) Stats() ScrubStats {
 
 // Run scrubs the files of the shards that this node leads, pass after pass, until ctx ends.
 func (s *Scrubber) Run(ctx context.Context) {
-	pause := scrubRetry
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
+	for pause := scrubRetry; backoff.Sleep(ctx, pause); {
 		pause = s.cfg.Pause
 		if err := s.pass(ctx, s.cfg.Leads); err != nil && ctx.Err() == nil {
 			s.log.Info("a scrub was interrupted", "err", err)

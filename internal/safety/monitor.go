@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -73,7 +74,7 @@ func (m *Monitor) Report() *wire.Safety {
 
 // Run makes passes until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
-	for sleep(ctx, monitorEvery) {
+	for backoff.Sleep(ctx, monitorEvery) {
 		m.Pass(ctx)
 	}
 }
@@ -127,14 +128,5 @@ func (m *Monitor) countAll(ctx context.Context, id eggs.ShardID, topology Topolo
 
 // rest pauses in proportion to the work since began. It reports false if ctx ends first.
 func rest(ctx context.Context, began time.Time) bool {
-	return sleep(ctx, max(restFactor*time.Since(began), time.Millisecond))
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
+	return backoff.Sleep(ctx, max(restFactor*time.Since(began), time.Millisecond))
 }

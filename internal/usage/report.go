@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -13,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/wire"
 )
 
@@ -79,26 +81,17 @@ func NewReporter(cfg Config) *Reporter {
 	if cfg.Interval <= 0 {
 		cfg.Interval = defaultInterval
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Reporter{c: cfg.Client, cfg: cfg, log: cfg.Logger, reported: make(map[eggs.InodeID]*reported)}
 }
 
 // Run reports round after round until ctx ends.
 func (u *Reporter) Run(ctx context.Context) {
-	t := time.NewTicker(u.cfg.Interval)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
+	backoff.Every(ctx, u.cfg.Interval, func(ctx context.Context) {
 		if _, err := u.Round(ctx); err != nil && ctx.Err() == nil {
 			u.log.Debug("usage is reported later", "err", err)
 		}
-	}
+	})
 }
 
 // mail is what one shard is to be told.
