@@ -232,25 +232,19 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 		x.Disks = x.Domains
 		return x, nil
 	}
-	for offset := int64(0); ; {
-		spans, next, err := e.c.BlockSpans(ctx, a.ID, offset)
+	for s, err := range repair.Spans(ctx, e.c, a.ID) {
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range spans {
-			y, classes, err := e.span(ctx, s)
-			if err != nil {
-				return nil, err
-			}
-			x.classes = x.classes.With(classes)
-			x.Full = x.Full && y.Good == len(y.Blocks) && !y.Crowded && y.Wanted == ""
-			x.Readable = x.Readable && y.Disks >= 0
-			x.Disks, x.Domains = min(x.Disks, max(y.Disks, 0)), min(x.Domains, max(y.Domains, 0))
-			x.Spans = append(x.Spans, y)
+		y, classes, err := e.span(ctx, s)
+		if err != nil {
+			return nil, err
 		}
-		if offset = next; next == 0 {
-			break
-		}
+		x.classes = x.classes.With(classes)
+		x.Full = x.Full && y.Good == len(y.Blocks) && !y.Crowded && y.Wanted == ""
+		x.Readable = x.Readable && y.Disks >= 0
+		x.Disks, x.Domains = min(x.Disks, max(y.Disks, 0)), min(x.Domains, max(y.Domains, 0))
+		x.Spans = append(x.Spans, y)
 	}
 	if x.classes&safety.BelowPolicy != 0 || x.classes&safety.AtRiskCrowded != 0 && e.survives {
 		x.Full = false

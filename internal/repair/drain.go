@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -9,12 +10,11 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/wire"
 )
 
-const (
-	parallelCounts = 16 // shards asked at a time what they have on disks
-	noPlaceSpans   = 16 // spans that NoPlace looks at: the spans of a cluster are of few kinds
-)
+// noPlaceSpans is how many spans NoPlace examines: the spans of a cluster are of few kinds.
+const noPlaceSpans = 16
 
 // Left is what is left on a disk.
 type Left struct {
@@ -26,41 +26,29 @@ type Left struct {
 func LeftOn(ctx context.Context, c client.Operator, disks []eggs.DiskID) (map[eggs.DiskID]Left, error) {
 	var mu sync.Mutex
 	out := make(map[eggs.DiskID]Left)
+	for _, d := range disks {
+		out[d] = Left{}
+	}
 	var group errgroup.Group
 	group.SetLimit(parallelCounts)
 	for s := range eggs.Shards {
 		group.Go(func() (failed error) {
 			for _, d := range disks {
-				n, err := leftOf(ctx, c, onDisk{eggs.ShardID(s), d})
-				if err != nil {
-					failed = err
-				}
-				mu.Lock()
-				out[d] = Left{out[d].Files + n.Files, out[d].Blocks + n.Blocks}
-				mu.Unlock()
+				err := onDisk{eggs.ShardID(s), d}.eachPage(ctx, c, func(got *wire.DiskFiles) bool {
+					mu.Lock()
+					defer mu.Unlock()
+					for _, blocks := range got.Blocks {
+						out[d] = Left{out[d].Files + 1, out[d].Blocks + uint64(blocks)}
+					}
+					return true
+				})
+				failed = cmp.Or(err, failed)
 			}
 			return failed
 		})
 	}
 	err := group.Wait()
 	return out, err
-}
-
-func leftOf(ctx context.Context, c client.Operator, on onDisk) (n Left, err error) {
-	for after := uint64(0); ; {
-		got, err := filesOn(ctx, c, on, after, 0)
-		if err != nil {
-			return n, err
-		}
-		for i, id := range got.GetFiles() {
-			after = id
-			n.Files++
-			n.Blocks += uint64(got.Blocks[i])
-		}
-		if got.GetEnd() || len(got.GetFiles()) == 0 {
-			return n, nil
-		}
-	}
 }
 
 // NoPlace says why blocks can't leave draining disks, and what to add: their spans have blocks on all disks that could
@@ -121,14 +109,14 @@ func (p *Placement) missing(s *client.BlockSpan, leaving map[eggs.DiskID]bool) i
 
 // spanOn returns a span of a shard that has a block on a disk, nil when it finds none.
 func spanOn(ctx context.Context, c client.Operator, on onDisk) (*client.BlockSpan, error) {
-	got, err := filesOn(ctx, c, on, 0, 4)
+	got, err := on.page(ctx, c, 0, 4)
 	if err != nil {
 		return nil, err
 	}
 	for _, id := range got.GetFiles() {
 		spans, _, err := c.BlockSpans(ctx, eggs.InodeID(id), 0)
-		if k := eggs.KindOf(err); k == eggs.NotExist || k == eggs.Permission {
-			continue // gone, or under construction
+		if fileGone(err) {
+			continue
 		}
 		if err != nil {
 			return nil, err
@@ -142,4 +130,43 @@ func spanOn(ctx context.Context, c client.Operator, on onDisk) (*client.BlockSpa
 		}
 	}
 	return nil, nil
+}
+
+// Remaining counts the files that have blocks on draining disks, by what the drain waits for.
+type Remaining struct {
+	Linked  int // repair has to move their blocks
+	Writing int // under construction: their blocks can be moved when they are closed
+	Expired int // deleted files and replaced blocks: the collector has to erase them
+}
+
+// RemainingOn finds out why disks still hold blocks.
+func RemainingOn(ctx context.Context, c client.Operator, disks []eggs.DiskID) (r Remaining, err error) {
+	var mu sync.Mutex
+	err = eachShardOn(ctx, c, disks, func(ctx context.Context, files []eggs.InodeID) error {
+		expired := make(map[eggs.InodeID]bool) // of transient files
+		for after, end := files[0]-1, false; !end && after < files[len(files)-1]; {
+			some, _, last, err := c.ListTransient(ctx, files[0].Shard(), after, page, false)
+			if err != nil {
+				return err
+			}
+			for _, f := range some {
+				after, expired[f.ID] = f.ID, f.Expired
+			}
+			end = last
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, id := range files {
+			switch isExpired, transient := expired[id]; {
+			case !transient:
+				r.Linked++
+			case isExpired:
+				r.Expired++
+			default:
+				r.Writing++
+			}
+		}
+		return nil
+	})
+	return r, err
 }

@@ -61,35 +61,30 @@ func (w *work) file(ctx context.Context, id eggs.InodeID) {
 func (w *work) jobs(ctx context.Context, id eggs.InodeID) ([]job, error) {
 	confirmed := w.m.reportsOf(id)
 	var jobs []job
-	for offset := int64(0); ; {
-		spans, next, err := w.m.c.BlockSpans(ctx, id, offset)
+	for s, err := range Spans(ctx, w.m.c, id) {
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range spans {
-			j := job{span: s}
-			suspect := func(block uint64) bool { return confirmed[block] || slices.Contains(s.Damaged, block) }
-			found := w.m.check(ctx, s, suspect, nil) // a block may be back, as from a copy of its disk
-			w.m.tryRecord(ctx, s, found)
-			for i, b := range s.Blocks {
-				why := w.leaving[eggs.DiskID(b.Disk)]
-				bad := found[i] == damaged || found[i] == noAnswer
-				if why == clusterfacts.Stays && !bad {
-					continue
-				}
-				j.at = append(j.at, i)
-				if why == clusterfacts.Retired || bad {
-					j.dead++
-				}
+		j := job{span: s}
+		suspect := func(block uint64) bool { return confirmed[block] || slices.Contains(s.Damaged, block) }
+		found := w.m.check(ctx, s, suspect, nil) // a block may be back, as from a copy of its disk
+		w.m.tryRecord(ctx, s, found)
+		for i, b := range s.Blocks {
+			why := w.leaving[eggs.DiskID(b.Disk)]
+			bad := found[i] == damaged || found[i] == noAnswer
+			if why == clusterfacts.Stays && !bad {
+				continue
 			}
-			if len(j.at) > 0 {
-				jobs = append(jobs, j)
+			j.at = append(j.at, i)
+			if why == clusterfacts.Retired || bad {
+				j.dead++
 			}
 		}
-		if offset = next; next == 0 {
-			return jobs, nil
+		if len(j.at) > 0 {
+			jobs = append(jobs, j)
 		}
 	}
+	return jobs, nil
 }
 
 // tryRecord is record for a repair, which goes on if that fails.
@@ -138,13 +133,34 @@ func (m *Migrator) rebuild(ctx context.Context, j job, replace func(*client.Reco
 		return err
 	}
 	n := uint64(len(rec.Blocks))
-	m.count.spans.Add(1)
-	m.count.blocks.Add(n)
-	m.count.bytes.Add(n * uint64(size))
+	m.countSpan(len(rec.Blocks), int64(n)*size)
 	m.count.rebuilt.Add(n - uint64(rec.Copied))
 	m.log.Debug("a span has new blocks", "file", j.span.File, "offset", j.span.Offset, "blocks", n,
 		"rebuilt", n-uint64(rec.Copied))
 	return nil
+}
+
+// reencode calls write, which gives a span n new blocks of size bytes in all. It yields to repair and keeps its limits.
+func (m *Migrator) reencode(ctx context.Context, b *client.BlockSpan, n int, size int64, write func() error) error {
+	if err := m.awaitRepair(ctx); err != nil {
+		return err
+	}
+	release, err := m.reserve(ctx, size, b.Size+size)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err = write(); err == nil {
+		m.countSpan(n, size)
+	}
+	return err
+}
+
+// countSpan counts a span that got new blocks.
+func (m *Migrator) countSpan(blocks int, bytes int64) {
+	m.count.spans.Add(1)
+	m.count.blocks.Add(uint64(blocks))
+	m.count.bytes.Add(uint64(bytes))
 }
 
 // lost reports whether an error says that too few good blocks of a span are reachable.
@@ -158,13 +174,11 @@ func lost(err error) bool {
 func (m *Migrator) eachSpan(
 	ctx context.Context, id eggs.InodeID, first, last int64, f func(*client.BlockSpan) error,
 ) error {
-	for at := first; ; {
-		spans, next, err := m.c.BlockSpans(ctx, id, at)
-		for i := 0; err == nil && i < len(spans); i++ {
-			err = f(spans[i])
+	for s, err := range spansBetween(ctx, m.c, id, first, last) {
+		if err == nil {
+			err = f(s)
 		}
-		switch eggs.KindOf(err) {
-		case eggs.NotExist, eggs.Permission:
+		if fileGone(err) {
 			return nil
 		}
 		if err != nil {
@@ -173,10 +187,8 @@ func (m *Migrator) eachSpan(
 			}
 			return err
 		}
-		if at = next; next == 0 || next > last {
-			return nil
-		}
 	}
+	return nil
 }
 
 // reread returns a span as it is now, nil when there is none at that offset any more.

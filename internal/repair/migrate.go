@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
 	"eggsfs/internal/safety"
@@ -136,12 +135,6 @@ func (m *Migrator) find(
 	return tasks, nil
 }
 
-// onDisk is what a shard has on a disk.
-type onDisk struct {
-	shard eggs.ShardID
-	disk  eggs.DiskID
-}
-
 // findOn adds the files of a shard that have blocks on a leaving disk.
 func (m *Migrator) findOn(
 	ctx context.Context, on onDisk, why clusterfacts.Leaving, files map[eggs.InodeID]task,
@@ -150,13 +143,9 @@ func (m *Migrator) findOn(
 		return nil
 	}
 	found := false
-	for after := uint64(0); ; {
-		got, err := filesOn(ctx, m.c, on, after, 0)
-		if err != nil {
-			return err
-		}
-		for _, id := range got.GetFiles() {
-			after, found = id, true
+	err := on.eachPage(ctx, m.c, func(got *wire.DiskFiles) bool {
+		found = true
+		for _, id := range got.Files {
 			t := files[eggs.InodeID(id)]
 			t.file, t.all = eggs.InodeID(id), t.all+1
 			if why == clusterfacts.Retired {
@@ -164,27 +153,14 @@ func (m *Migrator) findOn(
 			}
 			files[t.file] = t
 		}
-		if got.GetEnd() || len(got.GetFiles()) == 0 || len(files) >= maxQueue {
-			break
-		}
-	}
-	if found {
+		return len(files) < maxQueue
+	})
+	switch {
+	case err != nil:
+	case found:
 		m.empty.Forget(on)
-	} else {
+	default:
 		m.empty.Failed(on)
 	}
-	return nil
-}
-
-// filesOn lists files of a shard that have blocks on a disk; limit 0: as many as the shard will.
-func filesOn(
-	ctx context.Context, c client.Operator, on onDisk, after uint64, limit uint32,
-) (*wire.DiskFiles, error) {
-	ans, err := c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(on.shard),
-		Query: &wire.ShardQuery_FilesOnDisk{FilesOnDisk: &wire.FilesOnDisk{
-			Disk: uint64(on.disk), After: after, Limit: limit,
-		}},
-	})
-	return ans.GetFilesOnDisk(), err
+	return err
 }

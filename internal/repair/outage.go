@@ -2,11 +2,8 @@ package repair
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -103,91 +100,46 @@ func increase(from, to Tally) Tally {
 // countByListing replaces Client.CountSafety below protocol 7, and while shards are still building their counts. It
 // reads the spans of every file that has a block on one of the disks, and counts the lost, unavailable and degraded.
 func countByListing(ctx context.Context, c client.Operator, o Outage) (*wire.Safety, []eggs.InodeID, error) {
-	total := &wire.Safety{Lost: &wire.Tally{}, Unavailable: &wire.Tally{}, Degraded: &wire.Tally{}}
+	total := &wire.Safety{}
 	var mu sync.Mutex
 	var examples []eggs.InodeID
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(parallelCounts)
-	for s := range eggs.Shards {
-		group.Go(func() error {
-			files, err := filesOnAny(ctx, c, eggs.ShardID(s), slices.Concat(o.Down, o.Gone))
+	missing := safety.Topology{Down: slices.Sorted(slices.Values(o.Down)), Gone: slices.Sorted(slices.Values(o.Gone))}
+	err := eachShardOn(ctx, c, slices.Concat(o.Down, o.Gone), func(ctx context.Context, files []eggs.InodeID) error {
+		for _, id := range files {
+			classes, size, err := classify(ctx, c, id, missing)
+			if fileGone(err) {
+				continue
+			}
 			if err != nil {
 				return err
 			}
-			for _, id := range files {
-				class, size, err := classify(ctx, c, id, o, total)
-				if fileGone(err) { // or under construction
-					continue
-				}
-				if err != nil {
-					return err
-				}
-				mu.Lock()
-				class.Files, class.Bytes = class.Files+1, class.Bytes+size
-				if class != total.Degraded && len(examples) < maxExamples {
-					examples = append(examples, id)
-				}
-				mu.Unlock()
+			mu.Lock()
+			safety.Count(total, classes, 1, size)
+			if !classes.Readable() && len(examples) < maxExamples {
+				examples = append(examples, id)
 			}
-			return nil
-		})
-	}
-	err := group.Wait()
+			mu.Unlock()
+		}
+		return nil
+	})
 	return total, examples, err
 }
 
-// filesOnAny lists the files of a shard that have a block on one of the disks.
-func filesOnAny(ctx context.Context, c client.Operator, s eggs.ShardID, disks []eggs.DiskID) ([]eggs.InodeID, error) {
-	files := make(map[eggs.InodeID]bool)
-	for _, d := range disks {
-		for after, end := uint64(0), false; !end; {
-			got, err := filesOn(ctx, c, onDisk{s, d}, after, 0)
-			if err != nil {
-				return nil, err
-			}
-			for _, id := range got.GetFiles() {
-				after, files[eggs.InodeID(id)] = id, true
-			}
-			end = got.GetEnd() || len(got.GetFiles()) == 0
-		}
-	}
-	return slices.Sorted(maps.Keys(files)), nil
-}
-
-// classify returns the tally of total that a file with blocks on the missing disks belongs to, and its size.
-func classify(ctx context.Context, c client.Operator, id eggs.InodeID, o Outage, total *wire.Safety) (
-	class *wire.Tally, size uint64, err error,
+// classify returns whether a file with blocks on the missing disks is lost, unavailable or degraded, and its size.
+func classify(ctx context.Context, c client.Operator, id eggs.InodeID, missing safety.Topology) (
+	classes safety.Classes, size uint64, err error,
 ) {
-	class = total.Degraded
-	for offset := int64(0); ; {
-		spans, next, err := c.BlockSpans(ctx, id, offset)
+	classes = safety.Degraded
+	for s, err := range Spans(ctx, c, id) {
 		if err != nil {
-			return nil, 0, err
+			return 0, 0, err
 		}
-		for _, s := range spans {
-			size = uint64(s.Offset + s.Size)
-			switch down, gone := o.missing(s); {
-			case gone > int(s.Parity.P):
-				class = total.Lost
-			case gone+down > int(s.Parity.P) && class != total.Lost:
-				class = total.Unavailable
-			}
+		span := safety.Span{Parity: s.Parity}
+		for _, b := range s.Blocks {
+			state := missing.State(eggs.DiskID(b.Disk), slices.Contains(s.Damaged, b.Block))
+			span.Blocks = append(span.Blocks, safety.Block{State: state})
 		}
-		if offset = next; next == 0 {
-			return class, size, nil
-		}
+		classes, size = classes.With(span.Classes(0)), uint64(s.Offset+s.Size)
 	}
-}
-
-// missing counts the blocks of a span that are temporarily and permanently unreadable.
-func (o Outage) missing(s *client.BlockSpan) (down, gone int) {
-	for _, b := range s.Blocks {
-		switch disk := eggs.DiskID(b.Disk); {
-		case slices.Contains(o.Gone, disk) || slices.Contains(s.Damaged, b.Block):
-			gone++
-		case slices.Contains(o.Down, disk):
-			down++
-		}
-	}
-	return down, gone
+	return classes & (safety.Lost | safety.Unavailable | safety.Degraded), size, nil
 }

@@ -86,7 +86,7 @@ func (p *Placement) balance(s *client.BlockSpan) (counts map[string]int, fewest 
 
 // takes reports whether a disk could have one more block of a span.
 func (p *Placement) takes(d *wire.RouteDisk, s *client.BlockSpan) bool {
-	return d.Free >= uint64(s.BlockSize()) && (s.Class() == eggs.ClassAny || uint8(d.Class) == s.Class()) &&
+	return d.Free >= uint64(s.BlockSize()) && hasClass(d.Class, s.Class()) &&
 		!slices.ContainsFunc(s.Blocks, func(b *wire.Certificate) bool { return b.Disk == d.Id })
 }
 
@@ -114,7 +114,7 @@ func (p *Placement) Widens(s *client.BlockSpan) bool {
 	size := uint64(s.WideBlockSize())
 	n := 0
 	for _, d := range p.open {
-		if d.Free >= size && (s.Class() == eggs.ClassAny || uint8(d.Class) == s.Class()) {
+		if d.Free >= size && hasClass(d.Class, s.Class()) {
 			n++
 		}
 	}

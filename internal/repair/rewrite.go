@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,10 +16,8 @@ import (
 	"eggsfs/internal/safety"
 )
 
-const (
-	// rewriteTries is how often a span is tried whose blocks are replaced by others meanwhile.
-	rewriteTries = 3
-)
+// rewriteTries is how often a span is tried whose blocks are replaced by others meanwhile.
+const rewriteTries = 3
 
 // RewriteConfig says what a Rewriter does.
 type RewriteConfig struct {
@@ -131,28 +130,21 @@ func (r *Rewriter) file(ctx context.Context, f treeFile) error {
 			r.count(func(s *RewriteStats) { s.Rewritten++ })
 		}
 	}()
-	for offset := int64(0); ; {
-		spans, next, err := r.c.BlockSpans(ctx, f.id, offset)
-		switch k := eggs.KindOf(err); {
+	for b, err := range Spans(ctx, r.c, f.id) {
+		switch {
 		case fileGone(err):
 			return nil
-		case k == eggs.Corrupt:
+		case eggs.KindOf(err) == eggs.Corrupt:
 			failed = err
 		case err != nil:
 			return err // the shard does not answer
-		}
-		for _, b := range spans {
+		default:
 			changed, err := r.span(ctx, f.dir, b)
 			rewritten = rewritten || changed
 			if err != nil && (ctx.Err() != nil || errors.Is(err, eggs.Permission)) {
 				return err
 			}
-			if failed == nil {
-				failed = err
-			}
-		}
-		if offset = next; next == 0 {
-			break
+			failed = cmp.Or(failed, err)
 		}
 	}
 	if failed != nil {
@@ -160,12 +152,6 @@ func (r *Rewriter) file(ctx context.Context, f treeFile) error {
 		r.cfg.Failed(f.path, f.past, failed)
 	}
 	return nil
-}
-
-// fileGone reports whether an error of BlockSpans says that the file is deleted or being destroyed.
-func fileGone(err error) bool {
-	k := eggs.KindOf(err)
-	return k == eggs.NotExist || k == eggs.Permission
 }
 
 // span processes one span, and tries again if repair or another rewriter has replaced its blocks meanwhile.
@@ -242,7 +228,8 @@ func (r *Rewriter) rewrite(ctx context.Context, b *client.BlockSpan, t client.Sp
 	}
 	size := t.BlockSize() * int64(t.Parity.Blocks())
 	if !r.cfg.DryRun {
-		if err := r.write(ctx, b, t, perDomain, size); err != nil {
+		write := func() error { return r.c.Rewrite(ctx, b, t, perDomain) }
+		if err := r.m.reencode(ctx, b, t.Parity.Blocks(), size, write); err != nil {
 			return false, err
 		}
 	}
@@ -252,25 +239,4 @@ func (r *Rewriter) rewrite(ctx context.Context, b *client.BlockSpan, t client.Sp
 		s.Changes[ParityChange{b.Parity, t.Parity}]++
 	})
 	return true, nil
-}
-
-// write writes size bytes of new blocks, within the limits of repair and after it.
-func (r *Rewriter) write(
-	ctx context.Context, b *client.BlockSpan, t client.SpanTarget, perDomain int, size int64,
-) error {
-	if err := r.m.awaitRepair(ctx); err != nil {
-		return err
-	}
-	release, err := r.m.reserve(ctx, size, b.Size+size)
-	if err != nil {
-		return err
-	}
-	defer release()
-	if err := r.c.Rewrite(ctx, b, t, perDomain); err != nil {
-		return err
-	}
-	r.m.count.spans.Add(1)
-	r.m.count.blocks.Add(uint64(t.Parity.Blocks()))
-	r.m.count.bytes.Add(uint64(size))
-	return nil
 }

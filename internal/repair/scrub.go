@@ -124,8 +124,7 @@ func (s *Scrubber) shard(ctx context.Context, shard eggs.ShardID, takes func(egg
 			if eggs.InodeID(id).Kind() != eggs.KindFile {
 				continue
 			}
-			if err := s.File(ctx, eggs.InodeID(id)); err != nil && eggs.KindOf(err) != eggs.NotExist &&
-				eggs.KindOf(err) != eggs.Permission {
+			if err := s.File(ctx, eggs.InodeID(id)); err != nil && !fileGone(err) {
 				return err
 			}
 		}
@@ -138,23 +137,16 @@ func (s *Scrubber) shard(ctx context.Context, shard eggs.ShardID, takes func(egg
 
 // File scrubs one file.
 func (s *Scrubber) File(ctx context.Context, id eggs.InodeID) error {
-	for offset := int64(0); ; {
-		spans, next, err := s.c.BlockSpans(ctx, id, offset)
+	for span, err := range Spans(ctx, s.c, id) {
+		for i := 0; err == nil && i < len(span.Blocks); i++ {
+			err = s.block(ctx, span, i)
+		}
 		if err != nil {
 			return err
 		}
-		for _, span := range spans {
-			for i := range span.Blocks {
-				if err := s.block(ctx, span, i); err != nil {
-					return err
-				}
-			}
-		}
-		if offset = next; next == 0 {
-			s.files.Add(1)
-			return nil
-		}
 	}
+	s.files.Add(1)
+	return nil
 }
 
 // block has one block checked. It fails only when ctx ends or the shard does not answer.

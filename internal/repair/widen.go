@@ -177,7 +177,8 @@ func (w *widener) span(ctx context.Context, b *client.BlockSpan) error {
 		if !NewPlacement(w.m.c.Routes()).Widens(b) {
 			return nil
 		}
-		err := w.m.widen(ctx, b)
+		size := b.Size * int64(b.Want.Blocks()) / int64(b.Want.D)
+		err := w.m.reencode(ctx, b, b.Want.Blocks(), size, func() error { return w.m.c.(widening).Widen(ctx, b) })
 		if err == nil {
 			w.widened.Add(1)
 		}
@@ -188,25 +189,5 @@ func (w *widener) span(ctx context.Context, b *client.BlockSpan) error {
 			return err
 		}
 	}
-	return nil
-}
-
-// widen rewrites one span, within the limits of repair and after it.
-func (m *Migrator) widen(ctx context.Context, b *client.BlockSpan) error {
-	if err := m.awaitRepair(ctx); err != nil {
-		return err
-	}
-	size := b.Size * int64(b.Want.Blocks()) / int64(b.Want.D)
-	release, err := m.reserve(ctx, size, b.Size+size)
-	if err != nil {
-		return err
-	}
-	defer release()
-	if err := m.c.(widening).Widen(ctx, b); err != nil {
-		return err
-	}
-	m.count.spans.Add(1)
-	m.count.blocks.Add(uint64(b.Want.Blocks()))
-	m.count.bytes.Add(uint64(size))
 	return nil
 }

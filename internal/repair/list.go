@@ -1,0 +1,110 @@
+package repair
+
+import (
+	"context"
+	"iter"
+	"math"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// parallelCounts is how many shards are queried at a time for their files on disks.
+const parallelCounts = 16
+
+// Spans iterates over the block spans of a file. An error is the last element.
+func Spans(ctx context.Context, c client.Operator, id eggs.InodeID) iter.Seq2[*client.BlockSpan, error] {
+	return spansBetween(ctx, c, id, 0, math.MaxInt64)
+}
+
+// spansBetween is Spans for the pages of spans that begin at the offsets first to last.
+func spansBetween(
+	ctx context.Context, c client.Operator, id eggs.InodeID, first, last int64,
+) iter.Seq2[*client.BlockSpan, error] {
+	return func(yield func(*client.BlockSpan, error) bool) {
+		for offset := first; ; {
+			spans, next, err := c.BlockSpans(ctx, id, offset)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, s := range spans {
+				if !yield(s, nil) {
+					return
+				}
+			}
+			if offset = next; next == 0 || next > last {
+				return
+			}
+		}
+	}
+}
+
+// fileGone reports whether an error of BlockSpans means that the file is deleted, under construction or being
+// destroyed.
+func fileGone(err error) bool {
+	k := eggs.KindOf(err)
+	return k == eggs.NotExist || k == eggs.Permission
+}
+
+// onDisk selects the blocks of one shard on one disk.
+type onDisk struct {
+	shard eggs.ShardID
+	disk  eggs.DiskID
+}
+
+// page lists files with such blocks. With limit 0 the shard chooses the size of the page.
+func (on onDisk) page(ctx context.Context, c client.Operator, after uint64, limit uint32) (*wire.DiskFiles, error) {
+	ans, err := c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(on.shard),
+		Query: &wire.ShardQuery_FilesOnDisk{FilesOnDisk: &wire.FilesOnDisk{
+			Disk: uint64(on.disk), After: after, Limit: limit,
+		}},
+	})
+	return ans.GetFilesOnDisk(), err
+}
+
+// eachPage calls f with each non-empty page of files, until f returns false.
+func (on onDisk) eachPage(ctx context.Context, c client.Operator, f func(*wire.DiskFiles) bool) error {
+	for after := uint64(0); ; {
+		got, err := on.page(ctx, c, after, 0)
+		if len(got.GetFiles()) == 0 || !f(got) || got.End {
+			return err
+		}
+		after = got.Files[len(got.Files)-1]
+	}
+}
+
+// eachShardOn calls f, for several shards at a time, with the sorted files of each shard that have a block on one of
+// the disks. It skips shards without such files, and stops at the first error.
+func eachShardOn(
+	ctx context.Context, c client.Operator, disks []eggs.DiskID, f func(context.Context, []eggs.InodeID) error,
+) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelCounts)
+	for s := range eggs.Shards {
+		group.Go(func() error {
+			var files []eggs.InodeID
+			for _, d := range disks {
+				err := onDisk{eggs.ShardID(s), d}.eachPage(ctx, c, func(got *wire.DiskFiles) bool {
+					for _, id := range got.Files {
+						files = append(files, eggs.InodeID(id))
+					}
+					return true
+				})
+				if err != nil {
+					return err
+				}
+			}
+			if slices.Sort(files); len(files) == 0 {
+				return nil
+			}
+			return f(ctx, slices.Compact(files))
+		})
+	}
+	return group.Wait()
+}
