@@ -127,7 +127,7 @@ func (r clientsReport) printTable(out io.Writer) error {
 			program += fmt.Sprintf("[%d]", x.PID)
 		}
 		if x.Count > 1 {
-			program = count(x.Count, "client")
+			program = display.Count(x.Count, "client")
 		}
 		if key == "" {
 			key = "(cluster key)"

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -138,7 +139,7 @@ func (r dfReport) print(out io.Writer) error {
 			humanize.IBytes(uint64(l.Available)), limit, printed(l.Path))
 	}
 	d := r.Disks
-	fmt.Fprintf(w, "\n%s: %s used, %s free of %s\n", count(d.Count, "disk"), humanize.IBytes(d.Capacity-d.Free),
+	fmt.Fprintf(w, "\n%s: %s used, %s free of %s\n", display.Count(d.Count, "disk"), humanize.IBytes(d.Capacity-d.Free),
 		humanize.IBytes(d.Free), humanize.IBytes(d.Capacity))
 	return w.Flush()
 }

@@ -45,7 +45,7 @@ type diskRow struct {
 
 func (m *members) diskRow(f *wire.DiskFact) diskRow {
 	r := diskRow{
-		ID: eggs.DiskID(f.Id).String(), Node: eggs.NodeID(f.Node).String(), Class: className(f.Class), State: "ok",
+		ID: eggs.DiskID(f.Id).String(), Node: eggs.NodeID(f.Node).String(), Class: display.Class(f.Class), State: "ok",
 		Why: f.Why, Host: m.host(f.Node),
 	}
 	s := m.disks[f.Id]
@@ -74,20 +74,10 @@ func (m *members) diskRow(f *wire.DiskFact) diskRow {
 	return r
 }
 
-func className(class uint32) string {
-	switch uint8(class) {
-	case eggs.ClassHDD:
-		return "hdd"
-	case eggs.ClassFlash:
-		return "flash"
-	}
-	return "any"
-}
-
-// classNamed is the reverse of className. It returns 0 for an unknown name.
+// classNamed is the reverse of display.Class. It returns 0 for an unknown name.
 func classNamed(name string) uint32 {
 	for _, class := range []uint8{eggs.ClassHDD, eggs.ClassFlash} {
-		if className(uint32(class)) == name {
+		if display.Class(uint32(class)) == name {
 			return uint32(class)
 		}
 	}

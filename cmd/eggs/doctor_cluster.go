@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -39,7 +40,7 @@ func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 	}
 	if len(all) == 0 {
 		all.add(fine, "", "cluster %s is %s, and its %s answer from here", st.Cluster, st.Health,
-			count(len(st.Nodes), "node"))
+			display.Count(len(st.Nodes), "node"))
 	}
 	all = append(all, checkAddresses(st.Nodes)...)
 	all = append(all, checkHearing(st.Nodes, time.Now())...)
@@ -50,7 +51,7 @@ func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 }
 
 func nodeName(n *wire.NodeStatus) string {
-	return fmt.Sprintf("node %s at %s", eggs.NodeID(n.Id).String()[:8], n.Address)
+	return fmt.Sprintf("node %s at %s", display.ShortID(n.Id), n.Address)
 }
 
 // checkAddresses finds nodes that tell the others an address which leads those to themselves, or nowhere.
@@ -104,7 +105,7 @@ func checkHearing(nodes []*wire.NodeStatus, now time.Time) (all findings) {
 		}
 	}
 	if pairs > 5 {
-		all.add(fails, "", "the same applies to %s more", count(pairs-5, "pair"))
+		all.add(fails, "", "the same applies to %s more", display.Count(pairs-5, "pair"))
 	}
 	if pairs == 0 && !noUDP && len(nodes) > 1 {
 		all.add(fine, "", "all nodes can reach each other")
@@ -125,7 +126,7 @@ func checkVersions(st *client.ClusterStatus) (all findings) {
 	}
 	var each []string
 	for _, v := range slices.Sorted(maps.Keys(nodes)) {
-		each = append(each, fmt.Sprintf("%s on %s", v, count(nodes[v], "node")))
+		each = append(each, fmt.Sprintf("%s on %s", v, display.Count(nodes[v], "node")))
 	}
 	all.add(warns, "upgrade the others, one after the other: 'eggs node list' shows which",
 		"the nodes have different versions: %s; the cluster speaks protocol %d", strings.Join(each, ", "), protocol)
@@ -146,7 +147,7 @@ func checkSpace(nodes []*wire.NodeStatus) (all findings) {
 		if full > 0 {
 			all.add(warns, "remove files and free their space with 'eggs gc --now', or add disks or nodes; "+
 				"'eggs disk list' shows each", "%d of %s of %s are more than %.0f %% full", full,
-				count(len(n.Disks), "disk"), nodeName(n), 100*nearFull)
+				display.Count(len(n.Disks), "disk"), nodeName(n), 100*nearFull)
 		}
 	}
 	if len(all) == 0 && disks > 0 {

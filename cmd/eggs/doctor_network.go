@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // stepTimeout limits each step of connecting to a node. A healthy node takes milliseconds.
@@ -123,8 +124,5 @@ func innermost(err error) string {
 	if dns := (*net.DNSError)(nil); errors.As(err, &dns) {
 		return dns.Err
 	}
-	for next := err; next != nil; next = errors.Unwrap(next) {
-		err = next
-	}
-	return err.Error()
+	return display.RootCause(err).Error()
 }

@@ -78,12 +78,8 @@ func (e plainError) Unwrap() error { return e.cause }
 
 // noAnswer is the error for a cluster of which no node answers. It names the innermost cause.
 func noAnswer(cluster string, err error) error {
-	first := err
-	for next := err; next != nil; next = errors.Unwrap(next) {
-		first = next
-	}
-	text := fmt.Sprintf("no node answers at %s (%v): is it running there? --cluster names others", cluster, first)
-	return plainError{text, err}
+	const format = "no node answers at %s (%v): is it running there? --cluster names others"
+	return plainError{fmt.Sprintf(format, cluster, display.RootCause(err)), err}
 }
 
 // withAdvice replaces the details of an error by what to do about it.

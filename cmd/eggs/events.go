@@ -5,15 +5,14 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"sort"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"eggsfs/client"
-	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/display"
+	"eggsfs/internal/health"
 )
 
 func eventsCommand(o *options) *cobra.Command {
@@ -75,17 +74,12 @@ type shownEvent struct {
 // eventsOf lists the events of all nodes after a time, oldest first.
 func eventsOf(st *client.ClusterStatus, newer int64) []shownEvent {
 	all := []shownEvent{}
-	for _, n := range st.Nodes {
-		for _, e := range n.Events {
-			if e.Time > newer {
-				all = append(all, shownEvent{
-					Time: eggs.Time(e.Time).Std().Format(time.RFC3339), Node: eggs.NodeID(n.Id).String(),
-					Level: e.Level, Text: e.Text, Nanoseconds: e.Time,
-				})
-			}
+	for _, e := range health.Events(st.Nodes) {
+		if int64(e.Time) > newer {
+			at := e.Time.Std().Format(time.RFC3339)
+			all = append(all, shownEvent{at, e.Node.String(), e.Level, e.Text, int64(e.Time)})
 		}
 	}
-	sort.SliceStable(all, func(i, j int) bool { return all[i].Nanoseconds < all[j].Nanoseconds })
 	return all
 }
 
@@ -108,18 +102,10 @@ func showEvents(o *options, all []shownEvent, follow bool) error {
 // printEvents shows the last few events of all nodes, oldest first.
 func printEvents(out io.Writer, st *client.ClusterStatus) error {
 	const last = 8 // events: what fits under the table on a small terminal
-	var events []display.Event
-	for _, n := range st.Nodes {
-		for _, e := range n.Events {
-			events = append(events, display.Event{
-				Time: eggs.Time(e.Time), Node: eggs.NodeID(n.Id), Level: e.Level, Text: e.Text,
-			})
-		}
-	}
+	events, hosts := display.FoldDisks(health.Events(st.Nodes)), display.Hosts(st.Hosts())
 	if len(events) == 0 {
 		return nil
 	}
-	events, hosts := display.FoldDisks(events), display.Hosts(st.Hosts())
 	fmt.Fprintln(out, "\nrecent events")
 	for _, e := range events[max(0, len(events)-last):] {
 		at, text := e.Time.Std().Local().Format(time.TimeOnly), display.Line(hosts.Annotate(e.Text))

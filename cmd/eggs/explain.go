@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/display"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/safety"
 	"eggsfs/wire"
@@ -273,7 +274,7 @@ func (x *explained) verdict() string {
 		text = "DEGRADED"
 	case len(x.Spans) == 0:
 		return fmt.Sprintf("stored in the metadata, which has %s and survives the loss of %s",
-			count(len(x.Voters), "replica"), count(x.Domains, "node"))
+			display.Count(len(x.Voters), "replica"), display.Count(x.Domains, "node"))
 	case x.Disks == 0:
 		return "no redundancy: its policy has no parity"
 	}

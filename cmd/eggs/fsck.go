@@ -116,13 +116,13 @@ func printFsck(o *options, r *fsck.Report) {
 	word := "clean"
 	switch left := r.Found() - r.Repaired(); {
 	case left > 0:
-		word = count(left, "fault") + " left"
+		word = display.Count(left, "fault") + " left"
 	case len(r.Unchecked) > 0:
 		word = "no fault in what could be checked"
 	case r.Found() > 0:
-		word = count(r.Found(), "fault") + " repaired, none left"
+		word = display.Count(r.Found(), "fault") + " repaired, none left"
 	}
 	took := time.Duration(r.Seconds * float64(time.Second)).Round(100 * time.Millisecond)
-	fmt.Fprintf(stdout, "%s: %s, %s, %s on %s, in %s\n", word, count(r.Directories, "directory"),
-		count(r.Files, "file"), count(r.Blocks, "block"), count(r.Disks, "disk"), took)
+	fmt.Fprintf(stdout, "%s: %s, %s, %s on %s, in %s\n", word, display.Count(r.Directories, "directory"),
+		display.Count(r.Files, "file"), display.Count(r.Blocks, "block"), display.Count(r.Disks, "disk"), took)
 }

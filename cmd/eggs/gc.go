@@ -16,6 +16,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/gc"
 )
 
@@ -181,9 +182,9 @@ type loss struct {
 }
 
 func (l loss) String() string {
-	s := fmt.Sprintf("%s, %s", count(l.files, "deleted or replaced file"), humanize.IBytes(uint64(l.bytes)))
+	s := fmt.Sprintf("%s, %s", display.Count(l.files, "deleted or replaced file"), humanize.IBytes(uint64(l.bytes)))
 	if l.dirs > 0 {
-		s += fmt.Sprintf(" and %s", count(l.dirs, "directory"))
+		s += fmt.Sprintf(" and %s", display.Count(l.dirs, "directory"))
 	}
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
@@ -258,7 +259,7 @@ func checkDisks(p *wire.SpanPolicy, disks []*wire.RouteDisk) error {
 	for _, c := range p.GetClasses() {
 		if _, n := writableDisks(c.Class, disks); c.D+c.P > n {
 			return fmt.Errorf("policy: span: %d+%d needs as many disks, and %d of class %s can be written to",
-				c.D, c.P, n, className(c.Class))
+				c.D, c.P, n, display.Class(c.Class))
 		}
 	}
 	return nil
@@ -271,7 +272,7 @@ func printPolicies(p eggs.Policies, quotas []quotaLine) error {
 	for _, s := range p.Span {
 		class := ""
 		if s.Class != eggs.ClassAny {
-			class = " on " + className(uint32(s.Class))
+			class = " on " + display.Class(uint32(s.Class))
 		}
 		fmt.Fprintf(w, "span\tup to %s: %s%s\n", humanize.IBytes(uint64(s.MaxSize)), s.Parity, class)
 	}

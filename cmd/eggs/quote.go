@@ -4,17 +4,10 @@ import (
 	"os"
 	"unicode/utf8"
 
-	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
 	"golang.org/x/term"
 
 	"eggsfs/internal/display"
 )
-
-// count returns a number with its noun: 1 directory, 1,204 directories.
-func count[N int | uint64](n N, thing string) string {
-	return humanize.Comma(int64(n)) + " " + english.PluralWord(int(n), thing, "")
-}
 
 // quoted returns a name or path for display. If it has characters that are invisible, move the cursor or colour
 // the screen, it is quoted as for a shell: $'a\nb'.

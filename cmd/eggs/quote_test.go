@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/testing/memcluster"
 )
 
@@ -44,8 +45,8 @@ func TestPathsInJSON(t *testing.T) {
 // TestCount: the first look at a new cluster is at one node and one directory.
 func TestCount(t *testing.T) {
 	for want, got := range map[string]string{
-		"1 node": count(1, "node"), "0 nodes": count(0, "node"), "1 directory": count(uint64(1), "directory"),
-		"1,204 directories": count(uint64(1204), "directory"),
+		"1 node": display.Count(1, "node"), "0 nodes": display.Count(0, "node"), "1 directory": display.Count(uint64(1), "directory"),
+		"1,204 directories": display.Count(uint64(1204), "directory"),
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)

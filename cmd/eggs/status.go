@@ -179,7 +179,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 		}
 	}
 	fmt.Fprintf(out, "\n%d of %d groups have a leader; %s free of %s on %s; protocol %d\n", r.Led, r.Groups,
-		humanize.IBytes(r.Free), humanize.IBytes(r.Capacity), count(len(r.Nodes), "node"), r.Protocol)
+		humanize.IBytes(r.Free), humanize.IBytes(r.Capacity), display.Count(len(r.Nodes), "node"), r.Protocol)
 	printSafety(out, st)
 	printLastBackup(out, r.Backups, time.Now())
 	if r.Next > 0 {
@@ -231,7 +231,7 @@ func addLeft(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
 		}
 	}
 	if err != nil {
-		tell("ask again", "what is still on %s that blocks leave could not be counted: %s", count(len(all), "disk"),
+		tell("ask again", "what is still on %s that blocks leave could not be counted: %s", display.Count(len(all), "disk"),
 			userMessage(err))
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
+
+	"eggsfs/internal/display"
 )
 
 // fileCost is the bytes that could be copied in the time that a file takes whatever its size is, about. It is for
@@ -83,9 +85,9 @@ func (t *tally) done() float64 {
 func (t *tally) text(took time.Duration) string {
 	size := func(n int64) string { return humanize.IBytes(uint64(n)) }
 	files, bytes, done := t.files.Load(), t.bytes.Load(), t.done()
-	line := count(int(files), "file")
+	line := display.Count(files, "file")
 	if all := t.wantedFiles.Load(); t.counted.Load() && all > files {
-		line = fmt.Sprintf("%s of %s", humanize.Comma(files), count(int(all), "file"))
+		line = fmt.Sprintf("%s of %s", humanize.Comma(files), display.Count(all, "file"))
 	}
 	if same := t.same.Load(); same > 0 {
 		line += fmt.Sprintf(" (%s there already)", humanize.Comma(same))

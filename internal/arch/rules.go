@@ -81,7 +81,7 @@ var Rules = []Rule{
 		[]string{"eggs", "wire", "internal/auth"},
 		"delivers requests; it does not know what they mean",
 	},
-	{"internal/health", []string{"eggs", "wire", "internal/safety"}, "a pure function; it sends no requests"},
+	{"internal/health", []string{"eggs", "wire", "internal/safety", "internal/display"}, "pure; it sends no requests"},
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},
 	{"internal/lease", []string{"eggs", "wire"}, "promises only; it knows no network and no state"},
 	{"internal/backoff", nil, "pauses only; it does not know for what"},
@@ -111,7 +111,7 @@ var Rules = []Rule{
 		"internal/web",
 		[]string{
 			"eggs", "wire", "client", "internal/metrics/...", "internal/safety",
-			"internal/display", "docs/runbook",
+			"internal/display", "internal/health", "docs/runbook",
 		},
 		"an ordinary client of the cluster",
 	},
@@ -148,7 +148,7 @@ var Rules = []Rule{
 		[]string{
 			".", "client", "internal/gc", "internal/repair", "internal/clusterfacts", "internal/fsck",
 			"internal/safety", "internal/backup", "internal/procs", "internal/mountctl", "internal/metrics", "eggs",
-			"wire", "internal/display", "internal/backoff",
+			"wire", "internal/display", "internal/backoff", "internal/health",
 		},
 		"one file a verb",
 	},

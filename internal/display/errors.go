@@ -112,3 +112,11 @@ func object(e *eggs.Error) string {
 	}
 	return ""
 }
+
+// RootCause returns the innermost error of a chain.
+func RootCause(err error) error {
+	for errors.Unwrap(err) != nil {
+		err = errors.Unwrap(err)
+	}
+	return err
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -231,7 +232,7 @@ func (e *diagnosis) groupsWithoutMajority() (needed map[uint64]bool) {
 func (e *diagnosis) nodeNames(ids map[uint64]bool) string {
 	var all []string
 	for id := range ids {
-		name := "node " + shortID(id)
+		name := "node " + display.ShortID(id)
 		if at := e.address(id); at != "" { // a node that has just started may not know the address yet
 			name += " at " + at
 		}
@@ -240,8 +241,6 @@ func (e *diagnosis) nodeNames(ids map[uint64]bool) string {
 	slices.Sort(all)
 	return strings.Join(all, ", ")
 }
-
-func shortID(id uint64) string { return eggs.NodeID(id).String()[:8] }
 
 func (e *diagnosis) node(id uint64) *wire.NodeFact {
 	for _, n := range e.facts.Nodes {
@@ -259,7 +258,7 @@ func (e *diagnosis) unreachableNodes(needed map[uint64]bool) {
 		if f.GetRemoved() || f.GetLost() {
 			continue
 		}
-		what := fmt.Sprintf("node %s at %s does not answer", shortID(uint64(id)), e.address(uint64(id)))
+		what := fmt.Sprintf("node %s at %s does not answer", display.ShortID(id), e.address(uint64(id)))
 		if why := causeOf(e.Errors[uint64(id)]); why != "" {
 			what += ": " + why
 		}
@@ -293,10 +292,10 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 	for _, n := range e.Nodes { // of two nodes with the same address, the one that responds is the newer one
 		if n.Address == at {
 			return fmt.Sprintf("node %s answers at its address now: if its data is gone, 'eggs node remove --lost %s'",
-				shortID(n.Id), shortID(id))
+				display.ShortID(n.Id), display.ShortID(id))
 		}
 	}
-	text := "restart it, or run 'eggs node remove --lost " + shortID(id) + "' if it is permanently lost; other " +
+	text := "restart it, or run 'eggs node remove --lost " + display.ShortID(id) + "' if it is permanently lost; other " +
 		"nodes lead its groups meanwhile"
 	var silent int64
 	disks := 0
@@ -313,6 +312,7 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 	return text
 }
 
+// count is display.Count without thousands separators, which the texts of problems do not have.
 func count(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
@@ -355,16 +355,16 @@ func (e *diagnosis) leavingNodes() {
 		case n.Removed || left == 0:
 		case n.Lost && eligible < voters:
 			e.problem(false, "join another node", "node %s is lost, and its %s can't be replaced: a group has %d "+
-				"voters, and only %d other nodes hold replicas", shortID(n.Id), count(left, "replica"),
+				"voters, and only %d other nodes hold replicas", display.ShortID(n.Id), count(left, "replica"),
 				voters, eligible)
 		case n.Lost:
 			e.problem(false, "other nodes replace them, a few groups at a time",
-				"node %s is lost: %d of its replicas are not replaced yet", shortID(n.Id), left)
+				"node %s is lost: %d of its replicas are not replaced yet", display.ShortID(n.Id), left)
 		case n.Draining && eligible < voters:
 			e.problem(false,
-				"join another node, or cancel the drain with 'eggs node drain --undo "+shortID(n.Id)+"'",
+				"join another node, or cancel the drain with 'eggs node drain --undo "+display.ShortID(n.Id)+"'",
 				"node %s can't drain: a group has %d voters, and only %d other nodes hold replicas",
-				shortID(n.Id), voters, eligible)
+				display.ShortID(n.Id), voters, eligible)
 		}
 	}
 }
@@ -407,10 +407,7 @@ func causeOf(err error) string {
 	case eggs.WrongCluster, eggs.Permission, eggs.Version:
 		return k.String()
 	}
-	for next := err; next != nil; next = errors.Unwrap(next) {
-		err = next
-	}
-	return err.Error()
+	return display.RootCause(err).Error()
 }
 
 // operation matches a function name at the start of an error text, which is of no use to an operator.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -87,7 +88,7 @@ func (s scene) dropReplicas(node int, groups ...uint32) {
 	st := s.Nodes[node-1]
 	st.Groups = slices.DeleteFunc(st.Groups, func(g *wire.GroupStatus) bool { return slices.Contains(groups, g.Group) })
 	st.Problems = []*wire.Problem{{What: fmt.Sprintf(
-		"node %s is not ready: group %d has this node as a voter, but its replica is missing", shortID(st.Id), groups[0])}}
+		"node %s is not ready: group %d has this node as a voter, but its replica is missing", display.ShortID(st.Id), groups[0])}}
 }
 
 func (s scene) disk(n, d int) *wire.DiskStatus { return s.Nodes[n-1].Disks[d] }
@@ -157,7 +158,7 @@ func TestDiagnosis(t *testing.T) {
 		{"a group elects", 3, func(s scene) {
 			for _, n := range s.Nodes {
 				n.Groups[7].State, n.Groups[7].Leader = "candidate", 0
-				n.Problems = []*wire.Problem{{What: "node " + shortID(n.Id) + " is not ready: group 7 has no leader"}}
+				n.Problems = []*wire.Problem{{What: "node " + display.ShortID(n.Id) + " is not ready: group 7 has no leader"}}
 			}
 		}, Unavailable, []string{"1 of 257 groups have no leader"}},
 		{"this client can't reach a node, and the others can", 3, func(s scene) {

@@ -7,13 +7,12 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
 // server returns the responding node that serves a disk, or 0.
 func (e *diagnosis) server(disk uint64) uint64 { return e.servers[disk] }
-
-func shortDisk(id uint64) string { return eggs.DiskID(id).String()[:8] }
 
 // disk formats a disk by its path and id, as far as they are known.
 func disk(d *wire.DiskStatus) string {
@@ -21,9 +20,9 @@ func disk(d *wire.DiskStatus) string {
 	case d.Id == 0:
 		return d.Path
 	case d.Path == "":
-		return shortDisk(d.Id)
+		return display.ShortID(d.Id)
 	}
-	return fmt.Sprintf("%s (%s)", d.Path, shortDisk(d.Id))
+	return fmt.Sprintf("%s (%s)", d.Path, display.ShortID(d.Id))
 }
 
 // missingDisks reports disks that a responding node should serve but does not. The disks of a node that is down are
@@ -42,14 +41,14 @@ func (e *diagnosis) missingDisks() {
 			case f.GetRetired():
 				if !strings.HasPrefix(f.Why, "asked for") {
 					e.problem(false, "it may hold the only copy of blocks that are not rebuilt yet: "+replace,
-						"disk %s of node %s was retired (%s) and takes no new blocks", disk(d), shortID(n.Id), f.Why)
+						"disk %s of node %s was retired (%s) and takes no new blocks", disk(d), display.ShortID(n.Id), f.Why)
 				}
 			case strings.Contains(d.Error, "--disk"): // the disk may be intact: the node was started without it
 				reported[d.Id] = true
 				e.missing(f, disk(d), n.Id, PlainCause(d.Error))
 			case d.Id == 0 && strings.Contains(d.Error, "is a copy of"): // the original is served
 				e.problem(false, "remove the copy from the node's disks and restart the node; do not retire the "+
-					"original", "disk %s of node %s does not serve: %s", disk(d), shortID(n.Id), PlainCause(d.Error))
+					"original", "disk %s of node %s does not serve: %s", disk(d), display.ShortID(n.Id), PlainCause(d.Error))
 			case d.Error != "":
 				if reported[d.Id] = true; d.Id == 0 {
 					unidentified[n.Id]++ // it is one of this node's disks that no node serves
@@ -57,7 +56,7 @@ func (e *diagnosis) missingDisks() {
 				e.problem(false, "its data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+
 					"; repair the disk, or retire it ('eggs disk retire --lost' first reports any data loss); "+
 					"keep its content until its blocks are rebuilt",
-					"disk %s of node %s does not serve: %s", disk(d), shortID(n.Id), PlainCause(d.Error))
+					"disk %s of node %s does not serve: %s", disk(d), display.ShortID(n.Id), PlainCause(d.Error))
 			}
 		}
 	}
@@ -69,7 +68,7 @@ func (e *diagnosis) missingDisks() {
 			unidentified[f.Node]--
 			continue
 		}
-		e.missing(f, shortDisk(f.Id), f.Node, "no node serves it")
+		e.missing(f, display.ShortID(f.Id), f.Node, "no node serves it")
 	}
 }
 
@@ -77,7 +76,7 @@ func (e *diagnosis) missingDisks() {
 func (e *diagnosis) missing(f *wire.DiskFact, disk string, node uint64, why string) {
 	e.problem(false, "restart the node with --disk for each of its disks, or name this one where it is now: its "+
 		"data is reconstructed on read"+e.retirementNote(f.GetSilentSince()), "disk %s of node %s is missing: %s", disk,
-		shortID(node), why)
+		display.ShortID(node), why)
 }
 
 // shortage counts the disks that a span cannot use, by reason.

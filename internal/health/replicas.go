@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -76,7 +77,7 @@ func (e *diagnosis) lackingNames(groups []uint32) string {
 	}
 	var parts []string
 	for node, names := range byNode {
-		parts = append(parts, "node "+shortID(node)+" lacks "+strings.Join(names, ", "))
+		parts = append(parts, "node "+display.ShortID(node)+" lacks "+strings.Join(names, ", "))
 	}
 	slices.Sort(parts)
 	return strings.Join(parts, "; ")

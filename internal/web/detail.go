@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -38,7 +39,7 @@ type detail struct {
 
 // about adds the problems and tasks that name a node or disk.
 func (l *look) about(d *detail, id uint64) {
-	name := short(id)
+	name := display.ShortID(id)
 	d.Problems = l.group(slices.DeleteFunc(slices.Clone(l.st.Problems), func(p *wire.Problem) bool {
 		return !strings.Contains(p.What, name)
 	}), func(p *wire.Problem) string { return p.Doing })
@@ -137,7 +138,7 @@ func (l *look) disk(id uint64) *detail {
 	d.Facts = append(d.Facts, fact{"Node", row.Node, row.NodeLink})
 	d.add("Host", row.Host)
 	d.add("Path", row.Path)
-	d.add("Class", className(max(f.GetClass(), s.GetClass())))
+	d.add("Class", display.Class(max(f.GetClass(), s.GetClass())))
 	d.add("Blocks", row.Blocks)
 	if left, ok := l.known.left[eggs.DiskID(id)]; ok {
 		d.add("Not rebuilt yet", fmt.Sprintf("%d blocks of %d files", left.Blocks, left.Files))

@@ -6,6 +6,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -62,7 +63,7 @@ func (l *look) groups() []groupRow {
 		row := groupRow{Name: eggs.GroupID(g).String(), Answer: held[g], Lag: most[g] - least[g]}
 		row.Slow = row.Lag > farBehind
 		if g < len(leaders) && leaders[g] != 0 {
-			row.Leader, row.Link = short(leaders[g]), l.Top+"node/"+eggs.NodeID(leaders[g]).String()
+			row.Leader, row.Link = display.ShortID(leaders[g]), l.Top+"node/"+eggs.NodeID(leaders[g]).String()
 		}
 		rows[g] = row
 	}

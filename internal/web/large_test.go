@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -64,10 +65,10 @@ func large(now time.Time) *client.ClusterStatus {
 		if i == 40 || i == 41 {
 			st.Silent = append(st.Silent, eggs.NodeID(id))
 			st.Problems = append(st.Problems, &wire.Problem{
-				What: fmt.Sprintf("node %s at %s does not answer: connection refused; it is down since %s", short(id),
+				What: fmt.Sprintf("node %s at %s does not answer: connection refused; it is down since %s", display.ShortID(id),
 					address, day(now.Add(-7*time.Minute).UnixNano())),
 				Doing: fmt.Sprintf("restart it, or run 'eggs node remove --lost %s' if it is permanently lost; other nodes lead "+
-					"its groups meanwhile, and data on its 20 disks is reconstructed on read", short(id)),
+					"its groups meanwhile, and data on its 20 disks is reconstructed on read", display.ShortID(id)),
 			})
 			continue
 		}
@@ -77,7 +78,7 @@ func large(now time.Time) *client.ClusterStatus {
 		for _, d := range n.Disks {
 			if d.Error != "" {
 				st.Problems = append(st.Problems, &wire.Problem{
-					What: fmt.Sprintf("disk %s (%s) of node %s does not serve: %s", d.Path, short(d.Id), short(n.Id), d.Error),
+					What: fmt.Sprintf("disk %s (%s) of node %s does not serve: %s", d.Path, display.ShortID(d.Id), display.ShortID(n.Id), d.Error),
 					Doing: "its data is reconstructed on read; repair the disk, or retire it ('eggs disk retire --lost') " +
 						"and put an empty disk in its place and restart the node, or start it without this one",
 				})

@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -104,7 +105,7 @@ func (m *members) state(id uint64) (state, left string, bad bool) {
 func (m *members) removed() (all []string) {
 	for _, f := range m.facts.GetNodes() {
 		if f.Removed {
-			all = append(all, fmt.Sprintf("%s (%s) since %s", short(f.Id), f.Address, day(f.RemovedAt)))
+			all = append(all, fmt.Sprintf("%s (%s) since %s", display.ShortID(f.Id), f.Address, day(f.RemovedAt)))
 		}
 	}
 	return all
@@ -132,7 +133,7 @@ func (r nodeRow) HasSpace() bool { return r.hasSpace }
 
 func (m *members) node(top string, id uint64, address, domain string, now time.Time) nodeRow {
 	row := nodeRow{
-		ID: eggs.NodeID(id).String(), Short: short(id), Link: top + "node/" + eggs.NodeID(id).String(),
+		ID: eggs.NodeID(id).String(), Short: display.ShortID(id), Link: top + "node/" + eggs.NodeID(id).String(),
 		Address: address, Domain: domain, Leads: m.leads[id], Holds: m.holds[id], Host: m.hosts[eggs.NodeID(id)],
 	}
 	row.State, row.Left, row.Bad = m.state(id)
@@ -205,7 +206,7 @@ func (m *members) disksAt(top string, id uint64) (rows []diskRow, retired int) {
 func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) diskRow {
 	f := m.disks[id]
 	row := diskRow{
-		State: "ok", Path: d.GetPath(), Node: short(node), Host: m.hosts[eggs.NodeID(node)],
+		State: "ok", Path: d.GetPath(), Node: display.ShortID(node), Host: m.hosts[eggs.NodeID(node)],
 		NodeLink: top + "node/" + eggs.NodeID(node).String(), Serves: d != nil && d.Error == "",
 		Fill: fill(d.GetFree(), d.GetCapacity()), Space: spaceText(d.GetFree(), d.GetCapacity()),
 	}
@@ -213,7 +214,7 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 		row.Blocks = humanize.Comma(int64(d.Blocks))
 	}
 	if id != 0 { // else it could not be read
-		row.ID, row.Short = eggs.DiskID(id).String(), short(id)
+		row.ID, row.Short = eggs.DiskID(id).String(), display.ShortID(id)
 		row.Link = top + "disk/" + row.ID
 	}
 	leaves := f.GetDraining() || m.nodes[node].GetDraining()
@@ -249,8 +250,6 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 	return row
 }
 
-func short(id uint64) string { return eggs.NodeID(id).String()[:8] }
-
 // fill is how full something is, in per cent.
 func fill(free, capacity uint64) int {
 	if capacity == 0 {
@@ -264,16 +263,6 @@ func spaceText(free, capacity uint64) string {
 		return ""
 	}
 	return humanize.IBytes(free) + " free of " + humanize.IBytes(capacity)
-}
-
-func className(class uint32) string {
-	switch uint8(class) {
-	case eggs.ClassHDD:
-		return "hdd"
-	case eggs.ClassFlash:
-		return "flash"
-	}
-	return "any"
 }
 
 func clock(ns int64) string { return eggs.Time(ns).Std().Local().Format("15:04:05") }
@@ -292,11 +281,4 @@ func spell(d time.Duration) string {
 		return fmt.Sprintf("%d min", minutes)
 	}
 	return fmt.Sprintf("%d s", max(0, int(d.Seconds())))
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return humanize.Comma(int64(n)) + " " + what + "s"
 }

@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/health"
 	"eggsfs/wire"
 )
 
@@ -257,7 +258,7 @@ func (l *look) nodes(p *page) {
 	}
 	p.Space.Low = p.Space.Fill >= lowSpace
 	if u := l.known.usage; u != nil {
-		p.Space.Files = count(int(u.Files), "file")
+		p.Space.Files = display.Count(u.Files, "file")
 		p.Space.Bytes = humanize.IBytes(uint64(max(0, u.Bytes)))
 	}
 }
@@ -302,7 +303,7 @@ func (l *look) disks(p *page) {
 		p.DisksAre += ". Each node's page lists its disks."
 	}
 	if retired > 0 {
-		p.DisksGone = fmt.Sprintf("Retired, and not served any more: %s.", count(retired, "disk"))
+		p.DisksGone = fmt.Sprintf("Retired, and not served any more: %s.", display.Count(retired, "disk"))
 	}
 }
 
@@ -336,22 +337,14 @@ func sumOfDisks(all []diskRow) string {
 
 // events lists what happened lately on some nodes.
 func (l *look) events(nodes []*wire.NodeStatus) events {
-	var all []display.Event
-	for _, n := range nodes {
-		for _, e := range n.Events {
-			all = append(all, display.Event{
-				Time: eggs.Time(e.Time), Node: eggs.NodeID(n.Id), Level: e.Level, Text: e.Text,
-			})
-		}
-	}
-	all = display.FoldDisks(all)
+	all := display.FoldDisks(health.Events(nodes))
 	slices.Reverse(all)
 	today := l.now.Local().Format(time.DateOnly)
 	var rows []eventRow
 	for _, e := range all[:min(len(all), maxEvents+oldEvents)] {
 		when := strings.TrimPrefix(day(int64(e.Time)), today+" ")
 		rows = append(rows, eventRow{
-			Time: when, Node: short(uint64(e.Node)), Link: l.Top + "node/" + e.Node.String(),
+			Time: when, Node: display.ShortID(e.Node), Link: l.Top + "node/" + e.Node.String(),
 			Warn: e.Level != "info", Text: l.linked(e.Text),
 		})
 	}

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -83,12 +84,12 @@ func TestLargePage(t *testing.T) {
 		t.Errorf("the page has %d bytes, want at most %d", len(page), maxPage)
 	}
 	inOrder(t, page,
-		"The cluster is degraded: node "+short(madeUpID(40))+" at 10.0.2.10:3447 does not answer: connection refused",
-		"restart it, or run 'eggs node remove --lost "+short(madeUpID(40)),
-		"node "+short(madeUpID(41)), "disk /mnt/d09",
+		"The cluster is degraded: node "+display.ShortID(madeUpID(40))+" at 10.0.2.10:3447 does not answer: connection refused",
+		"restart it, or run 'eggs node remove --lost "+display.ShortID(madeUpID(40)),
+		"node "+display.ShortID(madeUpID(41)), "disk /mnt/d09",
 		"does not serve: input/output error", "more like these", "repair the disk",
 		"Operations", "queries", "12 failed, the last at", "Throughput", "Latency", "Space used", "free of", "full in",
-		"node "+short(madeUpID(70))+" is draining", "no estimate yet",
+		"node "+display.ShortID(madeUpID(70))+" is draining", "no estimate yet",
 		"Nodes", "! down", "! down", "! 19 of 20", "88 more: 87 ready, 1 draining",
 		"Disks", "! failed input/output error", "1,927 ok, 40 silent, 20 draining; 59 to 68 % full. Each node's page",
 		"Groups 257 of 257 groups have a leader")
@@ -111,12 +112,12 @@ func TestDeadNodeOnPage(t *testing.T) {
 	}
 	for i := range 10 {
 		st.Nodes[0].Events = append(st.Nodes[0].Events, &wire.Event{
-			Time: now.UnixNano() + int64(i), Text: fmt.Sprintf("no living node serves disk %08x of node %s", i, short(dead)),
+			Time: now.UnixNano() + int64(i), Text: fmt.Sprintf("no living node serves disk %08x of node %s", i, display.ShortID(dead)),
 		})
 	}
 	page := ask(serverOf(shows{st: st}), "/", t.Context()).Body.String()
-	inOrder(t, page, "node "+short(dead)+" (db40) at", "The runbook says what to do", "Used space includes parity",
-		"Nodes", short(dead)+" db40", "Recent events", short(dead)+" (db40); likewise 9 other disks")
+	inOrder(t, page, "node "+display.ShortID(dead)+" (db40) at", "The runbook says what to do", "Used space includes parity",
+		"Nodes", display.ShortID(dead)+" db40", "Recent events", display.ShortID(dead)+" (db40); likewise 9 other disks")
 	if n := strings.Count(page, "no living node serves disk"); n != 1 {
 		t.Errorf("%d events about the disks of one node", n)
 	}
@@ -126,7 +127,7 @@ func TestDeadNodeOnPage(t *testing.T) {
 // browser runs what is in them only if their policy has its sum.
 func TestAsksNobody(t *testing.T) {
 	s := serverOf(shows{st: large(time.Now())})
-	for _, path := range []string{"/", "/groups", "/node/" + short(madeUpID(7)), "/disk/" + short(madeUpID(1007))} {
+	for _, path := range []string{"/", "/groups", "/node/" + display.ShortID(madeUpID(7)), "/disk/" + display.ShortID(madeUpID(1007))} {
 		w := ask(s, path, t.Context())
 		if w.Code != 200 {
 			t.Fatalf("%s: %d: %s", path, w.Code, words(w.Body.String()))
@@ -153,7 +154,7 @@ func TestAsksNobody(t *testing.T) {
 func TestNodePage(t *testing.T) {
 	st := large(time.Now())
 	s := serverOf(shows{st: st})
-	inOrder(t, ask(s, "/node/"+short(madeUpID(7)), t.Context()).Body.String(),
+	inOrder(t, ask(s, "/node/"+display.ShortID(madeUpID(7)), t.Context()).Body.String(),
 		"Node "+eggs.NodeID(madeUpID(7)).String()+" is ready", "/mnt/d09", "does not serve",
 		"Operations", "Space", "Address 10.0.0.17:3447", "Failure domain rack 0", "Version 0.2.0", "Up 40 days",
 		"Disks", "! failed", "/mnt/d19", "Recent events", "placed 3 replicas")
@@ -164,10 +165,10 @@ func TestNodePage(t *testing.T) {
 // TestDiskPage: the same for a disk.
 func TestDiskPage(t *testing.T) {
 	s := serverOf(shows{st: large(time.Now())})
-	inOrder(t, ask(s, "/disk/"+short(madeUpID(1000)), t.Context()).Body.String(),
-		"Disk "+eggs.DiskID(madeUpID(1000)).String()+" is ok", "Space used", "free of", "Node "+short(madeUpID(0)),
+	inOrder(t, ask(s, "/disk/"+display.ShortID(madeUpID(1000)), t.Context()).Body.String(),
+		"Disk "+eggs.DiskID(madeUpID(1000)).String()+" is ok", "Space used", "free of", "Node "+display.ShortID(madeUpID(0)),
 		"Path /mnt/d00", "Class hdd", "Blocks 400,000")
-	inOrder(t, ask(s, "/disk/"+short(madeUpID(1149)), t.Context()).Body.String(),
+	inOrder(t, ask(s, "/disk/"+display.ShortID(madeUpID(1149)), t.Context()).Body.String(),
 		"is failed: input/output error", "does not serve", "repair the disk", "Path /mnt/d09")
 }
 

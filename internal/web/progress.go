@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // task is something that the cluster does by itself and that ends, such as a drain.
@@ -33,12 +34,12 @@ func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]Left) (al
 		switch {
 		case f.Removed:
 		case f.Lost && replicas > 0: // in the words of `eggs status`
-			all = append(all, task{key: "node " + short(f.Id), left: replicas, What: fmt.Sprintf(
-				"node %s is lost: %d of its replicas are not replaced yet", short(f.Id), replicas)})
+			all = append(all, task{key: "node " + display.ShortID(f.Id), left: replicas, What: fmt.Sprintf(
+				"node %s is lost: %d of its replicas are not replaced yet", display.ShortID(f.Id), replicas)})
 		case f.Draining && !f.Lost && m.said[f.Id] != nil && replicas+blocks > 0:
 			all = append(all, task{
-				key: "node " + short(f.Id), left: replicas + blocks, moves: blocks > 0,
-				What: fmt.Sprintf("node %s is draining: %d replicas and %s blocks left", short(f.Id), replicas,
+				key: "node " + display.ShortID(f.Id), left: replicas + blocks, moves: blocks > 0,
+				What: fmt.Sprintf("node %s is draining: %d replicas and %s blocks left", display.ShortID(f.Id), replicas,
 					humanize.Comma(int64(blocks))),
 			})
 		}
@@ -58,7 +59,7 @@ func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]Left) (al
 // leavingDisks lists the disks that blocks leave, but for those of draining nodes. Those with most blocks come first.
 func (m *members) leavingDisks(left map[eggs.DiskID]Left) (all []task) {
 	for _, f := range m.facts.GetDisks() {
-		t := task{key: "disk " + short(f.Id), moves: true}
+		t := task{key: "disk " + display.ShortID(f.Id), moves: true}
 		switch on := left[eggs.DiskID(f.Id)]; {
 		case f.Retired && on.Blocks > 0:
 			t.left = on.Blocks
