@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -119,8 +118,7 @@ func (r clientsReport) print(o *options) (err error) {
 }
 
 func (r clientsReport) printTable(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', 0)
-	fmt.Fprintln(w, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
+	w := newTable(out, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
 	for _, x := range r.Clients {
 		program, key, last := display.Cell(x.Program), quoted(x.KeyName), "-"
 		if x.PID != 0 {

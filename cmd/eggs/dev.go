@@ -143,7 +143,7 @@ func (d *devCluster) startNodes(ctx context.Context) error {
 		if i > 0 && errors.Is(err, os.ErrNotExist) {
 			a = append(a, "--join", d.addr(0))
 		}
-		p, err := d.start(i, a)
+		p, err := d.spawn(fmt.Sprintf("node %d", i+1), "eggsnode", d.log(i), a...)
 		if err != nil {
 			return err
 		}
@@ -159,13 +159,14 @@ func (d *devCluster) startNodes(ctx context.Context) error {
 
 func (d *devCluster) log(i int) string { return filepath.Join(d.data, fmt.Sprintf("node%d.log", i+1)) }
 
-func (d *devCluster) start(i int, a []string) (*procs.Process, error) {
-	if err := os.WriteFile(d.log(i), nil, 0o644); err != nil { // it has the last start only
+// spawn starts a program from the folder of the binaries. Its log is truncated first.
+func (d *devCluster) spawn(name, program, log string, a ...string) (*procs.Process, error) {
+	if err := os.WriteFile(log, nil, 0o644); err != nil {
 		return nil, err
 	}
 	return procs.Start(procs.Command{
-		Name: fmt.Sprintf("node %d", i+1), Path: filepath.Join(d.bin, "eggsnode"), Args: a, Log: d.log(i),
-		// Ctrl-C is for this process, which stops the nodes; if it is killed, they stop too.
+		Name: name, Path: filepath.Join(d.bin, program), Args: a, Log: log,
+		// Ctrl-C is for this process, which stops its children; if it is killed, they stop too.
 		Attr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM},
 	})
 }
@@ -216,14 +217,8 @@ func (d *devCluster) mountIt(ctx context.Context) (err error) {
 	for i := range d.nodes {
 		addrs = append(addrs, d.addr(i))
 	}
-	if err := os.WriteFile(d.mountLog(), nil, 0o644); err != nil { // it has the last start only
-		return err
-	}
-	p, err := procs.Start(procs.Command{
-		Name: "the mount", Path: filepath.Join(d.bin, "eggsfuse"), Log: d.mountLog(),
-		Args: []string{"--foreground", "--key-file", d.key(), strings.Join(addrs, ","), d.mount},
-		Attr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM},
-	})
+	p, err := d.spawn("the mount", "eggsfuse", d.mountLog(),
+		"--foreground", "--key-file", d.key(), strings.Join(addrs, ","), d.mount)
 	if err != nil {
 		return fmt.Errorf("cannot mount at %s: %w", d.mount, err)
 	}

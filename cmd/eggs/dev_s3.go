@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"eggsfs/internal/procs"
 )
@@ -57,13 +56,7 @@ func (d *devCluster) startS3(ctx context.Context) error {
 	}
 	s := &devS3{addr: d.addr(d.nodes), secret: strings.TrimSpace(string(secret))}
 	log := filepath.Join(d.data, "s3.log")
-	if err := os.WriteFile(log, nil, 0o644); err != nil { // it has the last start only
-		return err
-	}
-	s.Process, err = procs.Start(procs.Command{
-		Name: "the S3 gateway", Path: program, Args: append(flags, "--listen", s.addr), Log: log,
-		Attr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM},
-	})
+	s.Process, err = d.spawn("the S3 gateway", "eggss3", log, append(flags, "--listen", s.addr)...)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -58,11 +57,8 @@ report all of it.
 			return nil
 		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			if len(paths) == 0 {
-				paths = []string{"/"}
-			}
 			r := dfReport{Disks: diskSpaceOf(c.Routes())}
-			for _, p := range paths {
+			for _, p := range orRoot(paths) {
 				line, err := df(ctx, c, p)
 				if err != nil {
 					return err
@@ -128,8 +124,7 @@ func diskSpaceOf(routes *wire.Routes) (s diskSpace) {
 }
 
 func (r dfReport) print(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', 0)
-	fmt.Fprintln(w, "USED\tAVAILABLE\tLIMITED BY\tPATH")
+	w := newTable(out, "USED\tAVAILABLE\tLIMITED BY\tPATH")
 	for _, l := range r.Paths {
 		limit := fmt.Sprintf("disks (%.3gx with parity)", l.Expansion)
 		if l.Quota != nil {

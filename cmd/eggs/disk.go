@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -103,8 +102,7 @@ the blocks on it. --all includes retired disks.
 			if o.json() {
 				return printJSON(rows)
 			}
-			w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "DISK\tNODE\tCLASS\tSTATE\tBLOCKS\tFREE\tCAPACITY\tHOST\tPATH")
+			w := newTable(stdout, "DISK\tNODE\tCLASS\tSTATE\tBLOCKS\tFREE\tCAPACITY\tHOST\tPATH")
 			for _, r := range rows {
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n", r.ID, r.Node, r.Class,
 					strings.TrimSpace(r.State+" "+r.Since), r.Blocks, humanize.IBytes(r.Free),

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -105,7 +107,7 @@ func (o *options) examine(ctx context.Context) findings {
 			all = append(all, f)
 		}
 	}
-	return append(append(append(all, cluster...), machine...), mounts...)
+	return slices.Concat(all, cluster, machine, mounts)
 }
 
 // printFindings prints what was found. It returns the exit code 1 if something fails.
@@ -125,9 +127,7 @@ func (o *options) printFindings(all findings) error {
 		}
 	}
 	if o.json() {
-		if err := printJSON(all); err != nil {
-			return err
-		}
+		return cmp.Or(printJSON(all), err)
 	}
 	return err
 }

@@ -42,12 +42,8 @@ func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 		all.add(fine, "", "cluster %s is %s, and its %s answer from here", st.Cluster, st.Health,
 			display.Count(len(st.Nodes), "node"))
 	}
-	all = append(all, checkAddresses(st.Nodes)...)
-	all = append(all, checkHearing(st.Nodes, time.Now())...)
-	all = append(all, checkVersions(st)...)
-	all = append(all, checkSpace(st.Nodes)...)
-	all = append(all, checkDevices(st.Nodes)...)
-	return append(all, checkClock(nodeClocks(ctx, c, st.Nodes))...)
+	return slices.Concat(all, checkAddresses(st.Nodes), checkHearing(st.Nodes, time.Now()), checkVersions(st),
+		checkSpace(st.Nodes), checkDevices(st.Nodes), checkClock(nodeClocks(ctx, c, st.Nodes)))
 }
 
 func nodeName(n *wire.NodeStatus) string {

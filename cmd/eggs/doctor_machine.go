@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -9,12 +8,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -95,46 +96,20 @@ func allowsOther(conf string) bool {
 }
 
 // checkMounts finds mounts of this machine that don't answer.
-func checkMounts(ctx context.Context, mountinfo string) findings {
-	f, err := os.Open(mountinfo)
+func checkMounts(ctx context.Context, table string) findings {
+	f, err := os.Open(table)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	var points []string
-	for in := bufio.NewScanner(f); in.Scan(); {
-		before, after, _ := strings.Cut(in.Text(), " - ")
-		if fields := strings.Fields(before); len(fields) > 4 && strings.HasPrefix(after, "fuse.eggsfs ") {
-			points = append(points, unescapeMount(fields[4]))
-		}
-	}
-	each := make([]findings, len(points))
+	mounts, _ := mountinfo.GetMountsFromReader(f, mountinfo.FSTypeFilter("fuse.eggsfs")) // none if it is malformed
+	each := make([]findings, len(mounts))
 	var wg sync.WaitGroup
-	for i, p := range points {
-		wg.Go(func() { each[i] = checkMount(ctx, p) })
+	for i, m := range mounts {
+		wg.Go(func() { each[i] = checkMount(ctx, m.Mountpoint) })
 	}
 	wg.Wait()
-	var all findings
-	for _, f := range each {
-		all = append(all, f...)
-	}
-	return all
-}
-
-// unescapeMount returns a path of /proc/self/mountinfo, which has spaces and the like as \040.
-func unescapeMount(s string) string {
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] == '\\' && i+3 < len(s) {
-			if n, err := strconv.ParseUint(s[i+1:i+4], 8, 8); err == nil {
-				b.WriteByte(byte(n))
-				i += 3
-				continue
-			}
-		}
-		b.WriteByte(s[i])
-	}
-	return b.String()
+	return slices.Concat(each...)
 }
 
 // checkMount asks a mount something. A process that asks one that hangs can't be ended before that answers, so it is

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"sort"
-	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -57,14 +56,11 @@ per level, or up to five under continuous writes.
 			return nil
 		},
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			if len(paths) == 0 {
-				paths = []string{"/"}
-			}
 			if sum {
 				depth = 0
 			}
 			lines := []duLine{}
-			for _, p := range paths {
+			for _, p := range orRoot(paths) {
 				p, a, err := walkTo(ctx, c, p)
 				if err != nil {
 					return err
@@ -76,8 +72,7 @@ per level, or up to five under continuous writes.
 			if o.json() {
 				return printJSON(lines)
 			}
-			w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "SIZE\tFILES\tDIRECTORIES\tPATH")
+			w := newTable(stdout, "SIZE\tFILES\tDIRECTORIES\tPATH")
 			for _, l := range lines {
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", humanize.IBytes(uint64(l.Bytes)), humanize.Comma(l.Files),
 					humanize.Comma(l.Directories), printed(l.Path))

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -116,20 +115,17 @@ func printAll(o *options, all []*explained, recursive bool) error {
 	return printExplained(all[0])
 }
 
-func worst(all []*explained) error {
-	code := 0
+// worst returns the error for --exit-code.
+func worst(all []*explained) (err error) {
 	for _, x := range all {
 		switch {
 		case !x.Readable:
 			return codeError{2}
 		case !x.Full:
-			code = 1
+			err = codeError{1}
 		}
 	}
-	if code != 0 {
-		return codeError{code}
-	}
-	return nil
+	return err
 }
 
 // explainer holds the state of the cluster as of load.
@@ -147,18 +143,18 @@ type explainer struct {
 }
 
 func (e *explainer) load(ctx context.Context) error {
-	a, err := e.c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	facts, err := clusterfacts.Fetch(ctx, e.c)
 	if err != nil {
 		return err
 	}
-	e.leaving = clusterfacts.LeavingDisks(a.Facts)
+	e.leaving = clusterfacts.LeavingDisks(facts)
 	e.groups = map[uint32]*wire.PutReplicas{}
-	for _, g := range a.Facts.GetGroups() {
+	for _, g := range facts.GetGroups() {
 		e.groups[g.Group] = g
 	}
 	r := e.c.Routes()
-	e.placement, e.topology = repair.NewPlacement(r), safety.NewTopology(a.Facts, r)
-	e.survives = len(a.Facts.MemberDisks()) >= safety.SurvivingDomains
+	e.placement, e.topology = repair.NewPlacement(r), safety.NewTopology(facts, r)
+	e.survives = len(facts.MemberDisks()) >= safety.SurvivingDomains
 	e.domains, e.alive, e.leaders = map[uint64]string{}, map[uint64]bool{}, r.GetLeaders()
 	for _, d := range r.GetDisks() {
 		e.domains[d.Id] = d.Domain
@@ -314,7 +310,7 @@ func printExplained(x *explained) error {
 	for _, s := range x.Spans {
 		fmt.Fprintf(stdout, "\nspan at %d, %s, %s: %d of %d blocks good%s\n", s.Offset, humanize.IBytes(uint64(s.Size)),
 			s.Parity, s.Good, len(s.Blocks), s.lacks())
-		w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
+		w := newTable(stdout, "")
 		for i, b := range s.Blocks {
 			fmt.Fprintf(w, "  %d\tblock %s\tdisk %s\tnode %s\tdomain %s\t%s\n",
 				i, b.Block, b.Disk, b.Node, quoted(b.Domain), b.State)

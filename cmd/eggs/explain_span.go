@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"eggsfs/client"
@@ -86,11 +87,7 @@ func (e *explainer) blockState(ctx context.Context, s *client.BlockSpan, b *wire
 // survivesDomains returns how many failure domains can fail, whichever they are, if as many blocks as spare can be
 // missing.
 func survivesDomains(blocks map[string]int, spare int) int {
-	var counts []int
-	for _, n := range blocks {
-		counts = append(counts, n)
-	}
-	slices.Sort(counts)
+	counts := slices.Sorted(maps.Values(blocks))
 	slices.Reverse(counts)
 	for i, n := range counts {
 		if spare -= n; spare < 0 {

@@ -58,11 +58,8 @@ With -o json each line except the first and last is one object of the array.
 				return err
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-				if len(paths) == 0 {
-					paths = []string{"/"}
-				}
 				f := &finder{tree: at.tree(c), tests: &tests, out: findOutput{json: o.json(), zero: print0}}
-				return f.find(ctx, paths)
+				return f.find(ctx, orRoot(paths))
 			})(cmd, cmd.Flags().Args())
 		},
 		ValidArgsFunction: completeOneDash,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,13 +49,9 @@ everything, for example because a disk is unreachable.`,
 					return err
 				}
 				if o.json() {
-					err = printJSON(r)
-				} else {
-					printFsck(o, r)
+					return cmp.Or(printJSON(r), verdict(r))
 				}
-				if err != nil {
-					return err
-				}
+				printFsck(o, r)
 				return verdict(r)
 			})(cmd, a)
 			var code codeError

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,9 +54,7 @@ program that is still writing the file fails.
 				r, err = collect(ctx, c, g, a, transient, now)
 			}
 			if o.json() {
-				if perr := printJSON(r); err == nil {
-					err = perr
-				}
+				err = cmp.Or(err, printJSON(r))
 			} else if err == nil || r.Any() {
 				o.say("%s", r)
 			}

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -101,14 +101,12 @@ func keyListCommand(o *options) *cobra.Command {
 			if o.json() {
 				return printJSON(rows)
 			}
-			w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "NAME\tROLE\tID\tMADE\tREVOKED\tSTATE")
-			const layout = "2006-01-02 15:04:05"
+			w := newTable(stdout, "NAME\tROLE\tID\tMADE\tREVOKED\tSTATE")
 			for i, r := range rows {
 				if r.Revoked != "" {
-					r.Revoked = keys[i].Revoked.Std().Format(layout)
+					r.Revoked = keys[i].Revoked.Std().Format(time.DateTime)
 				}
-				r.Made = keys[i].Made.Std().Format(layout)
+				r.Made = keys[i].Made.Std().Format(time.DateTime)
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.Name, r.Role, r.ID, r.Made,
 					cmp.Or(r.Revoked, "-"), r.State)
 			}

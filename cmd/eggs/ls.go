@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"sort"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -63,10 +62,7 @@ commands as path_base64.
 ` + timeHelp + "\n\n" + exitCodes,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.checkHumanFlag(cmd) },
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			if len(paths) == 0 {
-				paths = []string{"/"}
-			}
-			for n, p := range paths {
+			for n, p := range orRoot(paths) {
 				items, err := list(ctx, at.tree(c), p, long || o.json())
 				if err != nil {
 					return err
@@ -130,7 +126,7 @@ func printItems(o *options, items []item, long, human bool) error {
 		}
 		return nil
 	}
-	w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
+	w := newTable(stdout, "")
 	for _, i := range items {
 		name := printed(i.Name)
 		if i.Symlink != "" {
@@ -141,7 +137,7 @@ func printItems(o *options, items []item, long, human bool) error {
 			size = strings.ReplaceAll(humanize.IBytes(uint64(i.Size)), " ", "") // one field, as without -h
 		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", modeString(i), i.UID, i.GID, size,
-			i.Mtime.Format("2006-01-02 15:04:05"), name)
+			i.Mtime.Format(time.DateTime), name)
 	}
 	return w.Flush()
 }

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/clusterfacts"
 	"eggsfs/wire"
 )
 
@@ -38,11 +39,9 @@ func readMembers(ctx context.Context, c *client.Client) (*members, error) {
 	}
 	// Without a majority the coordinator would be waited for.
 	if m.old = st.NoMajority() && st.Routes.Leaders[eggs.CDCGroup] == 0; !m.old {
-		a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
-		if err != nil {
+		if m.facts, err = clusterfacts.Fetch(ctx, c); err != nil {
 			return nil, err
 		}
-		m.facts = a.Facts
 	}
 	if len(m.facts.Nodes) == 0 { // a node that has just started knows only which nodes answer
 		m.facts = &wire.Facts{}
@@ -182,11 +181,8 @@ func (m *members) replicas(node uint64) (holds, leads int) {
 // blocks counts the blocks on a node's disks. If a disk is not served, its blocks are missing, and known is false.
 func (m *members) blocks(node uint64) (blocks uint64, known bool) {
 	known = true
-	for _, d := range m.facts.Disks {
-		if d.Node != node || d.Retired {
-			continue
-		}
-		if s := m.disks[d.Id]; s != nil {
+	for _, d := range m.disksOf(node) {
+		if s := m.disks[uint64(d)]; s != nil {
 			blocks += s.Blocks
 		} else {
 			known = false

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -13,7 +15,6 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
 	"eggsfs/internal/repair"
-	"eggsfs/wire"
 )
 
 func migrateCommand(o *options) *cobra.Command {
@@ -57,9 +58,7 @@ func migrate(ctx context.Context, o *options, c *client.Client, disks []string, 
 	stop := tellProgress(ctx, o, func(took time.Duration) string { return migrateLine(m.Stats(), took) })
 	st, err := m.Once(ctx, chosen)
 	stop()
-	if perr := printMigrated(o, st); err == nil {
-		err = perr
-	}
+	err = cmp.Or(err, printMigrated(o, st))
 	o.say("%d blocks of %d spans have new places, %d of them rebuilt", st.Blocks, st.Spans, st.Rebuilt)
 	if err != nil {
 		return partlyError{err}
@@ -91,11 +90,11 @@ func parseRate(s string) (int64, error) {
 
 // chooseLeaving returns the disks named, or all that are leaving.
 func chooseLeaving(ctx context.Context, c *client.Client, names []string) ([]eggs.DiskID, error) {
-	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	facts, err := clusterfacts.Fetch(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	leaving := clusterfacts.LeavingDisks(a.Facts)
+	leaving := clusterfacts.LeavingDisks(facts)
 	var out []eggs.DiskID
 	for _, s := range names {
 		n, err := eggs.ParseNodeID(s)
@@ -109,11 +108,9 @@ func chooseLeaving(ctx context.Context, c *client.Client, names []string) ([]egg
 		out = append(out, eggs.DiskID(n))
 	}
 	if names == nil {
-		for d := range leaving {
-			out = append(out, d)
-		}
+		out = slices.Collect(maps.Keys(leaving))
 	}
-	sort.Slice(out, func(i, j int) bool { return out[i] < out[j] })
+	slices.Sort(out)
 	return out, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -44,15 +43,10 @@ type nodeRow struct {
 func (m *members) nodeRow(f *wire.NodeFact) nodeRow {
 	r := nodeRow{
 		ID: eggs.NodeID(f.Id).String(), Address: f.Address, Domain: f.Domain, State: "down", Protocol: f.Protocol,
-		Host: m.host(f.Id),
+		Host: m.host(f.Id), Disks: len(m.disksOf(f.Id)),
 	}
 	r.Replicas, r.Leads = m.replicas(f.Id)
 	r.Blocks, r.Known = m.blocks(f.Id)
-	for _, d := range m.facts.Disks {
-		if d.Node == f.Id && !d.Retired {
-			r.Disks++
-		}
-	}
 	if s := m.speaking[f.Id]; s != nil {
 		r.Version, r.State = s.Version, "starting"
 		if s.Ready {
@@ -95,8 +89,7 @@ includes removed nodes.
 			if o.json() {
 				return printJSON(rows)
 			}
-			w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
-			fmt.Fprintln(w, "NODE\tADDRESS\tDOMAIN\tSTATE\tREPLICAS\tLEADS\tDISKS\tBLOCKS\tVERSION\tPROTOCOL\tHOST")
+			w := newTable(stdout, "NODE\tADDRESS\tDOMAIN\tSTATE\tREPLICAS\tLEADS\tDISKS\tBLOCKS\tVERSION\tPROTOCOL\tHOST")
 			for _, r := range rows {
 				blocks := fmt.Sprint(r.Blocks)
 				if !r.Known {
@@ -245,12 +238,10 @@ func removeNode(ctx context.Context, o *options, c *client.Client, m *members, f
 	if err := m.checkRetiredDisks(ctx, c, op, f); err != nil {
 		return err
 	}
-	for _, d := range m.facts.Disks {
-		if d.Node == f.Id && !d.Retired {
-			if err := putDisk(ctx, c, &wire.DiskFact{Id: d.Id, Retired: true, Why: "its node was removed"},
-				maskRetired); err != nil {
-				return err
-			}
+	for _, d := range m.disksOf(f.Id) {
+		retired := &wire.DiskFact{Id: uint64(d), Retired: true, Why: "its node was removed"}
+		if err := putDisk(ctx, c, retired, maskRetired); err != nil {
+			return err
 		}
 	}
 	if _, err := c.CDC(ctx, &wire.CdcRequest{

@@ -103,3 +103,11 @@ func attrOf(fsys *eggsfs.FS, p string) (client.Attr, error) {
 	}
 	return *info.Sys().(*client.Attr), nil
 }
+
+// orRoot returns the paths of a command line, or "/" if it has none.
+func orRoot(paths []string) []string {
+	if len(paths) == 0 {
+		return []string{"/"}
+	}
+	return paths
+}

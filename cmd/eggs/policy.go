@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -266,7 +265,7 @@ func checkDisks(p *wire.SpanPolicy, disks []*wire.RouteDisk) error {
 }
 
 func printPolicies(p eggs.Policies, quotas []quotaLine) error {
-	w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
+	w := newTable(stdout, "")
 	fmt.Fprintf(w, "snapshot\tkeep for %s, at least %d versions\n", p.Snapshot.KeepFor, p.Snapshot.KeepVersions)
 	fmt.Fprintf(w, "inline\tup to %s\n", humanize.IBytes(uint64(p.Inline.MaxSize)))
 	for _, s := range p.Span {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,13 +63,10 @@ func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit 
 // scrubbed prints what a scrub found, and returns the error that stands for it.
 func scrubbed(o *options, st repair.ScrubStats, repaired repair.MigratorStats, err error) error {
 	if o.json() {
-		perr := printJSON(map[string]any{
+		err = cmp.Or(err, printJSON(map[string]any{
 			"files": st.Files, "blocks": st.Blocks, "bytes": st.Bytes, "bad": st.Bad, "skipped": st.Skipped,
 			"mended": repaired.Blocks,
-		})
-		if err == nil {
-			err = perr
-		}
+		}))
 	}
 	o.say("%d files, %d good blocks, %s; %d bad, %d repaired, %d on unreachable disks", st.Files, st.Blocks,
 		humanize.IBytes(st.Bytes), st.Bad, repaired.Blocks, st.Skipped)

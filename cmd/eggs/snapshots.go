@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"text/tabwriter"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -186,8 +185,7 @@ func printVersions(o *options, items []versionItem) error {
 		o.say("nothing was deleted or replaced there, or nothing of it is kept")
 		return nil
 	}
-	w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
-	fmt.Fprintln(w, "STATE\tSIZE\tSINCE\tUNTIL\tKEPT UNTIL\tPATH")
+	w := newTable(stdout, "STATE\tSIZE\tSINCE\tUNTIL\tKEPT UNTIL\tPATH")
 	for _, i := range items {
 		size, kept := humanize.IBytes(uint64(i.Size)), "-"
 		if i.Kind == eggs.KindDirectory.String() {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -39,7 +38,7 @@ func printStat(o *options, i item, a client.Attr) error {
 	if o.json() {
 		return printJSON(i)
 	}
-	w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
+	w := newTable(stdout, "")
 	fmt.Fprintf(w, "path\t%s\nkind\t%s\nid\t%s\nshard\t%d\n", printed(i.Name), i.Kind, i.ID, i.Shard)
 	if i.Owner != "" {
 		fmt.Fprintf(w, "parent\t%s\n", i.Owner)

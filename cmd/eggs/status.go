@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -186,8 +186,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 		fmt.Fprintf(out, "%d nodes speak protocol %d already; the cluster follows when all do\n", r.Next, r.Protocol+1)
 	}
 	fmt.Fprintln(out)
-	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', 0)
-	fmt.Fprintln(w, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY\tHOST")
+	w := newTable(out, "NODE\tADDRESS\tSTATE\tLEADS\tHOLDS\tDISKS\tFREE\tMEMORY\tHOST")
 	for _, n := range r.Nodes {
 		disks := fmt.Sprint(n.Disks)
 		if n.DisksBad > 0 {
@@ -206,14 +205,10 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 func addLeft(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
 	ctx, cancel := context.WithTimeout(ctx, 2*firstAnswer) // for a few hundred queries of a millisecond or two
 	defer cancel()
-	var all []eggs.DiskID
-	for d := range clusterfacts.LeavingDisks(newestFacts(st)) {
-		all = append(all, d)
-	}
+	all := slices.Sorted(maps.Keys(clusterfacts.LeavingDisks(newestFacts(st))))
 	if len(all) == 0 {
 		return
 	}
-	slices.Sort(all)
 	tell := func(doing, what string, a ...any) {
 		st.Problems = append(st.Problems, &wire.Problem{What: fmt.Sprintf(what, a...), Doing: doing})
 		if st.Health == client.Healthy {

@@ -9,23 +9,19 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/repair"
 	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 
 // safetyReport is the safety of files in the JSON of status.
 type safetyReport struct {
-	Lost        fileCount `json:"lost"`
-	Unavailable fileCount `json:"unavailable"`
-	Degraded    fileCount `json:"degraded"`
-	BelowPolicy fileCount `json:"below_policy"`
-	AtRisk      fileCount `json:"at_risk"`
-	Complete    bool      `json:"complete"` // all shards are counted
-}
-
-type fileCount struct {
-	Files uint64 `json:"files"`
-	Bytes uint64 `json:"bytes"`
+	Lost        repair.Tally `json:"lost"`
+	Unavailable repair.Tally `json:"unavailable"`
+	Degraded    repair.Tally `json:"degraded"`
+	BelowPolicy repair.Tally `json:"below_policy"`
+	AtRisk      repair.Tally `json:"at_risk"`
+	Complete    bool         `json:"complete"` // all shards are counted
 }
 
 // safetyOf returns nil below protocol 7.
@@ -34,9 +30,9 @@ func safetyOf(st *client.ClusterStatus) *safetyReport {
 	if s == nil {
 		return nil
 	}
-	of := func(class safety.Classes) fileCount {
+	of := func(class safety.Classes) repair.Tally {
 		t := safety.Tally(s, class)
-		return fileCount{t.GetFiles(), t.GetBytes()}
+		return repair.Tally{Files: t.GetFiles(), Bytes: t.GetBytes()}
 	}
 	return &safetyReport{
 		Lost: of(safety.Lost), Unavailable: of(safety.Unavailable), Degraded: of(safety.Degraded),

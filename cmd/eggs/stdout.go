@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
+	"text/tabwriter"
 
 	"golang.org/x/term"
 
@@ -33,4 +35,13 @@ func (e exactOutput) Write(p []byte) (int, error) {
 		e.o.err = err
 	}
 	return n, err
+}
+
+// newTable returns a writer that aligns tab-separated columns, and writes the header to it unless that is empty.
+func newTable(out io.Writer, header string) *tabwriter.Writer {
+	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', 0)
+	if header != "" {
+		fmt.Fprintln(w, header)
+	}
+	return w
 }

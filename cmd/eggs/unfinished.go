@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"text/tabwriter"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -53,7 +52,7 @@ func (o *options) withUnfinished(cmd *cobra.Command) *cobra.Command {
 		if as, _ := cmd.Flags().GetString("as"); as != "" && eggs.CheckName(as) != nil {
 			return usageError{fmt.Errorf("--as %s: must be a file name without a directory", quoted(as))}
 		}
-		return o.undeleteUnfinished(cmd, append(paths, "/")[0], len(paths) == 0)
+		return o.undeleteUnfinished(cmd, orRoot(paths)[0], len(paths) == 0)
 	}
 	return cmd
 }
@@ -157,7 +156,7 @@ func (o *options) listUnfinished(ctx context.Context, c *client.Client, dir eggs
 	if o.json() {
 		return printJSON(list)
 	}
-	w := tabwriter.NewWriter(stdout, 0, 1, 2, ' ', 0)
+	w := newTable(stdout, "")
 	if len(list) > 0 {
 		fmt.Fprintln(w, "SIZE\tLAST CHANGE\tKEPT UNTIL\tPATH")
 	}

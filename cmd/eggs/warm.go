@@ -83,11 +83,7 @@ func (o *options) warm(ctx context.Context, paths []string) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	for _, err := range failed {
-		if err != nil {
-			w.bad = append(w.bad, err)
-		}
-	}
+	w.bad = append(w.bad, slices.DeleteFunc(failed, func(err error) bool { return err == nil })...)
 	o.say("%s in the cache", humanize.IBytes(uint64(w.have)))
 	return allOf(all, w.bad)
 }

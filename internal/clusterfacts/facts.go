@@ -40,12 +40,17 @@ func (c *Cache) Get(ctx context.Context) (*wire.Facts, error) {
 	if c.known != nil && time.Since(c.asked) < maxAge {
 		return c.known, nil
 	}
-	ans, err := c.c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
-	if err != nil {
-		return nil, err
+	facts, err := Fetch(ctx, c.c)
+	if err == nil {
+		c.known, c.asked = facts, time.Now()
 	}
-	c.known, c.asked = ans.GetFacts(), time.Now()
-	return c.known, nil
+	return facts, err
+}
+
+// Fetch reads the facts from the coordinator.
+func Fetch(ctx context.Context, c client.Operator) (*wire.Facts, error) {
+	ans, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
+	return ans.GetFacts(), err
 }
 
 // Leaving says why blocks leave a disk.

@@ -179,7 +179,8 @@ func (d *disks) compare(ctx context.Context, s eggs.ShardID, h *shardBlocks) err
 			len(leaked[1]), s, h.unjudged)
 		return nil
 	}
-	return d.reportLeaked(ctx, s, leaked[0], leaked[1])
+	d.reportLeaked(ctx, s, leaked[0], leaked[1])
+	return nil
 }
 
 // ofDisk returns the part of a sorted list that is about one disk.
@@ -212,12 +213,7 @@ func match(want []block, have []*wire.BlockInfo, h *shardBlocks) (lost []block, 
 		}
 	}
 	lost = append(lost, want...)
-	return finished(lost, h), extra
-}
-
-// finished returns the blocks of finished spans.
-func finished(some []block, h *shardBlocks) []block {
-	return slices.DeleteFunc(slices.Clone(some), func(b block) bool { return h.spans[b.span].unfinished })
+	return slices.DeleteFunc(lost, func(b block) bool { return h.spans[b.span].unfinished }), extra
 }
 
 // reportMissing reports blocks that are not on their disks, if their spans still have them. The others were moved or
@@ -247,10 +243,8 @@ func (d *disks) reportMissing(ctx context.Context, s eggs.ShardID, h *shardBlock
 		}
 		at := &h.spans[b.span]
 		retired := d.by[b.disk].retired
-		if !retired && d.missing == nil {
-			d.missing = d.k.report.fault(21, "missing or cut-off blocks", "--repair rebuilds them from parity")
-		}
 		if !retired {
+			d.missing = d.k.report.fault(21, "missing or cut-off blocks", "--repair rebuilds them from parity")
 			d.missing.add(at.file, "block %v of file %v at %d is not on disk %v, or not whole",
 				eggs.BlockID(b.id), eggs.InodeID(at.file), at.offset, eggs.DiskID(b.disk))
 		}
@@ -281,9 +275,9 @@ func (d *disks) reportBad(ctx context.Context, b *wire.BadBlock) {
 const maxErase = 2000
 
 // reportLeaked reports blocks that no span has, and erases them with Config.Repair.
-func (d *disks) reportLeaked(ctx context.Context, s eggs.ShardID, on, blocks []uint64) error {
+func (d *disks) reportLeaked(ctx context.Context, s eggs.ShardID, on, blocks []uint64) {
 	if len(blocks) == 0 {
-		return nil
+		return
 	}
 	f := d.k.report.fault(24, "leaked blocks", "--repair erases them")
 	for i, b := range blocks {
@@ -297,7 +291,6 @@ func (d *disks) reportLeaked(ctx context.Context, s eggs.ShardID, on, blocks []u
 		}
 		on, blocks = on[n:], blocks[n:]
 	}
-	return nil
 }
 
 // unchecked notes what could not be checked or repaired, each thing once.
@@ -331,7 +324,7 @@ func (d *disks) countUnbalanced(h *shardBlocks) {
 }
 
 // finish repairs the missing blocks, and notes which disks could not be checked.
-func (d *disks) finish(ctx context.Context) error {
+func (d *disks) finish(ctx context.Context) {
 	if d.asked {
 		st, err := d.migrator.Once(ctx, []eggs.DiskID{})
 		d.missing.Repaired = min(int(st.Blocks), d.missing.Count)
@@ -357,7 +350,6 @@ func (d *disks) finish(ctx context.Context) error {
 	if d.unbalanced > 0 {
 		d.k.note("%d spans crowd a failure domain; the nodes spread them", d.unbalanced)
 	}
-	return nil
 }
 
 func (k *check) note(format string, a ...any) {

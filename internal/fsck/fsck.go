@@ -213,7 +213,7 @@ func (k *check) shards(ctx context.Context, snapshot *client.Snapshot, t *tree) 
 		return &eggs.Error{Op: "fsck.Run", Kind: eggs.Canceled, Err: err}
 	}
 	if disks != nil {
-		return disks.finish(ctx)
+		disks.finish(ctx)
 	}
 	return nil
 }

@@ -300,7 +300,7 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 	var silent int64
 	disks := 0
 	for _, d := range e.facts.Disks {
-		if d.Node == id && !d.Retired && e.server(d.Id) == 0 {
+		if d.Node == id && !d.Retired && e.servers[d.Id] == 0 {
 			disks++
 			silent = max(silent, d.SilentSince)
 		}

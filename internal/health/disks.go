@@ -11,9 +11,6 @@ import (
 	"eggsfs/wire"
 )
 
-// server returns the responding node that serves a disk, or 0.
-func (e *diagnosis) server(disk uint64) uint64 { return e.servers[disk] }
-
 // disk formats a disk by its path and id, as far as they are known.
 func disk(d *wire.DiskStatus) string {
 	switch {
@@ -61,7 +58,7 @@ func (e *diagnosis) missingDisks() {
 		}
 	}
 	for _, f := range e.facts.Disks {
-		if f.Retired || reported[f.Id] || e.reports[f.Node] == nil || e.server(f.Id) != 0 {
+		if f.Retired || reported[f.Id] || e.reports[f.Node] == nil || e.servers[f.Id] != 0 {
 			continue
 		}
 		if unidentified[f.Node] > 0 {
@@ -176,7 +173,7 @@ func (e *diagnosis) spanPolicy() eggs.SpanPolicy {
 func (e *diagnosis) enoughWritableDisks() bool {
 	open, need := 0, 0
 	for _, f := range e.facts.Disks {
-		if !f.Retired && !f.Draining && !f.NoWrite && e.server(f.Id) != 0 {
+		if !f.Retired && !f.Draining && !f.NoWrite && e.servers[f.Id] != 0 {
 			open++
 		}
 	}

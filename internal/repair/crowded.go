@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -36,10 +37,7 @@ func (s *balancer) crowded(ctx context.Context, id eggs.ShardID, p *balancePass)
 		}
 		return s.m.cfg.Leads(id)
 	})
-	if failed := group.Wait(); err == nil {
-		err = failed
-	}
-	if err != nil && ctx.Err() == nil {
+	if err = cmp.Or(err, group.Wait()); err != nil && ctx.Err() == nil {
 		s.m.log.Info("crowded spans could not be balanced", "shard", id, "err", err)
 	}
 	p.crowded = p.crowded.Double(time.Now(), s.m.cfg.GrowthDelay, crowdedLongest)

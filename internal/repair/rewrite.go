@@ -114,10 +114,7 @@ func (r *Rewriter) walk(ctx context.Context, path string, first bool) error {
 		})
 		return work.Err()
 	}}.path(work, path)
-	if failed := group.Wait(); failed != nil {
-		return failed
-	}
-	return err
+	return cmp.Or(group.Wait(), err)
 }
 
 // file processes all spans of a file, and reports the first that fails. It returns an error only if the files that

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"html/template"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -65,7 +66,7 @@ func (l *look) node(id uint64) *detail {
 	row := l.m.node(l.Top, id, address, domain, l.now)
 	d := &detail{
 		view: l.view, Kind: "Node", ID: row.ID, State: row.State, Why: row.Left, Bad: row.Bad,
-		HasSpace: row.hasSpace, Fill: row.Fill, Space: row.Space(),
+		HasSpace: row.HasSpace, Fill: row.Fill, Space: row.Space(),
 	}
 	d.add("Host", row.Host)
 	d.add("Address", row.Address)
@@ -154,48 +155,31 @@ func (d *detail) add(name, value string) {
 }
 
 // find returns the one id that begins so, as commands take ids, or says why there is none.
-func find(kind, name string, ids func(yield func(uint64) bool)) (found uint64, why string) {
-	n := 0
-	for id := range ids {
-		if strings.HasPrefix(eggs.NodeID(id).String(), name) {
-			found, n = id, n+1
-		}
-	}
+func find(kind, name string, ids []uint64) (found uint64, why string) {
+	ids = slices.DeleteFunc(ids, func(id uint64) bool { return !strings.HasPrefix(eggs.NodeID(id).String(), name) })
+	slices.Sort(ids)
+	n := len(slices.Compact(ids))
 	switch n {
 	case 0:
 		return 0, fmt.Sprintf("This cluster has no %s whose id is or starts with %s.", kind, name)
 	case 1:
-		return found, ""
+		return ids[0], ""
 	}
 	return 0, fmt.Sprintf("The ids of %d %ss begin with %s: give more of it.", n, kind, name)
 }
 
-// nodeIDs yields the nodes that there are or were.
-func (l *look) nodeIDs(yield func(uint64) bool) {
-	for id := range l.m.nodes {
-		if !yield(id) {
-			return
-		}
-	}
+// nodeIDs lists the current and former nodes. It may repeat ids.
+func (l *look) nodeIDs() []uint64 {
+	ids := slices.Collect(maps.Keys(l.m.nodes))
 	for _, n := range l.st.Routes.GetNodes() {
-		if l.m.nodes[n.Id] == nil && !yield(n.Id) {
-			return
-		}
+		ids = append(ids, n.Id)
 	}
+	return ids
 }
 
-// diskIDs yields the disks that there are or were.
-func (l *look) diskIDs(yield func(uint64) bool) {
-	for id := range l.m.disks {
-		if !yield(id) {
-			return
-		}
-	}
-	for id := range l.m.served {
-		if l.m.disks[id] == nil && !yield(id) {
-			return
-		}
-	}
+// diskIDs lists the current and former disks. It may repeat ids.
+func (l *look) diskIDs() []uint64 {
+	return slices.AppendSeq(slices.Collect(maps.Keys(l.m.disks)), maps.Keys(l.m.served))
 }
 
 // retired lists the disks that were given up or taken out of use, the last first.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strconv"
 )
 
@@ -45,9 +46,7 @@ func addTexts(v any) {
 				addTexts(x)
 			}
 		}
-		for k, text := range texts {
-			v[k] = text
-		}
+		maps.Copy(v, texts)
 	}
 }
 

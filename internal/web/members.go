@@ -122,14 +122,11 @@ type nodeRow struct {
 	Disks, Serve      int // those that are not retired; of them, those that serve
 	Fill              int // percentage of its disks' capacity
 	Free, capacity    uint64
-	hasSpace, leaving bool
+	HasSpace, leaving bool
 }
 
 // Space says how much of a node's disks is free.
 func (r nodeRow) Space() string { return spaceText(r.Free, r.capacity) }
-
-// HasSpace reports whether the space of a node is known.
-func (r nodeRow) HasSpace() bool { return r.hasSpace }
 
 func (m *members) node(top string, id uint64, address, domain string, now time.Time) nodeRow {
 	row := nodeRow{
@@ -156,7 +153,7 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 	for _, d := range s.Disks {
 		row.Free, row.capacity = row.Free+d.Free, row.capacity+d.Capacity
 	}
-	row.Fill, row.hasSpace = fill(row.Free, row.capacity), row.capacity > 0
+	row.Fill, row.HasSpace = fill(row.Free, row.capacity), row.capacity > 0
 	return row
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"html/template"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -265,10 +266,8 @@ func (l *look) nodes(p *page) {
 
 // counts says how many there are of each state, most first.
 func counts(states map[string]int) string {
-	var names, all []string
-	for s := range states {
-		names = append(names, s)
-	}
+	var all []string
+	names := slices.Collect(maps.Keys(states))
 	slices.SortFunc(names, func(a, b string) int { return cmp.Or(states[b]-states[a], cmp.Compare(a, b)) })
 	for _, s := range names {
 		all = append(all, fmt.Sprintf("%s %s", humanize.Comma(int64(states[s])), s))

@@ -75,15 +75,13 @@ func (s *Server) firstPage(name string) http.HandlerFunc {
 }
 
 // detailPage answers with the page of the one node or disk whose id begins as the address says.
-func (s *Server) detailPage(
-	kind string, ids func(l *look, yield func(uint64) bool), of func(l *look, id uint64) *detail,
-) http.HandlerFunc {
+func (s *Server) detailPage(kind string, ids func(*look) []uint64, of func(*look, uint64) *detail) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		l := s.look(w, "notice page", "../")
 		if l == nil {
 			return
 		}
-		id, why := find(kind, r.PathValue("id"), func(yield func(uint64) bool) { ids(l, yield) })
+		id, why := find(kind, r.PathValue("id"), ids(l))
 		if why != "" {
 			s.draw(w, http.StatusNotFound, "notice page", notice{l.view, why})
 			return
