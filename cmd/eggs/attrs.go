@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
@@ -10,6 +10,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/treewalk"
 )
 
 // change returns the new attributes of a file or directory.
@@ -38,45 +39,18 @@ func changeAll(o *options, cmd *cobra.Command, paths []string, recursive bool, f
 
 // changeBelow changes everything below a directory. It leaves symlinks alone: they have no permissions, and their
 // targets may be elsewhere.
-func changeBelow(ctx context.Context, c client.API, dir eggs.InodeID, f change) error {
+func changeBelow(ctx context.Context, c *client.Client, dir eggs.InodeID, f change) error {
 	const atOnce = 32 // changes at the same time: enough to fill the shards' batches
-	for after, end := uint64(0), false; !end; {
-		entries, _, last, err := c.ReadDir(ctx, dir, after, 1000, false)
-		if err != nil {
-			return err
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(atOnce)
+	err := treewalk.Walker{Client: c, Attrs: true, Visit: func(e treewalk.Entry) error {
+		if e.Attr != nil && e.ID.Kind() != eggs.KindSymlink {
+			g.Go(func() error {
+				_, err := c.SetAttr(ctx, e.ID, f(*e.Attr))
+				return unlessGone(err)
+			})
 		}
-		ids := make([]eggs.InodeID, len(entries))
-		for i, e := range entries {
-			after, ids[i] = e.Cursor, e.Target
-		}
-		attrs, err := c.StatMany(ctx, ids)
-		if err != nil {
-			return err
-		}
-		g, at := errgroup.WithContext(ctx)
-		g.SetLimit(atOnce)
-		for _, a := range attrs {
-			if a.ID != 0 && a.ID.Kind() != eggs.KindSymlink {
-				g.Go(func() error {
-					_, err := c.SetAttr(at, a.ID, f(a))
-					if errors.Is(err, eggs.NotExist) {
-						return nil // it was removed meanwhile
-					}
-					return err
-				})
-			}
-		}
-		if err := g.Wait(); err != nil {
-			return err
-		}
-		for _, a := range attrs {
-			if a.ID.IsDir() {
-				if err := changeBelow(ctx, c, a.ID, f); err != nil && !errors.Is(err, eggs.NotExist) {
-					return err
-				}
-			}
-		}
-		end = last || len(entries) == 0
-	}
-	return nil
+		return ctx.Err()
+	}}.Below(ctx, dir, "")
+	return cmp.Or(g.Wait(), err)
 }

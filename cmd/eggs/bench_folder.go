@@ -276,18 +276,13 @@ func (l *library) find(ctx context.Context) error {
 // pages calls f for each entry of every directory.
 func (l *library) pages(ctx context.Context, attrs bool, f func(client.Entry)) error {
 	for _, dir := range l.homes {
-		for after := uint64(0); ; {
-			entries, _, end, err := l.c.ReadDir(ctx, dir, after, benchList, attrs)
+		for entries, err := range client.EntryPages(ctx, l.c, dir, benchList, attrs) {
 			if err != nil {
 				return err
 			}
 			for _, e := range entries {
 				f(e)
 			}
-			if end || len(entries) == 0 {
-				break
-			}
-			after = entries[len(entries)-1].Cursor
 		}
 	}
 	return nil

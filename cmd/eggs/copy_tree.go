@@ -155,14 +155,6 @@ func onlyContent(source string) bool {
 	return base == "." || base == ".." || base == "/"
 }
 
-// unlessGone returns nil if an error says that something does not exist: it was removed while it was to be copied.
-func unlessGone(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
 // sayHowToGoOn tells how a copy is finished that ended early. If there was no directory at to before, there is one now,
 // and the same command would copy into that.
 func (o *options) sayHowToGoOn(verb string, sources []string, to string, into bool) {

@@ -58,6 +58,14 @@ func splitPathError(err error) (name string, cause error) {
 	return name, cause
 }
 
+// unlessGone returns nil for the error of a file or directory that was removed during a walk.
+func unlessGone(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
 // allOf joins the errors of n things. It returns a partlyError if some of them succeeded.
 func allOf(n int, failed []error) error {
 	err := errors.Join(failed...)

@@ -100,7 +100,27 @@ func explain(ctx context.Context, c *client.Client, p string, recursive, check b
 	if err := e.load(ctx); err != nil {
 		return nil, err
 	}
-	return e.below(ctx, p, recursive)
+	a, err := c.Walk(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	all := []*explained{}
+	add := func(p string, a client.Attr) error {
+		x, err := e.file(ctx, p, a)
+		if err == nil {
+			all = append(all, x)
+		}
+		return err
+	}
+	switch {
+	case recursive:
+		err = eachFile(ctx, c, p, a, add)
+	case check && a.ID.IsDir():
+		err = withAdvice(errorAt(p, eggs.IsDir), "give -r to check the files below it")
+	default:
+		err = add(p, a)
+	}
+	return all, err
 }
 
 func printAll(o *options, all []*explained, recursive bool) error {
@@ -163,45 +183,6 @@ func (e *explainer) load(ctx context.Context) error {
 		e.alive[n.Id] = n.Alive
 	}
 	return nil
-}
-
-// below explains one file, or all files below a directory.
-func (e *explainer) below(ctx context.Context, p string, recursive bool) ([]*explained, error) {
-	a, err := e.c.Walk(ctx, p)
-	if err != nil {
-		return nil, err
-	}
-	if e.check && !recursive && a.ID.IsDir() {
-		return nil, withAdvice(errorAt(p, eggs.IsDir), "give -r to check the files below it")
-	}
-	if !recursive || a.ID.Kind() == eggs.KindFile {
-		x, err := e.file(ctx, p, a)
-		return []*explained{x}, err
-	}
-	all := []*explained{}
-	for after := uint64(0); ; {
-		entries, _, end, err := e.c.ReadDir(ctx, a.ID, after, 1000, false)
-		if err != nil {
-			return all, err
-		}
-		for _, x := range entries {
-			after = x.Cursor
-			if k := x.Target.Kind(); k != eggs.KindFile && k != eggs.KindDirectory {
-				continue
-			}
-			more, err := e.below(ctx, pathIn(p, x.Name), true)
-			if eggs.KindOf(err) == eggs.NotExist {
-				continue // it was removed meanwhile
-			}
-			if err != nil {
-				return all, err
-			}
-			all = append(all, more...)
-		}
-		if end {
-			return all, nil
-		}
-	}
 }
 
 func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explained, error) {

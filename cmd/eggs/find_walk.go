@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -103,31 +104,24 @@ func (f *finder) visit(ctx context.Context, all []place) {
 
 // walk visits what is in a directory.
 func (f *finder) walk(ctx context.Context, dir place) {
-	for after := uint64(0); ; {
-		entries, _, end, err := f.tree.ReadDir(ctx, dir.attr.ID, after, findPage, f.tests.attrs() || f.out.json)
+	attrs := f.tests.attrs() || f.out.json
+	for entries, err := range client.EntryPages(ctx, f.tree, dir.attr.ID, findPage, attrs) {
 		if eggs.KindOf(err) == eggs.NotExist {
 			return // it was removed meanwhile
 		}
-		f.failed.add(ctx, errorAt(dir.path, err))
-		if err != nil {
+		if f.failed.add(ctx, errorAt(dir.path, err)); err != nil {
 			return
 		}
 		all := make([]place, 0, len(entries))
 		for _, e := range entries {
-			after = e.Cursor
-			if e.Attr == nil && (f.tests.attrs() || f.out.json) {
-				continue // it was removed meanwhile
+			if e.Attr != nil || !attrs { // otherwise it was removed meanwhile
+				a := cmp.Or(e.Attr, &client.Attr{ID: e.Target})
+				all = append(all, place{pathIn(dir.path, e.Name), e.Name, a, dir.depth + 1})
 			}
-			if e.Attr == nil {
-				e.Attr = &client.Attr{ID: e.Target}
-			}
-			all = append(all, place{pathIn(dir.path, e.Name), e.Name, e.Attr, dir.depth + 1})
 		}
 		f.visit(ctx, all)
-		if end || len(entries) == 0 {
-			return
-		}
 	}
+	f.failed.add(ctx, nil) // an empty directory is a success, too
 }
 
 func (f *finder) isEmpty(ctx context.Context, dir place) bool {

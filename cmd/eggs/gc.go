@@ -19,6 +19,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/gc"
+	"eggsfs/internal/treewalk"
 )
 
 func gcCommand(o *options) *cobra.Command {
@@ -190,58 +191,22 @@ func (l loss) String() string {
 
 // add counts the old versions of a name, and of all names below it.
 func (l *loss) add(ctx context.Context, c *client.Client, n pastName) error {
+	w := treewalk.Walker{Client: c, Snapshots: true, Visit: func(e treewalk.Entry) error {
+		switch {
+		case e.Snapshot && e.ID.IsDir():
+			l.dirs++
+		case e.Snapshot:
+			l.files++
+			l.bytes += e.Attr.Size
+		}
+		return nil
+	}}
 	if n.dir == 0 {
-		return l.below(ctx, c, eggs.Root)
+		return w.Below(ctx, eggs.Root, n.path)
 	}
 	versions, err := c.Versions(ctx, n.dir, n.name)
 	if err != nil {
 		return err
 	}
-	if err := l.past(ctx, c, n.dir, versions); err != nil {
-		return err
-	}
-	if now := versions[max(0, len(versions)-1):]; len(now) > 0 && now[0].To == 0 && now[0].Target.IsDir() {
-		return l.below(ctx, c, now[0].Target)
-	}
-	return nil
-}
-
-// past counts the old versions of one name. Of removed directories it counts what is below them, too.
-func (l *loss) past(ctx context.Context, c *client.Client, dir eggs.InodeID, versions []client.Version) error {
-	for _, v := range versions {
-		switch a := v.Attr; {
-		case v.To == 0 || a == nil:
-		case !v.Target.IsDir():
-			if v.Owned {
-				l.files++
-				l.bytes += a.Size
-			}
-		case a.Removed && a.LastOwner == dir && a.LastTime == v.From:
-			l.dirs++
-			if err := l.below(ctx, c, v.Target); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// below counts the old versions of all names below a directory.
-func (l *loss) below(ctx context.Context, c *client.Client, dir eggs.InodeID) error {
-	err := c.Past(ctx, dir, func(versions []client.Version) error { return l.past(ctx, c, dir, versions) })
-	for after, end := uint64(0), false; !end && err == nil; {
-		var entries []client.Entry
-		entries, _, end, err = c.ReadDir(ctx, dir, after, 1000, false)
-		for _, e := range entries {
-			after = e.Cursor
-			if e.Target.IsDir() && err == nil {
-				err = l.below(ctx, c, e.Target)
-			}
-		}
-		end = end || len(entries) == 0
-	}
-	if errors.Is(err, eggs.NotExist) {
-		return nil // it was removed meanwhile
-	}
-	return err
+	return w.Versions(ctx, n.dir, n.path, versions)
 }

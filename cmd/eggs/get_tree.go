@@ -131,19 +131,18 @@ func (t *getTree) dir(ctx context.Context, p string, a client.Attr, local string
 
 // entries copies what is in a directory.
 func (t *getTree) entries(ctx context.Context, p string, id eggs.InodeID, local string, d *copiedDir) error {
-	for after := uint64(0); !t.failed.ended(ctx); {
-		all, _, end, err := t.tree.ReadDir(ctx, id, after, findPage, true)
+	for all, err := range client.EntryPages(ctx, t.tree, id, findPage, true) {
 		if err != nil {
 			return errorAt(p, unlessGone(err))
 		}
 		for _, folders := range []bool{false, true} { // so that the files are under way before it gets deeper
 			for _, e := range all {
-				if after = e.Cursor; e.Attr != nil && e.Target.IsDir() == folders { // else it was removed meanwhile
+				if e.Attr != nil && e.Target.IsDir() == folders { // else it was removed meanwhile
 					t.entry(ctx, pathIn(p, e.Name), *e.Attr, filepath.Join(local, e.Name), d)
 				}
 			}
 		}
-		if end || len(all) == 0 {
+		if t.failed.ended(ctx) {
 			break
 		}
 	}

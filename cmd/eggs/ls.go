@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -95,21 +96,12 @@ func list(ctx context.Context, c client.API, p string, attrs bool) ([]item, erro
 		return []item{itemOf(p, a)}, nil
 	}
 	items := []item{}
-	for after := uint64(0); ; {
-		entries, _, end, err := c.ReadDir(ctx, a.ID, after, 5000, attrs)
+	for entries, err := range client.EntryPages(ctx, c, a.ID, 5000, attrs) {
 		if err != nil {
 			return nil, err
 		}
 		for _, e := range entries {
-			after = e.Cursor
-			x := client.Attr{ID: e.Target}
-			if e.Attr != nil {
-				x = *e.Attr
-			}
-			items = append(items, itemOf(e.Name, x))
-		}
-		if end {
-			break
+			items = append(items, itemOf(e.Name, *cmp.Or(e.Attr, &client.Attr{ID: e.Target})))
 		}
 	}
 	sort.Slice(items, func(i, j int) bool { return items[i].Name < items[j].Name })

@@ -10,6 +10,7 @@ import (
 	"eggsfs"
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/treewalk"
 )
 
 // cleanPath fails unless p is absolute. It returns p without empty parts and "." but with "..": after a symlink this is
@@ -38,6 +39,24 @@ func walkTo(ctx context.Context, tree client.API, p string) (string, client.Attr
 	}
 	a, err := tree.Walk(ctx, p)
 	return p, a, err
+}
+
+// eachFile calls f with the file a at p, or with each file below it. Since f may be slow, it looks up each path again,
+// and skips those that were removed since their directory was listed.
+func eachFile(ctx context.Context, c *client.Client, p string, a client.Attr, f func(string, client.Attr) error) error {
+	if a.ID.Kind() == eggs.KindFile {
+		return f(p, a)
+	}
+	return treewalk.Walker{Client: c, Visit: func(e treewalk.Entry) error {
+		if e.ID.Kind() != eggs.KindFile {
+			return nil
+		}
+		a, err := c.Walk(ctx, e.Path)
+		if err == nil && a.ID.Kind() == eggs.KindFile {
+			err = f(e.Path, a)
+		}
+		return unlessGone(err)
+	}}.Below(ctx, a.ID, p)
 }
 
 // pathIn is the path of a name in the directory at p.

@@ -81,28 +81,8 @@ func scrubbed(o *options, st repair.ScrubStats, repaired repair.MigratorStats, e
 
 func scrubBelow(ctx context.Context, c *client.Client, s *repair.Scrubber, p string) error {
 	p, a, err := walkTo(ctx, c, p)
-	if err != nil {
+	if err != nil || a.ID.Kind() == eggs.KindSymlink {
 		return err
 	}
-	if a.ID.Kind() == eggs.KindFile {
-		return s.File(ctx, a.ID)
-	}
-	if !a.ID.IsDir() {
-		return nil
-	}
-	for after := uint64(0); ; {
-		entries, _, end, err := c.ReadDir(ctx, a.ID, after, 1000, false)
-		if err != nil {
-			return err
-		}
-		for _, x := range entries {
-			after = x.Cursor
-			if err := scrubBelow(ctx, c, s, pathIn(p, x.Name)); err != nil && eggs.KindOf(err) != eggs.NotExist {
-				return err
-			}
-		}
-		if end {
-			return nil
-		}
-	}
+	return eachFile(ctx, c, p, a, func(_ string, a client.Attr) error { return s.File(ctx, a.ID) })
 }

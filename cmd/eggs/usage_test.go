@@ -141,8 +141,7 @@ func TestJSONOutput(t *testing.T) {
 
 // TestExplainCheckOfDirectory: without -r, --check of a directory would verify no block.
 func TestExplainCheckOfDirectory(t *testing.T) {
-	e := &explainer{c: memcluster.New(t, memcluster.Config{}).Client(), check: true}
-	if _, err := e.below(t.Context(), "/", false); !errors.Is(err, eggs.IsDir) {
+	if _, err := explain(t.Context(), memcluster.New(t, memcluster.Config{}).Client(), "/", false, true); !errors.Is(err, eggs.IsDir) {
 		t.Errorf("got %v, want IsDir", err)
 	}
 }

@@ -93,9 +93,13 @@ var Rules = []Rule{
 	},
 	{
 		"internal/repair",
-		[]string{"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety"},
+		[]string{
+			"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety",
+			"internal/treewalk",
+		},
 		"an ordinary user, no back door",
 	},
+	{"internal/treewalk", []string{"eggs", "client"}, "lists directories; it changes nothing"},
 	{"internal/usage", []string{"eggs", "wire", "client", "internal/backoff"}, "an ordinary user, no back door"},
 	{"internal/fsck", []string{"eggs", "wire", "client", "internal/repair"}, "an ordinary user, no back door"},
 	{"internal/backup", []string{"eggs", "wire", "client", "internal/backoff"}, "keys and values, whatever they mean"},
@@ -148,7 +152,7 @@ var Rules = []Rule{
 		[]string{
 			".", "client", "internal/gc", "internal/repair", "internal/clusterfacts", "internal/fsck",
 			"internal/safety", "internal/backup", "internal/procs", "internal/mountctl", "internal/metrics", "eggs",
-			"wire", "internal/display", "internal/backoff", "internal/health",
+			"wire", "internal/display", "internal/backoff", "internal/health", "internal/treewalk",
 		},
 		"one file a verb",
 	},

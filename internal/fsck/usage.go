@@ -3,6 +3,7 @@ package fsck
 import (
 	"context"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -25,21 +26,14 @@ func (k *check) recount(ctx context.Context, dir eggs.InodeID) bool {
 // recountAll repairs the directories with a wrong count of their own entries. By that a directory may lose what it knew
 // about its subdirectories, so they report again.
 func (k *check) recountAll(ctx context.Context) {
-	if !k.cfg.Repair {
-		return
-	}
 	for _, id := range k.miscounted {
 		dir := eggs.InodeID(id)
-		ok := k.recount(ctx, dir)
-		for after, end := uint64(0), false; ok && !end; {
-			entries, _, last, err := k.c.ReadDir(ctx, dir, after, 1000, false)
-			ok, end = err == nil, last
-			for _, e := range entries {
-				after = e.Cursor
-				if e.Target.IsDir() {
-					ok = k.recount(ctx, e.Target) && ok
-				}
-			}
+		if !k.recount(ctx, dir) {
+			continue
+		}
+		ok := true
+		for e, err := range client.Entries(ctx, k.c, dir) {
+			ok = err == nil && (!e.Target.IsDir() || k.recount(ctx, e.Target)) && ok
 		}
 		if ok {
 			k.report.fault(46, miscount, "").Repaired++

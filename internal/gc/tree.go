@@ -3,6 +3,7 @@ package gc
 import (
 	"context"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -94,21 +95,15 @@ func (t *tree) collect(ctx context.Context, dir eggs.InodeID, depth int) error {
 	if depth > maxDepth {
 		return eggs.E("gc.CollectDir", eggs.Loop, "the tree is too deep")
 	}
-	for after, end := uint64(0), false; !end; {
-		entries, _, last, err := t.g.c.ReadDir(ctx, dir, after, page, false)
+	for e, err := range client.Entries(ctx, t.g.c, dir) {
 		if err != nil {
 			return err
 		}
-		for _, e := range entries {
-			after = e.Cursor
-			if !e.Target.IsDir() {
-				continue
-			}
+		if e.Target.IsDir() {
 			if err := t.collect(ctx, e.Target, depth+1); err != nil && !settled(err) {
 				return err
 			}
 		}
-		end = last || len(entries) == 0
 	}
 	return t.visit(ctx, dir, true)
 }

@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/safety"
+	"eggsfs/internal/treewalk"
 )
 
 // rewriteTries is how often a span is tried whose blocks are replaced by others meanwhile.
@@ -25,8 +26,8 @@ type RewriteConfig struct {
 	DryRun bool // count what would be done, and change nothing
 	// Provisional limits the work to provisional spans, and to changes that make them safer.
 	Provisional bool
-	// Failed is told of each file that is not done, from several goroutines. past: only a snapshot keeps the file.
-	Failed func(path string, past bool, err error)
+	// Failed is told of each file that is not done, from several goroutines. snapshot: only a snapshot keeps it.
+	Failed func(path string, snapshot bool, err error)
 }
 
 // RewriteStats counts what a Rewriter has done, or with DryRun would do.
@@ -104,22 +105,47 @@ func (r *Rewriter) Run(ctx context.Context, path string) error {
 func (r *Rewriter) walk(ctx context.Context, path string, first bool) error {
 	group, work := errgroup.WithContext(ctx)
 	group.SetLimit(r.m.cfg.Parallel)
-	err := treeWalk{c: r.c, visit: func(f treeFile) error {
-		group.Go(func() error {
-			err := r.file(work, f)
-			if err == nil && first {
-				r.count(func(s *RewriteStats) { s.Examined++ })
-			}
-			return err
-		})
+	err := r.eachEntry(work, path, func(e treewalk.Entry) error {
+		if e.ID.Kind() == eggs.KindFile {
+			group.Go(func() error {
+				err := r.file(work, e)
+				if err == nil && first {
+					r.count(func(s *RewriteStats) { s.Examined++ })
+				}
+				return err
+			})
+		}
 		return work.Err()
-	}}.path(work, path)
+	})
 	return cmp.Or(group.Wait(), err)
+}
+
+// eachEntry visits what a path leads to and what snapshots keep of it, and everything below.
+func (r *Rewriter) eachEntry(ctx context.Context, path string, visit func(treewalk.Entry) error) error {
+	w := treewalk.Walker{Client: r.c, Snapshots: true, Visit: visit}
+	if a, err := r.c.Walk(ctx, path); err == nil && a.ID == eggs.Root {
+		return w.Below(ctx, eggs.Root, "/")
+	}
+	dir, name, err := r.c.NameOf(ctx, path)
+	if err != nil {
+		return err
+	}
+	versions, err := r.c.AllVersions(ctx, dir, name)
+	symlink := func(v client.Version) bool { return v.To == 0 && v.Target.Kind() == eggs.KindSymlink }
+	switch {
+	case err != nil:
+		return err
+	case slices.ContainsFunc(versions, symlink):
+		return &eggs.Error{Name: path, Kind: eggs.Invalid, Err: errors.New("it is a symlink: name its target")}
+	case !slices.ContainsFunc(versions, func(v client.Version) bool { return treewalk.Keeps(dir, v) }):
+		return &eggs.Error{Name: path, Kind: eggs.NotExist}
+	}
+	return w.Versions(ctx, dir, path, versions)
 }
 
 // file processes all spans of a file, and reports the first that fails. It returns an error only if the files that
 // follow would fail in the same way.
-func (r *Rewriter) file(ctx context.Context, f treeFile) error {
+func (r *Rewriter) file(ctx context.Context, f treewalk.Entry) error {
 	var failed error
 	rewritten := false
 	defer func() {
@@ -127,7 +153,7 @@ func (r *Rewriter) file(ctx context.Context, f treeFile) error {
 			r.count(func(s *RewriteStats) { s.Rewritten++ })
 		}
 	}()
-	for b, err := range Spans(ctx, r.c, f.id) {
+	for b, err := range Spans(ctx, r.c, f.ID) {
 		switch {
 		case fileGone(err):
 			return nil
@@ -136,7 +162,7 @@ func (r *Rewriter) file(ctx context.Context, f treeFile) error {
 		case err != nil:
 			return err // the shard does not answer
 		default:
-			changed, err := r.span(ctx, f.dir, b)
+			changed, err := r.span(ctx, f.Dir, b)
 			rewritten = rewritten || changed
 			if err != nil && (ctx.Err() != nil || errors.Is(err, eggs.Permission)) {
 				return err
@@ -146,7 +172,7 @@ func (r *Rewriter) file(ctx context.Context, f treeFile) error {
 	}
 	if failed != nil {
 		r.count(func(s *RewriteStats) { s.Failed++ })
-		r.cfg.Failed(f.path, f.past, failed)
+		r.cfg.Failed(f.Path, f.Snapshot, failed)
 	}
 	return nil
 }

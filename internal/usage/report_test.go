@@ -36,11 +36,9 @@ func reportAll(t testing.TB, c client.Operator) {
 // counted walks a tree and fails unless each directory says what the walk counts.
 func counted(t testing.TB, c client.API, dir eggs.InodeID) (u eggs.Usage) {
 	t.Helper()
-	for after, end := uint64(0), false; !end; {
-		entries, _, last, err := c.ReadDir(bg, dir, after, 100, true)
+	for entries, err := range client.EntryPages(bg, c, dir, 100, true) {
 		must(t, err)
 		for _, e := range entries {
-			after = e.Cursor
 			if !e.Target.IsDir() {
 				u.Files++
 				u.Bytes += e.Attr.Size
@@ -51,7 +49,6 @@ func counted(t testing.TB, c client.API, dir eggs.InodeID) (u eggs.Usage) {
 			u.Files += below.Files
 			u.Bytes += below.Bytes
 		}
-		end = last
 	}
 	a, err := c.Stat(bg, dir)
 	must(t, err)

@@ -179,9 +179,6 @@ type namedBucket struct {
 	owner string // its access key; "": a mount made it
 }
 
-// bucketsPage is how many names of the top directory are read at a time.
-const bucketsPage = 1000
-
 // buckets lists the buckets whose names begin with prefix, by name.
 func (g *Gateway) buckets(ctx context.Context, prefix string) ([]namedBucket, error) {
 	top, err := g.topDir(ctx)
@@ -189,22 +186,18 @@ func (g *Gateway) buckets(ctx context.Context, prefix string) ([]namedBucket, er
 		return nil, err
 	}
 	var all []namedBucket
-	for after, end := uint64(0), false; !end; {
-		var entries []client.Entry
-		if entries, _, end, err = g.c.ReadDir(ctx, top, after, bucketsPage, false); err != nil {
+	for e, err := range client.Entries(ctx, g.c, top) {
+		if err != nil {
 			return nil, err
 		}
-		for _, e := range entries {
-			after = e.Cursor
-			if !e.Target.IsDir() || !strings.HasPrefix(e.Name, prefix) || !isBucketName(e.Name) {
-				continue
-			}
-			s, _, err := g.settings(ctx, e.Target)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, namedBucket{e, s.owner})
+		if !e.Target.IsDir() || !strings.HasPrefix(e.Name, prefix) || !isBucketName(e.Name) {
+			continue
 		}
+		s, _, err := g.settings(ctx, e.Target)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, namedBucket{e, s.owner})
 	}
 	slices.SortFunc(all, func(a, b namedBucket) int { return cmp.Compare(a.Name, b.Name) })
 	return all, nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
@@ -16,18 +17,18 @@ const draft = "new-"
 // draftTime is after how long a directory that has not become a bucket is left over. That takes milliseconds.
 const draftTime = 24 * time.Hour
 
+// sweepPage is how many entries are checked at a time.
+const sweepPage = 1000
+
 // sweepSettings removes settings of buckets that a mount removed and the cluster has forgotten, and directories of
 // requests that were interrupted. Until then a removed directory can be brought back, and is the same bucket.
 func (g *Gateway) sweepSettings(ctx context.Context, dir eggs.InodeID) error {
-	for after, end := uint64(0), false; !end; {
-		entries, _, last, err := g.c.ReadDir(ctx, dir, after, bucketsPage, false)
+	for entries, err := range client.EntryPages(ctx, g.c, dir, sweepPage, false) {
 		if err != nil {
 			return err
 		}
-		end = last
 		buckets := make([]eggs.InodeID, len(entries))
 		for i, e := range entries {
-			after = e.Cursor
 			if id, err := strconv.ParseUint(e.Name, 16, 64); err == nil && !e.Target.IsDir() {
 				buckets[i] = eggs.InodeID(id)
 			}

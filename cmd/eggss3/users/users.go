@@ -22,7 +22,6 @@ const (
 	minSecret = 8       // characters: fewer can be guessed
 	maxSecret = 128     // characters: more than any program makes
 	maxFile   = 4 << 10 // bytes: an account has less than 1 KiB
-	pageSize  = 1000    // names of one request
 )
 
 // User is an account. What its requests make belongs to UID and GID.
@@ -198,23 +197,19 @@ func (s *Store) List(ctx context.Context) ([]User, error) {
 		return nil, err
 	}
 	var all []User
-	for after, end := uint64(0), false; !end; {
-		var entries []client.Entry
-		if entries, _, end, err = s.c.ReadDir(ctx, dir.ID, after, pageSize, false); err != nil {
+	for e, err := range client.Entries(ctx, s.c, dir.ID) {
+		if err != nil {
 			return nil, err
 		}
-		for _, e := range entries {
-			after = e.Cursor
-			u, err := s.Get(ctx, e.Name)
-			if errors.Is(err, eggs.NotExist) { // removed just now
-				continue
-			}
-			if err != nil {
-				return nil, err
-			}
-			u.Secret = ""
-			all = append(all, u)
+		u, err := s.Get(ctx, e.Name)
+		if errors.Is(err, eggs.NotExist) { // removed just now
+			continue
 		}
+		if err != nil {
+			return nil, err
+		}
+		u.Secret = ""
+		all = append(all, u)
 	}
 	slices.SortFunc(all, func(a, b User) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Access, b.Access))

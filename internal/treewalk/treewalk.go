@@ -1,0 +1,97 @@
+// Package treewalk visits a directory tree depth-first, and optionally what its snapshots keep. Its memory is bounded:
+// it holds one page of entries for each level.
+//
+// The tree may change during a walk. A directory that is removed meanwhile is skipped, and an entry that is renamed may
+// be visited twice or not at all.
+package treewalk
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// pageSize is how many entries are requested at a time.
+const pageSize = 1000
+
+// Entry is a file, symlink or directory that a walk found.
+type Entry struct {
+	ID       eggs.InodeID
+	Dir      eggs.InodeID // the directory that has the entry
+	Path     string
+	Attr     *client.Attr // set for snapshots, and with Walker.Attrs unless the inode was removed meanwhile
+	Snapshot bool         // the entry is deleted or replaced, and only a snapshot keeps its inode
+}
+
+// Walker holds the options of a walk.
+type Walker struct {
+	Client    *client.Client
+	Attrs     bool // read the attributes of current entries
+	Snapshots bool // also visit deleted and replaced files, and removed directories
+	// Visit is called for each entry, for a directory before its entries. An error ends the walk, so it must not return
+	// Kind NotExist for an entry that is merely gone.
+	Visit func(Entry) error
+}
+
+// Below visits everything below a directory. Current entries come before snapshots, so that a file that is deleted
+// meanwhile is not missed.
+func (w Walker) Below(ctx context.Context, dir eggs.InodeID, path string) error {
+	prefix := strings.TrimSuffix(path, "/") + "/"
+	for page, err := range client.EntryPages(ctx, w.Client, dir, pageSize, w.Attrs) {
+		if w.Snapshots && eggs.KindOf(err) == eggs.NotExist {
+			break // a removed directory has only snapshots
+		}
+		for i := 0; err == nil && i < len(page); i++ {
+			err = w.entry(ctx, Entry{ID: page[i].Target, Dir: dir, Path: prefix + page[i].Name, Attr: page[i].Attr})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !w.Snapshots {
+		return nil
+	}
+	return w.Client.Past(ctx, dir, func(versions []client.Version) error {
+		path := prefix + versions[0].Name
+		return w.Versions(ctx, dir, path, slices.DeleteFunc(versions, func(v client.Version) bool { return v.To == 0 }))
+	})
+}
+
+// Versions visits those versions of a name in dir for which Keeps is true, and everything below them.
+func (w Walker) Versions(ctx context.Context, dir eggs.InodeID, path string, versions []client.Version) error {
+	for _, v := range versions {
+		if Keeps(dir, v) {
+			if err := w.entry(ctx, Entry{v.Target, dir, path, v.Attr, v.To != 0}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Keeps reports whether a version of a name in dir is current, or is the snapshot that keeps its inode. Other versions
+// refer to something that was renamed, restored or collected.
+func Keeps(dir eggs.InodeID, v client.Version) bool {
+	switch {
+	case v.To == 0:
+		return true
+	case v.Attr == nil:
+		return false
+	case v.Target.IsDir():
+		return v.Attr.Removed && v.Attr.LastOwner == dir && v.Attr.LastTime == v.From
+	}
+	return v.Owned
+}
+
+func (w Walker) entry(ctx context.Context, e Entry) error {
+	err := w.Visit(e)
+	if err == nil && e.ID.IsDir() {
+		if err = w.Below(ctx, e.ID, e.Path); eggs.KindOf(err) == eggs.NotExist {
+			return nil // it was removed or collected meanwhile
+		}
+	}
+	return err
+}
