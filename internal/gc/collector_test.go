@@ -71,9 +71,8 @@ func TestNothingLeft(t *testing.T) {
 	wait.Until(t, "the aborted file is scrapped", func() bool { return unexpired(t, c, wr.ID().Shard()) == 0 })
 	crashed := begin("crashed", client.CreateOptions{})
 
-	g := gc.NewCollector(gc.Config{Client: c})
-	r, err := g.CollectAll(bg)
-	must(t, err)
+	g := newCollector(c)
+	r := collectAll(t, g)
 	memcluster.Check(t, c)
 	if !r.Any() {
 		t.Fatal("nothing was collected")
@@ -103,8 +102,7 @@ func TestNothingLeft(t *testing.T) {
 		Client: c,
 		Clock:  func() eggs.Time { return eggs.TimeOf(time.Now().Add(3 * time.Hour)) },
 	})
-	r, err = g.CollectAll(bg)
-	must(t, err)
+	r = collectAll(t, g)
 	t.Log(r)
 	w.NothingLeft(c)
 	crashed.Abort()
@@ -139,9 +137,8 @@ func TestKeepFor(t *testing.T) {
 		memcluster.Put(t, c, eggs.Root, "f", 20_000)
 	}
 	must(t, c.Unlink(bg, eggs.Root, "f", 0))
-	g := gc.NewCollector(gc.Config{Client: c})
-	_, err := g.CollectAll(bg)
-	must(t, err)
+	g := newCollector(c)
+	collectAll(t, g)
 	if past, markers := versions(t, c, eggs.Root); past != 3 || markers != 1 {
 		t.Fatalf("%d versions and %d markers within the hour", past, markers)
 	}
@@ -162,9 +159,8 @@ func TestKeepVersions(t *testing.T) {
 	for range 5 {
 		ids = append(ids, memcluster.Put(t, c, eggs.Root, "f", 20_000))
 	}
-	g := gc.NewCollector(gc.Config{Client: c})
-	_, err := g.CollectAll(bg)
-	must(t, err)
+	g := newCollector(c)
+	collectAll(t, g)
 	if past, _ := versions(t, c, eggs.Root); past != 1 {
 		t.Fatalf("%d past versions are kept beside the current one, want 1", past)
 	}
@@ -234,9 +230,8 @@ func TestMoved(t *testing.T) {
 	d := memcluster.Mkdir(t, c, eggs.Root, "d")
 	id := memcluster.Put(t, c, eggs.Root, "f", 20_000)
 	must(t, c.Rename(bg, eggs.Root, "f", d, "g", false))
-	g := gc.NewCollector(gc.Config{Client: c})
-	_, err := g.CollectAll(bg)
-	must(t, err)
+	g := newCollector(c)
+	collectAll(t, g)
 	if past, markers := versions(t, c, eggs.Root); past+markers != 0 {
 		t.Fatal(past, markers)
 	}
@@ -260,15 +255,14 @@ func TestDiskDown(t *testing.T) {
 	memcluster.Put(t, c, eggs.Root, "small", 10)
 	memcluster.Empty(t, c, eggs.Root)
 	w.Disks()[2].Fail(eggs.E("test", eggs.IO, "broken"))
-	g := gc.NewCollector(gc.Config{Client: c})
+	g := newCollector(c)
 	r, err := g.CollectAll(bg)
 	if err == nil || r.Left != 1 || len(r.Reasons) != 1 {
 		t.Fatalf("%+v %v", r, err)
 	}
 	memcluster.Check(t, c)
 	w.Disks()[2].Fail(nil)
-	_, err = g.CollectAll(bg)
-	must(t, err)
+	collectAll(t, g)
 	w.NothingLeft(c)
 }
 
@@ -311,7 +305,7 @@ func TestCollectTransient(t *testing.T) {
 	must(t, err)
 	_, err = wr.Write(make([]byte, 100_000))
 	must(t, err)
-	g := gc.NewCollector(gc.Config{Client: c})
+	g := newCollector(c)
 	wait.Until(t, "a block is stored", func() bool { return w.Blocks() > 0 })
 	if _, err = g.CollectTransient(bg, wr.ID()); eggs.KindOf(err) != eggs.Conflict {
 		t.Fatal(err)
@@ -346,7 +340,7 @@ func TestDestroyIsCheap(t *testing.T) {
 		id := memcluster.Put(t, c, eggs.Root, name, spans<<16)
 		must(t, c.Unlink(bg, eggs.Root, name, id))
 		d := &destroyer{Operator: c}
-		r, err := gc.NewCollector(gc.Config{Client: d}).CollectDir(bg, eggs.Root)
+		r, err := newCollector(d).CollectDir(bg, eggs.Root)
 		must(t, err)
 		if n := int(d.asked.Load()); r.Files != 1 || r.Spans != spans || n != spans+1 {
 			t.Errorf("%d spans: %d requests, %s", spans, n, r)
@@ -372,13 +366,11 @@ func TestPages(t *testing.T) {
 				}
 			}
 		}}
-		g := gc.NewCollector(gc.Config{Client: o})
-		_, err := g.CollectAll(bg)
-		must(t, err)
+		g := newCollector(o)
+		collectAll(t, g)
 		must(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0))
 		memcluster.Empty(t, c, eggs.Root)
-		_, err = g.CollectAll(bg)
-		must(t, err)
+		collectAll(t, g)
 		if !old { // a node of version 1 does not list what this collector has postponed
 			w.NothingLeft(c)
 		}
@@ -400,7 +392,6 @@ func TestScratchExpires(t *testing.T) {
 	g := gc.NewCollector(gc.Config{
 		Client: c, Clock: func() eggs.Time { return eggs.TimeOf(time.Now().Add(6 * time.Minute)) },
 	})
-	_, err = g.CollectAll(bg)
-	must(t, err)
+	collectAll(t, g)
 	w.NothingLeft(c)
 }

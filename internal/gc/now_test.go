@@ -7,7 +7,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
 )
 
@@ -41,7 +40,7 @@ func TestCollectNow(t *testing.T) {
 			} else {
 				must(t, c.Unlink(bg, dirs[2], "f", 0))
 			}
-			r, err := gc.NewCollector(gc.Config{Client: c}).CollectNow(bg, dir, name)
+			r, err := newCollector(c).CollectNow(bg, dir, name)
 			must(t, err)
 			if r.Blocks == 0 {
 				t.Errorf("no room was freed: %s", r)

@@ -25,12 +25,8 @@ func snapshot(keep time.Duration, versions uint32) *wire.Policies {
 // collect runs a new collector until nothing more can go.
 func collect(t testing.TB, c client.Operator) gc.Report {
 	t.Helper()
-	r, err := gc.NewCollector(gc.Config{
-		Client: c,
-		Clock:  func() eggs.Time { return eggs.TimeOf(time.Now().Add(1000 * time.Hour)) }, // as far as a test goes
-	}).CollectAll(bg)
-	must(t, err)
-	return r
+	later := func() eggs.Time { return eggs.TimeOf(time.Now().Add(1000 * time.Hour)) } // as far as a test goes
+	return collectAll(t, gc.NewCollector(gc.Config{Client: c, Clock: later}))
 }
 
 // remove is rm -r.
@@ -127,7 +123,7 @@ func TestCollectRemovedTree(t *testing.T) {
 	}
 	remove(t, c, eggs.Root, "a")
 	must(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
-	r, err := gc.NewCollector(gc.Config{Client: c}).CollectDir(bg, eggs.Root)
+	r, err := newCollector(c).CollectDir(bg, eggs.Root)
 	must(t, err)
 	if r.Directories != 3 || r.Files != 3 {
 		t.Errorf("%+v", r)
@@ -145,7 +141,7 @@ func TestCollectShorterThanAbove(t *testing.T) {
 			i := int(name[0] - 'a')
 			must(t, c.SetPolicy(bg, dirs[i], snapshot(0, 0), 0))
 			remove(t, c, eggs.Root, "a")
-			r, err := gc.NewCollector(gc.Config{Client: c}).CollectDir(bg, eggs.Root)
+			r, err := newCollector(c).CollectDir(bg, eggs.Root)
 			must(t, err)
 			if want := len(dirs) - i; r.Files != want || r.Directories != want {
 				t.Errorf("%s; want %d directories with a file each", r, want)
@@ -266,8 +262,7 @@ func TestReleasedComesBack(t *testing.T) {
 					must(t, c.ResurrectDir(bg, dir, eggs.Root, "d"))
 				}
 			}}})
-			_, err := g.CollectAll(bg)
-			must(t, err)
+			collectAll(t, g)
 			if !back {
 				t.Fatal("it was never released")
 			}
@@ -331,8 +326,7 @@ func TestRemovedTreeIsCheap(t *testing.T) {
 	grow(eggs.Root, high)
 	memcluster.Empty(t, c, eggs.Root)
 	o := newCounter(c, 10*n)
-	r, err := gc.NewCollector(gc.Config{Client: o}).CollectAll(bg)
-	must(t, err)
+	r := collectAll(t, newCollector(o))
 	w.NothingLeft(c)
 	t.Logf("%d directories: %d lists, %d questions", n, len(o.lists), len(o.stats))
 	if r.Directories != n || len(o.lists) > 2*n || len(o.stats) > 2*high {
@@ -360,8 +354,7 @@ func TestEmptyDirectoriesGoTogether(t *testing.T) {
 			back.Do(func() { must(t, c.ResurrectDir(bg, in[shard], eggs.Root, "back")) })
 		}
 	}
-	r, err := gc.NewCollector(gc.Config{Client: o}).CollectAll(bg)
-	must(t, err)
+	r := collectAll(t, newCollector(o))
 	t.Logf("%s: %d lists, %d removals", r, len(o.lists), len(o.removals))
 	if r.Directories != n-1 || len(o.lists) > 10 || len(o.removals) > eggs.Shards+64 {
 		t.Errorf("%s: %d lists and %d removals", r, len(o.lists), len(o.removals))
@@ -410,7 +403,7 @@ func TestLeftForTooLong(t *testing.T) {
 	if past, _ := versions(t, c, a); past != 1 {
 		t.Fatalf("the name of a directory that is there is kept %d times", past)
 	}
-	_, err = gc.NewCollector(gc.Config{Client: c}).CollectDir(bg, b)
+	_, err = newCollector(c).CollectDir(bg, b)
 	must(t, err)
 	wait.Until(t, "nothing is kept", func() bool { past, markers := versions(t, c, a); return past+markers == 0 })
 }

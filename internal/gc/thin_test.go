@@ -10,7 +10,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
@@ -128,7 +127,7 @@ func TestThin(t *testing.T) {
 			rnd := rand.New(rand.NewSource(int64(seed)))
 			w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(100*time.Hour, 0))
 			x := &changes{t: t, c: c, dir: eggs.Root, name: "db"}
-			g := gc.NewCollector(gc.Config{Client: c})
+			g := newCollector(c)
 			for range 60 {
 				switch rnd.Intn(10) {
 				case 0:
@@ -136,8 +135,7 @@ func TestThin(t *testing.T) {
 				case 1:
 					x.remove()
 				case 2:
-					_, err := g.CollectAll(bg)
-					must(t, err)
+					collectAll(t, g)
 				case 3, 4, 5:
 					w.Advance(time.Duration(rnd.Intn(200)) * time.Second)
 				default:
@@ -146,8 +144,7 @@ func TestThin(t *testing.T) {
 			}
 			for _, later := range []time.Duration{0, eggs.ThinAfter + time.Minute} {
 				w.Advance(later)
-				_, err := g.CollectAll(bg)
-				must(t, err)
+				collectAll(t, g)
 				if got, want := x.left(), x.stay(x.groupTime()); !slices.Equal(got, want) {
 					t.Fatalf("of %d versions %d are left, want %d", len(x.all), len(got), len(want))
 				}
@@ -179,8 +176,7 @@ func TestThinKeepsRenamedFile(t *testing.T) {
 	x.all = append(x.all, other.all[0])
 	x.replace(1, true)
 	w.Advance(eggs.ThinAfter + time.Minute)
-	_, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg)
-	must(t, err)
+	collectAll(t, newCollector(c))
 	if !slices.Contains(x.left(), other.all[0].id) {
 		t.Error("the renamed file was collected")
 	}
@@ -214,7 +210,7 @@ func TestThinLongName(t *testing.T) {
 			asked++
 		}
 	}}
-	g := gc.NewCollector(gc.Config{Client: o})
+	g := newCollector(o)
 	check := func(most int) {
 		t.Helper()
 		asked = 0
@@ -244,8 +240,7 @@ func TestThinIsDue(t *testing.T) {
 		now := x.groupTime()
 		w.Advance(time.Duration(eggs.Time(time.Minute) - now%eggs.Time(time.Minute)))
 		x.replace(3, true)
-		_, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg)
-		must(t, err)
+		collectAll(t, newCollector(c))
 		if got := x.left(); len(got) != 3 {
 			t.Fatalf("%d of 3 versions are left at once", len(got))
 		}
@@ -262,8 +257,7 @@ func TestThinIsDue(t *testing.T) {
 		if !due {
 			t.Error("the directory is not to be looked at when a version may go")
 		}
-		_, err = gc.NewCollector(gc.Config{Client: c}).CollectAll(bg)
-		must(t, err)
+		collectAll(t, newCollector(c))
 		want := 2
 		if keep == 0 {
 			want = 1

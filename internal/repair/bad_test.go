@@ -2,7 +2,6 @@ package repair_test
 
 import (
 	"context"
-	"sync"
 	"testing"
 	"time"
 
@@ -40,8 +39,7 @@ func rootSafety(w *memcluster.World) *wire.Safety {
 func TestLossIsRecorded(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, data := putBytes(t, c, "f", 60_000)
-	spans, _, err := c.BlockSpans(bg, id, 0)
-	must(t, err)
+	spans := spansOf(t, c, id)
 	s := spans[0]
 	flip := func() {
 		for _, b := range s.Blocks[:s.Parity.P+1] {
@@ -76,8 +74,7 @@ func TestLossIsRecorded(t *testing.T) {
 func TestWrongReport(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, _ := putBytes(t, c, "f", 60_000)
-	spans, _, err := c.BlockSpans(bg, id, 0)
-	must(t, err)
+	spans := spansOf(t, c, id)
 	m := nodeMigrator(w, c)
 	for _, b := range spans[0].Blocks[:2] {
 		m.Report(&wire.BadBlock{File: uint64(id), Disk: b.Disk, Block: b.Block})
@@ -103,16 +100,12 @@ func TestCrowdedIndex(t *testing.T) {
 	for _, d := range w.Disks()[:4] {
 		w.SetDisk(bg, c, d.ID, "")
 	}
-	ctx, cancel := context.WithCancel(bg)
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer cancel()
 	m := repair.NewMigrator(repair.MigratorConfig{
 		Client: noFileList{c}, Rate: -1, Interval: time.Millisecond, GrowthDelay: time.Millisecond,
 		Leads: func(s eggs.ShardID) bool { return s == eggs.Root.Shard() },
 		Risks: func(s eggs.ShardID) safety.Risks { return w.Shard(s).Risks() },
 	})
-	running.Go(func() { m.Run(ctx) })
+	background(t, m.Run)
 	wait.Until(t, "no file is at risk", func() bool { return rootSafety(w).AtRisk == nil })
 }
 

@@ -35,7 +35,7 @@ func TestNoPlace(t *testing.T) {
 	if why, err := repair.NoPlace(bg, c, leaving); why != "" || err != nil {
 		t.Errorf("with a disk more: %q, %v", why, err)
 	}
-	if _, err := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1}).Once(bg, leaving); err != nil {
+	if _, err := newMigrator(c).Once(bg, leaving); err != nil {
 		t.Error(err)
 	}
 	left, err := repair.LeftOn(bg, c, leaving)

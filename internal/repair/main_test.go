@@ -3,8 +3,10 @@ package repair_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"math/rand"
+	"sync"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -12,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
+	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
 )
 
@@ -60,17 +63,54 @@ func reads(t testing.TB, c client.API, id eggs.InodeID, want []byte) {
 	}
 }
 
+// fileSet is some files and their content.
+type fileSet struct {
+	ids  []eggs.InodeID
+	data [][]byte
+}
+
+// putFiles makes n files of random bytes. Each is step bytes longer than the one before.
+func putFiles(t testing.TB, c client.API, n, size, step int) (f fileSet) {
+	t.Helper()
+	for i := range n {
+		id, data := putBytes(t, c, fmt.Sprint("f", i), size+step*i)
+		f.ids, f.data = append(f.ids, id), append(f.data, data)
+	}
+	return f
+}
+
+// verify checks the content of the files.
+func (f fileSet) verify(t testing.TB, c client.API) {
+	t.Helper()
+	for i, id := range f.ids {
+		reads(t, c, id, f.data[i])
+	}
+}
+
+// spansOf returns all block spans of the files.
+func spansOf(t testing.TB, c client.Operator, ids ...eggs.InodeID) (all []*client.BlockSpan) {
+	t.Helper()
+	for _, id := range ids {
+		for s, err := range repair.Spans(bg, c, id) {
+			must(t, err)
+			all = append(all, s)
+		}
+	}
+	return all
+}
+
+// newMigrator returns a migrator without a rate limit.
+func newMigrator(c client.Operator) *repair.Migrator {
+	return repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+}
+
 // on counts the blocks of linked files on a disk.
 func on(t testing.TB, c client.Operator, ids []eggs.InodeID, d eggs.DiskID) (n int) {
 	t.Helper()
-	for _, id := range ids {
-		spans, _, err := c.BlockSpans(bg, id, 0)
-		must(t, err)
-		for _, s := range spans {
-			for _, b := range s.Blocks {
-				if b.Disk == uint64(d) {
-					n++
-				}
+	for _, s := range spansOf(t, c, ids...) {
+		for _, b := range s.Blocks {
+			if b.Disk == uint64(d) {
+				n++
 			}
 		}
 	}
@@ -80,23 +120,19 @@ func on(t testing.TB, c client.Operator, ids []eggs.InodeID, d eggs.DiskID) (n i
 // spread checks invariant 19 for spans that could use all nodes: no node has more blocks of a span than an even share.
 func spread(t testing.TB, w *memcluster.World, c client.Operator, ids []eggs.InodeID) {
 	t.Helper()
-	for _, id := range ids {
-		spans, _, err := c.BlockSpans(bg, id, 0)
-		must(t, err)
-		for _, s := range spans {
-			nodes := map[*memcluster.Node]int{}
-			disks := map[uint64]bool{}
-			for _, b := range s.Blocks {
-				nodes[w.Disk(eggs.DiskID(b.Disk)).Node]++
-				if disks[b.Disk] {
-					t.Errorf("file %s: two blocks on disk %x", id, b.Disk)
-				}
-				disks[b.Disk] = true
+	for _, s := range spansOf(t, c, ids...) {
+		nodes := map[*memcluster.Node]int{}
+		disks := map[uint64]bool{}
+		for _, b := range s.Blocks {
+			nodes[w.Disk(eggs.DiskID(b.Disk)).Node]++
+			if disks[b.Disk] {
+				t.Errorf("file %s: two blocks on disk %x", s.File, b.Disk)
 			}
-			for _, n := range nodes {
-				if n > (len(s.Blocks)+len(w.Nodes)-1)/len(w.Nodes) {
-					t.Errorf("file %s at %d: %d of %d blocks on one node", id, s.Offset, n, len(s.Blocks))
-				}
+			disks[b.Disk] = true
+		}
+		for _, n := range nodes {
+			if n > (len(s.Blocks)+len(w.Nodes)-1)/len(w.Nodes) {
+				t.Errorf("file %s at %d: %d of %d blocks on one node", s.File, s.Offset, n, len(s.Blocks))
 			}
 		}
 	}
@@ -108,4 +144,19 @@ func collected(t testing.TB, c client.Operator) {
 	_, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg)
 	must(t, err)
 	memcluster.Check(t, c)
+}
+
+// noLeaks deletes all files, collects them, and checks that no inode or block is left.
+func noLeaks(t testing.TB, w *memcluster.World, c *client.Client) {
+	t.Helper()
+	memcluster.Empty(t, c, eggs.Root)
+	collected(t, c)
+	w.NothingLeft(c)
+}
+
+// background runs f until the test ends.
+func background(t *testing.T, f func(context.Context)) {
+	var wg sync.WaitGroup
+	wg.Go(func() { f(t.Context()) })
+	t.Cleanup(wg.Wait)
 }

@@ -23,57 +23,43 @@ import (
 // and what was deleted meanwhile can be collected without it.
 func TestRetiredDisk(t *testing.T) {
 	w, c := newLargeWorld(t)
-	var ids []eggs.InodeID
-	var want [][]byte
-	for i := range 12 {
-		id, data := putBytes(t, c, fmt.Sprint("f", i), 5000+40_000*i)
-		ids, want = append(ids, id), append(want, data)
-	}
+	files := putFiles(t, c, 12, 5000, 40_000)
 	_, _ = putBytes(t, c, "deleted", 300_000)
 	dead := w.Disks()[1]
-	if on(t, c, ids, dead.ID) == 0 {
+	if on(t, c, files.ids, dead.ID) == 0 {
 		t.Fatal("nothing is on the disk")
 	}
 	must(t, c.Unlink(bg, eggs.Root, "deleted", 0))
 	dead.Lose()
 	dead.Fail(eggs.E("test", eggs.IO, "gone"))
 	w.SetDisk(bg, c, dead.ID, "retired")
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+	m := newMigrator(c)
 	st, err := m.Once(bg, nil)
 	must(t, err)
 	if st.Rebuilt == 0 || st.Rebuilt != st.Blocks {
 		t.Errorf("%+v: all must be rebuilt", st)
 	}
-	if n := on(t, c, ids, dead.ID); n != 0 {
+	if n := on(t, c, files.ids, dead.ID); n != 0 {
 		t.Errorf("%d blocks of files are still on the disk", n)
 	}
-	spread(t, w, c, ids)
+	spread(t, w, c, files.ids)
 	collected(t, c)
 	left, err := repair.LeftOn(bg, c, []eggs.DiskID{dead.ID})
 	must(t, err)
 	if left[dead.ID] != (repair.Left{}) {
 		t.Errorf("left on the disk: %+v", left)
 	}
-	for i, id := range ids {
-		reads(t, c, id, want[i])
-	}
-	memcluster.Empty(t, c, eggs.Root)
-	collected(t, c)
-	w.NothingLeft(c)
+	files.verify(t, c)
+	noLeaks(t, w, c)
 }
 
 // TestDrain: a disk that is drained is copied from, not rebuilt, and ends empty.
 func TestDrain(t *testing.T) {
 	w, c := newLargeWorld(t)
-	var ids []eggs.InodeID
-	var want [][]byte
-	for i := range 8 {
-		id, data := putBytes(t, c, fmt.Sprint("f", i), 5000+60_000*i)
-		ids, want = append(ids, id), append(want, data)
-	}
+	files := putFiles(t, c, 8, 5000, 60_000)
 	d := w.Disks()[0]
 	w.SetDisk(bg, c, d.ID, "draining")
-	st, err := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1}).Once(bg, []eggs.DiskID{d.ID})
+	st, err := newMigrator(c).Once(bg, []eggs.DiskID{d.ID})
 	must(t, err)
 	if st.Blocks == 0 || st.Rebuilt != 0 {
 		t.Errorf("%+v: all must be copied", st)
@@ -82,10 +68,8 @@ func TestDrain(t *testing.T) {
 	if n := d.Len(); n != 0 {
 		t.Errorf("the disk still has %d blocks", n)
 	}
-	spread(t, w, c, ids)
-	for i, id := range ids {
-		reads(t, c, id, want[i])
-	}
+	spread(t, w, c, files.ids)
+	files.verify(t, c)
 }
 
 // TestLateWriter: a block that comes to a draining disk after nothing was found there is moved
@@ -94,8 +78,6 @@ func TestLateWriter(t *testing.T) {
 	w, c := newLargeWorld(t)
 	d := w.Disks()[0]
 	w.SetDisk(bg, c, d.ID, "draining")
-	ctx, stop := context.WithCancel(bg)
-	defer stop()
 	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1, Interval: 20 * time.Millisecond})
 	_, err := m.Once(bg, nil) // there is nothing
 	must(t, err)
@@ -106,10 +88,7 @@ func TestLateWriter(t *testing.T) {
 		ids = append(ids, id)
 	}
 	w.SetDisk(bg, c, d.ID, "draining")
-	var wg sync.WaitGroup
-	wg.Go(func() { m.Run(ctx) })
-	defer wg.Wait()
-	defer stop()
+	background(t, m.Run)
 	wait.Until(t, "the disk is emptied", func() bool { return on(t, c, ids, d.ID) == 0 })
 }
 
@@ -171,13 +150,8 @@ func TestLeastRedundancyFirst(t *testing.T) {
 // and a reader that holds old addresses beside them, do no harm.
 func TestTwoMigrators(t *testing.T) {
 	w, c := newLargeWorld(t)
-	var ids []eggs.InodeID
-	var want [][]byte
-	for i := range 16 {
-		id, data := putBytes(t, c, fmt.Sprint("f", i), 5000+20_000*i)
-		ids, want = append(ids, id), append(want, data)
-	}
-	old, err := c.Open(bg, ids[15])
+	files := putFiles(t, c, 16, 5000, 20_000)
+	old, err := c.Open(bg, files.ids[15])
 	must(t, err)
 	defer old.Close()
 	for i, d := range w.Disks()[:3] {
@@ -186,7 +160,7 @@ func TestTwoMigrators(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 3 {
 		wg.Go(func() {
-			m := repair.NewMigrator(repair.MigratorConfig{Client: w.Client(), Rate: -1})
+			m := newMigrator(w.Client())
 			if _, err := m.Once(bg, nil); err != nil {
 				t.Error(err)
 			}
@@ -198,20 +172,16 @@ func TestTwoMigrators(t *testing.T) {
 	wg.Wait()
 	collected(t, c)
 	for _, d := range w.Disks()[:3] {
-		if n := on(t, c, ids, d.ID) + d.Len(); n != 0 {
+		if n := on(t, c, files.ids, d.ID) + d.Len(); n != 0 {
 			t.Errorf("%d blocks are still on disk %s", n, d.ID)
 		}
 	}
-	got := make([]byte, len(want[15]))
-	if _, err := old.ReadAt(got, 0); err != nil && err != io.EOF || !bytes.Equal(got, want[15]) {
+	got := make([]byte, len(files.data[15]))
+	if _, err := old.ReadAt(got, 0); err != nil && err != io.EOF || !bytes.Equal(got, files.data[15]) {
 		t.Errorf("a reader with old addresses: %v", err)
 	}
-	for i, id := range ids {
-		reads(t, c, id, want[i])
-	}
-	memcluster.Empty(t, c, eggs.Root)
-	collected(t, c)
-	w.NothingLeft(c)
+	files.verify(t, c)
+	noLeaks(t, w, c)
 }
 
 // TestBadBlock: a block that was reported is looked at and rebuilt if it is bad, along with
@@ -219,15 +189,14 @@ func TestTwoMigrators(t *testing.T) {
 func TestBadBlock(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, data := putBytes(t, c, "f", 64<<10)
-	spans, _, err := c.BlockSpans(bg, id, 0)
-	must(t, err)
+	spans := spansOf(t, c, id)
 	s := spans[0]
 	w.Disk(eggs.DiskID(s.Blocks[0].Disk)).Corrupt(false)
 	w.Disk(eggs.DiskID(s.Blocks[2].Disk)).Lose()
 	bad := func(i int) *wire.BadBlock {
 		return &wire.BadBlock{File: uint64(id), Offset: 0, Disk: s.Blocks[i].Disk, Block: s.Blocks[i].Block}
 	}
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+	m := newMigrator(c)
 	m.Report(bad(1)) // is good
 	m.Report(bad(2))
 	st, err := m.Once(bg, nil)
@@ -235,8 +204,7 @@ func TestBadBlock(t *testing.T) {
 	if st.Blocks == 0 || st.Lost != 0 {
 		t.Errorf("%+v", st)
 	}
-	after, _, err := c.BlockSpans(bg, id, 0)
-	must(t, err)
+	after := spansOf(t, c, id)
 	if after[0].Blocks[1].Block != s.Blocks[1].Block || after[0].Blocks[2].Block == s.Blocks[2].Block {
 		t.Error("the wrong block was replaced")
 	}
@@ -244,8 +212,7 @@ func TestBadBlock(t *testing.T) {
 	_, err = m.Once(bg, nil)
 	must(t, err)
 	collected(t, c)
-	after, _, err = c.BlockSpans(bg, id, 0)
-	must(t, err)
+	after = spansOf(t, c, id)
 	for _, b := range after[0].Blocks {
 		must(t, c.CheckBlock(bg, b))
 	}
@@ -257,8 +224,7 @@ func TestBadBlock(t *testing.T) {
 func TestTooFewBlocks(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, _ := putBytes(t, c, "lost", 64<<10) // 4+2
-	spans, _, err := c.BlockSpans(bg, id, 0)
-	must(t, err)
+	spans := spansOf(t, c, id)
 	for _, b := range spans[0].Blocks[:3] {
 		w.Disk(eggs.DiskID(b.Disk)).Lose()
 		w.SetDisk(bg, c, eggs.DiskID(b.Disk), "retired")

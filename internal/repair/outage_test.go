@@ -16,8 +16,7 @@ import (
 func TestCostOf(t *testing.T) {
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	id, _ := putBytes(t, c, "f", 60_000)
-	spans, _, err := c.BlockSpans(bg, id, 0)
-	must(t, err)
+	spans := spansOf(t, c, id)
 	var d []eggs.DiskID
 	for _, b := range spans[0].Blocks {
 		d = append(d, eggs.DiskID(b.Disk))
@@ -43,7 +42,7 @@ func TestCostOf(t *testing.T) {
 			}
 		}
 	}
-	_, err = c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
+	_, err := c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
 		MarkDamaged: &wire.MarkDamaged{File: uint64(id), Damaged: spans[0].BlockIDs()[:1]},
 	}})
 	must(t, err)

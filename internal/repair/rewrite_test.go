@@ -53,7 +53,7 @@ func rewrite(t *testing.T, cfg repair.RewriteConfig, path string) (repair.Rewrit
 		defer mu.Unlock()
 		failed[path] = err
 	}
-	r := repair.NewMigrator(repair.MigratorConfig{Client: cfg.Client, Rate: -1}).NewRewriter(cfg)
+	r := newMigrator(cfg.Client).NewRewriter(cfg)
 	must(t, r.Run(bg, path))
 	return r.Stats(), failed
 }
@@ -193,10 +193,9 @@ func TestRewriteNarrow(t *testing.T) {
 func TestRewriteDamaged(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	id, data := putBytes(t, c, "f", 60_000)
-	spans, _, err := c.BlockSpans(bg, id, 0)
-	must(t, err)
+	spans := spansOf(t, c, id)
 	w.Disk(eggs.DiskID(spans[0].Blocks[0].Disk)).Lose()
-	_, err = c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
+	_, err := c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
 		MarkDamaged: &wire.MarkDamaged{File: uint64(id), Damaged: spans[0].BlockIDs()[:1]},
 	}})
 	must(t, err)
@@ -283,11 +282,7 @@ func TestUpgradeParity(t *testing.T) {
 		Client: c, Rate: -1, Interval: time.Millisecond, GrowthDelay: time.Millisecond,
 		Event: func(_, text string) { done <- text },
 	})
-	ctx, stop := context.WithCancel(bg)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer stop()
-	wg.Go(func() { m.UpgradeParity(ctx, c, func() bool { return true }) })
+	background(t, func(ctx context.Context) { m.UpgradeParity(ctx, c, func() bool { return true }) })
 	wait.Until(t, "the walk has ended", func() bool { return len(done) > 0 })
 	if text, n := <-done, provisional(); n != 0 {
 		t.Errorf("%d files are provisional after %q", n, text)

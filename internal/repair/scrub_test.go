@@ -1,7 +1,6 @@
 package repair_test
 
 import (
-	"fmt"
 	"testing"
 
 	"eggsfs/eggs"
@@ -13,12 +12,7 @@ import (
 // TestScrub: rot and loss that nobody has read are found and mended, and nothing else is touched.
 func TestScrub(t *testing.T) {
 	w, c := newLargeWorld(t)
-	var ids []eggs.InodeID
-	var want [][]byte
-	for i := range 6 {
-		id, data := putBytes(t, c, fmt.Sprint("f", i), 5000+30_000*i)
-		ids, want = append(ids, id), append(want, data)
-	}
+	files := putFiles(t, c, 6, 5000, 30_000)
 	rotten, lost := w.Disks()[0], w.Disks()[5]
 	n := uint64(rotten.Len() + lost.Len())
 	if n == 0 {
@@ -26,7 +20,7 @@ func TestScrub(t *testing.T) {
 	}
 	rotten.Corrupt(false)
 	lost.Lose()
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+	m := newMigrator(c)
 	s := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: -1, Bad: m.Report})
 	must(t, s.All(bg))
 	if st := s.Stats(); st.Bad != n || st.Files != 6 || st.Blocks == 0 {
@@ -43,9 +37,7 @@ func TestScrub(t *testing.T) {
 	if st := again.Stats(); st.Bad != 0 {
 		t.Errorf("after repair: %+v", st)
 	}
-	for i, id := range ids {
-		reads(t, c, id, want[i])
-	}
+	files.verify(t, c)
 }
 
 // TestReaderReports: a block that a reader found bad is told of and mended, once somebody
@@ -53,8 +45,7 @@ func TestScrub(t *testing.T) {
 func TestReaderReports(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, data := putBytes(t, c, "f", 64<<10)
-	spans, _, err := c.BlockSpans(bg, id, 0)
-	must(t, err)
+	spans := spansOf(t, c, id)
 	b := spans[0].Blocks[0]
 	w.Disk(eggs.DiskID(b.Disk)).Corrupt(false)
 	reads(t, c, id, data)
@@ -62,12 +53,11 @@ func TestReaderReports(t *testing.T) {
 		Client: c, Rate: -1, Bad: func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(s).TakeBad() },
 	})
 	wait.Until(t, "the block is repaired", func() bool {
-		_, err = m.Once(bg, []eggs.DiskID{})
+		_, err := m.Once(bg, []eggs.DiskID{})
 		must(t, err)
 		return m.Stats().Blocks > 0
 	})
-	spans, _, err = c.BlockSpans(bg, id, 0)
-	must(t, err)
+	spans = spansOf(t, c, id)
 	if spans[0].Blocks[0].Block == b.Block {
 		t.Fatal("the bad block is still there")
 	}

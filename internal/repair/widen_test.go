@@ -1,8 +1,6 @@
 package repair_test
 
 import (
-	"context"
-	"fmt"
 	"testing"
 	"time"
 
@@ -25,17 +23,12 @@ func narrowSpans(t testing.TB, c client.Operator) (n uint64) {
 func TestWiden(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, memcluster.Policy(0, 0))
 	openNodes(w, c, 2)
-	var ids []eggs.InodeID
-	var want [][]byte
-	for i := range 4 {
-		id, data := putBytes(t, c, fmt.Sprint("f", i), 9000+60_000*i)
-		ids, want = append(ids, id), append(want, data)
-	}
+	files := putFiles(t, c, 4, 9000, 60_000)
 	narrow := narrowSpans(t, c)
 	if narrow == 0 {
 		t.Fatal("no span is narrow")
 	}
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+	m := newMigrator(c)
 	if n, err := m.Widen(bg); n != 0 || err != nil {
 		t.Errorf("%d spans are widened without disks, %v", n, err)
 	}
@@ -48,19 +41,13 @@ func TestWiden(t *testing.T) {
 		t.Errorf("%d spans are widened again, %v", n, err)
 	}
 	collected(t, c)
-	for i, id := range ids {
-		reads(t, c, id, want[i])
-		spans, _, err := c.BlockSpans(bg, id, 0)
-		must(t, err)
-		for _, s := range spans {
-			if s.Want != (eggs.Parity{}) {
-				t.Errorf("a span of %s wants %s still", s.Parity, s.Want)
-			}
+	files.verify(t, c)
+	for _, s := range spansOf(t, c, files.ids...) {
+		if s.Want != (eggs.Parity{}) {
+			t.Errorf("a span of %s wants %s still", s.Parity, s.Want)
 		}
 	}
-	memcluster.Empty(t, c, eggs.Root)
-	collected(t, c)
-	w.NothingLeft(c)
+	noLeaks(t, w, c)
 }
 
 // TestWidenUnattended: nobody has to ask for it.
@@ -76,16 +63,8 @@ func TestWidenUnattended(t *testing.T) {
 		Facts: func() *wire.Facts { return &wire.Facts{} },
 		Leads: func(s eggs.ShardID) bool { return s == id.Shard() },
 	})
-	ctx, stop := context.WithCancel(bg)
-	defer stop()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		m.Run(ctx)
-	}()
+	background(t, m.Run)
 	openNodes(w, c, 3)
 	wait.Until(t, "no span is narrow", func() bool { return narrowSpans(t, c) == 0 })
-	stop()
-	<-ended
 	reads(t, c, id, data)
 }
