@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,26 +12,15 @@ import (
 // runBench runs the verb as a user would and returns its figures by action.
 func runBench(t *testing.T, args ...string) (map[string]benchResult, error) {
 	t.Helper()
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := os.Stdout
-	os.Stdout = w
 	cmd := newRoot()
 	cmd.SetArgs(append([]string{"bench", "-o", "json"}, args...))
-	err = cmd.Execute()
-	os.Stdout = out
-	w.Close()
-	text, rerr := io.ReadAll(r)
-	if rerr != nil {
-		t.Fatal(rerr)
-	}
+	var err error
+	text := captureStdout(t, func() { err = cmd.Execute() })
 	if err != nil {
 		return nil, err
 	}
 	var all []benchResult
-	if err := json.Unmarshal(text, &all); err != nil {
+	if err := json.Unmarshal([]byte(text), &all); err != nil {
 		t.Fatalf("%v: %s", err, text)
 	}
 	got := map[string]benchResult{}

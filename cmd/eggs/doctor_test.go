@@ -86,7 +86,7 @@ func TestDoctorOnTheWay(t *testing.T) {
 			}
 		}
 	}
-	code, out := runVerb(t, dir+"/said", []string{"doctor", "--json", "--cluster", free.Addr().String(), "--key-file", good})
+	code, out := runVerb(t, []string{"doctor", "--json", "--cluster", free.Addr().String(), "--key-file", good})
 	var found findings
 	if err := json.Unmarshal([]byte(out), &found); err != nil || code != exitFailure || len(found) < 2 {
 		t.Errorf("exit code %d, %v:\n%s", code, err, out)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -80,11 +79,10 @@ func TestHostileNames(t *testing.T) {
 			t.Errorf("eggs %s printed %q, want %q", line, got, want)
 		}
 	}
-	file := filepath.Join(t.TempDir(), "out")
-	if _, out := runVerb(t, file, words("ls /")); out != hostile+"\n" {
+	if _, out := runVerb(t, words("ls /")); out != hostile+"\n" {
 		t.Errorf("eggs ls wrote %q to a file", out)
 	}
-	_, out := runVerb(t, file, words("explain -r /"))
+	_, out := runVerb(t, words("explain -r /"))
 	checkEscaped(t, "eggs explain -r to a file", out)
 }
 

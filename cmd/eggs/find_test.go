@@ -4,9 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +18,7 @@ import (
 // TestFind: command lines that people know from find(1) find the same here, with one dash or two.
 func TestFind(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
-	c, dir := w.Client(), t.TempDir()
+	c := w.Client()
 	fsys := eggsfs.New(c)
 	for name, size := range map[string]int{
 		"d/a.csv": 0, "d/B.CSV": 3 << 10, "d/e/[x]": 1, "d/e/new\nline": 513, "d/none/": 0, "d/-type": 1,
@@ -41,10 +38,7 @@ func TestFind(t *testing.T) {
 	if err := errors.Join(fsys.Symlink("e", "d/link"), fsys.Chtimes("d/a.csv", old, old)); err != nil {
 		t.Fatal(err)
 	}
-	key, said := filepath.Join(dir, "key"), filepath.Join(dir, "said")
-	if err := os.WriteFile(key, w.Key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	key := keyFile(t, w)
 	for _, x := range []struct {
 		line, want string // want has the paths sorted
 		code       int
@@ -89,7 +83,7 @@ func TestFind(t *testing.T) {
 			`of several -name one has to match`, exitUsage},
 	} {
 		args := append([]string{"--cluster", w.Nodes[0].Addr, "--key-file", key}, strings.Fields(x.line)...)
-		code, out := runVerb(t, said, append(args, "-print0"))
+		code, out := runVerb(t, append(args, "-print0"))
 		if strings.Contains(out, "eggs: ") || strings.HasSuffix(x.line, "-q") {
 			out = strings.ReplaceAll(out, "\n", "\x00")
 		}
@@ -100,12 +94,12 @@ func TestFind(t *testing.T) {
 			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%q\nwant\n%q", x.line, code, x.code, got, want)
 		}
 	}
-	_, out := runVerb(t, said, []string{"find", "/d/e", "--cluster", w.Nodes[0].Addr, "--key-file", key, "-o", "json"})
+	_, out := runVerb(t, []string{"find", "/d/e", "--cluster", w.Nodes[0].Addr, "--key-file", key, "-o", "json"})
 	var items []foundItem
 	if err := json.Unmarshal([]byte(out), &items); err != nil || len(items) != 3 || items[0].Path != "/d/e" {
 		t.Errorf("find -o json: %v, %v in\n%s", err, items, out)
 	}
-	if code, out := runVerb(t, said, []string{"find", "-help"}); code != exitOK || !strings.Contains(out, "--mtime") {
+	if code, out := runVerb(t, []string{"find", "-help"}); code != exitOK || !strings.Contains(out, "--mtime") {
 		t.Errorf("find -help: exit code %d\n%s", code, out)
 	}
 }
@@ -128,21 +122,10 @@ func TestFindWide(t *testing.T) {
 		}
 	}
 	fill(eggs.Root, "/", 3)
-	said := filepath.Join(t.TempDir(), "said")
-	f, err := os.Create(said)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	was := os.Stdout
-	os.Stdout = f
-	err = (&finder{tree: c, tests: &findTests{maxDepth: 9}}).find(t.Context(), []string{"/"})
-	os.Stdout = was
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := fs.ReadFile(os.DirFS(filepath.Dir(said)), "said")
-	got := strings.Fields(string(text))
+	var err error
+	got := strings.Fields(captureOutput(t, func() {
+		err = (&finder{tree: c, tests: &findTests{maxDepth: 9}}).find(t.Context(), []string{"/"})
+	}))
 	slices.Sort(got)
 	slices.Sort(want)
 	if err != nil || !slices.Equal(got, want) {

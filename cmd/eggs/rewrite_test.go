@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -18,11 +16,7 @@ func TestRewriteAndLoss(t *testing.T) {
 		w.SetDisk(t.Context(), c, d.ID, "")
 	}
 	memcluster.Put(t, c, memcluster.Mkdir(t, c, eggs.Root, "d"), "f", 20_000)
-	dir := t.TempDir()
-	key, said := filepath.Join(dir, "key"), filepath.Join(dir, "said")
-	if err := os.WriteFile(key, w.Key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	key := keyFile(t, w)
 	disks := strings.NewReplacer("DISK", w.Disks()[0].ID.String(), "OTHER", w.Disks()[1].ID.String())
 	for _, x := range []struct {
 		line, want string
@@ -42,13 +36,13 @@ func TestRewriteAndLoss(t *testing.T) {
 		{"disk retire --lost --accept-data-loss DISK", "is retired", exitOK},
 	} {
 		args := append(strings.Fields(disks.Replace(x.line)), "--cluster", w.Nodes[0].Addr, "--key-file", key)
-		if code, out := runVerb(t, said, args); code != x.code || !strings.Contains(out, x.want) {
+		if code, out := runVerb(t, args); code != x.code || !strings.Contains(out, x.want) {
 			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%s\nwant\n%s", x.line, code, x.code, out, x.want)
 		}
 	}
 	w.Disks()[0].Lose()
 	args := []string{"rewrite", "/", "--cluster", w.Nodes[0].Addr, "--key-file", key}
-	if code, out := runVerb(t, said, args); code != exitPartly || !strings.Contains(out, "/d/f") {
+	if code, out := runVerb(t, args); code != exitPartly || !strings.Contains(out, "/d/f") {
 		t.Errorf("rewrite of a lost file: exit code %d; it printed\n%s", code, out)
 	}
 }

@@ -58,7 +58,7 @@ func TestSettingsErrors(t *testing.T) {
 		"timeout: 30":                 `line 1: timeout: "30" is not a positive duration`,
 	} {
 		path := writeSettings(t, dir, text)
-		code, out := runVerb(t, filepath.Join(dir, "out"), []string{"ls", "--settings", path, "--key-file", os.DevNull})
+		code, out := runVerb(t, []string{"ls", "--settings", path, "--key-file", os.DevNull})
 		if code != exitUsage || !strings.Contains(out, path+": "+want) {
 			t.Errorf("%q: exit code %d, %q; want %q", text, code, out, want)
 		}

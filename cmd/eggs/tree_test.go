@@ -113,10 +113,10 @@ func TestCopyTree(t *testing.T) {
 func TestCopyGoesOn(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c, dir := w.Client(), t.TempDir()
-	key, said, src := filepath.Join(dir, "key"), filepath.Join(dir, "said"), filepath.Join(dir, "src")
+	key, src := keyFile(t, w), filepath.Join(dir, "src")
 	fsys := eggsfs.New(c)
 	if err := errors.Join(
-		os.WriteFile(key, w.Key.Text(), 0o600), os.MkdirAll(src+"/dir", 0o755), os.WriteFile(src+"/dir/f", nil, 0o644),
+		os.MkdirAll(src+"/dir", 0o755), os.WriteFile(src+"/dir/f", nil, 0o644),
 		os.WriteFile(src+"/file", []byte("new"), 0o644), os.WriteFile(src+"/g", nil, 0o644), os.Symlink("x", src+"/l"),
 		unix.Mkfifo(src+"/pipe", 0o600),
 		fsys.MkdirAll("src/file", 0o755), fsys.WriteFile("src/dir", nil, 0o644), fsys.MkdirAll("src/l", 0o755),
@@ -126,7 +126,7 @@ func TestCopyGoesOn(t *testing.T) {
 	}
 	run := func(line string) (int, string) {
 		args := strings.Fields(strings.ReplaceAll(line, "LOCAL", dir))
-		code, out := runVerb(t, said, append(args, "--cluster", w.Nodes[0].Addr, "--key-file", key))
+		code, out := runVerb(t, append(args, "--cluster", w.Nodes[0].Addr, "--key-file", key))
 		return code, strings.ReplaceAll(out, dir, "LOCAL")
 	}
 	code, out := run("put -r LOCAL/src /")

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -29,10 +27,7 @@ func TestUnfinishedVersions(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	key, said := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "said")
-	if err := os.WriteFile(key, w.Key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	key := keyFile(t, w)
 	const note = ": this version is unfinished, its program was killed\n"
 	for _, x := range []struct {
 		line, want string // each word of want is printed, in this order; a line is meant as it is
@@ -54,7 +49,7 @@ func TestUnfinishedVersions(t *testing.T) {
 		{"cat /f /half /new", "wholehalfhalf", exitOK},
 	} {
 		args := append(strings.Fields(x.line), "--cluster", w.Nodes[0].Addr, "--key-file", key)
-		code, out := runVerb(t, said, args)
+		code, out := runVerb(t, args)
 		rest, found := out, true
 		if strings.HasSuffix(x.want, "\n") {
 			found = out == x.want

@@ -19,15 +19,10 @@ import (
 // returns a function that runs a command line.
 func withCluster(t *testing.T) func(line string) (code int, out string) {
 	w := memcluster.New(t, memcluster.Config{})
-	dir := t.TempDir()
-	key := filepath.Join(dir, "key")
-	if err := os.WriteFile(key, w.Key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	t.Setenv("EGGS_CLUSTER", w.Nodes[0].Addr)
-	t.Setenv("EGGS_KEY_FILE", key)
+	t.Setenv("EGGS_KEY_FILE", keyFile(t, w))
 	t.Chdir(t.TempDir())
-	return func(line string) (int, string) { return runVerb(t, filepath.Join(dir, "out"), strings.Fields(line)) }
+	return func(line string) (int, string) { return runVerb(t, strings.Fields(line)) }
 }
 
 // TestUnsupportedIsRefused: a command line of which a part would have no effect fails, and names that part.
@@ -118,12 +113,11 @@ func TestRepeatedCopy(t *testing.T) {
 
 // TestHelpIsPrinted: the ways to ask for the help succeed.
 func TestHelpIsPrinted(t *testing.T) {
-	out := filepath.Join(t.TempDir(), "out")
 	for _, line := range []string{
 		"-h", "help", "node", "node -h", "help node list", "du -h", "--cluster a du -h", "du -s / --help", "find -h",
 		"find / -help",
 	} {
-		if code, out := runVerb(t, out, strings.Fields(line)); code != exitOK || !strings.Contains(out, "Usage:") {
+		if code, out := runVerb(t, strings.Fields(line)); code != exitOK || !strings.Contains(out, "Usage:") {
 			t.Errorf("eggs %s: exit code %d; it printed %.200q", line, code, out)
 		}
 	}

@@ -13,12 +13,9 @@ import (
 // file of this machine.
 func TestVerbs(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
-	dir := t.TempDir()
-	key, local, said := filepath.Join(dir, "key"), filepath.Join(dir, "LOCAL"), filepath.Join(dir, "said")
-	for name, text := range map[string]string{key: string(w.Key.Text()), local: "text\n"} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	key, local := keyFile(t, w), filepath.Join(t.TempDir(), "LOCAL")
+	if err := os.WriteFile(local, []byte("text\n"), 0o600); err != nil {
+		t.Fatal(err)
 	}
 	for _, x := range []struct {
 		line, want string
@@ -70,7 +67,7 @@ func TestVerbs(t *testing.T) {
 				args[i] = local
 			}
 		}
-		code, out := runVerb(t, said, args)
+		code, out := runVerb(t, args)
 		if code != x.code || out != x.want && !(strings.HasPrefix(x.want, `"`) && strings.Contains(out, x.want)) {
 			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%s\nwant\n%s", x.line, code, x.code, out, x.want)
 		}
@@ -78,19 +75,33 @@ func TestVerbs(t *testing.T) {
 }
 
 // runVerb runs a command line, and returns its exit code and all that it printed.
-func runVerb(t *testing.T, said string, args []string) (code int, out string) {
-	f, err := os.Create(said)
+func runVerb(t *testing.T, args []string) (code int, out string) {
+	out = captureOutput(t, func() { code = report(execute(t.Context(), args)) })
+	return code, out
+}
+
+// captureOutput returns what do writes to standard output and standard error, which are a file meanwhile.
+func captureOutput(t *testing.T, do func()) string {
+	f, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	outWas, errWas := os.Stdout, os.Stderr
-	defer func() { os.Stdout, os.Stderr = outWas, errWas }()
+	defer func(out, errs *os.File) { os.Stdout, os.Stderr = out, errs }(os.Stdout, os.Stderr)
 	os.Stdout, os.Stderr = f, f
-	code = report(execute(t.Context(), args))
-	text, err := os.ReadFile(said)
+	do()
+	text, err := os.ReadFile(f.Name())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return code, string(text)
+	return string(text)
+}
+
+// keyFile writes the key of a cluster to a file, and returns its path.
+func keyFile(t *testing.T, w *memcluster.World) string {
+	path := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(path, w.Key.Text(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }

@@ -39,14 +39,13 @@ func TestWarm(t *testing.T) {
 	if err := os.Symlink("a", filepath.Join(dir, "link")); err != nil {
 		t.Fatal(err)
 	}
-	said := filepath.Join(t.TempDir(), "said")
 	warm := func(want string, code int, paths ...string) {
 		t.Helper()
 		args := []string{"warm"}
 		for _, p := range paths {
 			args = append(args, filepath.Join(dir, p))
 		}
-		got, out := runVerb(t, said, args)
+		got, out := runVerb(t, args)
 		if out = strings.ReplaceAll(out, dir, "DIR"); got != code || out != want {
 			t.Errorf("eggs warm %q: exit code %d, want %d; it printed\n%s\nwant\n%s", paths, got, code, out, want)
 		}

@@ -12,19 +12,14 @@ import (
 // TestFinds: the package comment of jepsen names the tests of what the fault harness has found. Whoever renames one of
 // them renames it there, too.
 func TestFinds(t *testing.T) {
-	top := root(t)
-	doc, err := os.ReadFile(filepath.Join(top, "jepsen/doc.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	missing := map[string]bool{}
-	for _, name := range regexp.MustCompile(`\bTest\w+`).FindAllString(string(doc), -1) {
+	for _, name := range regexp.MustCompile(`\bTest\w+`).FindAllString(read(t, "jepsen/doc.go"), -1) {
 		missing[name] = true
 	}
 	if len(missing) < 10 {
 		t.Fatalf("jepsen/doc.go names %d tests only", len(missing))
 	}
-	err = filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(root(t), func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, "_test.go") {
 			return err
 		}

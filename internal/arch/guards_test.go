@@ -49,7 +49,7 @@ func TestGuards(t *testing.T) {
 				t.Fatalf("%s %s passes without its guard: %s", r.Package, r.Test, r.Guard)
 			case !strings.Contains(out, "--- FAIL: Test") && !strings.Contains(out, "panic: test timed out"):
 				t.Fatalf("it does not get as far as to fail:\n%s", out)
-			case strings.HasPrefix(r.Test, "Scripts/") && !inSection(t, top, r, out):
+			case strings.HasPrefix(r.Test, "Scripts/") && !inSection(t, r, out):
 				t.Fatalf("it fails elsewhere, not where the script has this race:\n%s", out)
 			}
 			t.Log("fails without its guard: " + r.Guard)
@@ -71,14 +71,10 @@ func run(top, program string, r Race, name string) (string, error) {
 }
 
 // inSection reports whether a script failed in the section about the race.
-func inSection(t *testing.T, top string, r Race, out string) bool {
+func inSection(t *testing.T, r Race, out string) bool {
 	t.Helper()
 	script := "testdata/" + strings.TrimPrefix(r.Test, "Scripts/") + ".txt"
-	b, err := os.ReadFile(filepath.Join(top, r.Package, script))
-	if err != nil {
-		t.Fatal(err)
-	}
-	from, to := scriptSection(string(b), r)
+	from, to := scriptSection(read(t, r.Package+"/"+script), r)
 	for _, m := range regexp.MustCompile(regexp.QuoteMeta(script)+`:(\d+): `).FindAllStringSubmatch(out, -1) {
 		if n, _ := strconv.Atoi(m[1]); from <= n && n <= to {
 			return true

@@ -26,11 +26,7 @@ var invariant = regexp.MustCompile(`(?m)^\| (\d+) \| .* \| (.*) \|$`)
 
 // TestInvariants checks that the tests exist that docs/reliability.md names for each invariant.
 func TestInvariants(t *testing.T) {
-	b, err := os.ReadFile(filepath.Join(root(t), "docs/reliability.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, _ := strings.Cut(string(b), "\n## Invariants\n")
+	_, table, _ := strings.Cut(read(t, "docs/reliability.md"), "\n## Invariants\n")
 	rows := invariant.FindAllStringSubmatch(table, -1)
 	if len(rows) < 48 {
 		t.Errorf("%d invariants are listed, and there are 48", len(rows))

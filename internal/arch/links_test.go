@@ -24,12 +24,8 @@ func pages(t *testing.T, f func(page, text string)) {
 		t.Fatalf("%d pages only", len(found))
 	}
 	for _, file := range found {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
 		rel, _ := filepath.Rel(top, file)
-		f(rel, string(b))
+		f(rel, read(t, rel))
 	}
 }
 
@@ -90,11 +86,7 @@ func TestLinks(t *testing.T) {
 
 // TestMap: ARCHITECTURE.md has every package, or the folder that it is in.
 func TestMap(t *testing.T) {
-	b, err := os.ReadFile(filepath.Join(root(t), "ARCHITECTURE.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, _ := strings.Cut(string(b), "\n## Packages\n")
+	_, table, _ := strings.Cut(read(t, "ARCHITECTURE.md"), "\n## Packages\n")
 	table, _, _ = strings.Cut(table, "\n## ")
 	for _, r := range Rules {
 		dir := strings.TrimSuffix(r.Package, "/...")
@@ -116,21 +108,12 @@ var (
 // TestRunbookWords: people look for a line of `eggs status` in the runbook's table, so that has the very words that the
 // programs say.
 func TestRunbookWords(t *testing.T) {
-	top := root(t)
 	var said strings.Builder
 	sources(t, func(rel string, _ *token.FileSet, _ *ast.File) {
-		b, err := os.ReadFile(filepath.Join(top, rel))
-		if err != nil {
-			t.Fatal(err)
-		}
-		said.WriteString(joined.ReplaceAllString(string(b), ""))
+		said.WriteString(joined.ReplaceAllString(read(t, rel), ""))
 	})
-	page, err := os.ReadFile(filepath.Join(top, "docs/runbook/README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	seen := 0
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(read(t, "docs/runbook/README.md")) {
 		row := strings.Split(line, " | ")
 		if !strings.HasPrefix(line, "| ") {
 			continue

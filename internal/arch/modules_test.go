@@ -1,8 +1,6 @@
 package arch
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"testing"
 )
@@ -13,11 +11,7 @@ func TestSameLibraries(t *testing.T) {
 	required := regexp.MustCompile(`(?m)^\t(\S+) (v\S+)`)
 	versions, shared := map[string]string{}, 0
 	for _, file := range []string{"go.mod", "cmd/eggss3/go.mod"} {
-		text, err := os.ReadFile(filepath.Join(root(t), file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range required.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range required.FindAllStringSubmatch(read(t, file), -1) {
 			if other, ok := versions[m[1]]; ok {
 				if shared++; other != m[2] {
 					t.Errorf("%s is %s in go.mod, and %s in %s", m[1], other, m[2], file)

@@ -1,8 +1,6 @@
 package arch
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,18 +9,9 @@ import (
 // TestRaces: each race in races.go has a test that is there. A script names the race and its guard. `make guards` shows
 // that the test needs the guard.
 func TestRaces(t *testing.T) {
-	top := root(t)
-	read := func(file string) string {
-		t.Helper()
-		b, err := os.ReadFile(filepath.Join(top, file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(b)
-	}
 	for _, r := range Races {
 		if script, ok := strings.CutPrefix(r.Test, "Scripts/"); ok {
-			if from, _ := scriptSection(read(r.Package+"/testdata/"+script+".txt"), r); from == 0 {
+			if from, _ := scriptSection(read(t, r.Package+"/testdata/"+script+".txt"), r); from == 0 {
 				t.Errorf("%s/testdata/%s.txt does not name the race %q with its guard", r.Package, script, r.Name)
 			}
 			continue

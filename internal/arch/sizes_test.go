@@ -1,10 +1,8 @@
 package arch
 
 import (
-	"bufio"
 	"go/ast"
 	"go/token"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,7 +11,6 @@ import (
 
 // TestSizes keeps files, functions and lines short enough to read.
 func TestSizes(t *testing.T) {
-	top := root(t)
 	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
 		if _, ok := Long[filepath.ToSlash(rel)]; ok {
 			return
@@ -31,21 +28,15 @@ func TestSizes(t *testing.T) {
 				t.Errorf("%s: %s has %d lines, at most %d", rel, f.Name.Name, n, MaxFuncLines)
 			}
 		}
-		checkColumns(t, top, rel)
+		checkColumns(t, rel)
 	})
 }
 
-func checkColumns(t *testing.T, top, rel string) {
-	f, err := os.Open(filepath.Join(top, rel))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	s := bufio.NewScanner(f)
-	for line := 1; s.Scan(); line++ {
-		text := strings.ReplaceAll(s.Text(), "\t", "    ")
+func checkColumns(t *testing.T, rel string) {
+	for i, line := range strings.Split(read(t, rel), "\n") {
+		text := strings.ReplaceAll(line, "\t", "    ")
 		if n := utf8.RuneCountInString(text); n > MaxColumns && !strings.Contains(text, "http") {
-			t.Errorf("%s:%d: %d columns, at most %d", rel, line, n, MaxColumns)
+			t.Errorf("%s:%d: %d columns, at most %d", rel, i+1, n, MaxColumns)
 		}
 	}
 }

@@ -24,6 +24,16 @@ func root(t *testing.T) string {
 	return dir
 }
 
+// read returns a file of the repository, by its path from the root.
+func read(t *testing.T, path string) string {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(root(t), path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
 // sources calls f for every Go file of the module, but for tests and generated files.
 func sources(t *testing.T, f func(rel string, set *token.FileSet, file *ast.File)) {
 	t.Helper()

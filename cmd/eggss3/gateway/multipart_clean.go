@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 )
 
 // Uploads that nobody goes on with are removed, by any gateway.
@@ -23,7 +24,7 @@ func (g *Gateway) RemoveAbandoned(ctx context.Context) {
 		if err := g.removeAbandoned(ctx, eggs.TimeOf(time.Now())); err != nil && ctx.Err() == nil {
 			g.log.Warn("abandoned uploads stay for another hour", "err", err)
 		}
-		pause(ctx, cleanEvery)
+		backoff.Sleep(ctx, cleanEvery)
 	}
 }
 

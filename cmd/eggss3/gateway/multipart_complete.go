@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 )
 
 // Files of an upload that is being completed. The plan is written first, then its parts become one file, which then
@@ -67,7 +68,7 @@ func (g *Gateway) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMu
 			return out, "", g.fail(err)
 		}
 		if err != nil {
-			pause(ctx, uploadPause<<try)
+			backoff.Sleep(ctx, uploadPause<<try)
 		}
 		if a, err = g.complete(ctx, bucket, p, in); err == nil {
 			break

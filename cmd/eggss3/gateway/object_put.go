@@ -18,6 +18,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 )
 
 // Limits of putting an object whose directory is removed meanwhile, since its last object was deleted.
@@ -136,7 +137,7 @@ func (g *Gateway) put(ctx context.Context, o *newObject) (a *client.Attr, err er
 			}
 			return a, g.fail(err)
 		}
-		pause(ctx, putPause<<min(try, 3))
+		backoff.Sleep(ctx, putPause<<min(try, 3))
 	}
 }
 
@@ -241,12 +242,4 @@ func (o *newObject) attributes(id eggs.InodeID) map[string][]byte {
 	x[etagAttr] = validFor(id, hex.EncodeToString(o.body.md5.Sum(nil)))
 	x[checksumAttr] = validFor(id, o.body.sum().String())
 	return x
-}
-
-// pause waits, or less if ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
