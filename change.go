@@ -47,7 +47,7 @@ func (f *FS) MkdirAll(name string, perm fs.FileMode) error {
 		return err
 	}
 	err = f.mkdir(name, perm)
-	if errors.Is(err, eggs.Exist) { // somebody else made it, or it is a symlink that leads nowhere
+	if errors.Is(err, eggs.Exist) { // created concurrently, or a dangling symlink
 		if a, err = f.find(name, true); err == nil && !a.ID.IsDir() {
 			err = eggs.NotDir
 		}
@@ -55,7 +55,7 @@ func (f *FS) MkdirAll(name string, perm fs.FileMode) error {
 	return f.fail("mkdir", name, err)
 }
 
-// Symlink makes newname a symlink to oldname. It does not look whether oldname exists.
+// Symlink makes newname a symlink to oldname. It does not check whether oldname exists.
 func (f *FS) Symlink(oldname, newname string) error {
 	dir, last, err := f.parent(newname)
 	if err == nil {
@@ -64,8 +64,8 @@ func (f *FS) Symlink(oldname, newname string) error {
 	return f.failLink("symlink", oldname, newname, err)
 }
 
-// Rename renames a file, a symlink, or a directory with all that is in it, at one instant. It replaces a file or
-// symlink that has the new name. A directory can replace only an empty directory.
+// Rename renames a file, a symlink, or a directory with all that is in it, atomically. It replaces a file or symlink
+// that has the new name. A directory can replace only an empty directory.
 func (f *FS) Rename(oldname, newname string) error { return f.rename(oldname, newname, false) }
 
 // RenameExclusive is Rename that fails with [fs.ErrExist] if the new name is taken.

@@ -25,7 +25,7 @@ type dir struct {
 	mu     sync.Mutex
 	closed bool
 	next   []fs.DirEntry // read, and not returned yet
-	after  uint64        // the cursor behind which the next page begins
+	after  uint64        // the cursor after which the next page begins
 	end    bool          // there is no next page
 }
 
@@ -87,8 +87,8 @@ func (d *dir) read() error {
 	return nil
 }
 
-// page is a part of a listing. The attributes of all its entries are asked for at the same time, when somebody wants to
-// see the first: who looks at one looks at others.
+// page is a part of a listing. The attributes of all its entries are fetched together on first use, since a caller that
+// reads one usually reads others.
 type page struct {
 	f   *FS
 	ids []eggs.InodeID

@@ -101,7 +101,7 @@ var (
 )
 
 // Close ends the connection to the cluster, also for all that At, Sub and WithContext returned. Open files fail then,
-// and files that are being written are given up. For an FS that At returned, Close does nothing.
+// and files that are being written are aborted. For an FS that At returned, Close does nothing.
 func (f *FS) Close() error { return f.c.Close() }
 
 // WithContext returns the same file system, whose calls end when ctx ends. So do those of the files that it opens.

@@ -51,7 +51,8 @@ func fill(t *testing.T, fsys *eggsfs.FS, c *client.Client) []string {
 	return []string{"nothing", "empty", "a/few", "a/b/many", "a/b/c", "a/b/up", "down"}
 }
 
-// TestStandardLibrary: what package testing/fstest demands of a file system holds, of now and of the past.
+// TestStandardLibrary: what package testing/fstest demands of a file system holds, for the current tree and for a
+// snapshot.
 func TestStandardLibrary(t *testing.T) {
 	fsys, c := cluster(t)
 	names := fill(t, fsys, c)
@@ -61,7 +62,7 @@ func TestStandardLibrary(t *testing.T) {
 	then := time.Now()
 	must(t, fsys.RemoveAll("a"), fsys.Remove("down"), fsys.WriteFile("new", nil, 0o644))
 	if err := fstest.TestFS(fsys.At(then), names...); err != nil {
-		t.Errorf("of the past: %v", err)
+		t.Errorf("of a snapshot: %v", err)
 	}
 	if err := fstest.TestFS(fsys, "nothing", "empty", "new"); err != nil {
 		t.Errorf("afterwards: %v", err)

@@ -21,7 +21,7 @@ type openFile struct {
 	info   info
 	path   string
 	r      client.Reader
-	stop   func() bool // ends the watch over the context
+	stop   func() bool // stops watching the context
 	closed atomic.Bool
 
 	mu  sync.Mutex
@@ -36,14 +36,14 @@ var (
 func newFile(f *FS, name string, a client.Attr, r client.Reader) *openFile {
 	return &openFile{
 		f: f, info: info{path.Base(name), a}, path: name, r: r,
-		stop: context.AfterFunc(f.ctx, func() { r.Close() }), // which ends reads under way
+		stop: context.AfterFunc(f.ctx, func() { r.Close() }), // which cancels pending reads
 	}
 }
 
 // Stat describes the file as it was when it was opened.
 func (o *openFile) Stat() (fs.FileInfo, error) { return &o.info, nil }
 
-// Close ends reads under way.
+// Close cancels pending reads.
 func (o *openFile) Close() error {
 	if o.closed.Swap(true) {
 		return o.errClosed("close")

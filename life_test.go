@@ -19,7 +19,7 @@ import (
 	"eggsfs/wire"
 )
 
-// TestAbort: what is given up leaves nothing, however it is given up, and an aborted writer makes no file later.
+// TestAbort: an abandoned write leaves nothing, however it ends, and an aborted writer makes no file later.
 func TestAbort(t *testing.T) {
 	fsys, _ := cluster(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -82,7 +82,7 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// TestOpenEndsWithContext: whoever gives up an Open is told that, and not that no node answers.
+// TestOpenEndsWithContext: a canceled Open reports the cancellation, not an unreachable cluster.
 func TestOpenEndsWithContext(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
@@ -109,7 +109,7 @@ func TestClosed(t *testing.T) {
 	}
 }
 
-// TestDamagedFileExists: a program that makes a file anew when it does not exist must not replace one whose blocks are
+// TestDamagedFileExists: a program that re-creates a file when it does not exist must not replace one whose blocks are
 // gone: they may come back with their disks.
 func TestDamagedFileExists(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})

@@ -13,7 +13,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// maxLinks is how many symlinks a path may lead through, as Linux has it.
+// maxLinks is how many symlinks a path may lead through, as on Linux.
 const maxLinks = 40
 
 // check fails unless a name is one of io/fs. Unlike fs.ValidPath it allows names that are not UTF-8, since files may
@@ -30,7 +30,7 @@ func check(name string) error {
 	return nil
 }
 
-// full returns the path of a name from the cluster's root on.
+// full returns the path of a name from the cluster's root.
 func (f *FS) full(name string) string { return path.Join("/", f.root, name) }
 
 // find returns what has a name. With follow it returns what a symlink leads to, instead of the symlink.
@@ -41,7 +41,7 @@ func (f *FS) find(name string, follow bool) (client.Attr, error) {
 	return f.findAt(f.full(name), follow)
 }
 
-// findAt is find for a path from the cluster's root on, which may have "..".
+// findAt is find for a path from the cluster's root, which may have "..".
 func (f *FS) findAt(at string, follow bool) (client.Attr, error) {
 	next := at
 	for range maxLinks {
@@ -169,7 +169,7 @@ func (f *FS) failLink(op, old, name string, err error) error {
 }
 
 // reason shortens an error about a path to what is wrong. If the path is not one of the names, it is part of the error.
-// Errors about the cluster keep every step, for whoever looks after it. Once the context has ended, that is the reason.
+// Errors about the cluster keep every step, for its operator. Once the context has ended, that is the reason.
 func (f *FS) reason(err error, names ...string) error {
 	kind, over := eggs.KindOf(err), f.ctx.Err()
 	switch kind {

@@ -12,8 +12,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// Writer writes a file. Nobody sees what is written before Close, which makes it visible as a whole, and durable. Abort
-// gives it up, and does nothing after Close. So half a file never appears, whatever fails:
+// Writer writes a file. The content is invisible until Close, which publishes it atomically and durably. Abort discards
+// it, and does nothing after Close. So half a file never appears, whatever fails:
 //
 //	w, err := fsys.Create("data/new.csv")
 //	if err != nil {
@@ -28,7 +28,7 @@ type Writer struct {
 	f    *FS
 	path string
 	w    client.Writer
-	stop func() bool // ends the watch over the context
+	stop func() bool // stops watching the context
 
 	mu     sync.Mutex
 	closed bool
@@ -40,7 +40,7 @@ var _ io.WriteCloser = (*Writer)(nil)
 // permissions and owner. A new file has the permissions 0644.
 func (f *FS) Create(name string) (*Writer, error) { return f.create(name, 0o644) }
 
-// CreateExclusive is Create that fails with [fs.ErrExist] if the name is taken, also by a file that somebody else has
+// CreateExclusive is Create that fails with [fs.ErrExist] if the name is taken, also by a file that another caller has
 // begun with CreateExclusive. So of many callers one succeeds.
 func (f *FS) CreateExclusive(name string) (*Writer, error) {
 	dir, last, err := f.parent(name)
@@ -149,7 +149,7 @@ func (w *Writer) Close() error {
 	return w.f.fail("close", w.path, err)
 }
 
-// Abort gives the file up. After Close it does nothing.
+// Abort discards the file. After Close it does nothing.
 func (w *Writer) Abort() {
 	if !w.ended(true) {
 		w.stop()

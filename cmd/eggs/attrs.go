@@ -16,7 +16,7 @@ import (
 // change returns the new attributes of a file or directory.
 type change func(a client.Attr) client.SetAttr
 
-// changeAll changes each path, and with recursive everything below it. It goes on after a path that fails.
+// changeAll changes each path, and with recursive everything below it. It continues after a path that fails.
 func changeAll(o *options, cmd *cobra.Command, paths []string, recursive bool, f change) error {
 	return withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
 		fsys := eggsfs.New(c).WithContext(ctx)

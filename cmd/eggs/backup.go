@@ -75,7 +75,7 @@ func backupOnline(ctx context.Context, o *options, c *client.Client, name string
 	if err != nil {
 		return err
 	}
-	return tellBackup(o, name, t)
+	return printBackup(o, name, t)
 }
 
 // backupOffline has eggsnode export a data folder. The variables of this shell are not that node's settings.
@@ -94,10 +94,10 @@ func backupOffline(ctx context.Context, o *options, data, name string) error {
 	if err != nil {
 		return err
 	}
-	return tellBackup(o, name, t)
+	return printBackup(o, name, t)
 }
 
-func tellBackup(o *options, name string, t backup.Totals) error {
+func printBackup(o *options, name string, t backup.Totals) error {
 	st, err := os.Stat(name)
 	if err != nil {
 		return err

@@ -45,7 +45,7 @@ func TestBars(t *testing.T) {
 					t.Fatalf("%v; the terminal shows %q", err, seen.String())
 				}
 			}
-			go io.Copy(io.Discard, screen) // who writes to it waits for it
+			go io.Copy(io.Discard, screen) // writers block unless it is drained
 			ended := make(chan struct{})
 			go func() { stop(); close(ended) }()
 			select {

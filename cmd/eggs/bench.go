@@ -313,7 +313,7 @@ func (b *bench) measure(ctx context.Context, a action) (benchResult, error) {
 	}
 	wg.Wait()
 	if d, err := os.Open(b.dir); b.dir != "" && err == nil {
-		_ = d.Sync() // a mount that writes behind may not have sent all yet
+		_ = d.Sync() // a mount with write-behind may not have sent all yet
 		d.Close()
 	}
 	took, used := time.Since(begin), b.cpu()-cpu

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// runBench runs the verb as a user would and returns its figures by action.
+// runBench runs the verb as a user would and returns its results by action.
 func runBench(t *testing.T, args ...string) (map[string]benchResult, error) {
 	t.Helper()
 	cmd := newRoot()
@@ -75,7 +75,7 @@ func TestBenchReuse(t *testing.T) {
 	}
 }
 
-// TestBenchUsage: what makes no sense is told, before anything is made.
+// TestBenchUsage: invalid flags are rejected before anything is created.
 func TestBenchUsage(t *testing.T) {
 	for _, c := range []struct{ args, say string }{
 		{"--callers 0", "must be positive"},

@@ -36,7 +36,7 @@ a=rX, g=u; separate several with commas). Put "--" before a mode that starts wit
 	return cmd
 }
 
-// umask returns the process's umask. The system tells it only when another is set.
+// umask returns the process's umask. It can be read only by setting another.
 func umask() uint32 {
 	m := syscall.Umask(0o022)
 	syscall.Umask(m)

@@ -31,7 +31,7 @@ write to it through a mount.
 			return changeAll(o, cmd, a[1:], recursive, func(a client.Attr) client.SetAttr {
 				s := client.SetAttr{UID: uid, GID: gid}
 				if mode := a.Mode &^ (syscall.S_ISUID | syscall.S_ISGID); !a.ID.IsDir() && mode != a.Mode {
-					s.Mode = &mode // as chown(2): no program runs as its new owner unasked
+					s.Mode = &mode // as chown(2): a program must not run as its new owner by accident
 				}
 				return s
 			})

@@ -69,7 +69,7 @@ If a node does not answer, it is named, the list may be incomplete, and the exit
 				hosts = st.Hosts()
 			}
 			return clientsReportOf(all, unanswered, hosts).print(o)
-		}).connectedBy(o.openToLook),
+		}).connectedBy(o.openFailFast),
 	}
 }
 

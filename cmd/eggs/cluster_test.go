@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestParseCluster: what can't be wished for is told, never guessed; what is left out stays.
+// TestParseCluster: invalid settings are rejected, and omitted ones are unchanged.
 func TestParseCluster(t *testing.T) {
 	p, err := parseCluster([]string{"replicas=5", "retire-after=90m"})
 	if err != nil || p.Replicas != 5 || time.Duration(p.RetireAfterNs) != 90*time.Minute || p.Id != 0 {

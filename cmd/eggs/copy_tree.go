@@ -16,12 +16,12 @@ import (
 
 // Bounds of a copy of many files. Each costs a round trip or two, and a large one keeps some disks busy.
 const (
-	copyFiles   = 32      // files under way at a time
+	copyFiles   = 32      // files copied concurrently
 	copyFolders = 16      // directories being read at a time
 	copyPart    = 1 << 20 // bytes that a file is moved by
 )
 
-// treeCopy copies many files and directories at a time, in or out. What can't be copied is told, and the rest goes on.
+// treeCopy copies many files and directories at a time, in or out. It reports what can't be copied, and continues.
 type treeCopy struct {
 	o       *options
 	failed  *failures
@@ -32,7 +32,7 @@ type treeCopy struct {
 	broken  bool // the copy ended early
 }
 
-// newTreeCopy also returns a context for the work, which ends when going on has no use.
+// newTreeCopy also returns a context for the work, which is canceled when the remaining work would fail too.
 func newTreeCopy(ctx context.Context, o *options) (context.Context, *treeCopy) {
 	t := &treeCopy{o: o, shown: newTally(o)}
 	ctx, t.failed = failuresIn(ctx)
@@ -52,7 +52,7 @@ func (t *treeCopy) note(format string, a ...any) {
 	}
 }
 
-// wait returns when all is copied that can be. Some of the sources were missing from the first.
+// wait returns when all is copied that can be. missing has the errors of the sources that were not found.
 func (t *treeCopy) wait(ctx context.Context, sources int, missing []error) error {
 	_ = t.folders.Wait() // the errors are in failed
 	_ = t.files.Wait()
@@ -63,7 +63,7 @@ func (t *treeCopy) wait(ctx context.Context, sources int, missing []error) error
 
 // copiedDir is a directory that is being copied. It gets its permissions and times when all that is in it is there.
 type copiedDir struct {
-	above  *copiedDir
+	parent *copiedDir
 	left   atomic.Int64 // entries that are not done, and the reading of the directory
 	finish func()
 }
@@ -75,19 +75,19 @@ func (d *copiedDir) begin() {
 }
 
 func (d *copiedDir) done() {
-	for ; d != nil && d.left.Add(-1) == 0; d = d.above {
+	for ; d != nil && d.left.Add(-1) == 0; d = d.parent {
 		d.finish()
 	}
 }
 
-// file runs work for an entry of a directory that is not one itself. It waits while too many are under way.
+// file runs work for an entry of a directory that is not one itself. It blocks while too many are in progress.
 func (t *treeCopy) file(ctx context.Context, in *copiedDir, work func() error) {
 	if t.failed.ended(ctx) {
 		return
 	}
 	in.begin()
 	t.files.Go(func() error {
-		if !t.failed.ended(ctx) { // which may have come to be so while this waited
+		if !t.failed.ended(ctx) { // it may have ended while this waited
 			t.failed.add(ctx, work())
 		}
 		in.done()
@@ -98,10 +98,10 @@ func (t *treeCopy) file(ctx context.Context, in *copiedDir, work func() error) {
 // folder runs work for a directory, which is in another one unless that is nil. work gets it as the folder for its
 // entries, and returns what is to be done at its end.
 func (t *treeCopy) folder(
-	ctx context.Context, above *copiedDir, work func(d *copiedDir) (finish func() error, err error),
+	ctx context.Context, parent *copiedDir, work func(d *copiedDir) (finish func() error, err error),
 ) {
-	d := &copiedDir{above: above}
-	above.begin()
+	d := &copiedDir{parent: parent}
+	parent.begin()
 	d.begin()
 	run := func() error {
 		finish, err := work(d)
@@ -155,9 +155,9 @@ func onlyContent(source string) bool {
 	return base == "." || base == ".." || base == "/"
 }
 
-// sayHowToGoOn tells how a copy is finished that ended early. If there was no directory at to before, there is one now,
+// sayHowToResume prints how to resume an interrupted copy. If there was no directory at to before, there is one now,
 // and the same command would copy into that.
-func (o *options) sayHowToGoOn(verb string, sources []string, to string, into bool) {
+func (o *options) sayHowToResume(verb string, sources []string, to string, into bool) {
 	if into || len(sources) > 1 || onlyContent(sources[0]) {
 		o.say("the same command again copies what is missing")
 		return

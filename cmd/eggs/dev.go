@@ -27,7 +27,7 @@ const (
 	devFirstPort = 3447
 	devFirstWeb  = 5000
 	devMountWait = 30 * time.Second
-	devMountPoll = 10 * time.Millisecond // between two looks at the log of a mount that is starting
+	devMountPoll = 10 * time.Millisecond // between two reads of the log of a mount that is starting
 	devMountStop = 70 * time.Second      // eggsfuse exits within 60 s of SIGTERM
 )
 
@@ -115,7 +115,7 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	}
 	if d.mount != "" {
 		defer func() { err = errors.Join(err, d.unmount()) }() // while the nodes still run
-		if err := d.mountIt(ctx); err != nil {
+		if err := d.startMount(ctx); err != nil {
 			return err
 		}
 	}
@@ -182,7 +182,7 @@ func (d *devCluster) waitReady(ctx context.Context) error {
 	return nil
 }
 
-// ownRoot gives "/" to who started the cluster, so that somebody who is not root can write to it through a mount.
+// ownRoot gives "/" to the user who started the cluster, so that a non-root user can write to it through a mount.
 func (d *devCluster) ownRoot(ctx context.Context) error {
 	uid, gid := uint32(os.Getuid()), uint32(os.Getgid())
 	if uid == 0 {
@@ -204,8 +204,8 @@ func (d *devCluster) ownRoot(ctx context.Context) error {
 
 func (d *devCluster) mountLog() string { return filepath.Join(d.data, "mount.log") }
 
-// mountIt starts eggsfuse as a child, so that unmount can wait for it, and returns when the mount answers.
-func (d *devCluster) mountIt(ctx context.Context) (err error) {
+// startMount starts eggsfuse as a child, so that unmount can wait for it, and returns when the mount answers.
+func (d *devCluster) startMount(ctx context.Context) (err error) {
 	if d.mount, err = filepath.Abs(d.mount); err != nil {
 		return err
 	}
@@ -280,7 +280,7 @@ func (d *devCluster) advise() {
 	d.o.say("Ctrl-C stops everything; the data stays in %s.", d.data)
 }
 
-// watch waits for Ctrl-C; a node that ends is told, and the others go on.
+// watch waits for Ctrl-C; it reports a node that exits, and the others keep running.
 func (d *devCluster) watch(ctx context.Context) error {
 	var gateway <-chan struct{}
 	if d.gateway != nil {

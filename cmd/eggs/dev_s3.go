@@ -14,7 +14,7 @@ import (
 	"eggsfs/internal/procs"
 )
 
-// devS3 is the S3 gateway of a development cluster. It is a program of its own, beside this one.
+// devS3 is the S3 gateway of a development cluster. It is a separate program in the same folder.
 type devS3 struct {
 	*procs.Process
 	addr, secret string
@@ -38,7 +38,7 @@ func (d *devCluster) startS3(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The secret stays the same, so that what was set up with it goes on working.
+	// The secret stays the same, so that what was set up with it keeps working.
 	file := filepath.Join(d.data, "s3.secret")
 	secret, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -98,7 +98,7 @@ the blocks on it. --all includes retired disks.
 					rows = append(rows, m.diskRow(f))
 				}
 			}
-			m.warnOld(o)
+			m.warnStale(o)
 			if o.json() {
 				return printJSON(rows)
 			}

@@ -71,11 +71,11 @@ Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
 	return cmd
 }
 
-// examine makes all checks, side by side.
+// examine runs all checks concurrently.
 func (o *options) examine(ctx context.Context) findings {
 	var key, cluster, machine, mounts findings
 	addrs := strings.Split(o.cluster, ",")
-	ways, clients := make([]findings, len(addrs)), make([]*client.Client, len(addrs))
+	connections, clients := make([]findings, len(addrs)), make([]*client.Client, len(addrs))
 	var wg sync.WaitGroup
 	wg.Go(func() { machine = append(checkLimits("/proc"), checkFuse("/dev/fuse", "/etc/fuse.conf")...) })
 	wg.Go(func() { mounts = checkMounts(ctx, "/proc/self/mountinfo") })
@@ -84,7 +84,7 @@ func (o *options) examine(ctx context.Context) findings {
 		key, usable = o.checkKey()
 		var each sync.WaitGroup
 		for i, addr := range addrs {
-			each.Go(func() { ways[i], clients[i] = o.checkConnection(ctx, addr, usable) })
+			each.Go(func() { connections[i], clients[i] = o.checkConnection(ctx, addr, usable) })
 		}
 		each.Wait()
 		for _, c := range clients {
@@ -99,7 +99,7 @@ func (o *options) examine(ctx context.Context) findings {
 	})
 	wg.Wait()
 	all := key
-	for _, w := range ways {
+	for _, w := range connections {
 		for _, f := range w {
 			if f.State == fails && cluster != nil {
 				f.State = warns // another address answers, which is enough

@@ -16,14 +16,14 @@ import (
 	"eggsfs/wire"
 )
 
-// Limits of what doctor finds well.
+// Thresholds of doctor's checks.
 const (
-	clockOff = 10 * time.Second // as the nodes have it among themselves
-	nearFull = 0.9              // of a disk
-	heardIn  = time.Minute      // nodes hear each other after seconds; before that they have just started
+	maxClockOffset = 10 * time.Second // the same limit as between nodes
+	nearFull       = 0.9              // of a disk
+	gossipGrace    = time.Minute      // gossip converges in seconds; younger nodes are not checked
 )
 
-// checkCluster looks at what the nodes say.
+// checkCluster checks the nodes' status reports.
 func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 	st, err := c.ClusterStatus(ctx)
 	if err != nil {
@@ -42,7 +42,7 @@ func checkCluster(ctx context.Context, c *client.Client) (all findings) {
 		all.add(fine, "", "cluster %s is %s, and its %s answer from here", st.Cluster, st.Health,
 			display.Count(len(st.Nodes), "node"))
 	}
-	return slices.Concat(all, checkAddresses(st.Nodes), checkHearing(st.Nodes, time.Now()), checkVersions(st),
+	return slices.Concat(all, checkAddresses(st.Nodes), checkGossip(st.Nodes, time.Now()), checkVersions(st),
 		checkSpace(st.Nodes), checkDevices(st.Nodes), checkClock(nodeClocks(ctx, c, st.Nodes)))
 }
 
@@ -50,7 +50,7 @@ func nodeName(n *wire.NodeStatus) string {
 	return fmt.Sprintf("node %s at %s", display.ShortID(n.Id), n.Address)
 }
 
-// checkAddresses finds nodes that tell the others an address which leads those to themselves, or nowhere.
+// checkAddresses finds nodes that advertise a loopback or wildcard address.
 func checkAddresses(nodes []*wire.NodeStatus) (all findings) {
 	onlyHere := func(n *wire.NodeStatus) bool {
 		host, _, _ := net.SplitHostPort(n.Address)
@@ -80,8 +80,8 @@ func checkAddresses(nodes []*wire.NodeStatus) (all findings) {
 	return all
 }
 
-// checkHearing finds nodes that answer here, but that other nodes don't hear.
-func checkHearing(nodes []*wire.NodeStatus, now time.Time) (all findings) {
+// checkGossip finds nodes that respond here, but whose gossip does not reach other nodes.
+func checkGossip(nodes []*wire.NodeStatus, now time.Time) (all findings) {
 	pairs, noUDP := 0, false
 	for _, n := range nodes {
 		heard := map[uint64]string{}
@@ -90,7 +90,7 @@ func checkHearing(nodes []*wire.NodeStatus, now time.Time) (all findings) {
 			noUDP = noUDP || m.TcpOnly // which is a problem of the cluster's status
 		}
 		for _, m := range nodes {
-			young := now.Sub(eggs.Time(max(n.Started, m.Started)).Std()) < heardIn
+			young := now.Sub(eggs.Time(max(n.Started, m.Started)).Std()) < gossipGrace
 			if m.Id == n.Id || heard[m.Id] == "alive" || young {
 				continue
 			}
@@ -184,7 +184,7 @@ func checkClock(nodes []clockAnswer) (all findings) {
 		return nil
 	}
 	off := slices.MinFunc(offsets, func(a, b time.Duration) int { return cmp.Compare(a.Abs(), b.Abs()) })
-	if off = off.Round(time.Second); off.Abs() > clockOff {
+	if off = off.Round(time.Second); off.Abs() > maxClockOffset {
 		side := "ahead of"
 		if off < 0 {
 			side = "behind"

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	fewFiles  = 4096            // open files that a node may have: less ends with some hundred clients and disks
-	mountTime = 2 * time.Second // a mount that is well answers at once, also while the cluster does not
+	minOpenFiles = 4096            // open files; a lower limit is reached with a few hundred clients and disks
+	mountTime    = 2 * time.Second // a healthy mount responds at once, also while the cluster does not
 )
 
 // checkLimits looks at the nodes that run on this machine, as far as this user may.
@@ -44,7 +44,7 @@ func checkLimits(proc string) (all findings) {
 		case limit == 0:
 		case len(open) > limit*3/4:
 			all.add(fails, do, "%s has %d open files of the %d that it may have", node, len(open), limit)
-		case limit < fewFiles:
+		case limit < minOpenFiles:
 			all.add(warns, do, "%s may have %d open files only", node, limit)
 		default:
 			all.add(fine, "", "%s may have %d open files", node, limit)
@@ -112,8 +112,8 @@ func checkMounts(ctx context.Context, table string) findings {
 	return slices.Concat(each...)
 }
 
-// checkMount asks a mount something. A process that asks one that hangs can't be ended before that answers, so it is
-// not this one.
+// checkMount calls statfs on a mount. A child process makes the call, because a process that is blocked on a hung mount
+// can't be killed.
 func checkMount(ctx context.Context, point string) (all findings) {
 	unmount := fmt.Sprintf("fusermount3 -uz %s, then mount it again; the daemon's log says more", shellWord(point))
 	ask := exec.Command("stat", "-f", "--", point)

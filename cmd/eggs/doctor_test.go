@@ -26,8 +26,8 @@ func doctored(all findings) string {
 	return b.String()
 }
 
-// TestDoctorOnTheWay: doctor says how far it comes on the way to a node, and gives advice where that ends.
-func TestDoctorOnTheWay(t *testing.T) {
+// TestDoctorConnection: doctor reports which step of connecting to a node fails, with advice.
+func TestDoctorConnection(t *testing.T) {
 	w, other, dir := memcluster.New(t, memcluster.Config{}), memcluster.New(t, memcluster.Config{}), t.TempDir()
 	write := func(name string, mode os.FileMode, text []byte) string {
 		p := filepath.Join(dir, name)
@@ -93,8 +93,8 @@ func TestDoctorOnTheWay(t *testing.T) {
 	}
 }
 
-// TestDoctorOfNodes: what nodes say shows addresses that lead nowhere, nodes that don't hear each other, half an upgrade
-// and full disks.
+// TestDoctorOfNodes: the nodes' reports reveal unusable addresses, blocked gossip, an unfinished upgrade and full
+// disks.
 func TestDoctorOfNodes(t *testing.T) {
 	now := time.Now()
 	node := func(id uint64, addr string, hears ...uint64) *wire.NodeStatus {
@@ -125,17 +125,17 @@ func TestDoctorOfNodes(t *testing.T) {
 			"ok node 00000003 at localhost:1 can only be reached from its own machine\n",
 		},
 		{
-			"hearing", doctored(checkHearing([]*wire.NodeStatus{a, b}, now)),
+			"hearing", doctored(checkGossip([]*wire.NodeStatus{a, b}, now)),
 			"fail node 00000002 at 127.0.0.1:3447 gets no gossip from node 00000001 at 10.0.0.1:3447, which is " +
 				"reachable from here\n",
 		},
-		{"hearing by TCP only", doctored(checkHearing([]*wire.NodeStatus{tcp}, now)), ""},
+		{"hearing by TCP only", doctored(checkGossip([]*wire.NodeStatus{tcp}, now)), ""},
 		{
-			"a new node", doctored(checkHearing([]*wire.NodeStatus{a, young}, now)),
+			"a new node", doctored(checkGossip([]*wire.NodeStatus{a, young}, now)),
 			"ok all nodes can reach each other\n",
 		},
 		{
-			"room", doctored(checkSpace([]*wire.NodeStatus{a})),
+			"free space", doctored(checkSpace([]*wire.NodeStatus{a})),
 			"warn 1 of 2 disks of node 00000001 at 10.0.0.1:3447 are more than 90 % full\n",
 		},
 	} {

@@ -87,12 +87,12 @@ type drainLeft struct {
 }
 
 // waitDrained waits until nothing is left. Every 10 s it says how much is, with an estimate of the time.
-func waitDrained(ctx context.Context, o *options, name string, look func() (drainLeft, error)) error {
-	const every, talk = 500 * time.Millisecond, 10 * time.Second
+func waitDrained(ctx context.Context, o *options, name string, sample func() (drainLeft, error)) error {
+	const every, reportEvery = 500 * time.Millisecond, 10 * time.Second
 	began, last, first := time.Now(), time.Time{}, uint64(0)
 	least, moved := uint64(math.MaxUint64), began
 	for {
-		l, err := look()
+		l, err := sample()
 		if err != nil {
 			return err
 		}
@@ -104,10 +104,10 @@ func waitDrained(ctx context.Context, o *options, name string, look func() (drai
 		if left < least {
 			least, moved = left, time.Now()
 		}
-		if first = max(first, left); time.Since(last) > talk {
+		if first = max(first, left); time.Since(last) > reportEvery {
 			if why := l.stuck(); why != "" {
 				text += "; " + why
-			} else if time.Since(moved) > talk && l.slow != nil {
+			} else if time.Since(moved) > reportEvery && l.slow != nil {
 				text += "; " + l.slow()
 			} else if done := first - left; done > 0 {
 				text += fmt.Sprintf(", about %s to go", (time.Since(began) / time.Duration(done) *
@@ -124,7 +124,7 @@ func waitDrained(ctx context.Context, o *options, name string, look func() (drai
 
 // emptyDisk fails if a file has blocks on a disk.
 func emptyDisk(ctx context.Context, c *client.Client, op string, disk uint64) error {
-	const enough = 1000 // files: counting more would not tell more
+	const enough = 1000 // files: a higher count adds no information
 	files, err := filesOnDisk(ctx, c, disk, enough)
 	if err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// TestErrorsInWords: an error is one sentence, with the path that was given, and without the steps that met it.
-func TestErrorsInWords(t *testing.T) {
+// TestErrorMessages: an error is one sentence, with the path that was given, and without the steps that met it.
+func TestErrorMessages(t *testing.T) {
 	ctx, c, o := t.Context(), releases(t), &options{quiet: true, output: "json"}
 	at := eggs.TimeOf(time.Now())
 	for _, err := range []error{

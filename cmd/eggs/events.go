@@ -63,7 +63,7 @@ func watchEvents(
 	}
 }
 
-type shownEvent struct {
+type eventItem struct {
 	Time        string `json:"time"`
 	Node        string `json:"node"`
 	Level       string `json:"level"`
@@ -72,18 +72,18 @@ type shownEvent struct {
 }
 
 // eventsOf lists the events of all nodes after a time, oldest first.
-func eventsOf(st *client.ClusterStatus, newer int64) []shownEvent {
-	all := []shownEvent{}
+func eventsOf(st *client.ClusterStatus, newer int64) []eventItem {
+	all := []eventItem{}
 	for _, e := range health.Events(st.Nodes) {
 		if int64(e.Time) > newer {
 			at := e.Time.Std().Format(time.RFC3339)
-			all = append(all, shownEvent{at, e.Node.String(), e.Level, e.Text, int64(e.Time)})
+			all = append(all, eventItem{at, e.Node.String(), e.Level, e.Text, int64(e.Time)})
 		}
 	}
 	return all
 }
 
-func showEvents(o *options, all []shownEvent, follow bool) error {
+func showEvents(o *options, all []eventItem, follow bool) error {
 	if o.json() && !follow {
 		return printJSON(all)
 	}

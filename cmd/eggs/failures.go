@@ -13,14 +13,14 @@ import (
 	"eggsfs/internal/display"
 )
 
-// silentFailures is how many things may fail one after the other because no node answers, each after --timeout, until
-// the rest is given up: more than are under way at a time.
-const silentFailures = 64
+// maxUnreachable is how many things may fail one after the other because no node answers, each after --timeout, before
+// the rest is abandoned: more than run concurrently.
+const maxUnreachable = 64
 
 // failures prints what went wrong with some of many things as soon as it does: a list of all could fill the memory.
 type failures struct {
 	out  io.Writer       // default: standard error
-	user context.Context // which ends when the user gives up
+	user context.Context // ends when the user interrupts
 	stop context.CancelCauseFunc
 
 	mu     sync.Mutex
@@ -31,7 +31,7 @@ type failures struct {
 	silent int   // failures in a row because no node answered
 }
 
-// failuresIn returns failures, and a context for the work that ends when going on has no use.
+// failuresIn returns failures, and a context for the work that is canceled when the remaining work would fail too.
 func failuresIn(ctx context.Context) (context.Context, *failures) {
 	work, stop := context.WithCancelCause(ctx)
 	return work, &failures{user: ctx, stop: stop}
@@ -60,7 +60,7 @@ func (f *failures) add(ctx context.Context, err error) {
 	f.printLocked("eggs: " + userMessage(err))
 	switch eggs.KindOf(err) {
 	case eggs.Unavailable, eggs.Timeout, eggs.NotLeader:
-		if f.silent++; f.silent >= silentFailures {
+		if f.silent++; f.silent >= maxUnreachable {
 			f.stop(err)
 		}
 	default:
@@ -68,7 +68,7 @@ func (f *failures) add(ctx context.Context, err error) {
 	}
 }
 
-// isNoSpace reports whether an error will meet all that follows, too.
+// isNoSpace reports whether the remaining files would fail with the same error.
 func isNoSpace(err error) bool {
 	switch eggs.KindOf(err) {
 	case eggs.NoSpace, eggs.Quota:
@@ -77,7 +77,7 @@ func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS)
 }
 
-// ended reports whether nothing more is to be begun.
+// ended reports whether no more work should be started.
 func (f *failures) ended(ctx context.Context) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -98,8 +98,8 @@ func (f *failures) printLocked(line string) {
 	fmt.Fprintln(display.NewWriter(f.out), line)
 }
 
-// end ends the work, whose context is ctx, and returns the error of all of it. It began at some places, of which some
-// were missing from the first. What was printed is not printed again.
+// end ends the work, whose context is ctx, and returns the error of all of it. places is the number of starting points,
+// and missing has the errors of those that were not found. What was printed is not printed again.
 func (f *failures) end(ctx context.Context, places int, missing []error) error {
 	defer f.stop(nil)
 	f.mu.Lock()

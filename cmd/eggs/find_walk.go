@@ -42,7 +42,7 @@ type place struct {
 }
 
 func (f *finder) find(ctx context.Context, paths []string) error {
-	for _, p := range paths { // a mistake among them must not print what was not meant
+	for _, p := range paths { // reject a bad path before printing anything
 		if _, err := cleanPath(p); err != nil {
 			return err
 		}

@@ -99,8 +99,8 @@ func collect(ctx context.Context, c *client.Client, g *gc.Collector, a []string,
 	return g.CollectAll(ctx)
 }
 
-// pastName is a name whose past versions are to be freed. Without a directory it stands for the whole tree.
-type pastName struct {
+// purgeTarget is a name whose snapshots are to be freed. Without a directory it stands for the whole tree.
+type purgeTarget struct {
 	path, name string
 	dir        eggs.InodeID
 }
@@ -108,9 +108,9 @@ type pastName struct {
 func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collector, paths []string, yes bool) (
 	sum gc.Report, err error,
 ) {
-	var names []pastName
+	var names []purgeTarget
 	for _, p := range paths {
-		n, err := pastNameOf(ctx, c, p)
+		n, err := purgeTargetOf(ctx, c, p)
 		if err != nil {
 			return sum, err
 		}
@@ -142,21 +142,21 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 	return sum, nil
 }
 
-// pastNameOf finds a name that exists or existed.
-func pastNameOf(ctx context.Context, c *client.Client, p string) (pastName, error) {
+// purgeTargetOf finds a name that exists or existed.
+func purgeTargetOf(ctx context.Context, c *client.Client, p string) (purgeTarget, error) {
 	at, err := cleanPath(p)
 	if err != nil || at == "/" {
-		return pastName{path: "/"}, err
+		return purgeTarget{path: "/"}, err
 	}
 	dir, name, err := c.NameOf(ctx, at)
 	if err != nil {
-		return pastName{}, errorAt(at, err)
+		return purgeTarget{}, errorAt(at, err)
 	}
 	versions, err := c.Versions(ctx, dir, name)
 	if err == nil && len(versions) == 0 {
 		err = eggs.NotExist
 	}
-	return pastName{at, name, dir}, errorAt(at, err)
+	return purgeTarget{at, name, dir}, errorAt(at, err)
 }
 
 // confirm asks the user at the terminal, and fails unless the answer is yes.
@@ -175,7 +175,7 @@ func confirm(ctx context.Context) error {
 	return nil
 }
 
-// loss counts what can't be brought back after 'gc --now'.
+// loss counts what can't be restored after 'gc --now'.
 type loss struct {
 	files, dirs int
 	bytes       int64
@@ -190,7 +190,7 @@ func (l loss) String() string {
 }
 
 // add counts the old versions of a name, and of all names below it.
-func (l *loss) add(ctx context.Context, c *client.Client, n pastName) error {
+func (l *loss) add(ctx context.Context, c *client.Client, n purgeTarget) error {
 	w := treewalk.Walker{Client: c, Snapshots: true, Visit: func(e treewalk.Entry) error {
 		switch {
 		case e.Snapshot && e.ID.IsDir():

@@ -53,7 +53,7 @@ func (o *options) getAll(
 	t.shown.counted.Store(true)
 	err = t.wait(ctx, len(sources), missing)
 	if t.broken {
-		o.sayHowToGoOn("get", sources, local, into)
+		o.sayHowToResume("get", sources, local, into)
 	}
 	return err
 }
@@ -119,7 +119,7 @@ func (t *getTree) dir(ctx context.Context, p string, a client.Attr, local string
 	if err != nil {
 		return nil, err
 	}
-	if d.above == nil {
+	if d.parent == nil {
 		if st, err := os.Stat(local); err == nil {
 			t.into.Store(st.Sys().(*syscall.Stat_t).Ino, true)
 		}
@@ -135,7 +135,7 @@ func (t *getTree) entries(ctx context.Context, p string, id eggs.InodeID, local 
 		if err != nil {
 			return errorAt(p, unlessGone(err))
 		}
-		for _, folders := range []bool{false, true} { // so that the files are under way before it gets deeper
+		for _, folders := range []bool{false, true} { // start the files before descending
 			for _, e := range all {
 				if e.Attr != nil && e.Target.IsDir() == folders { // else it was removed meanwhile
 					t.entry(ctx, pathIn(p, e.Name), *e.Attr, filepath.Join(local, e.Name), d)
@@ -153,7 +153,7 @@ func (t *getTree) entries(ctx context.Context, p string, id eggs.InodeID, local 
 func (t *getTree) get(ctx context.Context, p string, a client.Attr, local string) error {
 	mode, mtime := fs.FileMode(a.Mode).Perm(), a.Mtime.Std()
 	switch st, err := os.Lstat(local); {
-	case err != nil: // mostly since it is not there; else it is met again
+	case err != nil: // usually it does not exist; any other error recurs below
 	case st.IsDir():
 		return &fs.PathError{Op: "get", Path: local, Err: syscall.EISDIR}
 	case st.Mode().IsRegular() && st.Size() == a.Size && sameTime(st.ModTime(), mtime):
@@ -168,7 +168,7 @@ func (t *getTree) get(ctx context.Context, p string, a client.Attr, local string
 		return errorAt(p, unlessGone(err))
 	}
 	defer r.Close()
-	defer context.AfterFunc(ctx, func() { r.Close() })() // which ends reads under way
+	defer context.AfterFunc(ctx, func() { r.Close() })() // which cancels pending reads
 	f, err := replaceLocal(local)
 	if err != nil {
 		return err

@@ -11,7 +11,8 @@ import (
 	"eggsfs/wire"
 )
 
-// TestNodeByHost: a host name selects a node only if nothing else could be meant, since commands remove nodes for ever.
+// TestNodeByHost: a host name selects a node only if nothing else could be meant, since commands remove nodes
+// permanently.
 func TestNodeByHost(t *testing.T) {
 	facts := &wire.Facts{Version: 1, Nodes: []*wire.NodeFact{
 		{Id: 0x1 << 60, Address: "a:1", Host: "web.example.com"},

@@ -44,7 +44,7 @@ func replaceLocal(name string) (*localFile, error) {
 	return f, f.named(err)
 }
 
-// named has an error name the file as its user does, and not as it is called until it is complete.
+// named replaces the temporary name in an error by the final one.
 func (f *localFile) named(err error) error {
 	var at *fs.PathError
 	var link *os.LinkError

@@ -101,7 +101,7 @@ func (m *members) retiredDisksOf(node uint64) (all []eggs.DiskID) {
 // checkRetiredDisks fails if a node is down, is not declared lost, and files depend on its retired disks.
 func (m *members) checkRetiredDisks(ctx context.Context, c *client.Client, op string, f *wire.NodeFact) error {
 	disks := m.retiredDisksOf(f.Id)
-	if len(disks) == 0 || f.Lost || m.speaking[f.Id] != nil {
+	if len(disks) == 0 || f.Lost || m.responding[f.Id] != nil {
 		return nil
 	}
 	cost, err := m.costOf(ctx, c, repair.Outage{Gone: disks})

@@ -17,14 +17,14 @@ import (
 
 // members are the cluster's nodes and disks, as the coordinator has recorded them and as they describe themselves.
 type members struct {
-	facts    *wire.Facts
-	status   *client.ClusterStatus
-	speaking map[uint64]*wire.NodeStatus
-	disks    map[uint64]*wire.DiskStatus // those that a node serves
-	failed   map[uint64]*wire.DiskStatus // those that a node knows and does not serve
-	hosts    map[eggs.NodeID]string      // see host
-	// old: the coordinator has no leader, so the facts are those that the nodes remember, and nobody can change them.
-	old bool
+	facts      *wire.Facts
+	status     *client.ClusterStatus
+	responding map[uint64]*wire.NodeStatus
+	disks      map[uint64]*wire.DiskStatus // those that a node serves
+	failed     map[uint64]*wire.DiskStatus // those that a node knows and does not serve
+	hosts      map[eggs.NodeID]string      // see host
+	// stale: the coordinator has no leader, so the facts are those that the nodes remember and can't be changed.
+	stale bool
 }
 
 // readMembers asks the nodes first, which answer even if there is no majority.
@@ -34,11 +34,11 @@ func readMembers(ctx context.Context, c *client.Client) (*members, error) {
 		return nil, err
 	}
 	m := &members{
-		facts: newestFacts(st), status: st, speaking: map[uint64]*wire.NodeStatus{},
+		facts: newestFacts(st), status: st, responding: map[uint64]*wire.NodeStatus{},
 		disks: map[uint64]*wire.DiskStatus{}, failed: map[uint64]*wire.DiskStatus{},
 	}
 	// Without a majority the coordinator would be waited for.
-	if m.old = st.NoMajority() && st.Routes.Leaders[eggs.CDCGroup] == 0; !m.old {
+	if m.stale = st.NoMajority() && st.Routes.Leaders[eggs.CDCGroup] == 0; !m.stale {
 		if m.facts, err = clusterfacts.Fetch(ctx, c); err != nil {
 			return nil, err
 		}
@@ -50,7 +50,7 @@ func readMembers(ctx context.Context, c *client.Client) (*members, error) {
 		}
 	}
 	for _, n := range st.Nodes {
-		m.speaking[n.Id] = n
+		m.responding[n.Id] = n
 		for _, d := range n.Disks {
 			switch {
 			case d.Id != 0 && d.Error == "":
@@ -74,16 +74,16 @@ func newestFacts(st *client.ClusterStatus) *wire.Facts {
 	return newest
 }
 
-// warnOld tells the user if the facts are not those of the coordinator.
-func (m *members) warnOld(o *options) {
-	if m.old {
+// warnStale tells the user if the facts are not those of the coordinator.
+func (m *members) warnStale(o *options) {
+	if m.stale {
 		o.say("the coordinator has no leader: this is what the nodes that answer remember")
 	}
 }
 
 // checkCoordinator fails if the coordinator has no leader: a change would wait for one.
 func (m *members) checkCoordinator(op, name string) error {
-	if !m.old {
+	if !m.stale {
 		return nil
 	}
 	return &eggs.Error{Op: op, Name: name, Kind: eggs.Unavailable, Err: errors.New(
@@ -252,5 +252,5 @@ func withMembers(o *options, do func(context.Context, *client.Client, *members, 
 			return err
 		}
 		return do(ctx, c, m, a)
-	}).connectedBy(o.openToLook)
+	}).connectedBy(o.openFailFast)
 }

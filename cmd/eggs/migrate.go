@@ -55,7 +55,7 @@ func migrate(ctx context.Context, o *options, c *client.Client, disks []string, 
 		return printMigrated(o, repair.MigratorStats{})
 	}
 	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: limit})
-	stop := tellProgress(ctx, o, func(took time.Duration) string { return migrateLine(m.Stats(), took) })
+	stop := logProgress(ctx, o, func(took time.Duration) string { return migrateLine(m.Stats(), took) })
 	st, err := m.Once(ctx, chosen)
 	stop()
 	err = cmp.Or(err, printMigrated(o, st))

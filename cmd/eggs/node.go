@@ -47,7 +47,7 @@ func (m *members) nodeRow(f *wire.NodeFact) nodeRow {
 	}
 	r.Replicas, r.Leads = m.replicas(f.Id)
 	r.Blocks, r.Known = m.blocks(f.Id)
-	if s := m.speaking[f.Id]; s != nil {
+	if s := m.responding[f.Id]; s != nil {
 		r.Version, r.State = s.Version, "starting"
 		if s.Ready {
 			r.State = "ready"
@@ -85,11 +85,12 @@ includes removed nodes.
 					rows = append(rows, m.nodeRow(f))
 				}
 			}
-			m.warnOld(o)
+			m.warnStale(o)
 			if o.json() {
 				return printJSON(rows)
 			}
-			w := newTable(stdout, "NODE\tADDRESS\tDOMAIN\tSTATE\tREPLICAS\tLEADS\tDISKS\tBLOCKS\tVERSION\tPROTOCOL\tHOST")
+			w := newTable(stdout,
+				"NODE\tADDRESS\tDOMAIN\tSTATE\tREPLICAS\tLEADS\tDISKS\tBLOCKS\tVERSION\tPROTOCOL\tHOST")
 			for _, r := range rows {
 				blocks := fmt.Sprint(r.Blocks)
 				if !r.Known {
@@ -258,7 +259,7 @@ func declareLost(
 ) error {
 	const op = "eggs node remove --lost"
 	name := eggs.NodeID(f.Id).String()
-	if m.speaking[f.Id] != nil {
+	if m.responding[f.Id] != nil {
 		return refuse(op, name, "it answers: 'eggs node drain' moves what it holds, without loss; or stop it first")
 	}
 	for _, g := range m.facts.Groups {
@@ -267,7 +268,7 @@ func declareLost(
 		}
 		up := 0
 		for _, v := range g.Voters {
-			if v != f.Id && m.speaking[v] != nil {
+			if v != f.Id && m.responding[v] != nil {
 				up++
 			}
 		}

@@ -233,7 +233,7 @@ func (m *members) writesWithout(nodes []uint64, policy eggs.SpanPolicy) (verdict
 func (m *members) disksServedBy(nodes []uint64) (all []eggs.DiskID) {
 	for _, id := range nodes {
 		all = append(all, m.disksOf(id)...)
-		for _, d := range m.speaking[id].GetDisks() {
+		for _, d := range m.responding[id].GetDisks() {
 			if d.Id != 0 && d.Error == "" {
 				all = append(all, eggs.DiskID(d.Id))
 			}

@@ -63,9 +63,9 @@ func (o *options) json() bool { return o.output == "json" }
 // firstAnswer is how long a user waits in silence for the first answer.
 const firstAnswer = 5 * time.Second
 
-// openToLook is open for a verb that only looks. It fails soon if nothing runs at the addresses, but waits for nodes
-// that are slow to answer.
-func (o *options) openToLook(ctx context.Context) (*client.Client, error) {
+// openFailFast is open for verbs that report on the cluster. It fails soon if nothing runs at the addresses, but waits
+// for nodes that are slow to answer.
+func (o *options) openFailFast(ctx context.Context) (*client.Client, error) {
 	first, cancel := context.WithTimeout(ctx, firstAnswer)
 	defer cancel()
 	c, err := o.open(first)
@@ -81,10 +81,10 @@ func (o *options) open(ctx context.Context) (*client.Client, error) {
 		return nil, usageError{fmt.Errorf("--timeout %s: must not be negative", o.timeout)}
 	}
 	if _, bounded := ctx.Deadline(); !bounded {
-		patience := time.AfterFunc(firstAnswer, func() {
+		notice := time.AfterFunc(firstAnswer, func() {
 			o.say("no node answers at %s yet: waiting up to %s", o.cluster, o.timeout)
 		})
-		defer patience.Stop()
+		defer notice.Stop()
 	}
 	c, err := client.Open(ctx, client.Config{
 		Addrs: strings.Split(o.cluster, ","), KeyFile: o.keyFile, Timeout: o.timeout,

@@ -33,7 +33,7 @@ func releases(t *testing.T) *client.Client {
 	return c
 }
 
-// TestRemoveThroughSymlink: ".." behind a symlink is above the directory that it leads to.
+// TestRemoveThroughSymlink: ".." after a symlink is the parent of its target.
 func TestRemoveThroughSymlink(t *testing.T) {
 	c := releases(t)
 	if err := remove(eggsfs.New(c), "/current/../notes", false); err != nil {

@@ -105,7 +105,7 @@ func TestPolicyNeedsDisks(t *testing.T) {
 	}
 }
 
-// TestFragilePolicy: who asks for more parity is told when it protects from less than the default does.
+// TestFragilePolicy: a policy with more parity gets a warning if it tolerates fewer failures than the default.
 func TestFragilePolicy(t *testing.T) {
 	var disks []*wire.RouteDisk
 	for i := range 30 {

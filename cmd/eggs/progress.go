@@ -73,8 +73,8 @@ func speed(bytes int64, took time.Duration) string {
 // progressEvery is how often long work says how far it is, where there is no bar.
 const progressEvery = 10 * time.Second
 
-// tellProgress prints a line of progress every 10 s until stop is called.
-func tellProgress(ctx context.Context, o *options, line func(took time.Duration) string) (stop func()) {
+// logProgress prints a line of progress every 10 s until stop is called.
+func logProgress(ctx context.Context, o *options, line func(took time.Duration) string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	began := time.Now()
 	var wg sync.WaitGroup

@@ -62,7 +62,7 @@ func (o *options) putAll(ctx context.Context, c *client.Client, sources []string
 	}
 	err = t.wait(ctx, len(sources), missing)
 	if t.broken {
-		o.sayHowToGoOn("put", sources, p, into)
+		o.sayHowToResume("put", sources, p, into)
 	}
 	return err
 }
@@ -73,8 +73,8 @@ func (t *putTree) source(ctx context.Context, fsys *eggsfs.FS, from, p string, i
 	if err != nil {
 		return err
 	}
-	if above := strings.TrimRight(p, "/"); st.IsDir() && above != "" {
-		p = above // the slash asks for a directory
+	if parent := strings.TrimRight(p, "/"); st.IsDir() && parent != "" {
+		p = parent // the slash asks for a directory
 	}
 	if into && onlyContent(from) {
 		a, err := attrOf(fsys, p)
@@ -91,11 +91,11 @@ func (t *putTree) source(ctx context.Context, fsys *eggsfs.FS, from, p string, i
 	if err != nil {
 		return err
 	}
-	above, err := attrOf(fsys, path.Dir("/"+at))
+	parent, err := attrOf(fsys, path.Dir("/"+at))
 	if err != nil {
 		return err
 	}
-	t.entry(ctx, from, path.Base(at), fs.FileInfoToDirEntry(st), target{id: above.ID, path: path.Dir("/" + at)})
+	t.entry(ctx, from, path.Base(at), fs.FileInfoToDirEntry(st), target{id: parent.ID, path: path.Dir("/" + at)})
 	return nil
 }
 
@@ -192,7 +192,7 @@ func (t *putTree) entries(ctx context.Context, from string, to target) error {
 
 // put copies one file, unless it is there already.
 func (t *putTree) put(ctx context.Context, from, name string, to target) error {
-	f, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NONBLOCK, 0) // should it be a pipe by now
+	f, err := os.OpenFile(from, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may have become a pipe
 	if err != nil {
 		return unlessGone(err)
 	}
@@ -280,7 +280,7 @@ func (t *putTree) symlink(ctx context.Context, from, name string, to target) err
 	return err
 }
 
-// owned are the attributes of a copy: it belongs to who makes it.
+// owned are the attributes of a copy: it belongs to the current user.
 func (t *putTree) owned(mode uint32, st fs.FileInfo) client.CreateOptions {
 	return client.CreateOptions{
 		Mode: mode, UID: uint32(os.Getuid()), GID: uint32(os.Getgid()), Mtime: eggs.TimeOf(st.ModTime()),

@@ -132,15 +132,15 @@ func runNode(ctx context.Context, out io.Writer, env []string, flags ...string) 
 	return err
 }
 
-// nodeBinary finds eggsnode beside this binary or in PATH.
+// nodeBinary finds eggsnode next to this binary or in PATH.
 func nodeBinary() (string, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return "", err
 	}
-	beside := filepath.Join(filepath.Dir(self), "eggsnode")
-	if _, err := os.Stat(beside); err == nil {
-		return beside, nil
+	sibling := filepath.Join(filepath.Dir(self), "eggsnode")
+	if _, err := os.Stat(sibling); err == nil {
+		return sibling, nil
 	}
 	found, err := exec.LookPath("eggsnode")
 	if err != nil {

@@ -88,8 +88,8 @@ type rewriteChange struct {
 
 type rewriteFailure struct {
 	pathField
-	Past  bool   `json:"past"` // a deleted file or an old version
-	Error string `json:"error"`
+	Snapshot bool   `json:"past"` // a deleted file or an old version
+	Error    string `json:"error"`
 }
 
 func rewrite(ctx context.Context, o *options, c *client.Client, paths []string, limit int64, dryRun bool) error {
@@ -99,12 +99,13 @@ func rewrite(ctx context.Context, o *options, c *client.Client, paths []string, 
 	report := rewriteReport{DryRun: dryRun, Changes: []rewriteChange{}, Failures: []rewriteFailure{}}
 	var mu sync.Mutex
 	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: limit, Parallel: rewriteParallel})
-	r := m.NewRewriter(repair.RewriteConfig{Client: c, DryRun: dryRun, Failed: func(p string, past bool, err error) {
+	onFailure := func(p string, snapshot bool, err error) {
 		mu.Lock()
 		defer mu.Unlock()
-		report.addFailure(p, past, err)
-	}})
-	stop := tellProgress(ctx, o, func(took time.Duration) string {
+		report.addFailure(p, snapshot, err)
+	}
+	r := m.NewRewriter(repair.RewriteConfig{Client: c, DryRun: dryRun, Failed: onFailure})
+	stop := logProgress(ctx, o, func(took time.Duration) string {
 		st := r.Stats()
 		if dryRun {
 			return rewriteLine(st, dryRun)
@@ -136,12 +137,12 @@ func rewrite(ctx context.Context, o *options, c *client.Client, paths []string, 
 }
 
 // addFailure prints and records a file that is not done, up to a limit.
-func (r *rewriteReport) addFailure(path string, past bool, err error) {
+func (r *rewriteReport) addFailure(path string, snapshot bool, err error) {
 	if len(r.Failures) == rewriteFailuresShown {
 		return
 	}
-	r.Failures = append(r.Failures, rewriteFailure{fieldOf(path), past, err.Error()})
-	if past {
+	r.Failures = append(r.Failures, rewriteFailure{fieldOf(path), snapshot, err.Error()})
+	if snapshot {
 		path += " (old version)"
 	}
 	fmt.Fprintln(display.Stderr, "eggs:", userMessage(&eggs.Error{Op: "eggs", Name: path, Err: err}))

@@ -42,7 +42,7 @@ Exit codes: 0 all blocks are good or repaired, 6 some could not be checked or re
 func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit int64) error {
 	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
 	s := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: limit, Bad: m.Report})
-	stop := tellProgress(ctx, o, func(time.Duration) string {
+	stop := logProgress(ctx, o, func(time.Duration) string {
 		st := s.Stats()
 		return fmt.Sprintf("%d files, %s checked, %d blocks bad", st.Files, humanize.IBytes(st.Bytes), st.Bad)
 	})

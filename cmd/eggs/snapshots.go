@@ -74,7 +74,7 @@ func versionsAt(ctx context.Context, c *client.Client, p string) ([]versionItem,
 	}
 	a, err := c.Walk(ctx, p)
 	if err == nil && a.ID.IsDir() {
-		return pastOfDir(ctx, c, a.ID, p)
+		return snapshotsOfDir(ctx, c, a.ID, p)
 	}
 	if err != nil && !errors.Is(err, eggs.NotExist) && !errors.Is(err, eggs.NotDir) {
 		return nil, err
@@ -94,14 +94,14 @@ func versionsAt(ctx context.Context, c *client.Client, p string) ([]versionItem,
 	}
 	items := versionItems(versions, p, true)
 	if last := versions[len(versions)-1]; last.To != 0 && last.Attr != nil && last.Removed() {
-		below, err := pastOf(ctx, c, last.Target, p)
+		below, err := snapshotsIn(ctx, c, last.Target, p)
 		return append(items, below...), err
 	}
 	return items, nil
 }
 
-// pastOfDir lists what had a directory's name before it, and the old versions of what was in it.
-func pastOfDir(ctx context.Context, c *client.Client, dir eggs.InodeID, p string) ([]versionItem, error) {
+// snapshotsOfDir lists what had a directory's name before it, and the old versions of what was in it.
+func snapshotsOfDir(ctx context.Context, c *client.Client, dir eggs.InodeID, p string) ([]versionItem, error) {
 	var items []versionItem
 	if above, name, err := c.NameOf(ctx, p); err == nil {
 		versions, err := c.Versions(ctx, above, name)
@@ -114,12 +114,12 @@ func pastOfDir(ctx context.Context, c *client.Client, dir eggs.InodeID, p string
 	} else if dir != eggs.Root {
 		return nil, err
 	}
-	below, err := pastOf(ctx, c, dir, p)
+	below, err := snapshotsIn(ctx, c, dir, p)
 	return append(items, below...), err
 }
 
-// pastOf lists the old versions of what is or was in a directory.
-func pastOf(ctx context.Context, c *client.Client, dir eggs.InodeID, p string) ([]versionItem, error) {
+// snapshotsIn lists the old versions of what is or was in a directory.
+func snapshotsIn(ctx context.Context, c *client.Client, dir eggs.InodeID, p string) ([]versionItem, error) {
 	var items []versionItem
 	err := c.Past(ctx, dir, func(versions []client.Version) error {
 		items = append(items, versionItems(versions, pathIn(p, versions[0].Name), false)...)
@@ -169,8 +169,9 @@ func versionItems(versions []client.Version, p string, current bool) []versionIt
 	return items
 }
 
-// moment formats the time of a change for --at, which shows the state after the change: it rounds up to a millisecond.
-func moment(t *time.Time) string {
+// formatChangeTime formats the time of a change for --at, which shows the state after the change: it rounds up to a
+// millisecond.
+func formatChangeTime(t *time.Time) string {
 	if t == nil {
 		return "-"
 	}
@@ -201,7 +202,8 @@ func printVersions(o *options, items []versionItem) error {
 		if i.Kind == eggs.KindDirectory.String() {
 			p += "/"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", i.State, size, moment(&i.Since), moment(i.Until), kept, p)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", i.State, size, formatChangeTime(&i.Since),
+			formatChangeTime(i.Until), kept, p)
 	}
 	return w.Flush()
 }

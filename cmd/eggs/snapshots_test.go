@@ -37,8 +37,8 @@ func nextMillisecond() {
 	}
 }
 
-// TestSnapshotsAndUndelete: what snapshots prints can be given to --at, and undelete's exit codes say whether all,
-// a part or nothing came back.
+// TestSnapshotsAndUndelete: what snapshots prints can be given to --at, and undelete's exit codes say whether all, a
+// part or nothing was restored.
 func TestSnapshotsAndUndelete(t *testing.T) {
 	ctx := context.Background()
 	c := memcluster.New(t, memcluster.Config{}).Client()
@@ -59,12 +59,12 @@ func TestSnapshotsAndUndelete(t *testing.T) {
 	}
 	for _, i := range items {
 		var at timeFlag
-		if err := at.Set(moment(&i.Since)); err != nil {
+		if err := at.Set(formatChangeTime(&i.Since)); err != nil {
 			t.Fatal(err)
 		}
 		a, err := c.At(at.at).Walk(ctx, "/f")
 		if err != nil || a.ID.String() != i.ID {
-			t.Errorf("--at %s shows %v, %v; want %s", moment(&i.Since), a.ID, err, i.ID)
+			t.Errorf("--at %s shows %v, %v; want %s", formatChangeTime(&i.Since), a.ID, err, i.ID)
 		}
 	}
 	if items, err = versionsAt(ctx, c, "/"); err != nil || len(items) != 3 || items[1].State != "deleted" {
@@ -113,7 +113,7 @@ func TestUndeleteOfWhatIsThere(t *testing.T) {
 	}
 }
 
-// TestSnapshotsInRemovedDirectory: what undelete can bring back, snapshots shows, by the same path.
+// TestSnapshotsInRemovedDirectory: what undelete can restore, snapshots shows, by the same path.
 func TestSnapshotsInRemovedDirectory(t *testing.T) {
 	c := releases(t)
 	if err := remove(eggsfs.New(c), "/releases", true); err != nil {

@@ -36,7 +36,7 @@ Otherwise: ` + exitCodes,
 				return err
 			}
 			if !st.NoMajority() {
-				addLeft(ctx, c, st)
+				addLeavingDisks(ctx, c, st)
 			}
 			if o.json() {
 				err = printJSON(statusJSON(st))
@@ -52,7 +52,7 @@ Otherwise: ` + exitCodes,
 				}
 			}
 			return err
-		}).connectedBy(o.openToLook),
+		}).connectedBy(o.openFailFast),
 	}
 	cmd.Flags().BoolVar(&exit, "exit-code", false, "exit with 0 if healthy, 1 if degraded, 2 if unavailable")
 	return cmd
@@ -201,8 +201,9 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 	return printEvents(out, st)
 }
 
-// addLeft adds to a status what is left on disks that are leaving. If that can't be counted, it adds this as a problem.
-func addLeft(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
+// addLeavingDisks adds to a status what is left on disks that are leaving. If that can't be counted, it adds this as a
+// problem.
+func addLeavingDisks(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
 	ctx, cancel := context.WithTimeout(ctx, 2*firstAnswer) // for a few hundred queries of a millisecond or two
 	defer cancel()
 	all := slices.Sorted(maps.Keys(clusterfacts.LeavingDisks(newestFacts(st))))
@@ -226,7 +227,7 @@ func addLeft(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
 		}
 	}
 	if err != nil {
-		tell("ask again", "what is still on %s that blocks leave could not be counted: %s", display.Count(len(all), "disk"),
-			userMessage(err))
+		tell("ask again", "what is still on %s that blocks leave could not be counted: %s",
+			display.Count(len(all), "disk"), userMessage(err))
 	}
 }

@@ -13,8 +13,7 @@ import (
 	"eggsfs/internal/display"
 )
 
-// fileCost is the bytes that could be copied in the time that a file takes whatever its size is, about. It is for
-// guessing how long a copy goes on.
+// fileCost is the fixed cost of copying a file, expressed in bytes. It is used to estimate the remaining time.
 const fileCost = 256 << 10
 
 // tally counts a copy of many files, and shows it on a terminal.

@@ -11,7 +11,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// timeHelp says how a moment is written, in the help of each verb that takes one.
+// timeHelp describes the time formats, in the help of each verb that takes one.
 const timeHelp = `TIME is written 2026-12-17T18:30:00Z, "2026-12-17 18:30", 18:30, or an age such as 90m or 3d.`
 
 // timeFlag is the flag --at: the time of a snapshot.
@@ -34,7 +34,7 @@ func (w *timeFlag) Set(text string) error {
 	return err
 }
 
-// fs returns the file system as of the moment, or as it is now if none was given.
+// fs returns the file system as of that time, or as it is now if none was given.
 func (w *timeFlag) fs(ctx context.Context, c *client.Client) *eggsfs.FS {
 	fsys := eggsfs.New(c).WithContext(ctx)
 	if w.at == 0 {

@@ -32,12 +32,12 @@ With --mount it shows the FUSE operations of a mount that was started with --met
 				return usageError{fmt.Errorf("--every %v: must be at least 100ms", every)}
 			}
 			if mount != "" {
-				look := func(ctx context.Context) (*mountWork, error) { return askMount(ctx, mount) }
-				return follow(cmd.Context(), o, every, look, mountReportOf)
+				sample := func(ctx context.Context) (*mountSample, error) { return sampleMount(ctx, mount) }
+				return follow(cmd.Context(), o, every, sample, mountReportOf)
 			}
 			return verb(func(ctx context.Context, c *client.Client, _ []string) error {
 				return follow(ctx, o, every, c.ClusterStatus, topOf)
-			}).connectedBy(o.openToLook)(cmd, a)
+			}).connectedBy(o.openFailFast)(cmd, a)
 		},
 	}
 	cmd.Flags().Var((*targetFlag)(&mount), "mount", "the mount's --metrics address, HOST:PORT")
@@ -53,22 +53,22 @@ const clearScreen = "\033[H\033[J"
 
 // follow samples periodically and reports each interval: until interrupted on a terminal, otherwise once.
 func follow[T any, R printer](
-	ctx context.Context, o *options, every time.Duration, look func(context.Context) (T, error), between func(T, T) R,
+	ctx context.Context, o *options, every time.Duration, sample func(context.Context) (T, error), between func(T, T) R,
 ) error {
 	live := !o.json() && term.IsTerminal(int(os.Stdout.Fd()))
-	before, err := look(ctx)
+	before, err := sample(ctx)
 	if err != nil {
 		return err
 	}
 	for backoff.Sleep(ctx, every) {
-		after, err := look(ctx)
+		after, err := sample(ctx)
 		var out bytes.Buffer
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return nil
 		case err != nil && !live:
 			return err
-		case err != nil: // a cluster that is in trouble is what people look at
+		case err != nil: // keep running: top is most useful during an outage
 			fmt.Fprintln(&out, userMessage(err))
 		case o.json():
 			return printJSON(between(before, after))

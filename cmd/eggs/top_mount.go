@@ -17,20 +17,20 @@ import (
 	"eggsfs/internal/metrics"
 )
 
-// mountWork is what a mount has done up to a time.
-type mountWork struct {
+// mountSample is a sample of a mount's metrics.
+type mountSample struct {
 	at      time.Time
 	samples metrics.Samples
 }
 
-// maxMountWork bounds the answer of a mount, in bytes: a few kilobytes.
-const maxMountWork = 1 << 20
+// maxMountSample bounds the answer of a mount, in bytes: a few kilobytes.
+const maxMountSample = 1 << 20
 
 // direct is for addresses of the cluster's own network, to which no proxy of the environment leads.
 var direct = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-// askMount asks a mount what it has done.
-func askMount(ctx context.Context, addr string) (*mountWork, error) {
+// sampleMount fetches the metrics of a mount.
+func sampleMount(ctx context.Context, addr string) (*mountSample, error) {
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		return nil, usageError{fmt.Errorf("--mount %s: must be HOST:PORT", addr)}
 	}
@@ -51,14 +51,14 @@ func askMount(ctx context.Context, addr string) (*mountWork, error) {
 	if resp.StatusCode != http.StatusOK {
 		return nil, fail(eggs.Unsupported, errors.New("no mount answers there: is it the address of its --metrics?"))
 	}
-	w := &mountWork{at: time.Now()}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxMountWork)).Decode(&w.samples); err != nil {
+	w := &mountSample{at: time.Now()}
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxMountSample)).Decode(&w.samples); err != nil {
 		return nil, fail(eggs.Invalid, err)
 	}
 	return w, nil
 }
 
-// mountReport is what a mount did between two looks. Rates are per second.
+// mountReport is what a mount did between two samples. Rates are per second.
 type mountReport struct {
 	Operations  []mountOperation `json:"operations"`
 	Read        float64          `json:"read_bytes_per_second"`
@@ -67,17 +67,17 @@ type mountReport struct {
 	CacheMisses float64          `json:"cache_misses_per_second"`
 	Hedged      float64          `json:"hedged_reads_per_second"`
 	Rebuilt     float64          `json:"rebuilt_reads_per_second"`
-	Behind      float64          `json:"changes_behind"`
+	Pending     float64          `json:"changes_behind"`
 }
 
 type mountOperation struct {
 	Name    string  `json:"name"`
 	Rate    float64 `json:"per_second"`
 	Mean    float64 `json:"mean_seconds"`
-	Slowest float64 `json:"slowest_seconds"` // the slowest hundredth takes at least that
+	Slowest float64 `json:"slowest_seconds"` // p99
 }
 
-func mountReportOf(before, after *mountWork) mountReport {
+func mountReportOf(before, after *mountSample) mountReport {
 	earlier := map[string]metrics.Sample{}
 	for _, s := range before.samples {
 		earlier[fmt.Sprint(s.Name, s.Labels)] = s
@@ -96,7 +96,7 @@ func mountReportOf(before, after *mountWork) mountReport {
 		}
 		switch s.Name {
 		case metrics.MountBehind.Name:
-			r.Behind = s.Value
+			r.Pending = s.Value
 		case metrics.MountTime.Name:
 			c := s.Counts().Since(was.Counts())
 			if n := c.Total(); n > 0 && len(s.Labels) == 1 && s.Value >= was.Value {
@@ -112,7 +112,8 @@ func mountReportOf(before, after *mountWork) mountReport {
 
 func (r mountReport) print(out io.Writer) error {
 	size := func(v float64) string { return humanize.IBytes(uint64(v)) }
-	fmt.Fprintf(out, "read %s/s, written %s/s; %.0f changes not durable yet\n", size(r.Read), size(r.Written), r.Behind)
+	fmt.Fprintf(out, "read %s/s, written %s/s; %.0f changes not durable yet\n",
+		size(r.Read), size(r.Written), r.Pending)
 	fmt.Fprintf(out, "cache: %.3g hits/s, %.3g misses/s; %.3g hedged reads/s, %.3g/s reconstructed from parity\n\n",
 		r.CacheHits, r.CacheMisses, r.Hedged, r.Rebuilt)
 	w := tabwriter.NewWriter(out, 0, 1, 2, ' ', tabwriter.AlignRight)

@@ -15,7 +15,7 @@ import (
 	"eggsfs/wire"
 )
 
-// topReport is what the nodes did between two looks. Rates are per second.
+// topReport is what the nodes did between two samples. Rates are per second.
 type topReport struct {
 	Health string    `json:"health"`
 	Nodes  []topNode `json:"nodes"`
@@ -28,7 +28,7 @@ type topNode struct {
 	Queries        float64   `json:"queries_per_second"`
 	Changes        float64   `json:"changes_per_second"`
 	Failed         float64   `json:"failed_per_second"`
-	SlowestQueries float64   `json:"slowest_queries_seconds"` // the slowest hundredth takes at least that
+	SlowestQueries float64   `json:"slowest_queries_seconds"` // p99
 	SlowestChanges float64   `json:"slowest_changes_seconds"`
 	Commit         float64   `json:"commit_seconds"` // on average
 	Read           float64   `json:"read_bytes_per_second"`
@@ -36,7 +36,7 @@ type topNode struct {
 	Clients        uint32    `json:"clients"`
 	Slow           []topDisk `json:"slow_disks"`
 
-	silent bool // it does not say what it does
+	silent bool // it reports no activity
 }
 
 type topDisk struct {

@@ -41,7 +41,7 @@ func busyCluster(seconds uint64) *client.ClusterStatus {
 	}
 }
 
-// Top tells what happened between two looks, not since the start, and which disk is slow.
+// Top reports the activity between two samples, not since the start, and which disk is slow.
 func TestTop(t *testing.T) {
 	r := topOf(busyCluster(10), busyCluster(12))
 	n := r.Nodes[0]
@@ -79,11 +79,11 @@ func TestTopMount(t *testing.T) {
 	}))
 	defer server.Close()
 	addr := strings.TrimPrefix(server.URL, "http://")
-	before, err := askMount(t.Context(), addr)
+	before, err := sampleMount(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	after, err := askMount(t.Context(), addr)
+	after, err := sampleMount(t.Context(), addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestTopMount(t *testing.T) {
 	}
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
-	if _, err := askMount(t.Context(), strings.TrimPrefix(other.URL, "http://")); err == nil {
+	if _, err := sampleMount(t.Context(), strings.TrimPrefix(other.URL, "http://")); err == nil {
 		t.Error("another server is taken for a mount")
 	}
 }

@@ -109,8 +109,9 @@ func TestCopyTree(t *testing.T) {
 	}
 }
 
-// TestCopyGoesOn: what can't be copied is told and left out, the rest is copied, and nothing is replaced by another kind.
-func TestCopyGoesOn(t *testing.T) {
+// TestCopyContinuesAfterErrors: what can't be copied is reported and skipped, the rest is copied, and nothing is
+// replaced by another kind.
+func TestCopyContinuesAfterErrors(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c, dir := w.Client(), t.TempDir()
 	key, src := keyFile(t, w), filepath.Join(dir, "src")
@@ -212,8 +213,8 @@ func TestInterruptedCopy(t *testing.T) {
 	}
 }
 
-// TestHopelessCopy: a copy ends early where going on has no use, and only there.
-func TestHopelessCopy(t *testing.T) {
+// TestCopyEndsEarly: a copy ends early only if the remaining files would fail too.
+func TestCopyEndsEarly(t *testing.T) {
 	silent := eggs.E("", eggs.Unavailable, "")
 	for say, x := range map[string]struct {
 		errs []error
@@ -222,8 +223,8 @@ func TestHopelessCopy(t *testing.T) {
 		"some files":      {[]error{eggs.NotExist, fs.ErrPermission, eggs.Corrupt}, false},
 		"a full disk":     {[]error{fmt.Errorf("write: %w", syscall.ENOSPC)}, true},
 		"a full cluster":  {[]error{eggs.NoSpace}, true},
-		"a dead cluster":  {slices.Repeat([]error{silent}, silentFailures), true},
-		"some dead nodes": {slices.Repeat(append(slices.Repeat([]error{silent}, silentFailures-1), nil), 3), false},
+		"a dead cluster":  {slices.Repeat([]error{silent}, maxUnreachable), true},
+		"some dead nodes": {slices.Repeat(append(slices.Repeat([]error{silent}, maxUnreachable-1), nil), 3), false},
 	} {
 		ctx, f := failuresIn(t.Context())
 		f.out = io.Discard

@@ -18,7 +18,7 @@ type undeleted struct {
 	Kind       string `json:"kind"`
 	Size       int64  `json:"size"`
 	Unfinished bool   `json:"unfinished,omitempty"` // its program was killed before it had closed it
-	Error      string `json:"error,omitempty"`      // why it is not back
+	Error      string `json:"error,omitempty"`      // why it was not restored
 }
 
 func undeleteCommand(o *options) *cobra.Command {
@@ -69,8 +69,8 @@ Restored paths are printed to standard output, and failures to standard error.
 func (o *options) undelete(ctx context.Context, c *client.Client, paths []string, r client.Restore) error {
 	all := []undeleted{}
 	var failed []error
-	back := 0
-	bare := false // the last thing that came back is a directory without its content
+	restored := 0
+	bare := false // the last restored entry is a directory without its content
 	r.Each = func(p string, v client.Version, err error) {
 		bare = err == nil && v.Target.IsDir() && v.Attr != nil && !r.Recursive
 		u := undeleted{pathField: fieldOf(p), Kind: v.Target.Kind().String(), Unfinished: v.Unfinished()}
@@ -78,7 +78,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 			u.Size = v.Attr.Size
 		}
 		if err == nil {
-			back++
+			restored++
 		} else {
 			err = nameTakenAdvice(p, v.Target, r, err)
 			u.Error = userMessage(err)
@@ -98,16 +98,16 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 		if err != nil {
 			return err
 		}
-		told, before := len(failed), back
+		reported, before := len(failed), restored
 		bare = false
 		err = c.Restore(ctx, p, r)
 		switch {
-		case err != nil && len(failed) == told:
+		case err != nil && len(failed) == reported:
 			if at := pathOf(err); at != "" {
 				p = at
 			}
 			failed = append(failed, nameTakenAdvice(p, 0, r, err))
-		case err == nil && back == before && !r.Recursive:
+		case err == nil && restored == before && !r.Recursive:
 			o.explainNothingRestored(ctx, c, p)
 		case bare:
 			o.say("%s was restored empty: -r restores its contents", quoted(p))
@@ -122,11 +122,11 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 	if r.DryRun {
 		word = "would be restored"
 	}
-	o.say("%d %s, %d not", back, word, len(failed))
-	return allOf(back+len(failed), failed)
+	o.say("%d %s, %d not", restored, word, len(failed))
+	return allOf(restored+len(failed), failed)
 }
 
-// explainNothingRestored says that a path is there already, and how to bring back what is gone from a directory.
+// explainNothingRestored says that a path is there already, and how to restore the deleted entries of a directory.
 func (o *options) explainNothingRestored(ctx context.Context, c *client.Client, p string) {
 	more := ""
 	if a, err := c.Walk(ctx, p); err == nil && a.ID.IsDir() {

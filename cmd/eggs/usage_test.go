@@ -135,7 +135,8 @@ func TestJSONOutput(t *testing.T) {
 
 // TestExplainCheckOfDirectory: without -r, --check of a directory would verify no block.
 func TestExplainCheckOfDirectory(t *testing.T) {
-	if _, err := explain(t.Context(), memcluster.New(t, memcluster.Config{}).Client(), "/", false, true); !errors.Is(err, eggs.IsDir) {
+	c := memcluster.New(t, memcluster.Config{}).Client()
+	if _, err := explain(t.Context(), c, "/", false, true); !errors.Is(err, eggs.IsDir) {
 		t.Errorf("got %v, want IsDir", err)
 	}
 }
@@ -143,7 +144,7 @@ func TestExplainCheckOfDirectory(t *testing.T) {
 // TestBackupToPipe: the name of a backup is not appended to the backup.
 func TestBackupToPipe(t *testing.T) {
 	out := captureStdout(t, func() {
-		if err := tellBackup(&options{quiet: true}, fmt.Sprint("/dev/fd/", os.Stdout.Fd()), backup.Totals{}); err != nil {
+		if err := printBackup(&options{quiet: true}, fmt.Sprint("/dev/fd/", os.Stdout.Fd()), backup.Totals{}); err != nil {
 			t.Error(err)
 		}
 	})

@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-// toolVerbs work beside a cluster.
+// toolVerbs are for development and diagnosis.
 func toolVerbs(o *options) []*cobra.Command {
 	return []*cobra.Command{
 		devCommand(o), doctorCommand(o), benchCommand(o), versionCommand(o),

@@ -34,7 +34,7 @@ created on a mount has no owner: only --admin accounts can use it until it is as
 // bucketRow is a line of `eggss3 bucket list`.
 type bucketRow struct {
 	Name  string `json:"name"`
-	Owner string `json:"owner"` // an access key; "": nobody
+	Owner string `json:"owner"` // an access key; "": none
 }
 
 func bucketListCommand(s *settings) *cobra.Command {
@@ -84,7 +84,7 @@ and policy granted to others. The files in the bucket keep their POSIX owners.
 	}
 }
 
-// plain makes one of S3's errors, whose text is XML, one for people.
+// plain converts an S3 error, whose text is XML, into a message.
 func plain(err error) error {
 	var e s3err.APIError
 	if errors.As(err, &e) {

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// onlyFlags can't be set by the environment or the file: they say what to do now.
+// onlyFlags can't be set by the environment or the file: they select an action.
 var onlyFlags = []string{"config", "help", "version"}
 
 // set gives a flag a value, unless the command line did.

@@ -13,7 +13,7 @@ import (
 // one, which names 10,000 parts with their checksums, takes some 3 MB.
 const maxText = 16 << 20
 
-// limitText is a middleware that refuses longer ones, and those whose length nobody knows.
+// limitText is a middleware that refuses longer ones, and those of unknown length.
 var limitText = controllers.WrapMiddleware(func(ctx fiber.Ctx) error {
 	length := ctx.Request().Header.ContentLength()
 	switch {

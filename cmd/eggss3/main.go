@@ -1,5 +1,5 @@
 // Command eggss3 lets S3's clients use EggsFS. It reads its flags, connects to the cluster, and answers until a signal
-// comes. `eggss3 user` looks after the accounts.
+// comes. `eggss3 user` manages the accounts.
 package main
 
 import (
@@ -44,7 +44,7 @@ func report(err error) int {
 	if err == nil {
 		return exitOK
 	}
-	fmt.Fprintln(display.Stderr, "eggss3:", inWords(err))
+	fmt.Fprintln(display.Stderr, "eggss3:", withAdvice(err))
 	var usage usageError
 	if errors.As(err, &usage) {
 		fmt.Fprintln(display.Stderr, "Try 'eggss3 --help'.")
@@ -61,8 +61,8 @@ func report(err error) int {
 	return exitFailure
 }
 
-// inWords adds to the first failures that people meet what to do about them.
-func inWords(err error) string {
+// withAdvice adds advice to the most common errors.
+func withAdvice(err error) string {
 	text := display.ErrorText(err)
 	switch eggs.KindOf(err) {
 	case eggs.Unavailable, eggs.Timeout:

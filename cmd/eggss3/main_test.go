@@ -34,7 +34,7 @@ func called(ctx context.Context, args ...string) error {
 	return root.ExecuteContext(ctx)
 }
 
-// freeAddress returns one where nobody listens.
+// freeAddress returns one on which nothing listens.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	addr, err := cluster.FreeAddr() // not an ephemeral port, which an outgoing connection could take first

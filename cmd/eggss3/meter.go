@@ -16,8 +16,8 @@ import (
 	"eggsfs/internal/metrics/expose"
 )
 
-// monitorTime is how long a monitor may take for its question, and for reading the answer; and how long the cluster may
-// take to show that it is there.
+// monitorTime is the timeout for reading a monitor's request, for writing the response, and for the health check of the
+// cluster.
 const monitorTime = 10 * time.Second
 
 // meter counts requests.
@@ -70,7 +70,7 @@ func (m *meter) count(ctx fiber.Ctx) error {
 	return err
 }
 
-// lengthOf returns the bytes of an answer's body, less than 0 when nobody knows.
+// lengthOf returns the bytes of an answer's body, negative if unknown.
 func lengthOf(ctx fiber.Ctx) int {
 	switch r := ctx.Response(); {
 	case ctx.Method() == http.MethodHead:

@@ -27,16 +27,16 @@ import (
 const (
 	// connectTime is how long a request, and the start, wait through a failover. Clients give up after a minute.
 	connectTime = 30 * time.Second
-	// connectionsEach is how many connections there may be for each request at once: clients keep some that rest.
+	// connectionsEach is how many connections there may be for each request at once: clients keep idle ones.
 	connectionsEach = 4
-	// maxParts is the number of parts of one object, as S3 has it.
+	// maxParts is the number of parts of one object, as in S3.
 	maxParts = 10000
-	// heapHeadroom is the bytes from which on garbage is collected sooner. Spans on their way and read-ahead take up
-	// to 350 MB of them, and small objects the rest.
+	// heapHeadroom is the heap size above which garbage is collected sooner. Spans in flight and read-ahead take up to
+	// 350 MB of them, and small objects the rest.
 	heapHeadroom = 512 << 20
 )
 
-// open connects to the cluster and looks whether the directory of the buckets is there.
+// open connects to the cluster and checks that the directory of the buckets exists.
 func (s *settings) open(ctx context.Context, lease bool) (*client.Client, error) {
 	nodes, err := s.nodes()
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *settings) serve(ctx context.Context) (err error) {
 	g := gateway.New(c, s.dir, s.log)
 	go g.RemoveAbandoned(ctx)
 	err = embedgw.RunVersityGW(ctx, backend{g}, &embedgw.Config{
-		// It wants an account that may do everything. Nobody knows this one.
+		// versitygw requires a root account. Its credentials are never disclosed.
 		RootUserAccess: rand.Text(), RootUserSecret: rand.Text(),
 		IAMService: users.New(c, s.dir).Service(s.log),
 		Region:     s.region, Ports: []string{s.listen}, VirtualDomain: s.domain,
@@ -96,7 +96,7 @@ func (s *settings) serve(ctx context.Context) (err error) {
 		MaxRequests: s.maxRequests, MaxConnections: connectionsEach * s.maxRequests, MultipartMaxParts: maxParts,
 		KeepAlive: true, Quiet: true,
 		S3Options: []s3api.Option{
-			// Without this option the requests that manage accounts are answered beside S3's.
+			// Without this option the requests that manage accounts are served on the S3 port.
 			func(server *s3api.S3ApiServer) { server.Router.WithAdmSrv = false },
 			s3api.WithMiddleware("/", identify(s.domain)), s3api.WithMiddleware("/", m.count),
 			s3api.WithMiddleware("/", linger), s3api.WithMiddleware("/", limitText),

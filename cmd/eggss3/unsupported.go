@@ -40,7 +40,7 @@ var (
 	// neutralFields ask for nothing that the gateway would have to do, whatever their value.
 	neutralFields = []string{
 		"x-amz-api-version", "x-amz-user-agent", "x-amz-te", "x-amz-cf-id", "x-amz-sdk-checksum-algorithm",
-		"x-amz-request-payer",                     // nobody is charged
+		"x-amz-request-payer",                     // there is no billing
 		"x-amz-bypass-governance-retention",       // no object is locked
 		"x-amz-object-annotation-directive",       // no object has annotations
 		"x-amz-confirm-remove-self-bucket-access", // a policy needs no confirmation

@@ -100,8 +100,8 @@ func get(t testing.TB, c *client.Client, path string) {
 	}
 }
 
-// TestRestore loses all metadata of a cluster, and some that came after the backup for ever. What the backup
-// has is there again, with the blocks that never left their disks, and new files take the place of no old ones.
+// TestRestore loses all metadata of a cluster, and the changes after the backup. What the backup has is there again,
+// with the blocks that never left their disks, and new files take the place of no old ones.
 func TestRestore(t *testing.T) {
 	data := t.TempDir()
 	c, stop := open(t, data)
@@ -242,8 +242,8 @@ func (d *dialRecorder) Dial(_ context.Context, addr string) (net.Conn, error) {
 	return nil, syscall.ECONNREFUSED
 }
 
-// TestBehind: a backup has all that a program had been told is done, also if its client had not sent it yet.
-func TestBehind(t *testing.T) {
+// TestWriteBehind: a backup has all that a program had been told is done, also if its client had not sent it yet.
+func TestWriteBehind(t *testing.T) {
 	data := t.TempDir()
 	n := start(t, data)
 	defer n.Close()

@@ -47,7 +47,7 @@ func (o Online) Write(ctx context.Context, to io.Writer) error {
 }
 
 // Write writes a backup of the cluster as it is at one moment during the call. progress, which may be nil, gets the
-// share that is done, 0 to 1. After an error the file is of no use.
+// share that is done, 0 to 1. After an error the file is unusable.
 func Write(ctx context.Context, c *client.Client, to io.Writer, progress func(float64)) (Totals, error) {
 	return Online{c, time.Now}.write(ctx, to, progress)
 }

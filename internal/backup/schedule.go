@@ -135,7 +135,7 @@ func (s *Scheduler) round(ctx context.Context) error {
 	return s.prune(files)
 }
 
-// due reports whether the newest backup is too old, or would bring back a key that was revoked or replaced since.
+// due reports whether the newest backup is too old, or would restore a key that was revoked or replaced since.
 func (s *Scheduler) due(ctx context.Context, newest Header) bool {
 	if s.source.Now().Sub(newest.Taken) >= s.schedule.Interval {
 		return true

@@ -66,17 +66,17 @@ type Totals struct {
 // Pairs passes each key and value of a group to put, in order.
 type Pairs func(g eggs.GroupID, put func(k, v []byte) error) error
 
-// WriteGroups writes a backup with the pairs of all groups. After an error the file is of no use.
+// WriteGroups writes a backup with the pairs of all groups. After an error the file is unusable.
 func WriteGroups(to io.Writer, h Header, pairs Pairs) (Totals, error) {
 	head, err := json.Marshal(h)
 	if err != nil {
 		return Totals{}, err
 	}
-	pieces := &chunkWriter{to: to}
+	chunks := &chunkWriter{to: to}
 	_, err = io.WriteString(to, magic)
-	z, zerr := zstd.NewWriter(pieces, zstd.WithEncoderConcurrency(1))
+	z, zerr := zstd.NewWriter(chunks, zstd.WithEncoderConcurrency(1))
 	if err = errors.Join(err, zerr); err == nil {
-		err = pieces.put(head)
+		err = chunks.put(head)
 	}
 	if err != nil {
 		return Totals{}, failed(err)
@@ -88,7 +88,7 @@ func WriteGroups(to io.Writer, h Header, pairs Pairs) (Totals, error) {
 			return w.total, err
 		}
 	}
-	for _, end := range []func() error{w.to.Flush, z.Close, pieces.Close} {
+	for _, end := range []func() error{w.to.Flush, z.Close, chunks.Close} {
 		if err := end(); err != nil {
 			return w.total, failed(err)
 		}

@@ -9,8 +9,8 @@ import (
 )
 
 // Between returns the faults between groups, given surveys of all shards and of the coordinator as of one moment at
-// which no transaction was under way. Run takes such surveys itself; this is for a simulation, which has all groups in
-// memory.
+// which no transaction was in progress. Run takes such surveys itself; this is for a simulation, which has all groups
+// in memory.
 func Between(shards, coordinator []*wire.Survey) []*wire.Fault {
 	t := &tree{}
 	for _, s := range shards {

@@ -159,7 +159,7 @@ func (d *disks) compare(ctx context.Context, s eggs.ShardID, h *shardBlocks) err
 		mine := ofDisk(h.blocks, id)
 		if disk.retired || disk.err != nil {
 			disk.skipped += len(mine)
-			if disk.retired { // its other blocks are not leaked: nobody erases on a retired disk
+			if disk.retired { // its other blocks are not leaked: nothing is erased on a retired disk
 				lost, _ := match(mine, lists[id], h)
 				missing = append(missing, lost...)
 			}

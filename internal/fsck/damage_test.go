@@ -40,7 +40,7 @@ func (quiet) Infof(string, ...any)  {}
 func (quiet) Errorf(string, ...any) {}
 
 // TestDamagedSpan: blocks of a span whose record can't be read are in no file that the check sees. They are not called
-// leaked, and repair leaves them on their disks. Guard: a shard says when it can't tell of all its blocks.
+// leaked, and repair leaves them on their disks. Guard: a shard says when it can't list all its blocks.
 func TestDamagedSpan(t *testing.T) {
 	w := start(t)
 	file := w.file(w.mkdir(eggs.Root, "d"), "x", 60_000)

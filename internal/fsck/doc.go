@@ -6,9 +6,9 @@
 //
 // # As of one moment
 //
-// All groups are read as of one moment at which no transaction over two directories was under way (client.Snapshot).
-// So one shard's statements about another are exact, whatever clients do, and no half-seen change looks like a
-// fault. The disks are listed later, when blocks have come and gone. Therefore:
+// All groups are read as of one moment at which no transaction over two directories was in progress (client.Snapshot).
+// So one shard's statements about another are exact, whatever clients do, and no half-seen change looks like a fault.
+// The disks are listed later, when blocks have come and gone. Therefore:
 //
 //   - A block on a disk is leaked if its id was handed out before that moment and no span had it
 //     then: ids are handed out with their span, and a block is erased before its span forgets it. When a shard

@@ -277,8 +277,8 @@ func (w *world) blockFiles() []string {
 	return files
 }
 
-// TestBlocks takes blocks from disks and puts others there. Repair makes it good; what is beyond parity
-// is reported, and stays lost.
+// TestBlocks takes blocks from disks and puts others there. Repair fixes that; what is beyond parity is reported, and
+// stays lost.
 func TestBlocks(t *testing.T) {
 	w := start(t)
 	dir := w.mkdir(eggs.Root, "d")
@@ -344,9 +344,9 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-// TestRetired: blocks on retired disks are made anew, so they are no fault; but not when a span has lost
-// more of them than its parity makes up for, which must never pass as clean. Blocks of retired disks that
-// are still served can be read, and were reported as lost content.
+// TestRetired: blocks on retired disks are rebuilt, so they are no fault; but not when a span has lost more of them
+// than its parity makes up for, which must never pass as clean. Blocks of retired disks that are still served can be
+// read, and were reported as lost content.
 func TestRetired(t *testing.T) {
 	w := start(t)
 	facts, err := w.c.QueryCDC(w.ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})

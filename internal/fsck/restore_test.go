@@ -50,8 +50,8 @@ func (w *world) restored(backup string) {
 	w.Logf("the node is ready after %s", time.Since(began).Round(100*time.Millisecond))
 }
 
-// TestRestoreTwice: a backup may be needed a second time, when the cluster that was made of it has lived for a while.
-// Its ids must not come again: disks refuse blocks that they once erased, and mounts still have the pages of files.
+// TestRestoreTwice: a backup may be needed a second time, when the cluster that was made of it has run for a while. Its
+// ids must not come again: disks refuse blocks that they once erased, and mounts still have the pages of files.
 func TestRestoreTwice(t *testing.T) {
 	w := start(t)
 	dir := w.mkdir(eggs.Root, "d")
@@ -108,7 +108,7 @@ func (w *world) disksOf(file eggs.InodeID) (disks []uint64) {
 }
 
 // TestRestoreAfterDrain is what docs/runbook/restore.md says of blocks that were moved since the backup: they are
-// missing where it has them, and made anew as long as parity makes up for them; beyond that the content is lost.
+// missing where it has them, and rebuilt as long as parity makes up for them; beyond that the content is lost.
 func TestRestoreAfterDrain(t *testing.T) {
 	w := start(t)
 	file := w.file(w.mkdir(eggs.Root, "d"), "x", 1_000_000) // 4+2

@@ -62,7 +62,7 @@ var (
 	lockedForever = &rule{
 		12, "names locked for ever", idAndDir, "%v in %v is held by a transaction that ended", "",
 	}
-	unreachablePast = &rule{
+	unreachableRemoved = &rule{
 		13, "removed directories that no past name leads to", onlyID, "directory %v can't be found, though it is kept",
 		"what it keeps can't be brought back by its path",
 	}

@@ -168,7 +168,7 @@ func (t *tree) owners(named []bool, bad map[mismatch]bool) {
 			if d.dir == uint64(eggs.Root) {
 				marks[i] = reaches
 			} else if !named[i] {
-				bad[mismatch{what: unreachablePast, id: d.dir}] = true
+				bad[mismatch{what: unreachableRemoved, id: d.dir}] = true
 			}
 			continue
 		}

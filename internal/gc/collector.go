@@ -38,9 +38,9 @@ const (
 	parallelFiles   = 8                // files of one shard destroyed at a time
 	retryFirst      = time.Minute      // pause before a file that could not be destroyed is tried again
 	retryLongest    = time.Hour        // the pause doubles up to this
-	lookAgain       = 10 * time.Minute // a directory that changes is visited this often, if nothing is due before
-	lookAtLeast     = 24 * time.Hour   // every directory is: a move may have changed the policy that it inherits
-	remembered      = 100_000          // files, directories or names that a collector remembers; 50 bytes each
+	revisitEvery    = 10 * time.Minute // a directory that changes is visited this often, if nothing is due before
+	revisitAtLeast  = 24 * time.Hour   // every directory is: a move may have changed the policy that it inherits
+	maxTracked      = 100_000          // files, directories or names that a collector tracks; 50 bytes each
 	maxRounds       = 64               // of CollectAll: each frees what the one before uncovered
 )
 
@@ -52,7 +52,7 @@ type Collector struct {
 	limit *rate.Limiter
 	facts *clusterfacts.Cache
 	left  *backoff.List[eggs.InodeID] // files and directories to leave alone for a while
-	only  *pastOf                     // collected whatever the policies keep; nil: nothing is
+	only  *purgeScope                 // collected whatever the policies keep; nil: nothing is
 
 	thinned thinned
 
@@ -80,7 +80,7 @@ func NewCollector(cfg Config) *Collector {
 	g := &Collector{
 		c: cfg.Client, cfg: cfg, log: cfg.Logger,
 		limit: rate.NewLimiter(rate.Inf, 0), facts: clusterfacts.NewCache(cfg.Client, cfg.Facts),
-		left: backoff.NewList[eggs.InodeID](retryFirst, retryLongest, remembered),
+		left: backoff.NewList[eggs.InodeID](retryFirst, retryLongest, maxTracked),
 	}
 	if cfg.Rate > 0 {
 		g.limit = rate.NewLimiter(rate.Limit(cfg.Rate), cfg.Rate)
@@ -108,7 +108,7 @@ func (g *Collector) Run(ctx context.Context) {
 // notify sends an event when something was left, at most every ten minutes.
 func (g *Collector) notify(r Report) {
 	g.mu.Lock()
-	due := r.Left+r.Failed > 0 && time.Since(g.notified) > lookAgain
+	due := r.Left+r.Failed > 0 && time.Since(g.notified) > revisitEvery
 	if due {
 		g.notified = time.Now()
 	}
@@ -225,8 +225,8 @@ func (g *Collector) change(ctx context.Context, shard eggs.ShardID, verbs ...*wi
 	return g.c.Shard(ctx, shard, verbs...)
 }
 
-// settled reports whether an error is a shard's answer about the present state. Asking again would not change it.
-func settled(err error) bool {
+// refused reports whether an error is a shard's refusal because of the current state, which a retry would not change.
+func refused(err error) bool {
 	k := eggs.KindOf(err)
 	return k == eggs.NotExist || k == eggs.Conflict
 }

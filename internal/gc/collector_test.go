@@ -108,7 +108,7 @@ func TestNothingLeft(t *testing.T) {
 	crashed.Abort()
 }
 
-// versions counts the past versions of a directory.
+// versions counts the old versions of a directory.
 func versions(t testing.TB, c client.Operator, dir eggs.InodeID) (past, markers int) {
 	t.Helper()
 	ans, err := c.Query(bg, &wire.ShardQuery{
@@ -151,8 +151,7 @@ func TestKeepFor(t *testing.T) {
 	w.NothingLeft(c)
 }
 
-// TestKeepVersions: so many newer versions, the current one among them, must
-// exist before one goes.
+// TestKeepVersions: so many newer versions, including the current one, must exist before one goes.
 func TestKeepVersions(t *testing.T) {
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 2))
 	var ids []eggs.InodeID
@@ -172,9 +171,9 @@ func TestKeepVersions(t *testing.T) {
 	}
 }
 
-// TestDirectoryIsLeft: a directory in which nothing is due costs a collector nothing, also one that has just begun,
-// until something more is deleted there or a policy changes.
-func TestDirectoryIsLeft(t *testing.T) {
+// TestDirectoryIsPostponed: a directory in which nothing is due costs a collector nothing, also one that has just
+// begun, until something more is deleted there or a policy changes.
+func TestDirectoryIsPostponed(t *testing.T) {
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 2))
 	for range 2 {
 		memcluster.Put(t, c, eggs.Root, "f", 500)
@@ -266,8 +265,7 @@ func TestDiskDown(t *testing.T) {
 	w.NothingLeft(c)
 }
 
-// TestRun: the nodes' collectors share the work by who leads, and one that
-// has lost a leadership does no harm.
+// TestRun: the nodes' collectors divide the shards by leadership, and one that has lost a leadership does no harm.
 func TestRun(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	d := memcluster.Mkdir(t, c, eggs.Root, "d")

@@ -36,7 +36,7 @@ func (s *sweep) sendAllPostponed(ctx context.Context) {
 }
 
 // emptyDir removes a removed directory in which nothing is left, or postpones it while its policy keeps the directory
-// itself: until then it can come back as it was, with its mode, owner and attributes.
+// itself: until then it can be restored as it was, with its mode, owner and attributes.
 func (s *sweep) emptyDir(ctx context.Context, dir *wire.Attr) error {
 	now, err := s.now(ctx, eggs.InodeID(dir.Id).Shard())
 	if err != nil {
@@ -60,18 +60,18 @@ func (s *sweep) emptyDir(ctx context.Context, dir *wire.Attr) error {
 // A directory that is kept for the number of its name's versions stays until it is released.
 func keptUntil(dir eggs.InodeID, p eggs.SnapshotPolicy, removed, now eggs.Time) eggs.Time {
 	if until := p.Until(removed); until > now {
-		return min(until, tomorrow(dir, now))
+		return min(until, dailyVisit(dir, now))
 	}
 	if p.KeepVersions > 0 {
-		return tomorrow(dir, now)
+		return dailyVisit(dir, now)
 	}
 	return 0
 }
 
-// tomorrow is when a directory is visited again at the latest. A shard lists all directories of one instant in one
+// dailyVisit is when a directory is visited again at the latest. A shard lists all directories of one instant in one
 // answer, and there may be millions, so each directory has its own instant within an hour.
-func tomorrow(dir eggs.InodeID, now eggs.Time) eggs.Time {
-	return now + eggs.Time(lookAtLeast) - eggs.Time(uint64(dir)%uint64(time.Hour))
+func dailyVisit(dir eggs.InodeID, now eggs.Time) eggs.Time {
+	return now + eggs.Time(revisitAtLeast) - eggs.Time(uint64(dir)%uint64(time.Hour))
 }
 
 // remove has its shard forget a removed directory that keeps nothing. Many directories of a shard share a request.
@@ -91,7 +91,7 @@ func (s *sweep) sendRemovals(ctx context.Context, shard eggs.ShardID) error {
 	}
 	err := s.removeNow(ctx, shard, dirs)
 	k := eggs.KindOf(err)
-	if len(dirs) == 1 || !settled(err) && k != eggs.NotEmpty && k != eggs.Locked {
+	if len(dirs) == 1 || !refused(err) && k != eggs.NotEmpty && k != eggs.Locked {
 		return err
 	}
 	for i := range dirs {

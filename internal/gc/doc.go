@@ -1,18 +1,18 @@
-// Package gc frees what is deleted and no longer kept by a policy: past names, removed directories, files without a
+// Package gc frees what is deleted and no longer kept by a policy: old versions, removed directories, files without a
 // name, and their blocks on the disks.
 //
-// A Collector is an ordinary user of client, without a back door: every step is a verb that a shard checks. So a
+// A Collector is an ordinary user of client, without special privileges: every step is a verb that a shard checks. So a
 // collector that errs, dies or runs twice destroys nothing. It has no state of its own except a memory of what to leave
 // alone for a while (package backoff). Work that it did not finish is still in the shards' lists of what is due.
 //
-// A shard lists the directories that have a past or are removed. When nothing is due yet in one of them, the
+// A shard lists the directories that have snapshots or are removed. When nothing is due yet in one of them, the
 // collector tells the shard when something will be, and the shard lists it by that time. So the work follows what is
 // due, not what is kept. Such a directory is looked at earlier when more is deleted there or when a policy is set
 // anywhere, and once a day in any case.
 //
 // # What goes, and when
 //
-//	a past version of a name    when the directory's snapshot policy, in the group's time, no
+//	an old version of a name    when the directory's snapshot policy, in the group's time, no
 //	                            longer keeps it: replaced or deleted at least KeepFor ago, and
 //	                            at least KeepVersions newer versions exist
 //	a thin version              when the version before it is thin and was replaced in the same minute, and it was
@@ -21,7 +21,7 @@
 //	the name of a removed       when the directory is there no more, and the above holds
 //	directory
 //	a deletion marker           when no older version is left that it would hide
-//	a removed directory         when it has no past version left, and the policy would not keep
+//	a removed directory         when it has no old version left, and the policy would not keep
 //	                            something that was deleted when it was
 //	a file without a name       when its deadline is past: at once if it lost its last version,
 //	                            2 h after the last change if it was never finished
@@ -42,10 +42,10 @@
 // request, and so do the first span and the file. When a disk does not answer, the file stays as it is and is tried
 // again later.
 //
-// # Who
+// # Which collector
 //
 // Each node's collector takes the shards that the node leads. Two collectors at one shard do no harm, as when
-// leadership moves or `eggs gc` runs beside them: the second finds nothing.
+// leadership moves or `eggs gc` runs concurrently: the second finds nothing.
 //
 // # Time
 //

@@ -8,7 +8,7 @@ import (
 	"eggsfs/wire"
 )
 
-// history is the collection of one directory's past.
+// history is the collection of one directory's snapshots.
 type history struct {
 	*sweep
 	dir   eggs.InodeID
@@ -17,10 +17,10 @@ type history struct {
 
 	policy  eggs.SnapshotPolicy
 	inherit eggs.SnapshotPolicy // what directories below inherit
-	removed int64               // when the directory was removed; 0: it lives
+	removed int64               // when the directory was removed; 0: it is not removed
 	ctime   int64               // when it changed last, before this visit
 
-	kept    int       // past edges that stay
+	kept    int       // snapshot edges that stay
 	next    eggs.Time // when the first of them may go; 0: unknown
 	counted bool      // some stay for their number, until newer versions come
 	unsure  bool      // some may go at any time, by what others do
@@ -101,14 +101,14 @@ func (h *history) schedule(ctx context.Context) error {
 	}
 	d := time.Duration(h.next - h.now)
 	if d > 0 && !h.counted {
-		h.g.left.Wait(h.dir, min(d, lookAgain))
+		h.g.left.Wait(h.dir, min(d, revisitEvery))
 	}
-	until := min(h.next, tomorrow(h.dir, h.now))
-	if h.unsure || d <= lookAgain {
+	until := min(h.next, dailyVisit(h.dir, h.now))
+	if h.unsure || d <= revisitEvery {
 		if !h.early {
 			return nil
 		}
-		until = h.now // this takes back a longer time that the shard may have been told
+		until = h.now // this overrides a later time that the shard may have
 	}
 	return h.postpone(ctx, &wire.LeaveDirectory{Dir: uint64(h.dir), Until: int64(until), Ctime: h.ctime})
 }
@@ -129,7 +129,7 @@ func (h *history) edges(ctx context.Context, edges []*wire.SnapshotEdge) error {
 }
 
 // name removes the versions of one name, oldest first, up to the first one that something keeps, and the deletion
-// markers among and behind those. A version ended when the next edge began, so what follows an edge that stays has to
+// markers among and after those. A version ended when the next edge began, so what follows an edge that stays has to
 // stay, too. Of that it removes thin versions only.
 func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 	newer := 0 // versions after the one that is looked at
@@ -139,7 +139,7 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 		}
 	}
 	past := edges
-	behind := false // a deletion marker stays before past
+	afterMarker := false // a deletion marker stays before the remaining edges
 	for len(past) > 0 && !past[0].Current {
 		e, rest := past[0], past[1:]
 		if e.Target != 0 {
@@ -156,7 +156,7 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 					break
 				}
 				h.kept += 2
-				past, behind = rest[1:], true
+				past, afterMarker = rest[1:], true
 				continue
 			}
 		}
@@ -168,7 +168,7 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 			h.unsure = true
 			break
 		}
-		if behind && len(rest) > 0 && rest[0].Target == 0 {
+		if afterMarker && len(rest) > 0 && rest[0].Target == 0 {
 			rest = rest[1:] // of two deletion markers in a row the shard drops the later one
 		}
 		past = rest
@@ -183,7 +183,7 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 		}
 		h.kept++
 		if target := eggs.InodeID(e.Target); target.IsDir() {
-			h.names.keep(pastName{h.dir, target, eggs.Time(e.Time)})
+			h.names.keep(formerName{h.dir, target, eggs.Time(e.Time)})
 		}
 	}
 	return nil
@@ -217,7 +217,7 @@ func (h *history) expired(edges []*wire.SnapshotEdge, newer int) bool {
 	}
 	if h.policy.Counts(newer) {
 		h.counted = true
-		h.mayGoAt(h.now + eggs.Time(lookAtLeast))
+		h.mayGoAt(h.now + eggs.Time(revisitAtLeast))
 		return false
 	}
 	return true
@@ -228,7 +228,7 @@ func (h *history) expired(edges []*wire.SnapshotEdge, newer int) bool {
 func (h *history) blocked(edges []*wire.SnapshotEdge) bool {
 	e := edges[0]
 	target := eggs.InodeID(e.Target)
-	if !target.IsDir() || h.names.mayGo(expiredName{pastName{h.dir, target, eggs.Time(e.Time)}, h.inherit}) {
+	if !target.IsDir() || h.names.mayGo(expiredName{formerName{h.dir, target, eggs.Time(e.Time)}, h.inherit}) {
 		return false
 	}
 	h.mayGoAt(h.now + (h.now-h.due(edges))/8) // what has been there for long may stay for long
@@ -236,8 +236,8 @@ func (h *history) blocked(edges []*wire.SnapshotEdge) bool {
 	return true
 }
 
-// drop removes one past edge: with the next batch, or by the coordinator when the edge owns a file of another shard.
-// gone is false when the edge surely stays.
+// drop removes one snapshot edge: with the next batch, or by the coordinator when the edge owns a file of another
+// shard. gone is false when the edge surely stays.
 func (h *history) drop(ctx context.Context, e *wire.SnapshotEdge) (gone bool, err error) {
 	target := eggs.InodeID(e.Target)
 	if e.Owned && target.Shard() != h.dir.Shard() {
@@ -268,7 +268,7 @@ func (h *history) send(ctx context.Context) error {
 	}
 	_, err := h.g.change(ctx, h.dir.Shard(), verbs...)
 	if err != nil {
-		if !settled(err) {
+		if !refused(err) {
 			return err
 		}
 		if verbs, err = h.oneByOne(ctx, verbs); err != nil {
@@ -294,8 +294,8 @@ func (h *history) pass(ctx context.Context, ids []eggs.InodeID) error {
 }
 
 // oneByOne sends verbs by themselves and returns those that had an effect. Of each name it stops at the first edge that
-// has changed, as when somebody brought its file back: that file must not be destroyed, and the later edges say
-// when the earlier ones ended.
+// has changed, as when its file was restored: that file must not be destroyed, and the later edges say when the earlier
+// ones ended.
 func (h *history) oneByOne(ctx context.Context, verbs []*wire.Verb) (done []*wire.Verb, err error) {
 	changed := ""
 	for _, v := range verbs {
@@ -308,7 +308,7 @@ func (h *history) oneByOne(ctx context.Context, verbs []*wire.Verb) (done []*wir
 		switch {
 		case err == nil:
 			done = append(done, v)
-		case !settled(err):
+		case !refused(err):
 			return done, err
 		case eggs.KindOf(err) == eggs.Conflict:
 			changed, h.unsure = name, true
@@ -329,7 +329,7 @@ func (h *history) hardUnlink(ctx context.Context, e *wire.SnapshotEdge) (gone bo
 			Target: e.Target, Removed: h.removed,
 		},
 	}})
-	if settled(err) {
+	if refused(err) {
 		return false, nil // the next round looks at it again
 	}
 	if err != nil {

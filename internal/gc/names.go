@@ -9,16 +9,16 @@ import (
 	"eggsfs/eggs"
 )
 
-// pastName is a past name of a directory. The time is part of it, and so is the target: two names that were exchanged
-// have the same time.
-type pastName struct {
+// formerName is a former name of a directory. The time is part of it, and so is the target: two names that were
+// exchanged have the same time.
+type formerName struct {
 	dir, target eggs.InodeID
 	time        eggs.Time // when the name was made
 }
 
-// expiredName is a past name of a directory that its policy no longer keeps.
+// expiredName is a former name of a directory that its policy no longer keeps.
 type expiredName struct {
-	pastName
+	formerName
 	policy eggs.SnapshotPolicy // what the target inherits if it was removed under this name
 }
 
@@ -32,18 +32,18 @@ type names struct {
 	descend bool // visit removed directories, too; otherwise the rounds of their shards do
 
 	mu        sync.Mutex
-	expired   map[pastName]bool         // the expired names, and whether each may go
-	unchecked []expiredName             // those among them whose targets were not looked up yet
-	kept      map[pastName]bool         // names that a policy keeps; only with descend
-	unvisited []pastName                // those among them whose targets were not looked up yet
-	removedAs map[eggs.InodeID]pastName // by removed directory: the expired name that has to stay for it
-	staying   map[eggs.InodeID]int      // by directory: how many such names it has
-	revisit   map[eggs.InodeID]bool     // directories in which more may go now
+	expired   map[formerName]bool         // the expired names, and whether each may go
+	unchecked []expiredName               // those among them whose targets were not looked up yet
+	kept      map[formerName]bool         // names that a policy keeps; only with descend
+	unvisited []formerName                // those among them whose targets were not looked up yet
+	removedAs map[eggs.InodeID]formerName // by removed directory: the expired name that has to stay for it
+	staying   map[eggs.InodeID]int        // by directory: how many such names it has
+	revisit   map[eggs.InodeID]bool       // directories in which more may go now
 }
 
 func newNames() names {
 	return names{
-		expired: map[pastName]bool{}, kept: map[pastName]bool{}, removedAs: map[eggs.InodeID]pastName{},
+		expired: map[formerName]bool{}, kept: map[formerName]bool{}, removedAs: map[eggs.InodeID]formerName{},
 		staying: map[eggs.InodeID]int{}, revisit: map[eggs.InodeID]bool{},
 	}
 }
@@ -52,19 +52,19 @@ func newNames() names {
 func (n *names) mayGo(x expiredName) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	goes, known := n.expired[x.pastName]
-	if !known && len(n.expired) < remembered {
-		n.expired[x.pastName] = false
+	goes, known := n.expired[x.formerName]
+	if !known && len(n.expired) < maxTracked {
+		n.expired[x.formerName] = false
 		n.unchecked = append(n.unchecked, x)
 	}
 	return goes
 }
 
 // keep notes a name that its policy keeps. The directory that was removed under it may still keep less.
-func (n *names) keep(p pastName) {
+func (n *names) keep(p formerName) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.descend && !n.kept[p] && len(n.kept) < remembered {
+	if n.descend && !n.kept[p] && len(n.kept) < maxTracked {
 		n.kept[p] = true
 		n.unvisited = append(n.unvisited, p)
 	}
@@ -83,7 +83,7 @@ func (n *names) takeUnchecked() []expiredName {
 }
 
 // takeUnvisited returns the kept names to look up.
-func (n *names) takeUnvisited() []pastName {
+func (n *names) takeUnvisited() []formerName {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	all := n.unvisited
@@ -92,21 +92,21 @@ func (n *names) takeUnvisited() []pastName {
 }
 
 // wasRemovedAs reports whether a directory was removed under a name, and is still there.
-func wasRemovedAs(a *client.Attr, p pastName) bool {
+func wasRemovedAs(a *client.Attr, p formerName) bool {
 	return a.ID != 0 && a.Removed && a.LastOwner == p.dir && a.LastTime == p.time
 }
 
-// checked takes the present state of an expired name's target. A past name never becomes a current one again, so a name
-// that may go once may always go. release reports whether the directory keeps versions for their number, which it may
-// do only as long as that name is kept.
+// checked takes the present state of an expired name's target. A former name never becomes a current one again, so a
+// name that may go once may always go. release reports whether the directory keeps versions for their number, which it
+// may do only as long as that name is kept.
 func (n *names) checked(x expiredName, a *client.Attr) (release bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !wasRemovedAs(a, x.pastName) {
-		n.expired[x.pastName], n.revisit[x.dir] = true, true
+	if !wasRemovedAs(a, x.formerName) {
+		n.expired[x.formerName], n.revisit[x.dir] = true, true
 		return false
 	}
-	n.removedAs[x.target] = x.pastName
+	n.removedAs[x.target] = x.formerName
 	n.staying[x.dir]++
 	release = !a.Released && a.Policies.Over(eggs.Policies{Snapshot: x.policy}).Snapshot.KeepVersions > 0
 	if release || n.descend {
@@ -116,7 +116,7 @@ func (n *names) checked(x expiredName, a *client.Attr) (release bool) {
 }
 
 // visitRemoved takes the present state of a kept name's target, which is visited if it was removed under that name.
-func (n *names) visitRemoved(p pastName, a *client.Attr) {
+func (n *names) visitRemoved(p formerName, a *client.Attr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if wasRemovedAs(a, p) {

@@ -50,8 +50,9 @@ func deep(t testing.TB, c client.API) (dirs []eggs.InodeID) {
 	return dirs
 }
 
-// TestKeptIsInReach: a directory that keeps longer than the one above it can be brought back for as long, by its path.
-func TestKeptIsInReach(t *testing.T) {
+// TestKeptStaysRestorable: a directory that keeps longer than the one above it can be restored for as long, by its
+// path.
+func TestKeptStaysRestorable(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
 	must(t, c.SetPolicy(bg, deep(t, c)[0], snapshot(100*time.Hour, 0), 0))
 	remove(t, c, eggs.Root, "a")
@@ -72,9 +73,9 @@ func TestKeptIsInReach(t *testing.T) {
 	w.NothingLeft(c)
 }
 
-// TestNothingIsKeptForEver: in a removed directory no newer versions come. What is kept for its number there goes when
-// the policy of the nearest directory that lives keeps the tree's name no more.
-func TestNothingIsKeptForEver(t *testing.T) {
+// TestNothingIsKeptForever: in a removed directory no newer versions come. What is kept for its number there goes when
+// the policy of the nearest existing directory no longer keeps the tree's name.
+func TestNothingIsKeptForever(t *testing.T) {
 	for _, x := range []struct {
 		say  string
 		own  uint32 // versions that each of the removed directories keeps by a policy of its own
@@ -131,8 +132,9 @@ func TestCollectRemovedTree(t *testing.T) {
 	w.NothingLeft(c)
 }
 
-// TestCollectShorterThanAbove: a removed directory goes by its own policy, though the one above keeps its name for longer.
-// "eggs policy set DIR snapshot=0" before "eggs rm -r DIR" has its files gone with the next "eggs gc" of what was above it.
+// TestCollectShorterThanAbove: a removed directory goes by its own policy, though the one above keeps its name for
+// longer. "eggs policy set DIR snapshot=0" before "eggs rm -r DIR" has its files gone with the next "eggs gc" of what
+// was above it.
 func TestCollectShorterThanAbove(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} { // the one with a policy of its own; those below inherit it
 		t.Run(name, func(t *testing.T) {
@@ -215,30 +217,30 @@ func TestNameIsUsedAgain(t *testing.T) {
 	}
 }
 
-// late is a collector's client. Just before a past version is removed, something happens.
-type late struct {
+// interceptor is a collector's client. Just before an old version is removed, something happens.
+type interceptor struct {
 	client.Operator
 	before func()
 }
 
-func (l *late) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error) {
+func (l *interceptor) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error) {
 	if len(verbs) > 0 && verbs[0].GetRemoveSnapshotEdge() != nil {
 		l.before()
 	}
 	return l.Operator.Shard(ctx, shard, verbs...)
 }
 
-func (l *late) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
+func (l *interceptor) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
 	if r.GetHardUnlink() != nil {
 		l.before()
 	}
 	return l.Operator.CDC(ctx, r)
 }
 
-// TestReleasedComesBack: a released directory that lives again keeps what its policy says, though the collector had made
-// up its mind before, and whatever shard the file lives in. Guard: history in raftshard wants the directory to be removed
+// TestReleasedIsRestored: a released directory that is restored keeps what its policy says, although the collector had
+// already decided, and whatever shard the file lives in. Guard: history in raftshard wants the directory to be removed
 // still, since the time that the collector saw.
-func TestReleasedComesBack(t *testing.T) {
+func TestReleasedIsRestored(t *testing.T) {
 	for _, from := range []string{"d", "elsewhere"} {
 		t.Run(from, func(t *testing.T) {
 			_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
@@ -256,7 +258,7 @@ func TestReleasedComesBack(t *testing.T) {
 			}
 			remove(t, c, eggs.Root, "d")
 			back := false
-			g := gc.NewCollector(gc.Config{Client: &late{c, func() {
+			g := gc.NewCollector(gc.Config{Client: &interceptor{c, func() {
 				if a, err := c.Stat(bg, dir); !back && err == nil && a.Released {
 					back = true
 					must(t, c.ResurrectDir(bg, dir, eggs.Root, "d"))
@@ -335,9 +337,9 @@ func TestRemovedTreeIsCheap(t *testing.T) {
 	}
 }
 
-// TestEmptyDirectoriesGoTogether: removed directories that keep nothing are not looked at, and those of one shard go with
-// one request; one of them that lives again meanwhile stays, and only that one. Guards: removedDir in raftshard, and
-// sendRemovals, which sends them by themselves when the shard refuses.
+// TestEmptyDirectoriesGoTogether: removed directories that keep nothing are not looked at, and those of one shard go
+// with one request; one of them that is restored meanwhile stays, and only that one. Guards: removedDir in raftshard,
+// and sendRemovals, which sends them by themselves when the shard refuses.
 func TestEmptyDirectoriesGoTogether(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	const n = 600
@@ -364,10 +366,10 @@ func TestEmptyDirectoriesGoTogether(t *testing.T) {
 	w.NothingLeft(c)
 }
 
-// TestLeftForTooLong: a directory that was left until tomorrow, and in which a past name may go as soon as the removed
-// directory that had it is gone, is looked at again before: the collector of that one may be another node's, which does
-// not tell. Guard: history.schedule takes back what was said before.
-func TestLeftForTooLong(t *testing.T) {
+// TestPostponedTooLong: a directory that was left until tomorrow, and in which a former name may go as soon as the
+// removed directory that had it is gone, is looked at again before: the collector of that one may be another node's,
+// which does not tell. Guard: history.schedule takes back what was said before.
+func TestPostponedTooLong(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	a := memcluster.Mkdir(t, c, eggs.Root, "a")
 	memcluster.Apart(t, c, a)
@@ -408,8 +410,8 @@ func TestLeftForTooLong(t *testing.T) {
 	wait.Until(t, "nothing is kept", func() bool { past, markers := versions(t, c, a); return past+markers == 0 })
 }
 
-// TestEmptyDirectoriesAreKept: what was removed comes back as it was for as long as the policy says, a directory in which
-// nothing was, too: its owner could not write to what root has. Guard: keptUntil.
+// TestEmptyDirectoriesAreKept: what was removed comes back as it was for as long as the policy says, a directory in
+// which nothing was, too: its owner could not write to what root has. Guard: keptUntil.
 func TestEmptyDirectoriesAreKept(t *testing.T) {
 	for _, row := range []struct {
 		say      string

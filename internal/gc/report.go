@@ -11,7 +11,7 @@ import (
 
 // Report says what was collected, and what had to be left.
 type Report struct {
-	Versions    int `json:"versions"`    // past versions and deletion markers of names
+	Versions    int `json:"versions"`    // old versions and deletion markers of names
 	Directories int `json:"directories"` // removed directories
 	Files       int `json:"files"`       // files without a name
 	Spans       int `json:"spans"`       // spans of blocks
@@ -96,7 +96,8 @@ func (t *tally) report() Report {
 	return t.r
 }
 
-// failed notes a step that did not work. It is no failure when somebody else has done the step, or changed the thing.
+// failed notes a step that did not work. It is not a failure if another collector has done the step, or a client has
+// changed the object.
 func (t *tally) failed(err error) {
 	switch eggs.KindOf(err) {
 	case eggs.NotExist, eggs.Conflict, eggs.Canceled, eggs.NotEmpty:

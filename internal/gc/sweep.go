@@ -31,7 +31,7 @@ func newSweep(g *Collector, t *tally, takes func(eggs.ShardID) bool) *sweep {
 	return &sweep{g: g, tally: t, takes: takes, times: map[eggs.ShardID]eggs.Time{}, names: newNames()}
 }
 
-// directories collects the directories of a shard that are due, or with all those that have a past.
+// directories collects the directories of a shard that are due, or with all those that have snapshots.
 func (s *sweep) directories(ctx context.Context, shard eggs.ShardID, all bool) error {
 	before := int64(s.g.cfg.Clock())
 	if all {

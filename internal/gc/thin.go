@@ -9,8 +9,8 @@ import (
 	"eggsfs/wire"
 )
 
-// longName is the number of edges from which a name is thinned out by questions of its own. What lists the names of a
-// directory has the oldest edges of such a name only.
+// longName is the number of edges from which a name is thinned by separate queries. What lists the names of a directory
+// has the oldest edges of such a name only.
 const longName = page
 
 // thinned remembers up to which minute long names have been thinned out, so that their later visits cost what is new.
@@ -33,7 +33,7 @@ func (t *thinned) get(n nameOf) eggs.Time {
 func (t *thinned) set(n nameOf, to eggs.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.to == nil || len(t.to) >= remembered {
+	if t.to == nil || len(t.to) >= maxTracked {
 		t.to = make(map[nameOf]eggs.Time)
 	}
 	t.to[n] = to

@@ -118,8 +118,8 @@ func (x *changes) groupTime() eggs.Time {
 	return eggs.Time(r.Time)
 }
 
-// TestThin: a database makes a hundred versions a second. Of those that nobody else has replaced one a minute stays, the
-// one that the file was at the full minute, whenever and however often the collector looks. A version that somebody
+// TestThin: a database makes a hundred versions a second. Of those that nobody else has replaced one a minute stays,
+// the one that the file was at the full minute, whenever and however often the collector looks. A version that somebody
 // may miss stays.
 func TestThin(t *testing.T) {
 	for seed := range seed.Runs(t, 6) {
@@ -149,7 +149,7 @@ func TestThin(t *testing.T) {
 					t.Fatalf("of %d versions %d are left, want %d", len(x.all), len(got), len(want))
 				}
 			}
-			for _, v := range x.all { // at each full minute the past is what it was
+			for _, v := range x.all { // at each full minute the snapshot is unchanged
 				at := v.over - v.over%eggs.Time(eggs.ThinTo)
 				if v.over == 0 || at < v.made {
 					continue
@@ -193,8 +193,8 @@ func (s short) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer
 	return ans, err
 }
 
-// TestThinLongName: a listing of a directory has not all versions of such a file. They go all the same, and a later visit
-// costs what is new, not what has been kept.
+// TestThinLongName: a listing of a directory has not all versions of such a file. They go all the same, and a later
+// visit costs what is new, not what has been kept.
 func TestThinLongName(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(1000*time.Hour, 0))
 	x := &changes{t: t, c: c, dir: eggs.Root, name: "db"}
@@ -231,8 +231,8 @@ func TestThinLongName(t *testing.T) {
 	memcluster.Check(t, c)
 }
 
-// TestThinIsDue: nothing else may be due in the directory for a day, and whoever keeps nothing needs the replaced version
-// for some minutes, too: a program on a mount may still read it.
+// TestThinIsDue: nothing else may be due in the directory for a day, and whoever keeps nothing needs the replaced
+// version for some minutes, too: a program on a mount may still read it.
 func TestThinIsDue(t *testing.T) {
 	for _, keep := range []time.Duration{0, 100 * time.Hour} {
 		w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(keep, 0))

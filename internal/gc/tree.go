@@ -10,7 +10,7 @@ import (
 // maxDepth bounds a tree: a path cannot name more.
 const maxDepth = 4096
 
-// CollectDir collects a directory and everything below it, whichever nodes lead their shards: past versions that no
+// CollectDir collects a directory and everything below it, whichever nodes lead their shards: old versions that no
 // policy keeps, the files that had no other name, and removed directories.
 func (g *Collector) CollectDir(ctx context.Context, dir eggs.InodeID) (Report, error) {
 	r, err := g.collectTree(ctx, func(t *tree) error { return t.collect(ctx, dir, 0) })
@@ -49,7 +49,7 @@ func (t *tree) collectUncovered(ctx context.Context) error {
 			return err
 		}
 		for _, d := range dirs {
-			if err := t.visit(ctx, d, true); err != nil && !settled(err) {
+			if err := t.visit(ctx, d, true); err != nil && !refused(err) {
 				return err
 			}
 		}
@@ -100,7 +100,7 @@ func (t *tree) collect(ctx context.Context, dir eggs.InodeID, depth int) error {
 			return err
 		}
 		if e.Target.IsDir() {
-			if err := t.collect(ctx, e.Target, depth+1); err != nil && !settled(err) {
+			if err := t.collect(ctx, e.Target, depth+1); err != nil && !refused(err) {
 				return err
 			}
 		}

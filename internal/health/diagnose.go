@@ -295,8 +295,8 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 				display.ShortID(n.Id), display.ShortID(id))
 		}
 	}
-	text := "restart it, or run 'eggs node remove --lost " + display.ShortID(id) + "' if it is permanently lost; other " +
-		"nodes lead its groups meanwhile"
+	text := "restart it, or run 'eggs node remove --lost " + display.ShortID(id) + "' if it is permanently lost; " +
+		"other nodes lead its groups meanwhile"
 	var silent int64
 	disks := 0
 	for _, d := range e.facts.Disks {

@@ -69,7 +69,7 @@ func (s scene) kill(nodes ...int) {
 		}
 	}
 	if len(s.Nodes) < 2 {
-		return // who is left knows the old leaders still
+		return // the remaining nodes still report the old leaders
 	}
 	for _, st := range s.Nodes {
 		for _, g := range st.Groups {
@@ -98,7 +98,7 @@ func (s scene) lose(n, d int) {
 
 // TestDiagnosis: each problem is reported once, by its cause, with what to do, and only when it is one, since an
 // operator does what it says. A status once said "healthy" while two of six disks were missing, and "171 of 257 groups
-// have no leader" beside "257 of 257 groups have a leader".
+// have no leader" next to "257 of 257 groups have a leader".
 func TestDiagnosis(t *testing.T) {
 	for _, row := range []struct {
 		what   string

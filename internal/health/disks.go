@@ -38,14 +38,16 @@ func (e *diagnosis) missingDisks() {
 			case f.GetRetired():
 				if !strings.HasPrefix(f.Why, "asked for") {
 					e.problem(false, "it may hold the only copy of blocks that are not rebuilt yet: "+replace,
-						"disk %s of node %s was retired (%s) and takes no new blocks", disk(d), display.ShortID(n.Id), f.Why)
+						"disk %s of node %s was retired (%s) and takes no new blocks",
+						disk(d), display.ShortID(n.Id), f.Why)
 				}
 			case strings.Contains(d.Error, "--disk"): // the disk may be intact: the node was started without it
 				reported[d.Id] = true
 				e.missing(f, disk(d), n.Id, PlainCause(d.Error))
 			case d.Id == 0 && strings.Contains(d.Error, "is a copy of"): // the original is served
 				e.problem(false, "remove the copy from the node's disks and restart the node; do not retire the "+
-					"original", "disk %s of node %s does not serve: %s", disk(d), display.ShortID(n.Id), PlainCause(d.Error))
+					"original", "disk %s of node %s does not serve: %s",
+					disk(d), display.ShortID(n.Id), PlainCause(d.Error))
 			case d.Error != "":
 				if reported[d.Id] = true; d.Id == 0 {
 					unidentified[n.Id]++ // it is one of this node's disks that no node serves

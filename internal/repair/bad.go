@@ -42,7 +42,7 @@ func (m *Migrator) takeReports() {
 
 func (m *Migrator) addReport(b *wire.BadBlock) {
 	id := eggs.InodeID(b.GetFile())
-	if m.bad[id] == nil && len(m.bad) < remembered {
+	if m.bad[id] == nil && len(m.bad) < maxTracked {
 		m.bad[id] = reports{}
 	}
 	if r := m.bad[id]; r != nil && !r[b.GetBlock()] {

@@ -21,32 +21,31 @@ const (
 	balanceTwice = 40 * time.Second       // this much later once more: writers avoid a disk that hung for half a minute
 	balanceEvery = 6 * time.Hour          // in any case: a file may have been open all the time, or a disk full
 	balanceFiles = 5000                   // files/s looked at: only their metadata is read
-	balanceYield = 200 * time.Millisecond // between two looks whether repair has ended
+	balanceYield = 200 * time.Millisecond // between two checks whether repair has ended
 )
 
 // balancer finds spans with more blocks in a failure domain than must be there, such as those written while a node was
 // down, and moves their blocks one by one. Each move takes a block from the span's fullest domain and leaves every
-// other one less full than that, so it comes to rest. Nothing is persisted: a new leader's node looks at all spans
-// again.
+// other one less full than that, so it converges. Nothing is persisted: a new leader's node looks at all spans again.
 type balancer struct {
 	m          *Migrator
 	limit      *rate.Limiter  // files
 	diskCounts map[string]int // by domain: the most disks that could take blocks since it appeared
 	grown      time.Time      // when a domain was last seen to appear, or to have more disks than ever
-	open       int            // disks that could take blocks at the last look
+	open       int            // disks that could take blocks at the last poll
 	shards     map[eggs.ShardID]*balancePass
-	notified   uint64 // spans that an event has told of
+	notified   uint64 // spans that an event has reported
 }
 
 // balancePass is what is known of a shard that is led here.
 type balancePass struct {
-	led     time.Time // since when, as far as was seen
-	did     time.Time // when the last complete pass began
-	began   time.Time // the pass under way; zero: none is
-	after   uint64    // the last file that was looked at
-	err     error     // why a file was left
-	left    backoff.Pause
-	crowded backoff.Pause // of the files that the shard lists as crowded
+	led      time.Time // since when, as far as was seen
+	lastPass time.Time // when the last complete pass began
+	began    time.Time // the current pass; zero: none is
+	after    uint64    // the last file that was looked at
+	err      error     // why a file was left
+	left     backoff.Pause
+	crowded  backoff.Pause // of the files that the shard lists as crowded
 }
 
 func newBalancer(m *Migrator) *balancer {
@@ -74,8 +73,8 @@ func (m *Migrator) Balance(ctx context.Context) (MigratorStats, error) {
 	return m.Stats(), nil
 }
 
-// look does what is due in the shards that this node leads.
-func (s *balancer) look(ctx context.Context) {
+// poll does what is due in the shards that this node leads.
+func (s *balancer) poll(ctx context.Context) {
 	now := time.Now()
 	s.refresh(now)
 	if len(s.diskCounts) < 2 {
@@ -126,7 +125,7 @@ func (s *balancer) refresh(now time.Time) {
 		case !s.m.cfg.Leads(id):
 			delete(s.shards, id)
 		case p == nil:
-			s.shards[id] = &balancePass{led: now, did: now}
+			s.shards[id] = &balancePass{led: now, lastPass: now}
 		case moreDisks:
 			p.crowded = backoff.Pause{}
 		}
@@ -140,17 +139,17 @@ func (s *balancer) due(p *balancePass, now time.Time) bool {
 	}
 	wait := s.m.cfg.GrowthDelay
 	for _, t := range []time.Time{p.led.Add(wait), s.grown.Add(wait), s.grown.Add(wait + balanceTwice)} {
-		if p.did.Before(t) && !now.Before(t) {
+		if p.lastPass.Before(t) && !now.Before(t) {
 			return true
 		}
 	}
-	return now.Sub(p.did) > balanceEvery
+	return now.Sub(p.lastPass) > balanceEvery
 }
 
 // ended notes that a pass is over. One that left files is repeated after a pause.
 func (s *balancer) ended(id eggs.ShardID, p *balancePass) {
 	if p.err == nil {
-		p.did, p.left = p.began, backoff.Pause{}
+		p.lastPass, p.left = p.began, backoff.Pause{}
 	} else {
 		p.left = p.left.Double(time.Now(), retryFirst, retryLongest)
 		s.m.log.Info("spans could not be spread again", "shard", id, "err", p.err)
@@ -158,7 +157,7 @@ func (s *balancer) ended(id eggs.ShardID, p *balancePass) {
 	p.began, p.after, p.err = time.Time{}, 0, nil
 }
 
-// pass looks at one page of a shard's files; done says that it was the last. It goes on after a file that fails.
+// pass looks at one page of a shard's files; done says that it was the last. It continues after a file that fails.
 func (s *balancer) pass(ctx context.Context, id eggs.ShardID, p *balancePass) (done bool, err error) {
 	if p.began.IsZero() {
 		p.began = time.Now()
@@ -238,7 +237,7 @@ func (s *balancer) span(ctx context.Context, b *client.BlockSpan) error {
 	return nil
 }
 
-// moveBlock gives a block of a span another place, where the span is better off.
+// moveBlock gives a block of a span another place, which spreads the span better.
 func (m *Migrator) moveBlock(ctx context.Context, b *client.BlockSpan, mv move) error {
 	return m.rebuild(ctx, job{span: b, at: []int{mv.at}}, func(rec *client.Recovered) error {
 		for _, i := range rec.Bad { // bad blocks that were found on the way are repaired next

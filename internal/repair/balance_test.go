@@ -49,8 +49,8 @@ func unbalanced(t testing.TB, w *memcluster.World, c client.Operator, ids []eggs
 	return n
 }
 
-// TestSpread: what was written while a node was away has a share of blocks on it after its return,
-// with as few moves as that needs; a second look finds nothing to do.
+// TestSpread: what was written while a node was away has a share of blocks on it after its return, with as few moves as
+// that needs; a second pass finds nothing to do.
 func TestSpread(t *testing.T) {
 	w, c, files := newUnbalancedWorld(t, 3)
 	if n := unbalanced(t, w, c, files.ids); n != 0 {
@@ -83,8 +83,8 @@ func TestSpread(t *testing.T) {
 	noLeaks(t, w, c)
 }
 
-// TestSpreadNotInAnOutage: blocks of a node that is out of reach are not made anew
-// elsewhere because it has too many of them: it may come back.
+// TestSpreadNotInAnOutage: blocks of a node that is unreachable are not rebuilt elsewhere because it has too many of
+// them: it may come back.
 func TestSpreadNotInAnOutage(t *testing.T) {
 	w, c, files := newUnbalancedWorld(t, 4)
 	openNodes(w, c, 4)
@@ -144,13 +144,13 @@ func TestRunSpreads(t *testing.T) {
 		},
 	})
 	background(t, m.Run)
-	told := func() string {
+	reported := func() string {
 		mu.Lock()
 		defer mu.Unlock()
 		return strings.Join(events, "\n")
 	}
 	openNodes(w, c, 3)
-	wait.Until(t, "an event says that spans were spread", func() bool { return strings.Contains(told(), "spread ") })
+	wait.Until(t, "an event says that spans were spread", func() bool { return strings.Contains(reported(), "spread ") })
 	spread(t, w, c, files.ids)
 	files.verify(t, c)
 }

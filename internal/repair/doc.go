@@ -17,10 +17,10 @@
 // span is still as it was read. So two migrators at the same span do no harm: one of them is refused. The old block
 // goes with the scratch file, by package gc.
 //
-// The package is an ordinary user of client, without a back door. It persists nothing: the shards have indexes of the
-// files on each disk, of damaged and crowded files and of narrow spans, and a new leader's node looks at everything
-// once. A reported block is verified by its disk before the shard records it as damaged (bad.go).
+// The package is an ordinary user of client, without special privileges. It persists nothing: the shards have indexes
+// of the files on each disk, of damaged and crowded files and of narrow spans, and a new leader's node looks at
+// everything once. A reported block is verified by its disk before the shard records it as damaged (bad.go).
 //
-// What it does not do: choose disks for new spans (package node), and decide that a disk is given up (the coordinator's
+// What it does not do: choose disks for new spans (package node), and decide that a disk is retired (the coordinator's
 // facts, package clusterfacts).
 package repair

@@ -9,8 +9,8 @@ import (
 	"eggsfs/internal/testing/memcluster"
 )
 
-// TestNoPlace: a disk is drained and every other one has a block of its spans already. Writers go on, with the disks that
-// stay; who waits for the drain reads how many are missing; with one more disk the drain ends.
+// TestNoPlace: a disk is drained and every other one has a block of its spans already. Writers go on, with the disks
+// that stay; whoever waits for the drain is told how many are missing; with one more disk the drain ends.
 func TestNoPlace(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 7, Disks: 1}, memcluster.Policy(0, 0))
 	disks := w.Disks()

@@ -31,7 +31,7 @@ func (w *work) file(ctx context.Context, id eggs.InodeID) {
 				continue
 			}
 			if err = jobErr; !lost(err) {
-				break // the next span would meet the same trouble
+				break // the next span would fail in the same way
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func (m *Migrator) repair(ctx context.Context, j job) error {
 	})
 }
 
-// rebuild reads blocks of a span, or makes them from others, and has replace put them elsewhere, within the limits of
+// rebuild reads blocks of a span, or reconstructs them, and has replace put them elsewhere, within the limits of
 // repair.
 func (m *Migrator) rebuild(ctx context.Context, j job, replace func(*client.Recovered) error) error {
 	size := j.span.BlockSize()

@@ -29,7 +29,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// newLargeWorld starts four nodes of four disks, so that there is room to repair to.
+// newLargeWorld starts four nodes of four disks, so that repair has disks to choose from.
 func newLargeWorld(t *testing.T) (*memcluster.World, *client.Client) {
 	t.Helper()
 	return memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 4, Disks: 4}, memcluster.Policy(0, 0))

@@ -18,9 +18,8 @@ import (
 	"eggsfs/wire"
 )
 
-// TestRetiredDisk: what was on a disk that is gone for good is rebuilt from parity on
-// others, of other nodes; nothing leaks, though the old blocks can't be erased;
-// and what was deleted meanwhile can be collected without it.
+// TestRetiredDisk: what was on a disk that is permanently lost is rebuilt from parity on others, of other nodes;
+// nothing leaks, though the old blocks can't be erased; and what was deleted meanwhile can be collected without it.
 func TestRetiredDisk(t *testing.T) {
 	w, c := newLargeWorld(t)
 	files := putFiles(t, c, 12, 5000, 40_000)
@@ -146,8 +145,8 @@ func TestLeastRedundancyFirst(t *testing.T) {
 	}
 }
 
-// TestTwoMigrators: several at the same shards, as when leadership moves, with a collector
-// and a reader that holds old addresses beside them, do no harm.
+// TestTwoMigrators: several at the same shards, as when leadership moves, with a collector and a reader that holds old
+// addresses, do no harm.
 func TestTwoMigrators(t *testing.T) {
 	w, c := newLargeWorld(t)
 	files := putFiles(t, c, 16, 5000, 20_000)
@@ -219,8 +218,7 @@ func TestBadBlock(t *testing.T) {
 	reads(t, c, id, data)
 }
 
-// TestTooFewBlocks: a span with fewer than D good blocks is left alone and told of; what
-// can be saved is.
+// TestTooFewBlocks: a span with fewer than D good blocks is left alone and reported; what can be saved is.
 func TestTooFewBlocks(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, _ := putBytes(t, c, "lost", 64<<10) // 4+2
@@ -230,13 +228,13 @@ func TestTooFewBlocks(t *testing.T) {
 		w.SetDisk(bg, c, eggs.DiskID(b.Disk), "retired")
 	}
 	small, data := putBytes(t, c, "small", 9000)
-	told := 0
+	reported := 0
 	m := repair.NewMigrator(repair.MigratorConfig{
-		Client: c, Rate: -1, Event: func(string, string) { told++ },
+		Client: c, Rate: -1, Event: func(string, string) { reported++ },
 	})
 	st, err := m.Once(bg, nil)
-	if err == nil || st.Lost == 0 || told != 1 {
-		t.Errorf("%+v %v, told %d times", st, err, told)
+	if err == nil || st.Lost == 0 || reported != 1 {
+		t.Errorf("%+v %v, told %d times", st, err, reported)
 	}
 	memcluster.Check(t, c)
 	reads(t, c, small, data)

@@ -27,7 +27,7 @@ type MigratorConfig struct {
 	Bad         func(eggs.ShardID) []*wire.BadBlock // blocks that were reported to this node; nil: none are
 	Risks       func(eggs.ShardID) safety.Risks     // of a shard's files, cheaply; nil: its safety index is not used
 	Facts       func() *wire.Facts                  // as this node has them; nil: the coordinator is asked
-	Interval    time.Duration                       // between two looks of Run; default 2 s
+	Interval    time.Duration                       // between two polls of Run; default 2 s
 	Rate        int64                               // bytes/s of new blocks; default 64 MiB/s; negative: no limit
 	Parallel    int                                 // files at a time; default 4
 	GrowthDelay time.Duration                       // from new disks to balancing and widening; default 5 s
@@ -38,7 +38,7 @@ type MigratorConfig struct {
 // Limits and defaults of repair.
 const (
 	DefaultRepairRate = 64 << 20         // bytes/s: half of what one spinning disk writes
-	defaultInterval   = 2 * time.Second  // between two looks for work; a look is free when no disk is leaving
+	defaultInterval   = 2 * time.Second  // between two polls; a poll is free when no disk is leaving
 	defaultParallel   = 4                // files at a time: each has a span in memory
 	maxMemory         = 192 << 20        // bytes of blocks at a time: one large span, or many small ones
 	maxQueue          = 1_000_000        // files of a round; 24 bytes each
@@ -46,8 +46,8 @@ const (
 	emptyLongest      = 5 * time.Minute  // late. Late writers get fewer, so the pause doubles up to this
 	retryFirst        = 15 * time.Second // pause before a file that could not be repaired is tried again
 	retryLongest      = 10 * time.Minute // the pause doubles up to this
-	notifyEvery       = 10 * time.Minute // between two events about the same trouble
-	remembered        = 100_000          // files with a pause, or with reported blocks; 50 bytes each
+	notifyEvery       = 10 * time.Minute // between two events about the same kind of error
+	maxTracked        = 100_000          // files with a pause, or with reported blocks; 50 bytes each
 	page              = 1000             // files or spans asked for at a time
 )
 
@@ -68,7 +68,7 @@ type Migrator struct {
 
 	mu       sync.Mutex
 	bad      map[eggs.InodeID]reports // reported, not repaired yet
-	notified map[string]time.Time     // by kind of trouble: when the last event was sent
+	notified map[string]time.Time     // by kind of error: when the last event was sent
 	queue    int                      // files of the present round that are not done
 
 	count struct {
@@ -114,9 +114,9 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 		c: cfg.Client, cfg: cfg, log: cfg.Logger, limit: newLimiter(cfg.Rate, DefaultRepairRate),
 		facts:      clusterfacts.NewCache(cfg.Client, cfg.Facts),
 		memory:     semaphore.NewWeighted(maxMemory),
-		empty:      backoff.NewList[onDisk](emptyFirst, emptyLongest, remembered),
-		left:       backoff.NewList[eggs.InodeID](retryFirst, retryLongest, remembered),
-		unverified: backoff.NewList[eggs.InodeID](defaultInterval, retryFirst, remembered),
+		empty:      backoff.NewList[onDisk](emptyFirst, emptyLongest, maxTracked),
+		left:       backoff.NewList[eggs.InodeID](retryFirst, retryLongest, maxTracked),
+		unverified: backoff.NewList[eggs.InodeID](defaultInterval, retryFirst, maxTracked),
 		bad:        make(map[eggs.InodeID]reports), notified: make(map[string]time.Time),
 	}
 }
@@ -142,9 +142,9 @@ func (m *Migrator) Run(ctx context.Context) {
 	defer wg.Wait()
 	// A round can take hours, and the status must learn of damage meanwhile.
 	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, m.verify) })
-	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newBalancer(m).look) })
+	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newBalancer(m).poll) })
 	if _, ok := m.c.(widening); ok {
-		wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newWidener(m).look) })
+		wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newWidener(m).poll) })
 	}
 	for next := m.cfg.Interval; backoff.Sleep(ctx, next); {
 		done, _, err := m.round(ctx, m.cfg.Leads, nil)
@@ -175,7 +175,7 @@ func (m *Migrator) Once(ctx context.Context, disks []eggs.DiskID) (MigratorStats
 	}
 }
 
-// awaitRepair waits while there are leaving disks or bad blocks to see to, which go before anything else.
+// awaitRepair waits while there are leaving disks or bad blocks to repair, which take priority.
 func (m *Migrator) awaitRepair(ctx context.Context) error {
 	for m.Stats().Queued > 0 {
 		if !backoff.Sleep(ctx, balanceYield) {
@@ -198,7 +198,7 @@ func (m *Migrator) reserve(ctx context.Context, size, memory int64) (release fun
 	return func() { m.memory.Release(memory) }, nil
 }
 
-// notify sends an event about a kind of trouble, now and then.
+// notify sends an event about an error, at most once in notifyEvery for each kind.
 func (m *Migrator) notify(err error) {
 	kind := eggs.KindOf(err).String()
 	m.mu.Lock()

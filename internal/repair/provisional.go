@@ -34,11 +34,11 @@ type parityUpgrader struct {
 // UpgradeParity rewrites provisional spans whenever the shards count files that have any, until ctx ends. It works only
 // while leads reports true, which it should on one node at a time. Two nodes at once waste work and do no harm.
 func (m *Migrator) UpgradeParity(ctx context.Context, c *client.Client, leads func() bool) {
-	backoff.Every(ctx, m.cfg.Interval, (&parityUpgrader{m: m, c: c, leads: leads}).look)
+	backoff.Every(ctx, m.cfg.Interval, (&parityUpgrader{m: m, c: c, leads: leads}).poll)
 }
 
-// look counts provisional files when that is due, and walks the tree if there are any.
-func (u *parityUpgrader) look(ctx context.Context) {
+// poll counts provisional files when that is due, and walks the tree if there are any.
+func (u *parityUpgrader) poll(ctx context.Context) {
 	if !u.due(ctx) {
 		return
 	}

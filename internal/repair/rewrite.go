@@ -26,7 +26,7 @@ type RewriteConfig struct {
 	DryRun bool // count what would be done, and change nothing
 	// Provisional limits the work to provisional spans, and to changes that make them safer.
 	Provisional bool
-	// Failed is told of each file that is not done, from several goroutines. snapshot: only a snapshot keeps it.
+	// Failed is called for each file that fails, from several goroutines. snapshot: only a snapshot keeps it.
 	Failed func(path string, snapshot bool, err error)
 }
 

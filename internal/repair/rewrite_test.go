@@ -110,8 +110,8 @@ func TestRewriteTree(t *testing.T) {
 	wantParity(t, c, "2+1", inTree[:3]...)
 }
 
-// TestRewriteUnderReader: a reader that knows only the old blocks reads on after they are erased. A rewrite whose answer
-// is lost takes effect once, and leaves nothing behind.
+// TestRewriteUnderReader: a reader that knows only the old blocks reads on after they are erased. A rewrite whose
+// answer is lost takes effect once, and leaves nothing behind.
 func TestRewriteUnderReader(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	id, data := putBytes(t, c, "f", 150_000)
@@ -135,8 +135,8 @@ func TestRewriteUnderReader(t *testing.T) {
 	}
 }
 
-// TestRewriteRefuses: a span keeps its blocks, and its file is reported, if the new blocks can't be placed as the policy
-// asks or the old ones are corrupt.
+// TestRewriteRefuses: a span keeps its blocks, and its file is reported, if the new blocks can't be placed as the
+// policy asks or the old ones are corrupt.
 func TestRewriteRefuses(t *testing.T) {
 	for _, x := range []struct {
 		name   string
@@ -248,7 +248,7 @@ func (o fewDisks) Routes() *wire.Routes {
 	}
 }
 
-// TestUpgradeParity: files that were written to a cluster of one disk stayed without parity for ever. Now all of them
+// TestUpgradeParity: files that were written to a cluster of one disk stayed without parity forever. Now all of them
 // leave the count of provisional files, and only those whose policy asks for more get new blocks.
 func TestUpgradeParity(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})

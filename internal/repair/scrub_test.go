@@ -9,7 +9,7 @@ import (
 	"eggsfs/wire"
 )
 
-// TestScrub: rot and loss that nobody has read are found and mended, and nothing else is touched.
+// TestScrub: corrupt and missing blocks that no client has read are found and repaired, and nothing else is touched.
 func TestScrub(t *testing.T) {
 	w, c := newLargeWorld(t)
 	files := putFiles(t, c, 6, 5000, 30_000)
@@ -29,7 +29,7 @@ func TestScrub(t *testing.T) {
 	st, err := m.Once(bg, []eggs.DiskID{})
 	must(t, err)
 	if st.Blocks != n {
-		t.Errorf("%+v, want %d blocks made anew", st, n)
+		t.Errorf("%+v, want %d blocks rebuilt", st, n)
 	}
 	collected(t, c)
 	again := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: -1})
@@ -40,8 +40,8 @@ func TestScrub(t *testing.T) {
 	files.verify(t, c)
 }
 
-// TestReaderReports: a block that a reader found bad is told of and mended, once somebody
-// takes the reports of its shard.
+// TestReaderReports: a block that a reader found bad is reported and repaired, once a migrator takes the reports of its
+// shard.
 func TestReaderReports(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, data := putBytes(t, c, "f", 64<<10)

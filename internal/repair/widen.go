@@ -31,17 +31,17 @@ type widener struct {
 	grown    time.Time // when that was last seen to grow
 	shards   map[eggs.ShardID]*widenPass
 	widened  atomic.Uint64 // spans
-	notified uint64        // of them, those that an event has told of
+	notified uint64        // of them, those that an event has reported
 }
 
 // widenPass is what is known of a shard that is led here.
 type widenPass struct {
-	led  time.Time // since when, as far as was seen
-	did  time.Time // when it was last asked
-	left backoff.Pause
+	led      time.Time // since when, as far as was seen
+	lastPass time.Time // when it was last asked
+	left     backoff.Pause
 }
 
-// widening is what a client that can widen spans has beside client.Operator.
+// widening is what a client that can widen spans has in addition to client.Operator.
 type widening interface {
 	Widen(ctx context.Context, b *client.BlockSpan) error
 }
@@ -63,8 +63,8 @@ func (m *Migrator) Widen(ctx context.Context) (widened int, err error) {
 	return int(w.widened.Load()), err
 }
 
-// look does what is due in the shards that this node leads.
-func (w *widener) look(ctx context.Context) {
+// poll does what is due in the shards that this node leads.
+func (w *widener) poll(ctx context.Context) {
 	open := len(NewPlacement(w.m.c.Routes()).open)
 	if open > w.open {
 		w.grown = time.Now()
@@ -84,7 +84,7 @@ func (w *widener) look(ctx context.Context) {
 		if !w.due(p, time.Now()) {
 			continue
 		}
-		p.did = time.Now()
+		p.lastPass = time.Now()
 		err := w.shard(ctx, id)
 		if ctx.Err() != nil {
 			return
@@ -103,27 +103,27 @@ func (w *widener) look(ctx context.Context) {
 	}
 }
 
-// due reports whether a shard is to be asked: a moment after it is led here, a moment after disks came, as more may
-// come, and now and then.
+// due reports whether a shard is to be asked: a moment after it is led here, a moment after disks were added, as more
+// may follow, and periodically.
 func (w *widener) due(p *widenPass, now time.Time) bool {
 	if !p.left.Over(now) {
 		return false
 	}
 	for _, t := range []time.Time{p.led, w.grown} {
-		if t = t.Add(w.m.cfg.GrowthDelay); p.did.Before(t) && !now.Before(t) {
+		if t = t.Add(w.m.cfg.GrowthDelay); p.lastPass.Before(t) && !now.Before(t) {
 			return true
 		}
 	}
-	return now.Sub(p.did) > widenEvery && now.Sub(p.led) > widenEvery
+	return now.Sub(p.lastPass) > widenEvery && now.Sub(p.led) > widenEvery
 }
 
-// stretch is a part of a file that has all its narrow spans.
-type stretch struct {
+// spanRange is a part of a file that has all its narrow spans.
+type spanRange struct {
 	file        eggs.InodeID
 	first, last int64 // offsets of spans
 }
 
-// shard widens the narrow spans of a shard for which there are disks. It goes on after a file that fails, and returns
+// shard widens the narrow spans of a shard for which there are disks. It continues after a file that fails, and returns
 // why one did.
 func (w *widener) shard(ctx context.Context, id eggs.ShardID) error {
 	var failed error
@@ -141,7 +141,7 @@ func (w *widener) shard(ctx context.Context, id eggs.ShardID) error {
 		}
 		var group errgroup.Group
 		group.SetLimit(w.m.cfg.Parallel)
-		for _, s := range stretches(got) {
+		for _, s := range spanRanges(got) {
 			group.Go(func() error {
 				return w.m.eachSpan(ctx, s.file, s.first, s.last, func(b *client.BlockSpan) error {
 					return w.span(ctx, b)
@@ -158,15 +158,15 @@ func (w *widener) shard(ctx context.Context, id eggs.ShardID) error {
 	}
 }
 
-// stretches puts the spans of each file together.
-func stretches(got *wire.NarrowSpans) (all []stretch) {
+// spanRanges puts the spans of each file together.
+func spanRanges(got *wire.NarrowSpans) (all []spanRange) {
 	for i, f := range got.Files {
 		at := int64(got.Offsets[i])
 		if n := len(all); n > 0 && all[n-1].file == eggs.InodeID(f) {
 			all[n-1].last = at
 			continue
 		}
-		all = append(all, stretch{file: eggs.InodeID(f), first: at, last: at})
+		all = append(all, spanRange{file: eggs.InodeID(f), first: at, last: at})
 	}
 	return all
 }

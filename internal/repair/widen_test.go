@@ -19,7 +19,7 @@ func narrowSpans(t testing.TB, c client.Operator) (n uint64) {
 }
 
 // TestWiden: what was written with too few disks stays as it is until there are enough, is then made as wide as its
-// policy, and a second look finds nothing to do. What it had is collected, and nothing is left when all is deleted.
+// policy, and a second pass finds nothing to do. What it had is collected, and nothing is left when all is deleted.
 func TestWiden(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, memcluster.Policy(0, 0))
 	openNodes(w, c, 2)
@@ -50,7 +50,7 @@ func TestWiden(t *testing.T) {
 	noLeaks(t, w, c)
 }
 
-// TestWidenUnattended: nobody has to ask for it.
+// TestWidenUnattended: Run widens spans automatically.
 func TestWidenUnattended(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, memcluster.Policy(0, 0))
 	openNodes(w, c, 2)

@@ -13,10 +13,10 @@ import (
 
 // Limits of counting.
 const (
-	monitorEvery = 2 * time.Second // between passes over the shards
-	quickSpans   = 16              // spans of each shard that Report examines: all 256 take about 50 ms
-	pageSpans    = 2000            // spans that the background pass examines at a time: about 20 ms
-	restFactor   = 4               // after a page it rests so many times as long, so it takes a fifth of a core
+	monitorEvery   = 2 * time.Second // between passes over the shards
+	quickSpans     = 16              // spans of each shard that Report examines: all 256 take about 50 ms
+	pageSpans      = 2000            // spans that the background pass examines at a time: about 20 ms
+	throttleFactor = 4               // after a page it sleeps so many times as long, so it takes a fifth of a core
 )
 
 // Shards are the shards that one node leads.
@@ -92,7 +92,7 @@ func (m *Monitor) Pass(ctx context.Context) {
 				m.log.Debug("spans were not classified", "shard", id, "err", err)
 				break
 			}
-			if page = m.shards.CountSafety(id, q); page.GetAssess() && !rest(ctx, began) {
+			if page = m.shards.CountSafety(id, q); page.GetAssess() && !throttle(ctx, began) {
 				return
 			}
 		}
@@ -116,7 +116,7 @@ func (m *Monitor) countAll(ctx context.Context, id eggs.ShardID, topology Topolo
 			return nil
 		}
 		Add(sum, page.Safety)
-		if !rest(ctx, began) || !m.shards.Topology().sameMissing(topology) {
+		if !throttle(ctx, began) || !m.shards.Topology().sameMissing(topology) {
 			return nil
 		}
 		if page.End {
@@ -126,7 +126,7 @@ func (m *Monitor) countAll(ctx context.Context, id eggs.ShardID, topology Topolo
 	}
 }
 
-// rest pauses in proportion to the work since began. It reports false if ctx ends first.
-func rest(ctx context.Context, began time.Time) bool {
-	return backoff.Sleep(ctx, max(restFactor*time.Since(began), time.Millisecond))
+// throttle pauses in proportion to the work since began. It reports false if ctx ends first.
+func throttle(ctx context.Context, began time.Time) bool {
+	return backoff.Sleep(ctx, max(throttleFactor*time.Since(began), time.Millisecond))
 }

@@ -1,5 +1,5 @@
-// Package salvage makes a backup from the replicas of one stopped node, for a cluster that has lost its majority for
-// good. It works on a copy of the node's log and state, and uses no network.
+// Package salvage makes a backup from the replicas of one stopped node, for a cluster that has permanently lost its
+// majority. It works on a copy of the node's log and state, and uses no network.
 //
 // Each replica has a prefix of its group's log, and the prefixes need not end at the same moment. Open turns them
 // into the state that a backup must have, in four steps:

@@ -2,12 +2,12 @@
 //
 // A shard lists its directories whose contents have changed (ListUsage). A Reporter reports each of them to the shard
 // of its parent, which makes the parent a changed directory in turn. In the next round, if the directory has not
-// changed again, its own shard gets a receipt and takes it off the list. So a change takes one round for each
-// directory on its way to the root.
+// changed again, its own shard gets a receipt and takes it off the list. So a change takes one round for each level up
+// to the root.
 //
 // The receipt comes a round later on purpose: fsck reads the two shards at slightly different moments, and must never
 // find a directory that is off the list while its parent does not know yet.
 //
-// A Reporter is an ordinary user of client, without a back door. Reports are absolute and stamped, so two reporters at
-// one shard do no harm, and what one leaves undone another finds on the list.
+// A Reporter is an ordinary user of client, without special privileges. Reports are absolute and stamped, so two
+// reporters at one shard do no harm, and what one leaves undone another finds on the list.
 package usage

@@ -31,16 +31,16 @@ type Config struct {
 // Limits of reporting.
 const (
 	defaultInterval = time.Second
-	// patience × the interval is the longest that a directory waits which changes in every round. Each report is an
+	// maxPauseFactor × the interval is the longest delay for a directory that changes in every round. Each report is an
 	// entry in its parent's log, and has the parent reported in turn.
-	patience       = 4
+	maxPauseFactor = 4
 	page           = 4096        // directories of a shard looked at in a round
 	batch          = 256         // verbs of a request; each takes some µs to apply
-	parallelShards = 16          // shards asked, or told, at a time
-	memory         = time.Minute // a directory that was on no list for so long is forgotten
+	parallelShards = 16          // shards queried or updated concurrently
+	forgetAfter    = time.Minute // a directory that was on no list for so long is forgotten
 )
 
-// Reporter reports directories to their parents. What it remembers only spares it work.
+// Reporter reports directories to their parents. Its state is only a cache.
 type Reporter struct {
 	c   client.Operator
 	cfg Config
@@ -48,7 +48,7 @@ type Reporter struct {
 
 	mu       sync.Mutex
 	reported map[eggs.InodeID]*reported
-	next     [eggs.Shards]uint64 // where the next look at a shard begins
+	next     [eggs.Shards]uint64 // where the next listing of a shard begins
 
 	reports, requests atomic.Uint64
 }
@@ -67,7 +67,7 @@ func (u *Reporter) Stats() Stats {
 // reported is what is remembered of a directory that was reported and is still on its shard's list.
 type reported struct {
 	stamp  int64 // of the state that was reported
-	seen   int64 // of the state at the last look
+	seen   int64 // of the state at the last poll
 	at     time.Time
 	pause  time.Duration // before a state is reported that is still changing
 	looked time.Time
@@ -94,8 +94,8 @@ func (u *Reporter) Run(ctx context.Context) {
 	})
 }
 
-// mail is what one shard is to be told.
-type mail struct {
+// shardBatch is the verbs for one shard.
+type shardBatch struct {
 	verbs    []*wire.Verb
 	reports  []*wire.ChangedDir // of those verbs that are reports
 	receipts []eggs.InodeID     // of the others
@@ -106,11 +106,11 @@ type mail struct {
 func (u *Reporter) Round(ctx context.Context) (left int, err error) {
 	dirs, err := u.changed(ctx)
 	now := time.Now()
-	all := make(map[eggs.ShardID]*mail)
-	to := func(dir uint64) *mail {
+	all := make(map[eggs.ShardID]*shardBatch)
+	to := func(dir uint64) *shardBatch {
 		s := eggs.InodeID(dir).Shard()
 		if all[s] == nil {
-			all[s] = &mail{}
+			all[s] = &shardBatch{}
 		}
 		return all[s]
 	}
@@ -181,21 +181,21 @@ func (u *Reporter) due(d *wire.ChangedDir, now time.Time) (report, receipt bool)
 	if r == nil {
 		return true, false
 	}
-	rests := r.seen == d.Usage.Stamp
+	idle := r.seen == d.Usage.Stamp
 	r.seen, r.looked = d.Usage.Stamp, now
 	if r.stamp == d.Usage.Stamp {
 		return false, true
 	}
-	return rests || now.Sub(r.at) >= r.pause, false
+	return idle || now.Sub(r.at) >= r.pause, false
 }
 
 // forget drops what has been on no list for long. u.mu is held.
 func (u *Reporter) forget(now time.Time) {
-	maps.DeleteFunc(u.reported, func(_ eggs.InodeID, r *reported) bool { return now.Sub(r.looked) > memory })
+	maps.DeleteFunc(u.reported, func(_ eggs.InodeID, r *reported) bool { return now.Sub(r.looked) > forgetAfter })
 }
 
-// deliver sends each shard its mail.
-func (u *Reporter) deliver(ctx context.Context, all map[eggs.ShardID]*mail, now time.Time) error {
+// deliver sends each shard its batch.
+func (u *Reporter) deliver(ctx context.Context, all map[eggs.ShardID]*shardBatch, now time.Time) error {
 	var group errgroup.Group
 	group.SetLimit(parallelShards)
 	for _, shard := range slices.Sorted(maps.Keys(all)) {
@@ -215,7 +215,7 @@ func (u *Reporter) deliver(ctx context.Context, all map[eggs.ShardID]*mail, now 
 }
 
 // delivered remembers what need not be sent again.
-func (u *Reporter) delivered(m *mail, now time.Time) {
+func (u *Reporter) delivered(m *shardBatch, now time.Time) {
 	u.reports.Add(uint64(len(m.reports)))
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -230,6 +230,6 @@ func (u *Reporter) delivered(m *mail, now time.Time) {
 			u.reported[id] = r
 		}
 		r.stamp, r.seen, r.at, r.looked = d.Usage.Stamp, d.Usage.Stamp, now, now
-		r.pause = min(max(2*r.pause, u.cfg.Interval), patience*u.cfg.Interval)
+		r.pause = min(max(2*r.pause, u.cfg.Interval), maxPauseFactor*u.cfg.Interval)
 	}
 }

@@ -28,7 +28,7 @@ func reportAll(t testing.TB, c client.Operator) {
 			return
 		}
 		if round == 1000 {
-			t.Fatalf("%d directories are reported for ever", left)
+			t.Fatalf("%d directories are reported forever", left)
 		}
 	}
 }
@@ -129,9 +129,9 @@ func play(t *testing.T, w *memcluster.World, c *client.Client, dirs []eggs.Inode
 	}
 }
 
-// TestUsageRests: a directory that changes all the time is reported less and less often, as each report is an entry
-// in the logs of those above it, and once it rests at once.
-func TestUsageRests(t *testing.T) {
+// TestUsageBacksOff: a directory that changes all the time is reported less and less often, as each report is an entry
+// in the logs of those above it, and immediately once it is idle.
+func TestUsageBacksOff(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	d := memcluster.Mkdir(t, c, eggs.Root, "d")
 	reportAll(t, c)
@@ -145,7 +145,7 @@ func TestUsageRests(t *testing.T) {
 			t.Errorf("round %d sent %d requests", i, sent)
 		}
 	}
-	for range 3 { // it rests: a report, a receipt, nothing
+	for range 3 { // it is idle: a report, a receipt, nothing
 		_, err := u.Round(bg)
 		must(t, err)
 	}

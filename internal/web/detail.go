@@ -34,12 +34,12 @@ type detail struct {
 	Charts  []chart
 	Metrics []metricsRow
 	Disks   []diskRow
-	Retired int // disks that nobody serves
+	Retired int // disks that no node serves
 	Events  events
 }
 
 // about adds the problems and tasks that name a node or disk.
-func (l *look) about(d *detail, id uint64) {
+func (l *model) about(d *detail, id uint64) {
 	name := display.ShortID(id)
 	d.Problems = l.group(slices.DeleteFunc(slices.Clone(l.st.Problems), func(p *wire.Problem) bool {
 		return !strings.Contains(p.What, name)
@@ -52,7 +52,7 @@ func (l *look) about(d *detail, id uint64) {
 }
 
 // node describes a node; nil when the cluster never had it.
-func (l *look) node(id uint64) *detail {
+func (l *model) node(id uint64) *detail {
 	f := l.m.nodes[id]
 	address, domain, known := f.GetAddress(), f.GetDomain(), f != nil
 	for _, n := range l.st.Routes.GetNodes() {
@@ -72,9 +72,9 @@ func (l *look) node(id uint64) *detail {
 	d.add("Address", row.Address)
 	d.add("Failure domain", row.Domain)
 	if f.GetJoined() != 0 {
-		d.add("Joined", day(f.Joined))
+		d.add("Joined", dateTime(f.Joined))
 	}
-	if s := l.m.said[id]; s != nil {
+	if s := l.m.reports[id]; s != nil {
 		l.answers(d, s, row)
 	} else {
 		d.add("Groups", fmt.Sprintf("holds %d", row.Holds))
@@ -87,14 +87,14 @@ func (l *look) node(id uint64) *detail {
 }
 
 // answers adds what a node says about itself.
-func (l *look) answers(d *detail, s *wire.NodeStatus, row nodeRow) {
+func (l *model) answers(d *detail, s *wire.NodeStatus, row nodeRow) {
 	d.add("Version", row.Version)
-	d.add("Up", fmt.Sprintf("%s, since %s", row.Up, day(s.Started)))
+	d.add("Up", fmt.Sprintf("%s, since %s", row.Up, dateTime(s.Started)))
 	d.add("Groups", fmt.Sprintf("leads %d, holds %d", row.Leads, row.Holds))
 	d.add("Memory", row.Memory)
 	if up := l.now.Sub(eggs.Time(s.Started).Std()).Seconds(); up > 0 {
 		used := time.Duration(s.CpuSeconds * float64(time.Second))
-		d.add("CPU", fmt.Sprintf("%s, on average %.1f %% of one core", spell(used), 100*s.CpuSeconds/up))
+		d.add("CPU", fmt.Sprintf("%s, on average %.1f %% of one core", formatDuration(used), 100*s.CpuSeconds/up))
 	}
 	d.add("Status page", s.Http)
 	nodes := []*wire.NodeStatus{s}
@@ -104,7 +104,7 @@ func (l *look) answers(d *detail, s *wire.NodeStatus, row nodeRow) {
 }
 
 // seen says what the others think of a node that does not answer.
-func (l *look) seen(id uint64) string {
+func (l *model) seen(id uint64) string {
 	states, since := map[string]int{}, int64(0)
 	for _, n := range l.st.Nodes {
 		for _, m := range n.Members {
@@ -119,13 +119,13 @@ func (l *look) seen(id uint64) string {
 	}
 	text := "have it as " + counts(states)
 	if since != 0 {
-		text += ", since " + day(since)
+		text += ", since " + dateTime(since)
 	}
 	return text
 }
 
 // disk describes a disk; nil when the cluster never had it.
-func (l *look) disk(id uint64) *detail {
+func (l *model) disk(id uint64) *detail {
 	f, s := l.m.disks[id], l.m.served[id]
 	if f == nil && s == nil {
 		return nil
@@ -169,7 +169,7 @@ func find(kind, name string, ids []uint64) (found uint64, why string) {
 }
 
 // nodeIDs lists the current and former nodes. It may repeat ids.
-func (l *look) nodeIDs() []uint64 {
+func (l *model) nodeIDs() []uint64 {
 	ids := slices.Collect(maps.Keys(l.m.nodes))
 	for _, n := range l.st.Routes.GetNodes() {
 		ids = append(ids, n.Id)
@@ -178,12 +178,12 @@ func (l *look) nodeIDs() []uint64 {
 }
 
 // diskIDs lists the current and former disks. It may repeat ids.
-func (l *look) diskIDs() []uint64 {
+func (l *model) diskIDs() []uint64 {
 	return slices.AppendSeq(slices.Collect(maps.Keys(l.m.disks)), maps.Keys(l.m.served))
 }
 
-// retired lists the disks that were given up or taken out of use, the last first.
-func (l *look) retired() (all []eggs.DiskID) {
+// retired lists the disks that are retired, the most recent first.
+func (l *model) retired() (all []eggs.DiskID) {
 	for _, f := range l.m.facts.GetDisks() {
 		if f.Retired {
 			all = append(all, eggs.DiskID(f.Id))

@@ -17,6 +17,6 @@
 //	/api/node     the status of this node (wire.NodeStatus)
 //	/api/groups/N this node's replica of group N ("cdc" or 0 to 255)
 //
-// The pages refresh themselves, and work without scripts. They ask nobody but this node. A Reporter may know more than
-// it must: Measurer has what this node measures, Surveyor what the shards say.
+// The pages refresh themselves, and work without scripts. They send requests only to this node. A Reporter may
+// implement two optional interfaces: Measurer for the node's metrics, and Surveyor for queries of the shards.
 package web

@@ -10,14 +10,14 @@ import (
 	"eggsfs/wire"
 )
 
-// farBehind is how many entries a replica may be behind. The nodes are not asked in the same instant, so a few say
+// maxLag is how many entries a replica may lag. The nodes are not queried at the same instant, so a small lag means
 // nothing.
-const farBehind = 100
+const maxLag = 100
 
 // groupRow is one of the 256 shards, or the cross-directory coordinator.
 type groupRow struct {
-	Name, Leader, Link string // Leader is "" when nobody leads
-	Answer             int    // replicas that do
+	Name, Leader, Link string // Leader is "" when there is no leader
+	Responding         int    // replicas that respond
 	Lag                uint64 // entries that the slowest of them is behind
 	Slow               bool
 }
@@ -25,15 +25,15 @@ type groupRow struct {
 // groupsSum is what the first page says of them.
 type groupsSum struct {
 	Text        string
-	Odd         []groupRow // without a leader, or with a replica that is far behind
+	Unhealthy   []groupRow // without a leader, or with a replica that is far behind
 	More        int        // of them that are not shown
 	Coordinator string
 }
 
-// maxOdd is how many groups the first page lists.
-const maxOdd = 8
+// maxUnhealthy is how many groups the first page lists.
+const maxUnhealthy = 8
 
-func (l *look) led() (n int) {
+func (l *model) led() (n int) {
 	for _, leader := range l.st.Routes.GetLeaders() {
 		if leader != 0 {
 			n++
@@ -43,7 +43,7 @@ func (l *look) led() (n int) {
 }
 
 // groups lists all groups, with how many entries the slowest replica of each is behind.
-func (l *look) groups() []groupRow {
+func (l *model) groups() []groupRow {
 	most, least, held := make([]uint64, eggs.Groups), make([]uint64, eggs.Groups), make([]int, eggs.Groups)
 	for _, n := range l.st.Nodes {
 		for _, g := range n.Groups {
@@ -60,8 +60,8 @@ func (l *look) groups() []groupRow {
 	leaders := l.st.Routes.GetLeaders()
 	rows := make([]groupRow, eggs.Groups)
 	for g := range rows {
-		row := groupRow{Name: eggs.GroupID(g).String(), Answer: held[g], Lag: most[g] - least[g]}
-		row.Slow = row.Lag > farBehind
+		row := groupRow{Name: eggs.GroupID(g).String(), Responding: held[g], Lag: most[g] - least[g]}
+		row.Slow = row.Lag > maxLag
 		if g < len(leaders) && leaders[g] != 0 {
 			row.Leader, row.Link = display.ShortID(leaders[g]), l.Top+"node/"+eggs.NodeID(leaders[g]).String()
 		}
@@ -70,13 +70,13 @@ func (l *look) groups() []groupRow {
 	return rows
 }
 
-func (l *look) groupsSum() groupsSum {
+func (l *model) groupsSum() groupsSum {
 	s := groupsSum{Text: fmt.Sprintf("%d of %d groups have a leader", l.led(), eggs.Groups)}
 	for _, g := range l.groups() {
 		switch {
 		case g.Leader != "" && !g.Slow:
-		case len(s.Odd) < maxOdd:
-			s.Odd = append(s.Odd, g)
+		case len(s.Unhealthy) < maxUnhealthy:
+			s.Unhealthy = append(s.Unhealthy, g)
 		default:
 			s.More++
 		}

@@ -14,7 +14,7 @@ import (
 const (
 	hourMinutes = 60
 	stepMinutes = 5 // of a row of the metrics table
-	// leastKnown is how many minutes must be known before a pace is taken from them: a shorter time is chance.
+	// leastKnown is how many minutes must be known before a rate is computed: a shorter time is too noisy.
 	leastKnown = 10
 )
 
@@ -22,7 +22,7 @@ const (
 type minute struct {
 	queries, changes, failed uint64
 	read, written            uint64 // bytes
-	// Microseconds: 1 of 100 took longer, at the node where that is most. Nodes don't tell enough to have it of all.
+	// The highest p99 latency of any node, in microseconds. The nodes report too little to compute the cluster's p99.
 	slowQueries, slowChanges uint64
 
 	starting bool // a node started in this minute or the one before
@@ -34,11 +34,11 @@ func (m *minute) add(o *wire.Minute) {
 	m.slowQueries, m.slowChanges = max(m.slowQueries, o.SlowestQueries), max(m.slowChanges, o.SlowestChanges)
 }
 
-// hour is what some nodes did in each of the last 60 minutes, the latest last. The minute under way is left out.
+// hour is what some nodes did in each of the last 60 minutes, the latest last. The current minute is left out.
 type hour struct {
 	minutes [hourMinutes]minute
-	known   int   // how many of them, up to the latest, a node was there to tell of
-	nodes   int   // that tell
+	known   int   // how many of them, up to the latest, a node has reported
+	nodes   int   // that report
 	last    int64 // the number of the latest
 }
 
@@ -119,9 +119,9 @@ func (h *hour) table() (rows []metricsRow) {
 }
 
 // fullIn says when the disks are full if writing goes on as in the last hour. It is "" when too little is known: a node
-// with disks does not tell what it wrote, or has just started.
+// with disks does not report what it wrote, or has just started.
 func fullIn(nodes []*wire.NodeStatus, now time.Time) string {
-	free, pace := 0.0, 0.0 // bytes, and bytes a minute
+	free, rate := 0.0, 0.0 // bytes, and bytes a minute
 	for _, n := range nodes {
 		if len(n.Disks) == 0 {
 			continue
@@ -132,7 +132,7 @@ func fullIn(nodes []*wire.NodeStatus, now time.Time) string {
 		}
 		h := hourOf([]*wire.NodeStatus{n}, now)
 		for _, m := range h.minutes[hourMinutes-known:] {
-			pace += float64(m.written) / float64(known)
+			rate += float64(m.written) / float64(known)
 		}
 		for _, d := range n.Disks {
 			free += float64(d.Free)
@@ -142,12 +142,12 @@ func fullIn(nodes []*wire.NodeStatus, now time.Time) string {
 		return ""
 	}
 	const years = 5 // a longer time says nothing
-	minutes := free / pace
-	if pace == 0 || minutes > years*365*24*60 {
+	minutes := free / rate
+	if rate == 0 || minutes > years*365*24*60 {
 		return "At the last hour's rate, the free space lasts for years."
 	}
 	return fmt.Sprintf("At the last hour's rate it is full in %s, if nothing is removed.",
-		spell(time.Duration(minutes)*time.Minute))
+		formatDuration(time.Duration(minutes)*time.Minute))
 }
 
 // perSecond is a rate in words.

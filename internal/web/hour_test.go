@@ -10,8 +10,8 @@ import (
 
 var noon = time.Date(2026, 12, 21, 12, 0, 30, 0, time.Local)
 
-// told is a node that has been up for some minutes, and tells of some of them: their age is the key.
-func told(up int, minutes map[int64]*wire.Minute) *wire.NodeStatus {
+// reported is a node that has been up for some minutes, and reports some of them, by age.
+func reported(up int, minutes map[int64]*wire.Minute) *wire.NodeStatus {
 	n := &wire.NodeStatus{Started: noon.Add(-time.Duration(up) * time.Minute).UnixNano()}
 	for age, m := range minutes {
 		m.Number = noon.Unix()/60 - age
@@ -20,15 +20,15 @@ func told(up int, minutes map[int64]*wire.Minute) *wire.NodeStatus {
 	return n
 }
 
-// TestHour: the figures of all nodes are summed, but for the latency, of which the worst counts. The minute under way
+// TestHour: the metrics of all nodes are summed, but for the latency, of which the worst counts. The current minute
 // would look like a slump, and so would the time before the nodes began.
 func TestHour(t *testing.T) {
 	h := hourOf([]*wire.NodeStatus{
-		told(20, map[int64]*wire.Minute{
+		reported(20, map[int64]*wire.Minute{
 			0: {Queries: 1}, 1: {Queries: 600, Changes: 60, SlowestQueries: 900, Read: 60 << 20, Failed: 2},
 			3: {Queries: 6000}, 70: {Queries: 9e9},
 		}),
-		told(5, map[int64]*wire.Minute{1: {Queries: 1200, SlowestQueries: 1500, Read: 60 << 20, Written: 30 << 10}}),
+		reported(5, map[int64]*wire.Minute{1: {Queries: 1200, SlowestQueries: 1500, Read: 60 << 20, Written: 30 << 10}}),
 		{Started: 1}, // of an old version
 	}, noon)
 	if h.known != 20 || h.minutes[59].queries != 1800 || h.minutes[0].queries != 0 {
@@ -58,10 +58,10 @@ func TestHour(t *testing.T) {
 	}
 }
 
-// TestFullIn: an end is told only when all that write have told long enough.
+// TestFullIn: there is an estimate only if all nodes with disks have reported long enough.
 func TestFullIn(t *testing.T) {
 	node := func(up int, written uint64) *wire.NodeStatus {
-		n := told(up, map[int64]*wire.Minute{1: {Written: written}})
+		n := reported(up, map[int64]*wire.Minute{1: {Written: written}})
 		n.Disks = []*wire.DiskStatus{{Free: 12 * 24 * 60 << 20}}
 		return n
 	}
@@ -81,12 +81,12 @@ func TestFullIn(t *testing.T) {
 	}
 }
 
-// TestUntil: an end is told from what was left before, and forgotten with the task.
+// TestUntil: the end is estimated from earlier samples, and forgotten with the task.
 func TestUntil(t *testing.T) {
-	var p paces
-	look := func(after time.Duration, left uint64) string {
+	var p estimator
+	estimate := func(after time.Duration, left uint64) string {
 		tasks := []task{{key: "node 1", left: left}}
-		p.tell(noon.Add(after), tasks)
+		p.update(noon.Add(after), tasks)
 		return tasks[0].Until
 	}
 	for _, c := range []struct {
@@ -98,14 +98,14 @@ func TestUntil(t *testing.T) {
 		{10 * time.Second, 10, ""}, // too soon to say
 		{time.Minute, 900, "done at about 12:10, in 9 min"},
 		{5 * time.Minute, 1000, "nothing has moved for 5 min"},
-		{14 * time.Minute, 500, "done at about 12:23, in 9 min"}, // the first looks are too long ago
+		{14 * time.Minute, 500, "done at about 12:23, in 9 min"}, // the first samples are too old
 	} {
-		if got := look(c.after, c.left); got != c.want {
+		if got := estimate(c.after, c.left); got != c.want {
 			t.Errorf("after %s with %d left: %q, want %q", c.after, c.left, got, c.want)
 		}
 	}
-	p.tell(noon.Add(15*time.Minute), nil)
-	if got := look(16*time.Minute, 400); got != "" {
+	p.update(noon.Add(15*time.Minute), nil)
+	if got := estimate(16*time.Minute, 400); got != "" {
 		t.Errorf("a new drain has the pace of the last: %q", got)
 	}
 }
@@ -113,12 +113,12 @@ func TestUntil(t *testing.T) {
 // TestFailuresAtStart: a new cluster once showed a warning for an hour because of one request that was retried.
 func TestFailuresAtStart(t *testing.T) {
 	minutes := map[int64]*wire.Minute{5: {Queries: 9, Failed: 1}}
-	c := hourOf([]*wire.NodeStatus{told(5, minutes)}, noon).charts()[0]
+	c := hourOf([]*wire.NodeStatus{reported(5, minutes)}, noon).charts()[0]
 	if c.Warn != "" || !strings.Contains(c.Note, "starting, 1 failed") {
 		t.Errorf("a failure at the start: warning %q, note %q", c.Warn, c.Note)
 	}
 	minutes[3] = &wire.Minute{Queries: 9, Failed: 2}
-	if c := hourOf([]*wire.NodeStatus{told(5, minutes)}, noon).charts()[0]; !strings.HasPrefix(c.Warn, "2 failed") {
+	if c := hourOf([]*wire.NodeStatus{reported(5, minutes)}, noon).charts()[0]; !strings.HasPrefix(c.Warn, "2 failed") {
 		t.Errorf("later failures: warning %q", c.Warn)
 	}
 }

@@ -14,8 +14,8 @@ var idKeys = map[string]bool{
 	"leaving": true, "Cluster": true, "Silent": true,
 }
 
-// withTexts returns v as it is in JSON, with "id_text": "67790…" beside each "id": as 16 hexadecimal digits, which
-// is how commands print and take ids.
+// withTexts returns v as it is in JSON, with "id_text": "67790…" next to each "id": as 16 hexadecimal digits, which is
+// how commands print and take ids.
 func withTexts(v any) any {
 	b, err := json.Marshal(v)
 	if err != nil {

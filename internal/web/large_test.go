@@ -66,7 +66,7 @@ func large(now time.Time) *client.ClusterStatus {
 			st.Silent = append(st.Silent, eggs.NodeID(id))
 			st.Problems = append(st.Problems, &wire.Problem{
 				What: fmt.Sprintf("node %s at %s does not answer: connection refused; it is down since %s", display.ShortID(id),
-					address, day(now.Add(-7*time.Minute).UnixNano())),
+					address, dateTime(now.Add(-7*time.Minute).UnixNano())),
 				Doing: fmt.Sprintf("restart it, or run 'eggs node remove --lost %s' if it is permanently lost; other nodes lead "+
 					"its groups meanwhile, and data on its 20 disks is reconstructed on read", display.ShortID(id)),
 			})

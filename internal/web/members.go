@@ -20,7 +20,7 @@ type members struct {
 	nodes   map[uint64]*wire.NodeFact
 	disks   map[uint64]*wire.DiskFact
 	disksOf map[uint64][]*wire.DiskFact // by node
-	said    map[uint64]*wire.NodeStatus // what each node that answers says
+	reports map[uint64]*wire.NodeStatus // by node, if it responds
 	served  map[uint64]*wire.DiskStatus // disks that a node which answers knows
 	holds   map[uint64]int              // by node: groups that name it
 	leads   map[uint64]int
@@ -30,11 +30,11 @@ type members struct {
 func membersOf(st *client.ClusterStatus) *members {
 	m := &members{
 		nodes: map[uint64]*wire.NodeFact{}, disks: map[uint64]*wire.DiskFact{}, disksOf: map[uint64][]*wire.DiskFact{},
-		said: map[uint64]*wire.NodeStatus{}, served: map[uint64]*wire.DiskStatus{}, holds: map[uint64]int{},
+		reports: map[uint64]*wire.NodeStatus{}, served: map[uint64]*wire.DiskStatus{}, holds: map[uint64]int{},
 		leads: map[uint64]int{}, hosts: st.Hosts(),
 	}
 	for _, n := range st.Nodes {
-		m.said[n.Id] = n
+		m.reports[n.Id] = n
 		if n.Facts != nil && (m.facts == nil || n.Facts.Version > m.facts.Version) {
 			m.facts = n.Facts
 		}
@@ -64,13 +64,13 @@ func membersOf(st *client.ClusterStatus) *members {
 	return m
 }
 
-// blocks counts the blocks on a node's disks. If a disk is out of sight there may be more, and known is false.
+// blocks counts the blocks on a node's disks. If a disk is not served there may be more, and known is false.
 func (m *members) blocks(node uint64) (blocks uint64, known bool) {
 	known = true
 	for _, d := range m.disksOf[node] {
 		known = known && (d.Retired || m.served[d.Id] != nil)
 	}
-	for _, d := range m.said[node].GetDisks() {
+	for _, d := range m.reports[node].GetDisks() {
 		blocks += d.Blocks
 	}
 	return blocks, known
@@ -78,24 +78,24 @@ func (m *members) blocks(node uint64) (blocks uint64, known bool) {
 
 // state returns a node's state in words, what is still on it if it is leaving, and whether an operator should look.
 func (m *members) state(id uint64) (state, left string, bad bool) {
-	f, said, replicas := m.nodes[id], m.said[id], m.holds[id]
+	f, report, replicas := m.nodes[id], m.reports[id], m.holds[id]
 	blocks, known := m.blocks(id)
 	switch {
 	case f.GetRemoved():
-		return "removed", "since " + day(f.RemovedAt), false
+		return "removed", "since " + dateTime(f.RemovedAt), false
 	case f.GetLost() && replicas == 0:
 		return "lost", "nothing of it is missing", false
 	case f.GetLost():
 		return "lost", fmt.Sprintf("%d replicas not replaced yet", replicas), true
-	case said == nil && f.GetDraining():
+	case report == nil && f.GetDraining():
 		return "down, draining", fmt.Sprintf("%d replicas left", replicas), true
-	case said == nil:
+	case report == nil:
 		return "down", "", true
 	case f.GetDraining() && replicas == 0 && blocks == 0 && known:
 		return "drained", "holds nothing", false
 	case f.GetDraining():
 		return "draining", fmt.Sprintf("%d replicas and %d blocks left", replicas, blocks), false
-	case !said.Ready:
+	case !report.Ready:
 		return "starting", "", true
 	}
 	return "ready", "", false
@@ -105,7 +105,7 @@ func (m *members) state(id uint64) (state, left string, bad bool) {
 func (m *members) removed() (all []string) {
 	for _, f := range m.facts.GetNodes() {
 		if f.Removed {
-			all = append(all, fmt.Sprintf("%s (%s) since %s", display.ShortID(f.Id), f.Address, day(f.RemovedAt)))
+			all = append(all, fmt.Sprintf("%s (%s) since %s", display.ShortID(f.Id), f.Address, dateTime(f.RemovedAt)))
 		}
 	}
 	return all
@@ -144,12 +144,12 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 			row.Serve++
 		}
 	}
-	s := m.said[id]
+	s := m.reports[id]
 	if s == nil {
 		return row
 	}
 	row.Version, row.Holds, row.Memory = s.Version, len(s.Groups), humanize.IBytes(s.Memory)
-	row.Up = spell(now.Sub(eggs.Time(s.Started).Std()))
+	row.Up = formatDuration(now.Sub(eggs.Time(s.Started).Std()))
 	for _, d := range s.Disks {
 		row.Free, row.capacity = row.Free+d.Free, row.capacity+d.Capacity
 	}
@@ -165,7 +165,7 @@ type diskRow struct {
 	Why    string // and since when
 	Fill   int    // per cent
 	Space  string
-	Blocks string // "" when nobody tells
+	Blocks string // "" if unknown
 	Bad    bool   // an operator should look at it
 	Serves bool
 	rank   int // those with the highest are shown first
@@ -181,10 +181,10 @@ const (
 	rankFailed
 )
 
-// disksAt returns the disks that a node serves, then its silent ones. retired counts its retired disks that nobody
+// disksAt returns the disks that a node serves, then its silent ones. retired counts its retired disks that no node
 // serves.
 func (m *members) disksAt(top string, id uint64) (rows []diskRow, retired int) {
-	for _, d := range m.said[id].GetDisks() {
+	for _, d := range m.reports[id].GetDisks() {
 		rows = append(rows, m.disk(top, d.Id, d, id))
 	}
 	for _, f := range m.disksOf[id] {
@@ -217,14 +217,14 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 	leaves := f.GetDraining() || m.nodes[node].GetDraining()
 	switch {
 	case f.GetRetired():
-		row.State, row.Why, row.Serves, row.rank = "retired", day(f.RetiredAt)+": "+f.Why, false, rankRetired
+		row.State, row.Why, row.Serves, row.rank = "retired", dateTime(f.RetiredAt)+": "+f.Why, false, rankRetired
 	case d == nil:
 		row.State, row.Why, row.Bad, row.rank = "silent", "no live node serves it", true, rankFailed
 		if f.GetSilentSince() != 0 {
-			row.State = "silent since " + clock(f.SilentSince)
-			row.Why += " since " + day(f.SilentSince)
+			row.State = "silent since " + timeOfDay(f.SilentSince)
+			row.Why += " since " + dateTime(f.SilentSince)
 		}
-		if m.said[node] == nil {
+		if m.reports[node] == nil {
 			row.rank = rankDown
 		}
 	case d.Error != "":
@@ -262,12 +262,12 @@ func spaceText(free, capacity uint64) string {
 	return humanize.IBytes(free) + " free of " + humanize.IBytes(capacity)
 }
 
-func clock(ns int64) string { return eggs.Time(ns).Std().Local().Format("15:04:05") }
+func timeOfDay(ns int64) string { return eggs.Time(ns).Std().Local().Format("15:04:05") }
 
-func day(ns int64) string { return eggs.Time(ns).Std().Local().Format(time.DateTime) }
+func dateTime(ns int64) string { return eggs.Time(ns).Std().Local().Format(time.DateTime) }
 
-// spell tells a time in at most two units.
-func spell(d time.Duration) string {
+// formatDuration formats a duration in at most two units.
+func formatDuration(d time.Duration) string {
 	hours, minutes := int(d.Hours()), int(d.Minutes())
 	switch {
 	case hours >= 48:

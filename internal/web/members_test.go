@@ -81,17 +81,17 @@ func leaving() *client.ClusterStatus {
 	}
 }
 
-// lookAtLeaving is the look at that cluster.
-func lookAtLeaving(st *client.ClusterStatus) *look {
-	l := newLook(st, time.Now(), "./")
-	l.survey(surveyed{}, &paces{})
+// modelOfLeaving is the model of that cluster.
+func modelOfLeaving(st *client.ClusterStatus) *model {
+	l := newModel(st, time.Now(), "./")
+	l.survey(surveyed{}, &estimator{})
 	return l
 }
 
-// TestMembers: who looks at the page while nodes and disks go must see how far that is, and must
-// not be alarmed by nodes that were removed. Node 2 is behind with its facts: the newest ones count.
+// TestMembers: whoever looks at the page while nodes and disks go must see how far that is, and must not be alarmed by
+// nodes that were removed. Node 2 is behind with its facts: the newest ones count.
 func TestMembers(t *testing.T) {
-	l := lookAtLeaving(leaving())
+	l := modelOfLeaving(leaving())
 	p := l.page()
 	nodes := map[string]string{}
 	for _, n := range p.Nodes {
@@ -124,7 +124,7 @@ func TestMembers(t *testing.T) {
 	}
 }
 
-// TestDrained: a drain that has ended must say so, and one with a disk out of sight must not.
+// TestDrained: a drain that has ended must say so, and one with a disk that is not served must not.
 func TestDrained(t *testing.T) {
 	st := leaving()
 	facts := st.Nodes[0].Facts

@@ -38,14 +38,14 @@ const (
 type view struct {
 	Title, Cluster, Taken string
 
-	Top    string // the way to the first page: a proxy may serve the pages below some path
+	Top    string // the relative path of the first page: a proxy may serve the pages below some path
 	Health string
 
 	hosts display.Hosts
 }
 
-// look is the cluster at one moment, as the pages show it.
-type look struct {
+// model is the cluster at one moment, as the pages show it.
+type model struct {
 	view
 	st    *client.ClusterStatus
 	m     *members
@@ -54,8 +54,8 @@ type look struct {
 	tasks []task
 }
 
-func newLook(st *client.ClusterStatus, now time.Time, top string) *look {
-	return &look{
+func newModel(st *client.ClusterStatus, now time.Time, top string) *model {
+	return &model{
 		view: view{
 			Cluster: st.Cluster.String(), Taken: taken(now), Top: top, Health: st.Health,
 			Title: "EggsFS " + st.Cluster.String(), hosts: st.Hosts(),
@@ -64,10 +64,10 @@ func newLook(st *client.ClusterStatus, now time.Time, top string) *look {
 	}
 }
 
-// survey adds what the shards said, and what is under way.
-func (l *look) survey(known surveyed, p *paces) {
+// survey adds what the shards said, and the tasks in progress.
+func (l *model) survey(known surveyed, p *estimator) {
 	l.known, l.tasks = known, l.m.tasks(l.st, known.left)
-	p.tell(l.now, l.tasks)
+	p.update(l.now, l.tasks)
 	if l.Health == client.Healthy && slices.ContainsFunc(l.tasks, func(t task) bool { return t.moves }) {
 		l.Health = client.Degraded
 	}
@@ -121,7 +121,7 @@ type space struct {
 }
 
 // events are what happened lately, the latest first.
-type events struct{ Late, Early []eventRow }
+type events struct{ Recent, Older []eventRow }
 
 type eventRow struct {
 	Time, Node, Link string
@@ -129,7 +129,7 @@ type eventRow struct {
 	Text             template.HTML
 }
 
-func (l *look) page() page {
+func (l *model) page() page {
 	p := page{view: l.view, Removed: l.m.removed(), Safety: l.safety()}
 	l.problems(&p)
 	h := hourOf(l.st.Nodes, l.now)
@@ -141,22 +141,22 @@ func (l *look) page() page {
 	return p
 }
 
-// problems sorts what is wrong and what is under way. Something under way that is a problem, too, is told once.
-func (l *look) problems(p *page) {
+// problems sorts what is wrong and the tasks in progress. A task that is also a problem is shown once.
+func (l *model) problems(p *page) {
 	until := map[string]string{}
 	for _, t := range l.tasks {
 		until[t.What] = t.Until
 	}
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	all := l.group(l.st.Problems, func(w *wire.Problem) string {
-		told[w.What] = true
+		reported[w.What] = true
 		if end := until[w.What]; end != "" && w.Doing != "" {
 			return w.Doing + "; " + end
 		}
 		return w.Doing
 	})
 	for _, t := range l.tasks {
-		if !told[t.What] {
+		if !reported[t.What] {
 			p.Tasks = append(p.Tasks, taskRow{l.linked(t.What), template.HTML(template.HTMLEscapeString(t.Until))})
 		}
 	}
@@ -179,7 +179,7 @@ func (l *look) problems(p *page) {
 }
 
 // group puts problems with the same remedy together, in the order of the first of each.
-func (l *look) group(all []*wire.Problem, doing func(*wire.Problem) string) (groups []problem) {
+func (l *model) group(all []*wire.Problem, doing func(*wire.Problem) string) (groups []problem) {
 	at := map[string]int{}
 	for _, w := range all {
 		text, what := doing(w), l.linked(w.What)
@@ -219,8 +219,8 @@ func (v *view) linked(text string) template.HTML {
 	return template.HTML(b.String())
 }
 
-// nodes lists those first that need somebody, then those that are leaving.
-func (l *look) nodes(p *page) {
+// nodes lists those first that need attention, then those that are leaving.
+func (l *model) nodes(p *page) {
 	rank := func(r nodeRow) int {
 		switch {
 		case r.Bad:
@@ -275,9 +275,9 @@ func counts(states map[string]int) string {
 	return strings.Join(all, ", ")
 }
 
-// disks lists those that need somebody or are leaving. The others are folded, or only counted when there are many; so
+// disks lists those that need attention or are leaving. The others are folded, or only counted when there are many; so
 // are those of nodes that are down, where the node is the problem.
-func (l *look) disks(p *page) {
+func (l *model) disks(p *page) {
 	var rest []diskRow
 	retired := 0
 	for _, n := range l.st.Routes.GetNodes() {
@@ -306,7 +306,7 @@ func (l *look) disks(p *page) {
 	}
 }
 
-// sortDisks puts those first that need somebody, then the fullest.
+// sortDisks puts those first that need attention, then the fullest.
 func sortDisks(all []diskRow) {
 	slices.SortStableFunc(all, func(a, b diskRow) int {
 		return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(b.Fill, a.Fill))
@@ -335,13 +335,13 @@ func sumOfDisks(all []diskRow) string {
 }
 
 // events lists what happened lately on some nodes.
-func (l *look) events(nodes []*wire.NodeStatus) events {
+func (l *model) events(nodes []*wire.NodeStatus) events {
 	all := display.FoldDisks(health.Events(nodes))
 	slices.Reverse(all)
 	today := l.now.Local().Format(time.DateOnly)
 	var rows []eventRow
 	for _, e := range all[:min(len(all), maxEvents+oldEvents)] {
-		when := strings.TrimPrefix(day(int64(e.Time)), today+" ")
+		when := strings.TrimPrefix(dateTime(int64(e.Time)), today+" ")
 		rows = append(rows, eventRow{
 			Time: when, Node: display.ShortID(e.Node), Link: l.Top + "node/" + e.Node.String(),
 			Warn: e.Level != "info", Text: l.linked(e.Text),

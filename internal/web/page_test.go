@@ -74,7 +74,7 @@ func TestLeavingPage(t *testing.T) {
 // cellar, carries it in a second.
 const maxPage = 120 << 10
 
-// TestLargePage: with 100 nodes and 2,000 disks the page must still say first what needs somebody, and be small.
+// TestLargePage: with 100 nodes and 2,000 disks the page must still say first what needs attention, and be small.
 func TestLargePage(t *testing.T) {
 	now := time.Now()
 	st := large(now)
@@ -123,9 +123,9 @@ func TestDeadNodeOnPage(t *testing.T) {
 	}
 }
 
-// TestAsksNobody: the pages must work where there is no way to the Internet, and tell nobody who looks at them. A
-// browser runs what is in them only if their policy has its sum.
-func TestAsksNobody(t *testing.T) {
+// TestSelfContained: the pages must work without Internet access, and contact no third party. A browser runs their
+// style and script only if the content security policy has the hash.
+func TestSelfContained(t *testing.T) {
 	s := serverOf(shows{st: large(time.Now())})
 	for _, path := range []string{"/", "/groups", "/node/" + display.ShortID(madeUpID(7)), "/disk/" + display.ShortID(madeUpID(1007))} {
 		w := ask(s, path, t.Context())
@@ -150,7 +150,7 @@ func TestAsksNobody(t *testing.T) {
 	}
 }
 
-// TestNodePage: who follows an id from `eggs status` must find what the node is, does and lacks.
+// TestNodePage: whoever follows an id from `eggs status` must find what the node is, does and lacks.
 func TestNodePage(t *testing.T) {
 	st := large(time.Now())
 	s := serverOf(shows{st: st})
@@ -172,7 +172,8 @@ func TestDiskPage(t *testing.T) {
 		"is failed: input/output error", "does not serve", "repair the disk", "Path /mnt/d09")
 }
 
-// TestNoSuchPage: an id that doesn't exist, or is not clear, is answered in words, and so is a cluster that isn't there.
+// TestNoSuchPage: an id that doesn't exist, or is not clear, is answered in words, and so is a cluster that isn't
+// there.
 func TestNoSuchPage(t *testing.T) {
 	s := serverOf(shows{st: leaving()})
 	for path, want := range map[string]string{
@@ -210,8 +211,8 @@ func BenchmarkLargePage(b *testing.B) {
 	now := time.Now()
 	st := large(now)
 	for b.Loop() {
-		l := newLook(st, now, "./")
-		l.survey(surveyed{}, &paces{})
+		l := newModel(st, now, "./")
+		l.survey(surveyed{}, &estimator{})
 		var page bytes.Buffer
 		if err := templates.ExecuteTemplate(&page, "page", l.page()); err != nil {
 			b.Fatal(err)

@@ -26,7 +26,7 @@ type task struct {
 // maxLeaving is how many disks that blocks leave are listed; the others are summed.
 const maxLeaving = 8
 
-// tasks lists what is under way. left is what the shards have on retired disks, as far as it is known.
+// tasks lists the tasks in progress. left is what the shards have on retired disks, as far as it is known.
 func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]Left) (all []task) {
 	for _, f := range m.facts.GetNodes() {
 		replicas := uint64(m.holds[f.Id])
@@ -36,11 +36,11 @@ func (m *members) tasks(st *client.ClusterStatus, left map[eggs.DiskID]Left) (al
 		case f.Lost && replicas > 0: // in the words of `eggs status`
 			all = append(all, task{key: "node " + display.ShortID(f.Id), left: replicas, What: fmt.Sprintf(
 				"node %s is lost: %d of its replicas are not replaced yet", display.ShortID(f.Id), replicas)})
-		case f.Draining && !f.Lost && m.said[f.Id] != nil && replicas+blocks > 0:
+		case f.Draining && !f.Lost && m.reports[f.Id] != nil && replicas+blocks > 0:
 			all = append(all, task{
 				key: "node " + display.ShortID(f.Id), left: replicas + blocks, moves: blocks > 0,
-				What: fmt.Sprintf("node %s is draining: %d replicas and %s blocks left", display.ShortID(f.Id), replicas,
-					humanize.Comma(int64(blocks))),
+				What: fmt.Sprintf("node %s is draining: %d replicas and %s blocks left",
+					display.ShortID(f.Id), replicas, humanize.Comma(int64(blocks))),
 			})
 		}
 	}
@@ -87,50 +87,50 @@ func (m *members) leavingDisks(left map[eggs.DiskID]Left) (all []task) {
 }
 
 const (
-	paceFor   = 10 * time.Minute // so far back a pace is measured
-	paceEvery = 5 * time.Second  // between two looks that are remembered
-	paceLeast = 30 * time.Second // a pace from a shorter time is chance
-	paceStuck = 2 * time.Minute  // without any progress, the page says so
+	rateWindow    = 10 * time.Minute // the window over which a rate is measured
+	sampleEvery   = 5 * time.Second  // between two stored samples
+	minRateWindow = 30 * time.Second // a rate over a shorter time is too noisy
+	stuckAfter    = 2 * time.Minute  // without any progress, the page says so
 )
 
-// paces remembers how much was left of each task while somebody looked, to tell when it ends.
-type paces struct {
-	mu    sync.Mutex
-	looks map[string][]lookAt // by the task's key, oldest first
+// estimator samples the remaining work of each task at each page view, to estimate when it ends.
+type estimator struct {
+	mu      sync.Mutex
+	samples map[string][]sample // by the task's key, oldest first
 }
 
-type lookAt struct {
+type sample struct {
 	at   time.Time
 	left uint64
 }
 
-// tell notes what is left, and says of each task when it ends.
-func (p *paces) tell(now time.Time, tasks []task) {
+// update records the remaining work, and estimates the end of each task.
+func (p *estimator) update(now time.Time, tasks []task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	looks := make(map[string][]lookAt, len(tasks)) // what has ended is forgotten
+	samples := make(map[string][]sample, len(tasks)) // what has ended is forgotten
 	for i := range tasks {
 		t := &tasks[i]
-		all := slices.DeleteFunc(p.looks[t.key], func(l lookAt) bool { return now.Sub(l.at) > paceFor })
-		if len(all) == 0 || now.Sub(all[len(all)-1].at) >= paceEvery {
-			all = append(all, lookAt{now, t.left})
+		all := slices.DeleteFunc(p.samples[t.key], func(l sample) bool { return now.Sub(l.at) > rateWindow })
+		if len(all) == 0 || now.Sub(all[len(all)-1].at) >= sampleEvery {
+			all = append(all, sample{now, t.left})
 		}
-		looks[t.key] = all
-		t.Until = until(all[0], lookAt{now, t.left})
+		samples[t.key] = all
+		t.Until = until(all[0], sample{now, t.left})
 	}
-	p.looks = looks
+	p.samples = samples
 }
 
-// until says when nothing is left, by what was left twice.
-func until(was, is lookAt) string {
+// until estimates the end of a task from two samples.
+func until(was, is sample) string {
 	took := is.at.Sub(was.at)
 	switch {
-	case took < paceLeast:
+	case took < minRateWindow:
 		return ""
-	case is.left >= was.left && took < paceStuck:
+	case is.left >= was.left && took < stuckAfter:
 		return ""
 	case is.left >= was.left:
-		return "nothing has moved for " + spell(took)
+		return "nothing has moved for " + formatDuration(took)
 	}
 	rest := time.Duration(float64(took) * float64(is.left) / float64(was.left-is.left))
 	if rest > 100*24*time.Hour {
@@ -141,5 +141,5 @@ func until(was, is lookAt) string {
 	if rest > 12*time.Hour {
 		format = "2006-01-02 15:04"
 	}
-	return fmt.Sprintf("done at about %s, in %s", end.Format(format), spell(rest))
+	return fmt.Sprintf("done at about %s, in %s", end.Format(format), formatDuration(rest))
 }

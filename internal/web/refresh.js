@@ -1,7 +1,7 @@
 
 // Refreshes the page periodically, preserving open sections, selection, focus and scroll position.
 (() => {
-  const every = 10_000, patience = 10_000; // ms
+  const every = 10_000, timeout = 10_000; // ms
   const stale = document.getElementById('stale');
   const keep = (next) => {
     const name = (d) => d.id || d.querySelector('summary').textContent;
@@ -12,20 +12,20 @@
     document.title = next.title;
     if (at) document.querySelector(`[href="${CSS.escape(at)}"]`)?.focus({preventScroll: true});
   };
-  const again = async () => {
+  const refresh = async () => {
     if (!document.hidden && getSelection().isCollapsed) {
       try {
-        const answer = await fetch(location.href, {cache: 'no-store', signal: AbortSignal.timeout(patience)});
+        const answer = await fetch(location.href, {cache: 'no-store', signal: AbortSignal.timeout(timeout)});
         const next = new DOMParser().parseFromString(await answer.text(), 'text/html');
         if (!next.getElementById('m')) throw new Error('this is not from a node, but from a proxy before it');
         keep(next);
         stale.hidden = true;
       } catch {
-        if (stale.hidden) stale.textContent = `This node has not answered since ${new Date().toLocaleTimeString()}. What is below is from before.`;
+        if (stale.hidden) stale.textContent = `This node has not answered since ${new Date().toLocaleTimeString()}. The data below is stale.`;
         stale.hidden = false;
       }
     }
-    setTimeout(again, every);
+    setTimeout(refresh, every);
   };
-  setTimeout(again, every);
+  setTimeout(refresh, every);
 })();

@@ -25,15 +25,15 @@ func (s *Server) runbookPage(w http.ResponseWriter, r *http.Request) {
 	v := view{Title: "Runbook · EggsFS", Top: "../", Taken: taken(time.Now())}
 	markdown, err := fs.ReadFile(runbook.Pages, name)
 	if err != nil {
-		s.draw(w, http.StatusNotFound, "notice page", notice{v, "The runbook has no such page."})
+		s.render(w, http.StatusNotFound, "notice page", notice{v, "The runbook has no such page."})
 		return
 	}
 	body, err := renderRunbook(markdown)
 	if err != nil {
-		s.draw(w, http.StatusInternalServerError, "notice page", notice{v, err.Error()})
+		s.render(w, http.StatusInternalServerError, "notice page", notice{v, err.Error()})
 		return
 	}
-	s.draw(w, http.StatusOK, "runbook", struct {
+	s.render(w, http.StatusOK, "runbook", struct {
 		view
 		Body template.HTML
 	}{v, body})

@@ -20,7 +20,7 @@ type safetyPanel struct {
 	Notes []string
 }
 
-func (l *look) safety() safetyPanel {
+func (l *model) safety() safetyPanel {
 	s := l.st.Safety
 	p := safetyPanel{Notes: l.st.Notes}
 	if s == nil {

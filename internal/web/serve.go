@@ -48,55 +48,55 @@ type notice struct {
 	Text string
 }
 
-// look asks the nodes, or answers with why that is not possible. top is the way from the page to the first one.
-func (s *Server) look(w http.ResponseWriter, name, top string) *look {
+// model asks the nodes, or answers with why that is not possible. top is the relative path of the first page.
+func (s *Server) model(w http.ResponseWriter, name, top string) *model {
 	st, err := s.cluster()
 	now := time.Now()
 	if err != nil {
-		s.draw(w, http.StatusServiceUnavailable, name, notice{
+		s.render(w, http.StatusServiceUnavailable, name, notice{
 			view{Title: "unknown · EggsFS", Top: top, Health: "unknown", Taken: taken(now)}, err.Error(),
 		})
 		return nil
 	}
-	l := newLook(st, now, top)
-	l.survey(s.shards.get(s.report, l.retired()), &s.paces)
+	l := newModel(st, now, top)
+	l.survey(s.shards.get(s.report, l.retired()), &s.estimator)
 	return l
 }
 
 // firstPage answers with the template page, or only with what is in its body.
 func (s *Server) firstPage(name string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		if l := s.look(w, "notice "+name, "./"); l != nil {
+		if l := s.model(w, "notice "+name, "./"); l != nil {
 			p := l.page()
 			p.Repair = repairOf(s.report)
-			s.draw(w, http.StatusOK, name, p)
+			s.render(w, http.StatusOK, name, p)
 		}
 	}
 }
 
 // detailPage answers with the page of the one node or disk whose id begins as the address says.
-func (s *Server) detailPage(kind string, ids func(*look) []uint64, of func(*look, uint64) *detail) http.HandlerFunc {
+func (s *Server) detailPage(kind string, ids func(*model) []uint64, of func(*model, uint64) *detail) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		l := s.look(w, "notice page", "../")
+		l := s.model(w, "notice page", "../")
 		if l == nil {
 			return
 		}
 		id, why := find(kind, r.PathValue("id"), ids(l))
 		if why != "" {
-			s.draw(w, http.StatusNotFound, "notice page", notice{l.view, why})
+			s.render(w, http.StatusNotFound, "notice page", notice{l.view, why})
 			return
 		}
 		d := of(l, id)
 		if s.report.NodeStatus().GetId() == id {
 			d.Repair = repairOf(s.report)
 		}
-		s.draw(w, http.StatusOK, "detail", d)
+		s.render(w, http.StatusOK, "detail", d)
 	}
 }
 
 func (s *Server) groupsPage(w http.ResponseWriter, _ *http.Request) {
-	if l := s.look(w, "notice page", "./"); l != nil {
-		s.draw(w, http.StatusOK, "groups", struct {
+	if l := s.model(w, "notice page", "./"); l != nil {
+		s.render(w, http.StatusOK, "groups", struct {
 			view
 			Sum  groupsSum
 			Rows []groupRow
@@ -104,8 +104,8 @@ func (s *Server) groupsPage(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// draw answers with a template. It is drawn first, so that an error is no half page.
-func (s *Server) draw(w http.ResponseWriter, code int, name string, data any) {
+// render responds with a template. It renders into a buffer first, so that an error does not leave a partial page.
+func (s *Server) render(w http.ResponseWriter, code int, name string, data any) {
 	var b bytes.Buffer
 	if err := templates.ExecuteTemplate(&b, name, data); err != nil {
 		s.log.Error("status page", "err", err)

@@ -23,16 +23,16 @@ type Left struct {
 }
 
 const (
-	surveyAge  = 20 * time.Second       // it is made this often at most, and only while somebody looks
+	surveyAge  = 20 * time.Second       // the minimum interval; only page views trigger it
 	surveyTime = 10 * time.Second       // it may take
 	surveyWait = 300 * time.Millisecond // a page waits for it; the next one has it
-	// surveyDisks is how many disks it asks about: each is a question to 256 shards. The next one asks about others if
+	// surveyDisks is how many disks it asks about: each is a query of 256 shards. The next one asks about others if
 	// nothing is left on these.
 	surveyDisks = 16
 )
 
-// survey is what the shards said last. They are asked beside the page, which does not wait for a shard without a
-// leader.
+// survey is what the shards said last. They are queried in the background of the page, which does not wait for a shard
+// without a leader.
 type survey struct {
 	mu    sync.Mutex
 	known surveyed

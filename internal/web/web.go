@@ -48,12 +48,12 @@ type Server struct {
 	ln     net.Listener
 
 	mu     sync.Mutex
-	status *client.ClusterStatus // at the last look
+	status *client.ClusterStatus // of the last query
 	asked  time.Time             // when that was
 	err    error
 
-	shards survey
-	paces  paces
+	shards    survey
+	estimator estimator
 }
 
 // Serve answers on ln until Close.
@@ -74,7 +74,7 @@ func Serve(ln net.Listener, r Reporter, log *slog.Logger) *Server {
 // Addr returns the address that it listens on.
 func (s *Server) Addr() string { return s.ln.Addr().String() }
 
-// Close ends the server and the requests under way.
+// Close ends the server and the requests in progress.
 func (s *Server) Close() error { return s.http.Close() }
 
 func (s *Server) routes() http.Handler {
@@ -91,8 +91,8 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /api/groups/{group}", s.groupStatus)
 	mux.HandleFunc("GET /fragment", s.firstPage("body"))
 	mux.HandleFunc("GET /{$}", s.firstPage("page"))
-	mux.HandleFunc("GET /node/{id}", s.detailPage("node", (*look).nodeIDs, (*look).node))
-	mux.HandleFunc("GET /disk/{id}", s.detailPage("disk", (*look).diskIDs, (*look).disk))
+	mux.HandleFunc("GET /node/{id}", s.detailPage("node", (*model).nodeIDs, (*model).node))
+	mux.HandleFunc("GET /disk/{id}", s.detailPage("disk", (*model).diskIDs, (*model).disk))
 	mux.HandleFunc("GET /groups", s.groupsPage)
 	mux.HandleFunc("GET /runbook/{$}", s.runbookPage)
 	mux.HandleFunc("GET /runbook/{page}", s.runbookPage)
@@ -107,8 +107,8 @@ func (s *Server) readyz(w http.ResponseWriter, _ *http.Request) {
 	_, _ = w.Write([]byte("ready\n"))
 }
 
-// cluster returns the status of all nodes, at most statusAge old, so that many open pages cost no more than one.
-// They share the answer, so the question does not end with the request that asked it.
+// cluster returns the status of all nodes, at most statusAge old, so that many open pages cost no more than one. They
+// share the answer, so the query does not end with the request that asked it.
 func (s *Server) cluster() (*client.ClusterStatus, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"eggsfs/wire"
 )
 
-// odd is a reporter of a node with a broken disk whose path is no UTF-8. It answers only who still waits.
+// odd is a reporter of a node with a broken disk whose path is no UTF-8. It fails if the caller's context has ended.
 type odd struct{ repairer }
 
 func (odd) NodeStatus() *wire.NodeStatus {
@@ -31,8 +31,8 @@ func ask(s *Server, path string, ctx context.Context) *httptest.ResponseRecorder
 	return w
 }
 
-// TestViewerGoes: the picture is everybody's. A viewer who gave up once left an error behind for all others.
-func TestViewerGoes(t *testing.T) {
+// TestCanceledRequest: all viewers share the cached status, so one canceled request must not leave its error there.
+func TestCanceledRequest(t *testing.T) {
 	s := &Server{report: odd{}, log: slog.New(slog.DiscardHandler)}
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -24,7 +24,7 @@ import (
 	"eggsfs/jepsen/cluster"
 )
 
-// endless is a body without an end: of what is not taken at once more would come for ever.
+// endless is a body without an end: a gateway that does not reject it at once would read forever.
 type endless struct {
 	context.Context
 	sent int

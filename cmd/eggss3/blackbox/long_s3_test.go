@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 )
@@ -138,7 +136,7 @@ func TestKilled(t *testing.T) {
 				key := fmt.Sprintf("%d/%d", w, i)
 				body := bodyOf(t, key)
 				limit := time.Minute
-				if random.IntN(4) == 0 { // this client gives up on the way
+				if random.IntN(4) == 0 { // this client aborts midway
 					limit = time.Duration(random.IntN(200)) * time.Millisecond
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), limit)

@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/minio/minio-go/v7"
-
 	"eggsfs/internal/testing/seed"
 )
 
@@ -43,8 +41,8 @@ func read(t *testing.T, c *minio.Core, bucket, key string, o minio.GetObjectOpti
 	return string(b), info
 }
 
-// TestBothDoors: what a mount writes is at once what S3 reads, and the reverse, with names, types and metadata.
-func TestBothDoors(t *testing.T) {
+// TestMountAndS3: what a mount writes is at once what S3 reads, and the reverse, with names, types and metadata.
+func TestMountAndS3(t *testing.T) {
 	s := use(t)
 	dir := s.bucket(t, "both-doors")
 	one, two := s.minio(t, s.gates[0]), s.minio(t, s.gates[1])
@@ -88,7 +86,7 @@ func TestBothDoors(t *testing.T) {
 	s.drop(t, "both-doors")
 }
 
-// TestExclusive: of many who put an object with If-None-Match: *, through two gateways, one does.
+// TestExclusive: of many clients that put an object with If-None-Match: *, through two gateways, one does.
 func TestExclusive(t *testing.T) {
 	s := use(t)
 	dir := s.bucket(t, "exclusive")

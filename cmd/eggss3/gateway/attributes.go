@@ -31,7 +31,7 @@ const (
 // checksum 140.
 const stampReserve = 256
 
-// props are what a client says of an object, beside its contents. What is nil or empty was not said.
+// props are the metadata that a client sends with an object. Nil or empty fields were not sent.
 type props struct {
 	ContentType             *string
 	CacheControl            *string
@@ -62,7 +62,7 @@ func (p *props) headers() []header {
 	}
 }
 
-// xattrs returns the attributes of an object with these properties. The error is S3's.
+// xattrs returns the attributes of an object with these properties. It returns an S3 error.
 func (p *props) xattrs() (map[string][]byte, error) {
 	x := make(map[string][]byte)
 	for _, h := range p.headers() {
@@ -106,7 +106,7 @@ func keptEncodings(header string) string {
 	return strings.Join(kept, ",")
 }
 
-// checkXattrSize refuses more attributes than an inode can have. The error is S3's.
+// checkXattrSize refuses more attributes than an inode can have. It returns an S3 error.
 func checkXattrSize(x map[string][]byte) error {
 	size := 0
 	for name, v := range x {

@@ -91,7 +91,7 @@ func (g *Gateway) taken(ctx context.Context, name string, bucket eggs.InodeID, b
 	return s3err.GetBucketErr(s3err.ErrBucketAlreadyExists, name)
 }
 
-// createBucket makes a directory out of sight, and moves it to its place when it has its settings. Kind Exist.
+// createBucket creates a hidden directory, and renames it once it has its settings. Kind Exist.
 func (g *Gateway) createBucket(ctx context.Context, name string, owner auth.Account, s *settings) error {
 	dir, err := g.makeSettingsDir(ctx)
 	if err != nil {

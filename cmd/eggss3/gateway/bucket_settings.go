@@ -13,7 +13,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// set returns what is set for a bucket, to be read only. The error is S3's.
+// set returns what is set for a bucket, to be read only. It returns an S3 error.
 func (g *Gateway) set(ctx context.Context, name string) (*settings, error) {
 	bucket, err := g.bucket(ctx, name)
 	if err != nil {
@@ -37,7 +37,7 @@ func (g *Gateway) text(ctx context.Context, name string, of func(s *settings) st
 	return []byte(of(s)), nil
 }
 
-// GetBucketAcl returns an auth.ACL. A bucket without an owner has an empty one, by which only admins get at it.
+// GetBucketAcl returns an auth.ACL. A bucket without an owner has an empty one, so that only admins have access.
 func (g *Gateway) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]byte, error) {
 	s, err := g.set(ctx, *in.Bucket)
 	if err != nil {
@@ -55,7 +55,7 @@ func (g *Gateway) PutBucketAcl(ctx context.Context, name string, acl []byte) err
 }
 
 // ChangeBucketOwner gives a bucket, and its directory, to another account. It ends what the ACL and the policy allowed
-// to others. What is in the bucket stays whose it is.
+// to others. The files in the bucket keep their owners.
 func (g *Gateway) ChangeBucketOwner(ctx context.Context, name, owner string) error {
 	bucket, err := g.bucket(ctx, name)
 	if err != nil {

@@ -14,14 +14,15 @@ import (
 // draft begins the name of a bucket's directory that is being made.
 const draft = "new-"
 
-// draftTime is after how long a directory that has not become a bucket is left over. That takes milliseconds.
+// draftTime is the age at which a directory that has not become a bucket is abandoned. Creating a bucket takes
+// milliseconds.
 const draftTime = 24 * time.Hour
 
 // sweepPage is how many entries are checked at a time.
 const sweepPage = 1000
 
 // sweepSettings removes settings of buckets that a mount removed and the cluster has forgotten, and directories of
-// requests that were interrupted. Until then a removed directory can be brought back, and is the same bucket.
+// requests that were interrupted. Until then a removed directory can be restored, and is the same bucket.
 func (g *Gateway) sweepSettings(ctx context.Context, dir eggs.InodeID) error {
 	for entries, err := range client.EntryPages(ctx, g.c, dir, sweepPage, false) {
 		if err != nil {

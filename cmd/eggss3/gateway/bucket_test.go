@@ -237,7 +237,7 @@ func TestSettings(t *testing.T) {
 	uid := uint32(7)
 	_, err = g.c.SetAttr(bg, file, client.SetAttr{UID: &uid})
 	must(t, err)
-	_, err = g.GetBucketVersioning(bg, name) // somebody may have made the file by a mount
+	_, err = g.GetBucketVersioning(bg, name) // the file may have been created on a mount
 	wantCode(t, err, s3err.ErrAccessDenied)
 }
 

@@ -70,14 +70,14 @@ func hashType(a types.ChecksumAlgorithm) utils.HashType {
 // summed reads a body and knows its checksums at the end.
 type summed struct {
 	io.Reader
-	md5 *aside
+	md5 *asyncHash
 	by  map[types.ChecksumAlgorithm]func() string
 }
 
 // newSummed reads body, which fails at its end unless it has the given checksum. kept is another one to calculate.
 func newSummed(body io.Reader, given checksum, kept types.ChecksumAlgorithm) (*summed, error) {
 	sum := md5.New()
-	s := &summed{md5: &aside{Hash: sum, to: sum}, by: make(map[types.ChecksumAlgorithm]func() string)}
+	s := &summed{md5: &asyncHash{Hash: sum, to: sum}, by: make(map[types.ChecksumAlgorithm]func() string)}
 	if t, ok := body.(middlewares.ChecksumReader); ok && t.Algorithm() != "" { // of a trailer, which it checks itself
 		s.by[types.ChecksumAlgorithm(strings.ToUpper(t.Algorithm()))] = t.Checksum
 	}

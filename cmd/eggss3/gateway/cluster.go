@@ -9,8 +9,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// cluster is the client library for strings that change: the server uses the memory of a request again once that is
-// answered, and the client library keeps names for as long as their directory is leased. So each name is copied here.
+// cluster wraps the client library: the server reuses the memory of a request after the response, and the client
+// library keeps names for as long as their directory is leased. So each name is copied here.
 type cluster struct{ *client.Client }
 
 func (c cluster) Lookup(ctx context.Context, dir eggs.InodeID, name string) (client.Entry, error) {

@@ -49,7 +49,7 @@ func oneWinner(t *testing.T, n int, lost s3err.ErrorCode, request func(i int) er
 }
 
 // TestCompleteIfMatchRace: If-Match was checked before an unconditional rename, so several uploads replaced the same
-// object. The losers leave nothing beside the object, and can still be completed.
+// object. The losers leave nothing but the object, and can still be completed.
 func TestCompleteIfMatchRace(t *testing.T) {
 	u := newUploads(t)
 	gateways := []*Gateway{u.Gateway, u.gateway(client.Options{})}

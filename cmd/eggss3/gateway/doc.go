@@ -2,12 +2,12 @@
 // slashes of a key lead through directories. What is written by a mount is read by S3, and the reverse.
 //
 // Gateway is the backend of versitygw, which checks signatures, requests and access. It keeps nothing that another
-// gateway needs: several of them beside each other show the same.
+// gateway needs: several gateways can serve the same buckets.
 //
 // # Where things are kept
 //
 //	TOP/BUCKET/a/b                       the object a/b
-//	TOP/BUCKET/.eggss3/UPLOAD/           an upload in parts, a file each: see multipart.go
+//	TOP/BUCKET/.eggss3/UPLOAD/           a multipart upload, a file for each part: see multipart.go
 //	TOP/BUCKET/a/.eggss3-UPLOAD          an object that is about to replace another: see multipart_publish.go
 //	TOP/.eggss3/buckets/ID               the settings of the bucket whose directory has this inode
 //	TOP/.eggss3/users/ACCESSKEY          an account: see package users
@@ -27,7 +27,7 @@
 //	user.s3.tags                         the tags, as a URL's query
 //	user.s3.etag                         the ETag and, after a space, the inode for which it holds
 //	user.s3.checksum                     algorithm, type and value of x-amz-checksum, and the inode
-//	user.s3.parts                        the upload in parts that made the object, their sizes, and the inode
+//	user.s3.parts                        the multipart upload that made the object, their sizes, and the inode
 //
 // A file's content never changes, so an ETag holds as long as the inode is the same: a copy that took the attribute
 // along, or a file that was rewritten, has another inode. A file without a valid ETag has one made of its inode.
@@ -38,8 +38,8 @@
 // Where versioning was switched on, a bucket shows what the cluster keeps of names that were replaced or deleted, be it
 // by S3 or a mount. How long that is, the directory's snapshot policy says, which versioning does not change. The id of
 // a version is the time at which the key got it. Of the time before versioning, and of pauses, a key has one version at
-// most, "null", as S3 has it; a mount sees all.
-// Attributes, such as tags, are those of now. A directory that is an object has no past.
+// most, "null", as in S3; a mount sees all. Attributes, such as tags, are those of now. A directory that is an object
+// has no old versions.
 //
 // No version can be deleted: only the cluster's own key may delete snapshots, so that a stolen key of S3 can't.
 package gateway

@@ -83,7 +83,8 @@ func (g *Gateway) prune(ctx context.Context, bucket eggs.InodeID, dirs []string)
 	}
 }
 
-// removeEmpty removes a directory if it is empty, no object, and nobody has set it up. It reports whether it did.
+// removeEmpty removes a directory if it is empty, is not an object, and has no settings of its own. It reports whether
+// it did.
 func (g *Gateway) removeEmpty(ctx context.Context, dir eggs.InodeID, name string) bool {
 	e, err := g.c.Lookup(ctx, dir, name)
 	if err != nil || !e.Target.IsDir() || len(e.Attr.Xattrs) > 0 || e.Attr.Policies.SizeVT() > 0 {

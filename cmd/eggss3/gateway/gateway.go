@@ -25,11 +25,11 @@ type Gateway struct {
 	top string // path of the directory that has the buckets
 
 	// Account finds an account by its access key. ChangeBucketOwner gives the bucket's directory to its user; nil: the
-	// directory stays whose it is.
+	// directory keeps its owner.
 	Account func(access string) (auth.Account, error)
 
 	parsed  parsedSettings
-	windows pastWindows
+	windows snapshotWindows
 }
 
 // New returns a gateway to the subdirectories of top.
@@ -49,7 +49,7 @@ func (g *Gateway) topDir(ctx context.Context) (eggs.InodeID, error) {
 	return a.ID, err
 }
 
-// bucket returns the directory of a bucket. The error is S3's.
+// bucket returns the directory of a bucket. It returns an S3 error.
 func (g *Gateway) bucket(ctx context.Context, name string) (eggs.InodeID, error) {
 	if !isBucketName(name) {
 		return 0, s3err.GetBucketErr(s3err.ErrNoSuchBucket, name)

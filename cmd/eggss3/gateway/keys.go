@@ -11,7 +11,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// maxKey is the length of a key in bytes, as S3 has it.
+// maxKey is the length of a key in bytes, as in S3.
 const maxKey = 1024
 
 // place is where the object of a key lies in its bucket.
@@ -85,7 +85,7 @@ func (g *Gateway) makeParent(ctx context.Context, bucket eggs.InodeID, p place, 
 			var a client.Attr
 			a, err = g.c.Mkdir(ctx, dir, name, o)
 			e.Target = a.ID
-			if errors.Is(err, eggs.Exist) { // somebody else made it just now
+			if errors.Is(err, eggs.Exist) { // it was created concurrently
 				e, err = g.c.Lookup(ctx, dir, name)
 			}
 		}

@@ -123,8 +123,8 @@ func fromMarker(marker string) string {
 	return marker
 }
 
-// kept returns a copy of a string that versitygw lends. The next request writes over it, and the client library
-// remembers names.
+// kept returns a copy of a string that versitygw owns. The next request overwrites it, and the client library remembers
+// names.
 func kept(s *string) string { return strings.Clone(value(s)) }
 
 // ListObjects lists a page of objects with their owner.

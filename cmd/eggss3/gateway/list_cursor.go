@@ -19,7 +19,7 @@ type cursor struct {
 	page int       // how many names are read at a time
 }
 
-// tree is what a cursor goes through: what there is now, or also what there was.
+// tree is what a cursor goes through: the current tree, with or without its snapshots.
 type tree interface {
 	// lookupDir returns the directories with a name, none if there are none. They count as one.
 	lookupDir(ctx context.Context, dirs []eggs.InodeID, name string) ([]eggs.InodeID, error)
@@ -47,7 +47,7 @@ type openDir struct {
 	first *reading
 }
 
-// now is the tree of what there is now.
+// now is the current tree.
 type now struct{ c cluster }
 
 func (n now) lookupDir(ctx context.Context, dirs []eggs.InodeID, name string) ([]eggs.InodeID, error) {

@@ -15,7 +15,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// An upload in parts is a directory BUCKET/.eggss3/UPLOAD that keeps no past versions. Its attribute says what it is
+// A multipart upload is a directory BUCKET/.eggss3/UPLOAD that keeps no old versions. Its attribute says what it is
 // for, and it begins and ends with that attribute. In it are
 //
 //	00001 …      the parts, each a file with an ETag and a checksum as an object has them
@@ -35,7 +35,7 @@ const (
 // uploadTries is how often a step of an upload is tried when another request was faster.
 const uploadTries = 10
 
-// upload is an upload in parts.
+// upload is a multipart upload.
 type upload struct {
 	id                string
 	dir, base, bucket eggs.InodeID // its directory, the one above, and the bucket's
@@ -70,7 +70,7 @@ func uploadOf(bucket, base eggs.InodeID, e *client.Entry) *upload {
 	}
 }
 
-// upload finds an upload to a key. The error is S3's.
+// upload finds an upload to a key. It returns an S3 error.
 func (g *Gateway) upload(ctx context.Context, bucket, key, id string) (*upload, error) {
 	dir, err := g.bucket(ctx, bucket)
 	if err != nil {
@@ -196,7 +196,7 @@ func (g *Gateway) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipar
 		return s3err.GetPreconditionFailedErr(s3err.ConditionIfMatchInitiatedTime)
 	}
 	err = g.c.RemoveXattr(ctx, u.dir, uploadAttr)
-	if errors.Is(err, eggs.NotExist) { // somebody else ended it just now
+	if errors.Is(err, eggs.NotExist) { // another request has just ended it
 		return s3err.GetNoSuchUploadErr(u.id)
 	}
 	if err == nil {

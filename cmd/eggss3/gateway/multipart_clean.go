@@ -11,11 +11,11 @@ import (
 	"eggsfs/internal/backoff"
 )
 
-// Uploads that nobody goes on with are removed, by any gateway.
+// Any gateway removes abandoned uploads.
 const (
-	abandonedAfter = 7 * 24 * time.Hour // since the last change; a client that pauses over a weekend goes on
+	abandonedAfter = 7 * 24 * time.Hour // since the last change; a client may pause over a weekend
 	unbegunAfter   = time.Hour          // for what an interrupted request left, which takes seconds
-	cleanEvery     = time.Hour          // a look costs a few requests a bucket
+	cleanEvery     = time.Hour          // a pass costs a few requests a bucket
 )
 
 // RemoveAbandoned removes the uploads of all buckets to which nothing has happened for a week, until ctx ends.

@@ -19,7 +19,7 @@ import (
 
 // Files of an upload that is being completed. The plan is written first, then its parts become one file, which then
 // moves to the object's place. An object says which upload made it. So a request that is repeated, by this gateway or
-// another, goes on where the last one has stopped, and is answered as that would have been.
+// another, resumes where the last one stopped, and is answered as that would have been.
 const (
 	uploadPlan   = "plan"
 	uploadObject = "object"
@@ -29,7 +29,7 @@ const (
 // upload joins thousands of parts in that time.
 const uploadPause = 10 * time.Millisecond
 
-// plan is of what an object will be made.
+// plan lists the parts of which an object will be made.
 type plan struct {
 	Parts []planPart
 	ETag  string

@@ -9,7 +9,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 )
 
-// maxPartCopy is the size of the largest part that is copied, in bytes, as S3 has it.
+// maxPartCopy is the size of the largest part that is copied, in bytes, as in S3.
 const maxPartCopy = 5 << 30
 
 // UploadPartCopy stores a part of what an object has, or of a range of it.

@@ -15,7 +15,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// maxParts is the number of parts that an upload may have, as S3 has it.
+// maxParts is the number of parts that an upload may have, as in S3.
 const maxParts = 10000
 
 // partsPage is how many parts are looked up at a time.

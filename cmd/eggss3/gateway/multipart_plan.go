@@ -25,7 +25,8 @@ const (
 	maxPartSizes = 1024 // bytes; parts have one size but for the last, as all clients make them
 )
 
-// planOf checks what a client says of the parts of its upload, and returns the plan for the object. The error is S3's.
+// planOf checks what a client says of the parts of its upload, and returns the plan for the object. It returns an S3
+// error.
 func planOf(u *upload, parts []part, in *s3.CompleteMultipartUploadInput) (*plan, error) {
 	if in.ChecksumType != "" && in.ChecksumType != u.sumType {
 		return nil, s3err.GetChecksumTypeMismatchOnMpErr(cmp.Or(u.sumType, "null"))

@@ -226,7 +226,7 @@ type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, errors.New("reset by peer") }
 
-// fragile is a network that breaks for good after a number of packets, as a gateway does that is killed.
+// fragile is a network that fails permanently after a number of packets, as a gateway does that is killed.
 type fragile struct {
 	wire.Network
 	left atomic.Int64
@@ -372,7 +372,7 @@ func TestLatePart(t *testing.T) {
 	}
 }
 
-// TestAbort: nothing is left of an upload that was given up, or to which nothing happened for a week.
+// TestAbort: nothing is left of an upload that was aborted, or to which nothing happened for a week.
 func TestAbort(t *testing.T) {
 	u := newUploads(t)
 	id, other := u.begin("a"), u.begin("a")

@@ -17,10 +17,10 @@ import (
 	"eggsfs/eggs"
 )
 
-// defaultType is the content type of an object of which nothing else is known, as S3 has it.
+// defaultType is the content type of an object of which nothing else is known, as in S3.
 const defaultType = "binary/octet-stream"
 
-// find returns the object of a key, and the id of its version where there are versions. The error is S3's.
+// find returns the object of a key, and the id of its version where there are versions. It returns an S3 error.
 func (g *Gateway) find(ctx context.Context, bucket, key, version string) (e client.Entry, id string, err error) {
 	dir, err := g.bucket(ctx, bucket)
 	if err != nil {
@@ -37,7 +37,7 @@ func (g *Gateway) find(ctx context.Context, bucket, key, version string) (e clie
 	return e, id, err
 }
 
-// current returns what a key leads to now. The error is S3's.
+// current returns what a key leads to now. It returns an S3 error.
 func (g *Gateway) current(ctx context.Context, bucket eggs.InodeID, key string) (client.Entry, error) {
 	p, err := placeOf(key)
 	var long s3err.KeyTooLongError
@@ -73,7 +73,7 @@ func (g *Gateway) at(ctx context.Context, bucket eggs.InodeID, p place) (dir egg
 // modified is when an object was modified, as exactly as the headers of HTTP can say it.
 func modified(a *client.Attr) time.Time { return a.Mtime.Std().UTC().Truncate(time.Second) }
 
-// mayRead checks the conditions of a request that reads an object. The error is S3's.
+// mayRead checks the conditions of a request that reads an object. It returns an S3 error.
 func mayRead(a *client.Attr, c backend.PreConditions) error {
 	if t := c.IfUnmodeSince; t != nil { // PreConditions has it that the object must be older, S3 that it may be as old
 		later := t.Add(time.Nanosecond)
@@ -99,7 +99,7 @@ func (g *Gateway) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.H
 	return out, err
 }
 
-// head describes an object, and says where in it the bytes begin that the request asks for. The error is S3's.
+// head describes an object, and says where in it the bytes begin that the request asks for. It returns an S3 error.
 func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObjectOutput, span, error) {
 	e, version, err := g.find(ctx, value(in.Bucket), value(in.Key), value(in.VersionId))
 	if err != nil {

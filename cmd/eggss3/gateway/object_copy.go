@@ -77,8 +77,8 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 	return out, nil
 }
 
-// copySource returns the object that a header names. owner is the account to which its bucket must belong, or empty.
-// The error is S3's.
+// copySource returns the object that a header names. owner is the account to which its bucket must belong, or empty. It
+// returns an S3 error.
 func (g *Gateway) copySource(ctx context.Context, source, owner string) (*client.Attr, error) {
 	bucket, key, version, err := backend.ParseCopySource(source)
 	if err != nil {
@@ -99,11 +99,11 @@ func (g *Gateway) copySource(ctx context.Context, source, owner string) (*client
 	return e.Attr, err
 }
 
-// mayCopy checks the conditions for the original of a copy. S3 answers as if it were read. The error is S3's.
+// mayCopy checks the conditions for the original of a copy. S3 answers as if it were read. It returns an S3 error.
 func mayCopy(a *client.Attr, c backend.PreConditions) error { return mayRead(a, c) }
 
 // copiedXattrs returns the attributes of a copy: those of the original unless the client gives others. What describes
-// the contents names the inode of the original, and stays behind.
+// the contents names the inode of the original, and is not copied.
 func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string][]byte, error) {
 	given, err := (&props{
 		ContentType: in.ContentType, CacheControl: in.CacheControl, ContentDisposition: in.ContentDisposition,
@@ -151,7 +151,7 @@ func (g *Gateway) renew(ctx context.Context, a *client.Attr, x map[string][]byte
 	return &now, g.fail(err)
 }
 
-// copy puts an object with the contents of another. The error is S3's.
+// copy puts an object with the contents of another. It returns an S3 error.
 func (g *Gateway) copy(ctx context.Context, from *client.Attr, o *newObject, sum checksum) (*client.Attr, error) {
 	r, err := g.open(ctx, span{InodeID: from.ID, size: from.Size})
 	if err != nil {

@@ -96,7 +96,7 @@ func deepestFirst(dirs map[string][]string) [][]string {
 	return all
 }
 
-// delete deletes an object. The error is S3's.
+// delete deletes an object. It returns an S3 error.
 func (g *Gateway) delete(ctx context.Context, in *s3.DeleteObjectInput) (d deleted, err error) {
 	if d.bucket, err = g.bucket(ctx, value(in.Bucket)); err != nil {
 		return d, err
@@ -141,7 +141,7 @@ func (g *Gateway) delete(ctx context.Context, in *s3.DeleteObjectInput) (d delet
 	return d, g.fail(eggs.Conflict)
 }
 
-// mayDelete checks the conditions of a delete. The error is S3's.
+// mayDelete checks the conditions of a delete. It returns an S3 error.
 func mayDelete(a *client.Attr, in *s3.DeleteObjectInput) error {
 	c := backend.ObjectDeletePreconditions{
 		IfMatch: backend.TrimEtag(in.IfMatch), IfMatchSize: in.IfMatchSize,

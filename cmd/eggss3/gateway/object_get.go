@@ -24,7 +24,7 @@ type span struct {
 	parts      *int32 // how many the object was uploaded in, if that was asked
 }
 
-// spanOf returns the bytes that a request asks for: a range, a part or all. The error is S3's.
+// spanOf returns the bytes that a request asks for: a range, a part or all. It returns an S3 error.
 func spanOf(a *client.Attr, ranged string, part *int32) (s span, err error) {
 	s = span{InodeID: a.ID, size: a.Size}
 	if part != nil {

@@ -31,7 +31,7 @@ func (g *Gateway) addMarker(ctx context.Context, d *deleted, key string) error {
 	return err
 }
 
-// deleteVersion deletes a delete marker: what was deleted is the object again. The error is S3's.
+// deleteVersion deletes a delete marker: what was deleted is the object again. It returns an S3 error.
 func (g *Gateway) deleteVersion(ctx context.Context, d deleted, in *s3.DeleteObjectInput) (deleted, error) {
 	d.VersionId = in.VersionId
 	if *in.VersionId != noVersion {
@@ -51,11 +51,11 @@ func (g *Gateway) deleteVersion(ctx context.Context, d deleted, in *s3.DeleteObj
 		return d, errKept
 	}
 	d.DeleteMarker = pointer(true)
-	return d, g.bringBack(ctx, d.bucket, in, all[1])
+	return d, g.restoreVersion(ctx, d.bucket, in, all[1])
 }
 
-// bringBack makes a past version of a key the object. The error is S3's.
-func (g *Gateway) bringBack(ctx context.Context, bucket eggs.InodeID, in *s3.DeleteObjectInput, v version) error {
+// restoreVersion makes an old version of a key the object. It returns an S3 error.
+func (g *Gateway) restoreVersion(ctx context.Context, bucket eggs.InodeID, in *s3.DeleteObjectInput, v version) error {
 	p, err := placeOf(*in.Key)
 	if err != nil {
 		return err

@@ -105,7 +105,7 @@ func (g *Gateway) versionPut(ctx context.Context, bucket string, a *client.Attr)
 	return id
 }
 
-// put stores an object. The error is S3's.
+// put stores an object. It returns an S3 error.
 func (g *Gateway) put(ctx context.Context, o *newObject) (a *client.Attr, err error) {
 	if _, err := g.bucket(ctx, o.bucket); err != nil {
 		return nil, err
@@ -172,7 +172,7 @@ func (g *Gateway) write(ctx context.Context, o *newObject, from io.Reader) (*cli
 }
 
 // options checks the conditions of a put as far as they are known now, and returns how the file is made so that they
-// hold when it appears. The error is S3's.
+// hold when it appears. It returns an S3 error.
 func (o *newObject) options(ctx context.Context, old client.Entry) (client.CreateOptions, error) {
 	there := old.Attr != nil && isObject(old.Attr)
 	etag := ""

@@ -63,7 +63,7 @@ func TestBrokenBodies(t *testing.T) {
 	memcluster.Check(t, s.c)
 }
 
-// TestChecksums: the checksum that a client gives is checked, kept and told.
+// TestChecksums: the checksum that a client gives is verified, stored and returned.
 func TestChecksums(t *testing.T) {
 	s := newStore(t)
 	for a, sum := range map[types.ChecksumAlgorithm]string{
@@ -84,8 +84,9 @@ func TestChecksums(t *testing.T) {
 	}
 }
 
-// TestOneIsFirst: of several gateways that put an object if there is none, or if it is the one they know, one succeeds.
-func TestOneIsFirst(t *testing.T) {
+// TestConditionalPutRace: of several gateways that put an object if there is none, or if it is the one they know, one
+// succeeds.
+func TestConditionalPutRace(t *testing.T) {
 	s := newStore(t)
 	gateways := []*Gateway{s.Gateway, gatewayTo(s.w, "/"), gatewayTo(s.w, "/")}
 	for round := range 20 {
@@ -240,7 +241,7 @@ func (s *store) delete(key string) {
 	must(s, err)
 }
 
-// TestDelete: directories that nobody has set up go with their last object.
+// TestDelete: directories without settings are removed with their last object.
 func TestDelete(t *testing.T) {
 	s := newStore(t)
 	for _, key := range []string{"a/b/1", "a/b/2", "a/c/3", "x/y/4", "q/5", "6"} {

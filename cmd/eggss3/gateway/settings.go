@@ -28,7 +28,7 @@ type settings struct {
 
 // Limits of settings.
 const (
-	settingsTries = 32       // others that change the same bucket at the same moment
+	settingsTries = 32       // concurrent changes of the same bucket
 	settingsKept  = 4096     // parsed ones; most take some 100 bytes
 	settingsMax   = 16 << 20 // bytes of a file, of which S3 allows some 100 KiB
 )
@@ -68,7 +68,7 @@ func (g *Gateway) settingsDir(ctx context.Context) (eggs.InodeID, error) {
 	return dir, err
 }
 
-// makeSettingsDir is settingsDir that makes it. Only root gets at it by a mount, as at the accounts beside it.
+// makeSettingsDir is settingsDir that makes it. On a mount only root has access to it, as to the accounts.
 func (g *Gateway) makeSettingsDir(ctx context.Context) (eggs.InodeID, error) {
 	top, err := g.topDir(ctx)
 	if err != nil {
@@ -135,7 +135,7 @@ func (g *Gateway) readSettings(ctx context.Context, file eggs.InodeID) (*setting
 	return s, nil
 }
 
-// change changes the settings of a bucket. The error is S3's.
+// change changes the settings of a bucket. It returns an S3 error.
 func (g *Gateway) change(ctx context.Context, name string, f func(s *settings)) error {
 	bucket, err := g.bucket(ctx, name)
 	if err != nil {

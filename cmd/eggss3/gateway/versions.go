@@ -16,19 +16,19 @@ import (
 	"eggsfs/eggs"
 )
 
-// version is what a key was from a time on: an object, or nothing after one was deleted.
+// version is the state of a key since some time: an object, or nothing after one was deleted.
 type version struct {
 	id     string
 	at     eggs.Time
 	latest bool
-	pastName
+	nameHistory
 }
 
 // deleted reports whether the version is a delete marker.
 func (v *version) deleted() bool { return v.Attr == nil }
 
-// pastName is what a name was in one of its directories.
-type pastName struct {
+// nameHistory is what a name was in one of its directories.
+type nameHistory struct {
 	dir eggs.InodeID
 	client.Version
 }
@@ -52,8 +52,8 @@ func (s *settings) idOf(e client.Entry) string {
 	return s.idAt(e.Time)
 }
 
-// timeOf is the reverse of idAt. It returns 0 for an id that another store may have made: no version here has it. The
-// error is S3's.
+// timeOf is the reverse of idAt. It returns 0 for an id that another store may have made: no version here has it. It
+// returns an S3 error.
 func timeOf(id string) (eggs.Time, error) {
 	odd := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
 	if id == "" || strings.ContainsFunc(id, odd) {
@@ -68,14 +68,14 @@ func timeOf(id string) (eggs.Time, error) {
 
 // history returns the versions of a key, newest first, given all that its name was, oldest first. Of the time in which
 // the bucket kept no versions it has the last one only, as S3 does.
-func (s *settings) history(all []pastName) []version {
+func (s *settings) history(all []nameHistory) []version {
 	var out []version
 	there := false // the last one is an object
 	for i, p := range all {
-		// What is not owned was renamed or brought back: it lives on as another version.
+		// What is not owned was renamed or restored, and continues as another version.
 		object := p.Target.Kind() == eggs.KindFile && p.Attr != nil && (p.Owned || p.To == 0)
 		if object {
-			out = append(out, version{at: p.From, pastName: p})
+			out = append(out, version{at: p.From, nameHistory: p})
 		} else if there {
 			out = append(out, version{at: p.From})
 		}
@@ -133,12 +133,12 @@ func folderVersions(e client.Entry) []version {
 	if e.Attr == nil {
 		return nil
 	}
-	return []version{{id: noVersion, at: e.Time, latest: true, pastName: pastName{Version: client.Version{
+	return []version{{id: noVersion, at: e.Time, latest: true, nameHistory: nameHistory{Version: client.Version{
 		Name: e.Name, Target: e.Target, From: e.Time, Attr: e.Attr,
 	}}}}
 }
 
-// version returns a version of an object by its id. The error is S3's: MethodNotAllowed for a delete marker.
+// version returns a version of an object by its id. It returns an S3 error: MethodNotAllowed for a delete marker.
 func (g *Gateway) version(ctx context.Context, bucket eggs.InodeID, key, id string) (client.Entry, error) {
 	s, _, err := g.settings(ctx, bucket)
 	if err != nil {
@@ -168,7 +168,7 @@ func (g *Gateway) version(ctx context.Context, bucket eggs.InodeID, key, id stri
 }
 
 // versionID returns the id of what a key leads to now, as answers name it. It is empty for a bucket in which versioning
-// was never switched on. The error is S3's.
+// was never switched on. It returns an S3 error.
 func (g *Gateway) versionID(ctx context.Context, bucket eggs.InodeID, e client.Entry) (string, error) {
 	s, _, err := g.settings(ctx, bucket)
 	if err != nil || s.versioningNow() == "" {
@@ -177,7 +177,7 @@ func (g *Gateway) versionID(ctx context.Context, bucket eggs.InodeID, e client.E
 	return s.idOf(e), nil
 }
 
-// past is the tree of what there is and what there was.
+// past is the current tree together with its snapshots.
 type past struct {
 	*Gateway
 	set *settings
@@ -193,7 +193,7 @@ func (t past) lookupDir(ctx context.Context, dirs []eggs.InodeID, name string) (
 }
 
 // dirsOf returns the directory that has a name, and those that were removed under it, newest first.
-func dirsOf(all []pastName) []eggs.InodeID {
+func dirsOf(all []nameHistory) []eggs.InodeID {
 	var dirs []eggs.InodeID
 	for _, p := range slices.Backward(all) {
 		if p.isDir() && len(dirs) < incarnations {
@@ -204,14 +204,14 @@ func dirsOf(all []pastName) []eggs.InodeID {
 }
 
 // isDir reports whether the name leads to a directory, or did when that was removed.
-func (p *pastName) isDir() bool {
+func (p *nameHistory) isDir() bool {
 	a := p.Attr
 	return p.Target.IsDir() && a != nil && (p.To == 0 || a.Removed && a.LastOwner == p.dir && a.LastTime == p.From)
 }
 
 // names returns what a name was in some directories that count as one, oldest first.
-func (t past) names(ctx context.Context, dirs []eggs.InodeID, name string) ([]pastName, error) {
-	var all []pastName
+func (t past) names(ctx context.Context, dirs []eggs.InodeID, name string) ([]nameHistory, error) {
+	var all []nameHistory
 	for _, dir := range dirs {
 		versions, err := t.c.Versions(ctx, dir, name)
 		if eggs.KindOf(err) == eggs.NotExist { // the collector has the directory
@@ -221,9 +221,9 @@ func (t past) names(ctx context.Context, dirs []eggs.InodeID, name string) ([]pa
 			return nil, err
 		}
 		for _, v := range client.Finished(versions) {
-			all = append(all, pastName{dir, v})
+			all = append(all, nameHistory{dir, v})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b pastName) int { return cmp.Compare(a.From, b.From) })
+	slices.SortStableFunc(all, func(a, b nameHistory) int { return cmp.Compare(a.From, b.From) })
 	return all, nil
 }

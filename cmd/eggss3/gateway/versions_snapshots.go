@@ -19,15 +19,16 @@ const (
 	pastAtOnce = 32    // names whose versions are asked for at a time
 )
 
-// pastWindows remembers names that were deleted or replaced. The cluster has them in the order of their hashes, so that
-// each read of them in the order of names goes through all.
-type pastWindows struct {
+// snapshotWindows remembers names that were deleted or replaced. The cluster has them in the order of their hashes, so
+// that each read of them in the order of names goes through all.
+type snapshotWindows struct {
 	mu sync.Mutex
-	by map[eggs.InodeID]*pastNames
+	by map[eggs.InodeID]*snapshotNames
 }
 
-// pastNames are names that follow each other among those of a directory that have a past, as nameOf returns them.
-type pastNames struct {
+// snapshotNames are names that follow each other among those of a directory that have snapshots, as nameOf returns
+// them.
+type snapshotNames struct {
 	changed eggs.Time // when the directory had changed last
 	after   string    // they are those after this one
 	names   []string
@@ -35,7 +36,7 @@ type pastNames struct {
 }
 
 // next returns about limit names after one. ok: they are known.
-func (p *pastNames) next(after string, limit int) (names []string, end, ok bool) {
+func (p *snapshotNames) next(after string, limit int) (names []string, end, ok bool) {
 	if p == nil || after < p.after {
 		return nil, false, false
 	}
@@ -48,8 +49,8 @@ func (p *pastNames) next(after string, limit int) (names []string, end, ok bool)
 	return some, p.end && len(some) == len(rest), p.end || len(rest) > 0
 }
 
-// pastOf returns about limit names of a directory that have a past, after one.
-func (g *Gateway) pastOf(ctx context.Context, dir eggs.InodeID, after string, limit int) ([]string, bool, error) {
+// snapshotsIn returns about limit names of a directory that have snapshots, after one.
+func (g *Gateway) snapshotsIn(ctx context.Context, dir eggs.InodeID, after string, limit int) ([]string, bool, error) {
 	a, err := g.c.Stat(ctx, dir)
 	if err != nil {
 		return nil, false, err
@@ -62,13 +63,13 @@ func (g *Gateway) pastOf(ctx context.Context, dir eggs.InodeID, after string, li
 			return names, end, nil
 		}
 	}
-	if p, err = g.readPast(ctx, dir, after); err != nil {
+	if p, err = g.readSnapshotNames(ctx, dir, after); err != nil {
 		return nil, false, err
 	}
 	p.changed = a.Ctime
 	g.windows.mu.Lock()
 	if g.windows.by == nil || len(g.windows.by) >= pastDirs {
-		g.windows.by = make(map[eggs.InodeID]*pastNames)
+		g.windows.by = make(map[eggs.InodeID]*snapshotNames)
 	}
 	g.windows.by[dir] = p
 	g.windows.mu.Unlock()
@@ -76,9 +77,9 @@ func (g *Gateway) pastOf(ctx context.Context, dir eggs.InodeID, after string, li
 	return names, end, nil
 }
 
-// readPast reads the first names after one that have a past.
-func (g *Gateway) readPast(ctx context.Context, dir eggs.InodeID, after string) (*pastNames, error) {
-	p := &pastNames{after: after, end: true}
+// readSnapshotNames reads the first names after one that have snapshots.
+func (g *Gateway) readSnapshotNames(ctx context.Context, dir eggs.InodeID, after string) (*snapshotNames, error) {
+	p := &snapshotNames{after: after, end: true}
 	keep := func() {
 		slices.Sort(p.names)
 		p.names = slices.Compact(p.names)
@@ -89,7 +90,7 @@ func (g *Gateway) readPast(ctx context.Context, dir eggs.InodeID, after string) 
 	err := g.c.Past(ctx, dir, func(versions []client.Version) error {
 		var file, sub bool
 		for _, v := range versions {
-			past := pastName{dir, v}
+			past := nameHistory{dir, v}
 			file, sub = file || v.Target.Kind() == eggs.KindFile, sub || past.isDir()
 		}
 		for name, is := range map[string]bool{versions[0].Name: file, versions[0].Name + "/": sub} {
@@ -120,7 +121,7 @@ func (t past) readDir(ctx context.Context, dirs []eggs.InodeID, after string, li
 	}
 	was := make(map[string]bool)
 	for _, dir := range dirs {
-		names, whole, err := t.pastOf(ctx, dir, after, limit)
+		names, whole, err := t.snapshotsIn(ctx, dir, after, limit)
 		if err != nil && eggs.KindOf(err) != eggs.NotExist {
 			return nil, false, err
 		}
@@ -146,7 +147,8 @@ func (t past) readDir(ctx context.Context, dirs []eggs.InodeID, after string, li
 	for i := range out {
 		f := &out[i]
 		if e := all[f.name]; !was[f.name] && len(dirs) == 1 {
-			t.fill(f, []pastName{{dirs[0], client.Version{Name: e.Name, Target: e.Target, From: e.Time, Attr: e.Attr}}})
+			v := client.Version{Name: e.Name, Target: e.Target, From: e.Time, Attr: e.Attr}
+			t.fill(f, []nameHistory{{dirs[0], v}})
 			continue
 		}
 		group.Go(func() error {
@@ -159,7 +161,7 @@ func (t past) readDir(ctx context.Context, dirs []eggs.InodeID, after string, li
 }
 
 // fill enters what a name was.
-func (t past) fill(f *found, names []pastName) {
+func (t past) fill(f *found, names []nameHistory) {
 	if !strings.HasSuffix(f.name, "/") {
 		f.versions = t.set.history(names)
 	} else if f.dirs = dirsOf(names); len(f.dirs) > 0 {

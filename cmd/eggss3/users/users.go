@@ -1,5 +1,5 @@
 // Package users keeps the accounts of S3 in the cluster, so that all gateways know them at once. An account is a small
-// JSON file, TOP/.eggss3/users/ACCESSKEY, which belongs to root and is for nobody else.
+// JSON file, TOP/.eggss3/users/ACCESSKEY, which only root may read.
 package users
 
 import (
@@ -37,7 +37,7 @@ type User struct {
 // accessKey is what fits into a file's name, an Authorization header, a list of grants and a policy.
 var accessKey = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@+-]{1,127}$`)
 
-// temporary begins the access keys of sessions, which there are none of.
+// temporary begins the access keys of sessions, which are not supported.
 var temporary = regexp.MustCompile(`^ASIA`)
 
 // Check refuses an account that clients could not use.
@@ -74,7 +74,7 @@ func New(c *client.Client, top string) *Store {
 
 func (s *Store) folder() string { return path.Join(s.top, ".eggss3", "users") }
 
-// Get returns an account. Kind NotExist. With a client that has leases it mostly asks nobody.
+// Get returns an account. Kind NotExist. With a client that has leases it usually sends no request.
 func (s *Store) Get(ctx context.Context, access string) (User, error) {
 	if !accessKey.MatchString(access) {
 		return User{}, eggs.E("users", eggs.NotExist, access)

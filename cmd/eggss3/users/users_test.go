@@ -107,7 +107,7 @@ func TestForeignAccounts(t *testing.T) {
 }
 
 // TestLentKey: versitygw's strings lie in the memory of a request, which the next one overwrites. A remembered account
-// then had the access key of somebody else.
+// then had the access key of another account.
 func TestLentKey(t *testing.T) {
 	s := New(memcluster.New(t, memcluster.Config{}).Client(), "/")
 	if err := s.Add(t.Context(), User{Access: "bob", Secret: "secret of bob"}); err != nil {

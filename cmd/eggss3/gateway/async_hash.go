@@ -5,12 +5,12 @@ import (
 	"io"
 )
 
-// asideSize is how many bytes are worth a goroutine: MD5 takes some 30 µs for them.
-const asideSize = 16 << 10
+// minAsyncSize is how many bytes are worth a goroutine: MD5 takes some 30 µs for them.
+const minAsyncSize = 16 << 10
 
-// aside is a hash that is calculated while its caller goes on. An MD5 takes longer than all else that is done to a
+// asyncHash is a hash that is calculated while its caller goes on. An MD5 takes longer than all else that is done to a
 // large object.
-type aside struct {
+type asyncHash struct {
 	hash.Hash
 	to   io.Writer // the hash, and what else sees the bytes
 	buf  []byte
@@ -18,9 +18,9 @@ type aside struct {
 }
 
 // Write implements io.Writer.
-func (a *aside) Write(p []byte) (int, error) {
+func (a *asyncHash) Write(p []byte) (int, error) {
 	a.wait()
-	if len(p) < asideSize {
+	if len(p) < minAsyncSize {
 		return a.to.Write(p)
 	}
 	a.buf = append(a.buf[:0], p...)
@@ -34,12 +34,12 @@ func (a *aside) Write(p []byte) (int, error) {
 }
 
 // Sum implements hash.Hash.
-func (a *aside) Sum(b []byte) []byte {
+func (a *asyncHash) Sum(b []byte) []byte {
 	a.wait()
 	return a.Hash.Sum(b)
 }
 
-func (a *aside) wait() {
+func (a *asyncHash) wait() {
 	if a.busy != nil {
 		<-a.busy
 		a.busy = nil

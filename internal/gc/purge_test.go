@@ -10,8 +10,8 @@ import (
 	"eggsfs/internal/testing/memcluster"
 )
 
-// TestCollectNow: a full disk is to have room again at once after "rm -r", though the policy keeps what was removed, and
-// no policy can be set on a directory that is gone. What was deleted beside it stays.
+// TestCollectNow: a full disk must have free space again at once after "rm -r", though the policy keeps what was
+// removed, and no policy can be set on a directory that is gone. What was deleted elsewhere stays.
 func TestCollectNow(t *testing.T) {
 	for _, x := range []struct {
 		say     string
@@ -43,11 +43,11 @@ func TestCollectNow(t *testing.T) {
 			r, err := newCollector(c).CollectNow(bg, dir, name)
 			must(t, err)
 			if r.Blocks == 0 {
-				t.Errorf("no room was freed: %s", r)
+				t.Errorf("no space was freed: %s", r)
 			}
 			for _, p := range x.gone {
 				if err := c.Restore(bg, p, client.Restore{}); !errors.Is(err, eggs.NotExist) {
-					t.Errorf("%s: %v, want it gone for ever", p, err)
+					t.Errorf("%s: %v, want it gone permanently", p, err)
 				}
 			}
 			for _, p := range x.stays {

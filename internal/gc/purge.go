@@ -7,14 +7,14 @@ import (
 	"eggsfs/wire"
 )
 
-// pastOf is a name whose whole past is collected, whatever the policies keep.
-type pastOf struct {
+// purgeScope is a name whose snapshots are all collected, whatever the policies keep.
+type purgeScope struct {
 	dir  eggs.InodeID // 0: the whole tree
 	name string
 }
 
 // nameIn returns the only name of a directory that is collected; "": all are.
-func (p *pastOf) nameIn(dir eggs.InodeID) string {
+func (p *purgeScope) nameIn(dir eggs.InodeID) string {
 	if p == nil || p.dir != dir {
 		return ""
 	}
@@ -43,13 +43,12 @@ func edgesOf(name string, edges []*wire.SnapshotEdge) []*wire.SnapshotEdge {
 	return some
 }
 
-// CollectNow collects the whole past of a name and of everything below it, whatever the policies keep: what was deleted
-// there can't be brought back. The directory that has the name may itself be removed. With dir 0 it takes the whole
-// tree.
+// CollectNow collects all snapshots of a name and of everything below it, whatever the policies keep: what was deleted
+// there can't be restored. The directory that has the name may itself be removed. With dir 0 it takes the whole tree.
 func (g *Collector) CollectNow(ctx context.Context, dir eggs.InodeID, name string) (Report, error) {
 	const op = "gc.CollectNow"
 	g = NewCollector(g.cfg)
-	g.only = &pastOf{dir, name}
+	g.only = &purgeScope{dir, name}
 	top := eggs.Root // what has the name now
 	if dir != 0 {
 		e, err := g.c.Lookup(ctx, dir, name)
