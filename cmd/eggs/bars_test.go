@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestBars: at a terminal people see how far work is, and the command ends when the work does, also when its bar is not
@@ -61,9 +63,7 @@ func TestBars(t *testing.T) {
 func terminal(t *testing.T) (screen, tty *os.File) {
 	t.Helper()
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	screen = os.NewFile(uintptr(fd), "/dev/ptmx")
 	t.Cleanup(func() { screen.Close() })
 	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
@@ -79,9 +79,7 @@ func terminal(t *testing.T) (screen, tty *os.File) {
 	if err == nil {
 		tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	t.Cleanup(func() { tty.Close() })
 	return screen, tty
 }

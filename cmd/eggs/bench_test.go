@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // runBench runs the verb as a user would and returns its results by action.
@@ -35,9 +37,7 @@ func TestBenchFolder(t *testing.T) {
 	dir := t.TempDir()
 	got, err := runBench(t, "--dir", dir, "--callers", "4", "--count", "50", "--stream", "2", "--streams", "2",
 		"--random", "30", "--fsync", "--dirs", "3")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for action, count := range map[string]int{
 		"create": 50, "stat": 50, "mkdir": 50, "move": 100, "movedir": 100, "names": 100, "list": 100, "write": 4, "read": 4, "reread": 4,
 		"random": 30, "unlink": 50, "rmdir": 50,
@@ -67,9 +67,7 @@ func TestBenchReuse(t *testing.T) {
 	if err != nil || got["create"].Count < 1 || got["create"].Count != got["unlink"].Count && got["unlink"].Count < 1 {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	if err := os.Truncate(filepath.Join(dir, "x", "large0"), 5); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Truncate(filepath.Join(dir, "x", "large0"), 5))
 	if _, err = runBench(t, "--dir", dir, "--reuse", "x", "--only", "read", "--stream", "1"); err == nil {
 		t.Error("a large file that is not whole was read without complaint")
 	}

@@ -5,14 +5,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestDF: the available space follows the layout and the quotas of the directory that is asked about.
 func TestDF(t *testing.T) {
 	run := withCluster(t)
-	if err := os.WriteFile("f", make([]byte, 1000), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile("f", make([]byte, 1000), 0o600))
 	for _, line := range []string{
 		"mkdir /mirror /plain /q /q/sub /full", "policy set /mirror span=1MiB:1+1", "policy set /plain span=1MiB:1+0",
 		"policy set /q quota=5000", "put f /q", "policy set /full files=1", "put f /full",

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -31,15 +32,11 @@ func TestDoctorConnection(t *testing.T) {
 	w, other, dir := memcluster.New(t, memcluster.Config{}), memcluster.New(t, memcluster.Config{}), t.TempDir()
 	write := func(name string, mode os.FileMode, text []byte) string {
 		p := filepath.Join(dir, name)
-		if err := errors.Join(os.WriteFile(p, text, mode), os.Chmod(p, mode)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(os.WriteFile(p, text, mode), os.Chmod(p, mode)))
 		return p
 	}
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer silent.Close()
 	go func() {
 		for c, err := silent.Accept(); err == nil; c, err = silent.Accept() {
@@ -47,14 +44,10 @@ func TestDoctorConnection(t *testing.T) {
 		}
 	}()
 	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	free.Close()
 	reader, err := other.Key.Issue(auth.Reader, "ci")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	good, node := write("good", 0o600, w.Key.Text()), w.Nodes[0].Addr
 	for _, x := range []struct{ cluster, key, want string }{
 		{node, good, "ok " + node + " answers: TCP, key and protocol fit"},
@@ -166,9 +159,7 @@ func TestDoctorOfMachine(t *testing.T) {
 	point := dir + "/a b"
 	info := fmt.Sprintf("1 2 0:1 / / rw - ext4 /dev/x rw\n3 2 0:9 / %s rw,nosuid shared:1 - fuse.eggsfs eggsfs rw\n"+
 		"4 2 0:9 / /none rw - fuse.eggsfs eggsfs rw\n", strings.ReplaceAll(point, " ", `\040`))
-	if err := errors.Join(os.Mkdir(point, 0o755), os.WriteFile(dir+"/info", []byte(info), 0o644)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.Mkdir(point, 0o755), os.WriteFile(dir+"/info", []byte(info), 0o644)))
 	want = "ok the mount at " + point + " answers\nfail the mount at /none does not work: no such file or directory\n"
 	if got := doctored(checkMounts(t.Context(), dir+"/info")); got != want {
 		t.Errorf("mounts:\n%s", got)

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"eggsfs"
-
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // TestErrorMessages: an error is one sentence, with the path that was given, and without the steps that met it.
@@ -22,9 +22,7 @@ func TestErrorMessages(t *testing.T) {
 		remove(eggsfs.New(c), "/releases", true), makeDir(eggsfs.New(c), "/releases/5", true),
 		makeDir(eggsfs.New(c), "/a/b", true), move(eggsfs.New(c), "/a/b", "/releases/b", false),
 	} {
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	write(t, c, eggs.Root, "f", "1")
 	write(t, c, eggs.Root, "f", "2")

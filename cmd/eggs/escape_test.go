@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/term"
+
+	"eggsfs/internal/testing/require"
 )
 
 // hostile has an escape sequence, a C1 control as a character and as a byte, a carriage return and a forged line.
@@ -49,9 +51,7 @@ func checkEscaped(t *testing.T, what, out string) {
 // the name.
 func TestHostileNames(t *testing.T) {
 	withCluster(t)
-	if err := os.WriteFile(hostile, []byte(hostile), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(hostile, []byte(hostile), 0o600))
 	words := func(line string) []string {
 		return strings.Split(strings.ReplaceAll(line, "@", hostile), " ")
 	}

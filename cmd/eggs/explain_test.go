@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -19,9 +20,7 @@ func TestExplainAgreesWithShards(t *testing.T) {
 	ctx := t.Context()
 	check := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	f, err := c.Create(ctx, eggs.Root, "f", client.CreateOptions{})
 	check(err)

@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // TestFind: command lines that people know from find(1) find the same here, with one dash or two.
@@ -30,14 +31,10 @@ func TestFind(t *testing.T) {
 			err = errors.Join(fsys.MkdirAll(name[:strings.LastIndex(name, "/")], 0o755),
 				fsys.WriteFile(name, make([]byte, size), 0o644))
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	old := time.Now().Add(-50 * time.Hour)
-	if err := errors.Join(fsys.Symlink("e", "d/link"), fsys.Chtimes("d/a.csv", old, old)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(fsys.Symlink("e", "d/link"), fsys.Chtimes("d/a.csv", old, old)))
 	key := keyFile(t, w)
 	for _, x := range []struct {
 		line, want string // want has the paths sorted
@@ -113,9 +110,7 @@ func TestFindWide(t *testing.T) {
 		for i := range 5 {
 			name := fmt.Sprint(i)
 			a, err := c.Mkdir(t.Context(), dir, name, client.CreateOptions{Mode: 0o755})
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			if want = append(want, pathIn(at, name)); depth > 1 {
 				fill(a.ID, pathIn(at, name), depth-1)
 			}

@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -46,9 +47,7 @@ func TestStatusNamesHosts(t *testing.T) {
 		Problems: []*wire.Problem{{What: "node 22222222 does not answer"}, {What: hostile, Doing: hostile}},
 	}
 	var out strings.Builder
-	if err := printStatus(&out, st); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, printStatus(&out, st))
 	checkEscaped(t, "status", out.String())
 	if !strings.Contains(out.String(), "node 22222222 (db2) does not") || !strings.Contains(out.String(), " db2\n") {
 		t.Errorf("status printed\n%s", &out)

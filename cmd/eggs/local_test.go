@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // copies are the verbs that make a file of this machine; of backup it is only the end, since a backup needs real nodes.
@@ -44,17 +45,11 @@ func TestCopyIntoPipe(t *testing.T) {
 	write(t, c, eggs.Root, "f", "text")
 	for verb, make := range copies(c) {
 		pipe := filepath.Join(t.TempDir(), "pipe")
-		if err := unix.Mkfifo(pipe, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, unix.Mkfifo(pipe, 0o600))
 		r, err := os.OpenFile(pipe, os.O_RDWR, 0) // so that nobody waits for the other end
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		defer r.Close()
-		if err := make(t.Context(), pipe); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, make(t.Context(), pipe))
 		if st, err := os.Lstat(pipe); err != nil || st.Mode().Type() != fs.ModeNamedPipe {
 			t.Errorf("eggs %s made of a pipe %v, %v", verb, st.Mode(), err)
 			continue
@@ -71,9 +66,7 @@ func TestCopyIsPrivate(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	write(t, c, eggs.Root, "f", "text")
 	a, err := c.Walk(t.Context(), "/f")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, x := range []struct {
 		verb       string
 		mode, want uint32
@@ -83,15 +76,9 @@ func TestCopyIsPrivate(t *testing.T) {
 		}
 		dir := t.TempDir()
 		file, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
-		if err := os.WriteFile(file, nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Symlink("file", link); err != nil {
-			t.Fatal(err)
-		}
-		if err := copies(c)[x.verb](t.Context(), link); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, nil, 0o644))
+		require.NoError(t, os.Symlink("file", link))
+		require.NoError(t, copies(c)[x.verb](t.Context(), link))
 		if st, err := os.Lstat(file); err != nil || st.Mode() != fs.FileMode(x.want) || st.Size() == 0 {
 			t.Errorf("eggs %s of a file of mode %o made one of mode %v, %v", x.verb, x.mode, st.Mode(), err)
 		}
@@ -105,9 +92,7 @@ func TestCopyIsPrivate(t *testing.T) {
 func TestLocalHoles(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "f")
 	f, err := createLocal(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.drop()
 	want := append(make([]byte, 8<<20), "text"...)
 	for _, part := range [][]byte{want, make([]byte, 8<<20), {1}, make([]byte, 8<<20)} {
@@ -117,9 +102,7 @@ func TestLocalHoles(t *testing.T) {
 			}
 		}
 	}
-	if err := f.finish(0o600, false); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, f.finish(0o600, false))
 	want = append(append(append(want, make([]byte, 8<<20)...), 1), make([]byte, 8<<20)...)
 	got, err := os.ReadFile(name)
 	if err != nil || !bytes.Equal(got, want) {
@@ -141,9 +124,7 @@ func TestLocalErrors(t *testing.T) {
 	}
 	name = filepath.Join(dir, "f")
 	f, err := createLocal(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.drop()
 	f.Close()
 	if _, err := f.Write([]byte("x")); err == nil || err.Error() != "write "+name+": file already closed" {
@@ -153,9 +134,7 @@ func TestLocalErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.drop()
-	if err := os.Mkdir(name, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Mkdir(name, 0o755))
 	if err := f.finish(0o600, false); err == nil || err.Error() != "rename "+name+": file exists" {
 		t.Errorf("a directory came to have the name: %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -17,9 +18,7 @@ func TestRemoveNodeWithRetiredDisks(t *testing.T) {
 	policy.Span.Classes = []*wire.SpanClass{{MaxSize: 64 << 10, D: 1}}
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, policy)
 	spans, _, err := c.BlockSpans(t.Context(), memcluster.Put(t, c, eggs.Root, "f", 20_000), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	disk := spans[0].Blocks[0].Disk
 	node := &wire.NodeFact{Id: uint64(w.Disk(eggs.DiskID(disk)).Node.ID)}
 	facts := &wire.Facts{

@@ -5,19 +5,17 @@ import (
 	"testing"
 
 	"eggsfs"
-
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // releases has /releases/5, /releases/notes, /notes, and the symlinks /current → releases/5,
 // /releases/5/notes → ../notes and /loop → loop.
 func releases(t *testing.T) *client.Client {
 	c := memcluster.New(t, memcluster.Config{}).Client()
-	if err := makeDir(eggsfs.New(c), "/releases/5", true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, makeDir(eggsfs.New(c), "/releases/5", true))
 	above, _ := c.Walk(t.Context(), "/releases")
 	five, _ := c.Walk(t.Context(), "/releases/5")
 	write(t, c, above.ID, "notes", "right")
@@ -36,9 +34,7 @@ func releases(t *testing.T) *client.Client {
 // TestRemoveThroughSymlink: ".." after a symlink is the parent of its target.
 func TestRemoveThroughSymlink(t *testing.T) {
 	c := releases(t)
-	if err := remove(eggsfs.New(c), "/current/../notes", false); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, remove(eggsfs.New(c), "/current/../notes", false))
 	if _, err := c.Walk(t.Context(), "/notes"); err != nil {
 		t.Errorf("eggs rm /current/../notes, which is /releases/notes, removed /notes: %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -95,9 +96,7 @@ func TestPolicyNeedsDisks(t *testing.T) {
 		"span=1MiB:1+1:flash": "and 1 of class flash",
 	} {
 		p, _, _, err := parsePolicies([]string{text})
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		err = checkDisks(p.Span, disks)
 		if (err == nil) != (say == "") || err != nil && !strings.Contains(err.Error(), say) {
 			t.Errorf("%s: %v", text, err)

@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // TestPathsInJSON: a script that takes a path from snapshots, undelete or du gets the one that is there.
@@ -16,23 +17,15 @@ func TestPathsInJSON(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	const dir, file = "/\xe9t\xe9", "/\xe9t\xe9/\xe0"
 	a, err := c.Mkdir(t.Context(), eggs.Root, dir[1:], client.CreateOptions{Mode: 0o755})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	write(t, c, a.ID, "\xe0", "x")
 	versions, err := versionsAt(t.Context(), c, file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	used, err := du(t.Context(), c, dir, &a, 0, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for want, lines := range map[string]any{file: versions, dir: used} {
 		text, err := json.Marshal(lines)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var got []struct {
 			Exact []byte `json:"path_base64"`
 		}
@@ -82,13 +75,9 @@ func TestListNotUTF8(t *testing.T) {
 		}
 	}
 	items, err := list(t.Context(), c, "/", true)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	text, err := json.Marshal(items)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	var got []struct {
 		Name    string `json:"name"`
 		Bytes   []byte `json:"name_base64"`

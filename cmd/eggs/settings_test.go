@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"eggsfs/internal/testing/require"
 )
 
 // The tests of this package never read the settings file of the user who runs them.
@@ -15,12 +17,8 @@ func init() { os.Setenv("EGGS_SETTINGS", os.DevNull) }
 
 func writeSettings(t *testing.T, dir, text string) string {
 	path := filepath.Join(dir, "eggs.yaml")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
@@ -81,9 +79,7 @@ func TestSettingsPrecedence(t *testing.T) {
 		t.Setenv("EGGS_KEY_FILE", x.variables)
 		o, flags := &options{}, pflag.NewFlagSet("", pflag.ContinueOnError)
 		o.addFlags(flags)
-		if err := flags.Parse(strings.Fields(x.flags)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, flags.Parse(strings.Fields(x.flags)))
 		err := o.applySettings(flags.Changed)
 		if got := o.cluster + " " + o.keyFile + " " + o.timeout.String(); err != nil || got != x.want {
 			t.Errorf("variables %q, flags %q: got %q, %v; want %q", x.variables, x.flags, got, err, x.want)

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"eggsfs"
-
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 func write(t *testing.T, c *client.Client, dir eggs.InodeID, name, text string) {
@@ -25,9 +25,7 @@ func write(t *testing.T, c *client.Client, dir eggs.InodeID, name, text string) 
 	if err == nil {
 		_, err = w.Close(context.Background())
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 // nextMillisecond returns when the clock has passed the next full millisecond, to which snapshots rounds times up.
@@ -48,9 +46,7 @@ func TestSnapshotsAndUndelete(t *testing.T) {
 	nextMillisecond()
 	for _, name := range []string{"g", "h"} {
 		write(t, c, eggs.Root, name, name)
-		if err := c.Unlink(ctx, eggs.Root, name, 0); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Unlink(ctx, eggs.Root, name, 0))
 	}
 
 	items, err := versionsAt(ctx, c, "/f")
@@ -59,9 +55,7 @@ func TestSnapshotsAndUndelete(t *testing.T) {
 	}
 	for _, i := range items {
 		var at timeFlag
-		if err := at.Set(formatChangeTime(&i.Since)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, at.Set(formatChangeTime(&i.Since)))
 		a, err := c.At(at.at).Walk(ctx, "/f")
 		if err != nil || a.ID.String() != i.ID {
 			t.Errorf("--at %s shows %v, %v; want %s", formatChangeTime(&i.Since), a.ID, err, i.ID)
@@ -98,9 +92,7 @@ func TestSnapshotsAndUndelete(t *testing.T) {
 func TestUndeleteOfWhatIsThere(t *testing.T) {
 	c := releases(t)
 	said, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	stderr := os.Stderr
 	os.Stderr = said
 	err = (&options{}).undelete(t.Context(), c, []string{"/releases", "/releases/notes"}, client.Restore{})
@@ -116,9 +108,7 @@ func TestUndeleteOfWhatIsThere(t *testing.T) {
 // TestSnapshotsInRemovedDirectory: what undelete can restore, snapshots shows, by the same path.
 func TestSnapshotsInRemovedDirectory(t *testing.T) {
 	c := releases(t)
-	if err := remove(eggsfs.New(c), "/releases", true); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, remove(eggsfs.New(c), "/releases", true))
 	for p, want := range map[string][]string{
 		"/releases/notes":       {"/releases/notes"},
 		"/current/notes":        {"/current/notes"},
@@ -149,9 +139,7 @@ func TestSnapshotsInRemovedDirectory(t *testing.T) {
 	if items, err := versionsAt(t.Context(), c, "/releases"); err != nil || len(items) != 1 || items[0].State != "deleted" {
 		t.Errorf("of the directory that had the name before is shown %+v %v", items, err)
 	}
-	if err := c.Rmdir(t.Context(), eggs.Root, "releases"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Rmdir(t.Context(), eggs.Root, "releases"))
 	write(t, c, eggs.Root, "releases", "a file has the name now")
 	if items, err := versionsAt(t.Context(), c, "/releases/notes"); err != nil || len(items) != 1 {
 		t.Errorf("%+v %v", items, err)

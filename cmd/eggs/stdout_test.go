@@ -8,15 +8,15 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestLostOutput: "eggs ls / > FILE" on a full disk once ended with 0 and an empty list, which a script takes for an
 // empty directory.
 func TestLostOutput(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer full.Close()
 	was, out := os.Stdout, *stdout
 	defer func() { os.Stdout, *stdout = was, out }()
@@ -31,18 +31,14 @@ func TestLostOutput(t *testing.T) {
 // TestPutInterrupted: Ctrl-C ends "eggs put PIPE /x" also while nobody writes to the pipe.
 func TestPutInterrupted(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
-	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, syscall.Mkfifo(pipe, 0o600))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, _, _, err := openLocal(ctx, pipe); !errors.Is(err, context.Canceled) {
 		t.Fatalf("open: %v", err)
 	}
 	w, err := os.OpenFile(pipe, os.O_RDWR, 0) // lets go whoever waits
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer w.Close()
 	f, size, _, err := openLocal(t.Context(), pipe)
 	if err != nil || size != -1 {

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -80,13 +81,9 @@ func TestTopMount(t *testing.T) {
 	defer server.Close()
 	addr := strings.TrimPrefix(server.URL, "http://")
 	before, err := sampleMount(t.Context(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	after, err := sampleMount(t.Context(), addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	after.at = before.at.Add(2 * time.Second)
 	r := mountReportOf(before, after)
 	if r.Read != 500 || len(r.Operations) != 1 || r.Operations[0].Name != "read" || r.Operations[0].Rate != 0.5 {

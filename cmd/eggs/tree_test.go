@@ -20,6 +20,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // localTree writes files with odd names, permissions and times, and returns how describe shows them.
@@ -72,9 +73,7 @@ func TestCopyTree(t *testing.T) {
 	put := func(to string, from ...string) error { return o.putAll(t.Context(), c, from, to, false) }
 	get := func(to string, from ...string) error { return o.getAll(t.Context(), fsys, c, from, to, true) }
 	for range 2 {
-		if err := errors.Join(put("/", src), put("/new/", src+"/."), get(dir+"/out", "/src/.")); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(put("/", src), put("/new/", src+"/."), get(dir+"/out", "/src/.")))
 		if got := describe(t, dir+"/out"); got != want {
 			t.Fatalf("it came back as\n%s\nwant\n%s", got, want)
 		}
@@ -82,17 +81,13 @@ func TestCopyTree(t *testing.T) {
 	ids := func() (all []client.Attr) {
 		for _, p := range []string{"/src/d/e/big", "/new/d/e/big", "/src/link"} {
 			a, err := c.Walk(t.Context(), p)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			all = append(all, a)
 		}
 		return all
 	}
 	before := ids()
-	if err := errors.Join(os.Chmod(src+"/d/e/big", 0o600), put("/new", src+"/."), put("/", src)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.Chmod(src+"/d/e/big", 0o600), put("/new", src+"/."), put("/", src)))
 	for i, a := range ids() {
 		if a.ID != before[i].ID {
 			t.Errorf("%v was copied again", a)
@@ -142,9 +137,7 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 	if a, err := c.Walk(t.Context(), "/src/g"); code != exitPartly || err != nil || a.Symlink != "" {
 		t.Errorf("exit code %d, %v, %v; it said\n%s", code, a, err, out)
 	}
-	if err := errors.Join(os.MkdirAll(dir+"/out/src/dir", 0o755), os.Symlink(dir, dir+"/out/src/file")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.MkdirAll(dir+"/out/src/dir", 0o755), os.Symlink(dir, dir+"/out/src/file")))
 	code, out = run("get -r /src /no LOCAL/out")
 	if st, err := os.Lstat(dir + "/out/src/g"); code != exitPartly || err != nil || !st.Mode().IsRegular() {
 		t.Errorf("exit code %d, %v; it said\n%s", code, err, out)
@@ -179,18 +172,12 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 func TestInterruptedCopy(t *testing.T) {
 	c, o, src := memcluster.New(t, memcluster.Config{}).Client(), &options{quiet: true}, t.TempDir()
 	for i := range 200 {
-		if err := os.WriteFile(filepath.Join(src, fmt.Sprint(i)), make([]byte, 20<<10), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(src, fmt.Sprint(i)), make([]byte, 20<<10), 0o644))
 	}
-	if err := eggsfs.New(c).Mkdir("d", 0o755); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, eggsfs.New(c).Mkdir("d", 0o755))
 	there := func() int {
 		items, err := list(t.Context(), c, "/d", true)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		for _, i := range items {
 			if i.Size != 20<<10 {
 				t.Fatalf("half a file: %v", i)

@@ -7,6 +7,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // TestUnfinishedVersions: a user whose program was killed finds what it had written among the versions of the file, and
@@ -23,9 +24,7 @@ func TestUnfinishedVersions(t *testing.T) {
 		if err == nil {
 			err = half.(client.Archiver).Archive(t.Context())
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	key := keyFile(t, w)
 	const note = ": this version is unfinished, its program was killed\n"

@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // withCluster starts a cluster in memory, has the variables name it, and changes to an empty working directory. It
@@ -78,9 +79,7 @@ func TestUnsupportedIsRefused(t *testing.T) {
 // TestHumanSizes: -h of ls and du means what it does in the system's commands. It once printed the help.
 func TestHumanSizes(t *testing.T) {
 	run := withCluster(t)
-	if err := os.WriteFile("f", make([]byte, 1536), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile("f", make([]byte, 1536), 0o600))
 	for _, x := range [][2]string{
 		{"put f /", ""}, {"ls -l", " 1536 "}, {"ls -lh", " 1.5KiB "}, {"du -sh", "1.5 KiB "}, {"du -h /", "1.5 KiB "},
 	} {
@@ -93,9 +92,7 @@ func TestHumanSizes(t *testing.T) {
 // TestRepeatedCopy: as the help says, DIR/. copies to the same place whether or not that exists, and DIR does not.
 func TestRepeatedCopy(t *testing.T) {
 	run := withCluster(t)
-	if err := os.MkdirAll("d/e", 0o700); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.MkdirAll("d/e", 0o700))
 	for range 2 {
 		for _, line := range []string{"put -r d/. /same", "put -r d /nested", "get -r /same/. back"} {
 			if code, out := run(line); code != exitOK {
@@ -156,17 +153,13 @@ func TestBackupToPipe(t *testing.T) {
 // captureStdout runs do with a pipe as standard output, and returns what it wrote, which must fit into the pipe.
 func captureStdout(t *testing.T, do func()) string {
 	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer r.Close()
 	defer func(was *os.File) { os.Stdout = was }(os.Stdout)
 	os.Stdout = w
 	do()
 	w.Close()
 	out, err := io.ReadAll(r)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(out)
 }

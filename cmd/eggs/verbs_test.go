@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // TestVerbs: what a script sees of the verbs for files, which are the output, the error and the exit code. LOCAL is a
@@ -14,9 +15,7 @@ import (
 func TestVerbs(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	key, local := keyFile(t, w), filepath.Join(t.TempDir(), "LOCAL")
-	if err := os.WriteFile(local, []byte("text\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(local, []byte("text\n"), 0o600))
 	for _, x := range []struct {
 		line, want string
 		code       int
@@ -83,25 +82,19 @@ func runVerb(t *testing.T, args []string) (code int, out string) {
 // captureOutput returns what do writes to standard output and standard error, which are a file meanwhile.
 func captureOutput(t *testing.T, do func()) string {
 	f, err := os.Create(filepath.Join(t.TempDir(), "out"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer f.Close()
 	defer func(out, errs *os.File) { os.Stdout, os.Stderr = out, errs }(os.Stdout, os.Stderr)
 	os.Stdout, os.Stderr = f, f
 	do()
 	text, err := os.ReadFile(f.Name())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(text)
 }
 
 // keyFile writes the key of a cluster to a file, and returns its path.
 func keyFile(t *testing.T, w *memcluster.World) string {
 	path := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(path, w.Key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, w.Key.Text(), 0o600))
 	return path
 }

@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/fuse"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/require"
 )
 
 // TestWarm: files come into the cache of their mount, and a user reads in a few words why they do not.
@@ -20,25 +21,17 @@ func TestWarm(t *testing.T) {
 	mount := func(c fuse.Config) *fuse.Mounted {
 		c.Client, c.Mountpoint = mem, dir
 		m, err := fuse.Mount(c)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		return m
 	}
 	m := mount(fuse.Config{CacheDir: cache, CacheSize: 1 << 20})
 	defer func() { m.Unmount() }()
 	for name, size := range map[string]int{"a/b/one": 300_000, "a/two": 200_000, "a/tiny": 100, "large": 900_000} {
 		name = filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(name, make([]byte, size), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
+		require.NoError(t, os.WriteFile(name, make([]byte, size), 0o644))
 	}
-	if err := os.Symlink("a", filepath.Join(dir, "link")); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.Symlink("a", filepath.Join(dir, "link")))
 	warm := func(want string, code int, paths ...string) {
 		t.Helper()
 		args := []string{"warm"}
@@ -61,9 +54,7 @@ func TestWarm(t *testing.T) {
 	mem.SetHook(nil)
 	warm("eggs: 1.3 MiB are to be warmed, and the cache has 1.0 MiB: eggsfuse --cache-size sets that\n", exitFailure, "")
 	warm("0 B in the cache\n", exitOK, "a/tiny")
-	if err := m.Unmount(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, m.Unmount())
 	m = mount(fuse.Config{})
 	warm("eggs: DIR/a/two: its mount has no cache: eggsfuse --cache-dir gives it one; its log says why not\n",
 		exitFailure, "a/two")

@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
@@ -38,15 +39,8 @@ func called(ctx context.Context, args ...string) error {
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	addr, err := cluster.FreeAddr() // not an ephemeral port, which an outgoing connection could take first
-	must(t, err)
+	require.NoError(t, err)
 	return addr
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // The admin account of a server.
@@ -63,13 +57,13 @@ type server struct {
 func startServer(t *testing.T, args ...string) *server {
 	s := &server{w: memcluster.New(t, memcluster.Config{}), listen: freeAddress(t)}
 	key, secret := filepath.Join(t.TempDir(), "cluster.key"), filepath.Join(t.TempDir(), "secret")
-	must(t, os.WriteFile(key, s.w.Key.Text(), 0o600))
-	must(t, os.WriteFile(secret, []byte(testSecret+"\n"), 0o600))
+	require.NoError(t, os.WriteFile(key, s.w.Key.Text(), 0o600))
+	require.NoError(t, os.WriteFile(secret, []byte(testSecret+"\n"), 0o600))
 	t.Setenv("EGGS_CLUSTER", s.w.Nodes[0].Addr)
 	t.Setenv("EGGS_KEY_FILE", key)
 	ended := make(chan error, 1)
 	go func() { ended <- called(t.Context(), append(args, "--listen", s.listen)...) }()
-	t.Cleanup(func() { must(t, <-ended) })
+	t.Cleanup(func() { require.NoError(t, <-ended) })
 	wait.Until(t, "the gateway responds", func() bool {
 		r, err := http.Get("http://" + s.listen)
 		if err == nil {
@@ -80,7 +74,7 @@ func startServer(t *testing.T, args ...string) *server {
 	if len(ended) > 0 {
 		t.Fatal("the gateway stopped")
 	}
-	must(t, called(t.Context(), "user", "add", testAccess, "--admin", "--secret-file", secret))
+	require.NoError(t, called(t.Context(), "user", "add", testAccess, "--admin", "--secret-file", secret))
 	return s
 }
 
@@ -101,9 +95,7 @@ func TestProgram(t *testing.T) {
 		t.Errorf("the bucket is %v, %v", a.ID, err)
 	}
 	r, err := http.NewRequest(http.MethodPatch, "http://"+listen+"/list-users", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if answer, err := http.DefaultClient.Do(r); err != nil || answer.StatusCode != http.StatusMethodNotAllowed {
 		t.Errorf("the list of users answers %v, %v", answer, err)
 	}
@@ -120,14 +112,10 @@ func TestProgram(t *testing.T) {
 func get(t *testing.T, url string) string {
 	t.Helper()
 	r, err := http.Get(url)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer r.Body.Close()
 	b, err := io.ReadAll(r.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(b)
 }
 
@@ -136,9 +124,7 @@ func TestVerbs(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	key := filepath.Join(t.TempDir(), "cluster.key")
-	if err := os.WriteFile(key, w.Key.Text(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(key, w.Key.Text(), 0o600))
 	if _, err := c.Mkdir(t.Context(), eggs.Root, "mounted", client.CreateOptions{Mode: 0o755}); err != nil {
 		t.Fatal(err)
 	}

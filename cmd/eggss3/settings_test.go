@@ -11,10 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gofiber/fiber/v3"
 	"github.com/spf13/pflag"
 	"github.com/valyala/fasthttp"
 
-	"github.com/gofiber/fiber/v3"
+	"eggsfs/internal/testing/require"
 )
 
 var update = flag.Bool("update", false, "rewrite packaging/eggss3.yaml")
@@ -23,9 +24,7 @@ var update = flag.Bool("update", false, "rewrite packaging/eggss3.yaml")
 func given(t *testing.T, yaml string, environ, args []string) (*settings, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s3.yaml")
-	if err := os.WriteFile(path, []byte(yaml), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, []byte(yaml), 0o600))
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
 		t.Setenv(name, value)
@@ -140,9 +139,7 @@ func TestGoldenExample(t *testing.T) {
 	root.PersistentFlags().VisitAll(write)
 	root.Flags().VisitAll(write)
 	if *update {
-		if err := os.WriteFile(file, []byte(b.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, []byte(b.String()), 0o644))
 	}
 	if got, _ := os.ReadFile(file); string(got) != b.String() {
 		t.Error("packaging/eggss3.yaml is out of date: make golden")

@@ -14,6 +14,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
+	"eggsfs/internal/testing/require"
 )
 
 // reply is a response of the gateway.
@@ -29,7 +31,7 @@ func (s *server) send(t *testing.T, request, body string) reply {
 	lines := strings.Split(request, "\n")
 	method, path, _ := strings.Cut(lines[0], " ")
 	r, err := http.NewRequestWithContext(t.Context(), method, "http://"+s.listen+path, strings.NewReader(body))
-	must(t, err)
+	require.NoError(t, err)
 	for _, line := range lines[1:] {
 		name, value, _ := strings.Cut(line, ":")
 		if value = strings.TrimSpace(value); name == "Host" {
@@ -43,7 +45,7 @@ func (s *server) send(t *testing.T, request, body string) reply {
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 	key := aws.Credentials{AccessKeyID: testAccess, SecretAccessKey: testSecret}
-	must(t, signer.SignHTTP(t.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
+	require.NoError(t, signer.SignHTTP(t.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
 	return roundTrip(t, r)
 }
 
@@ -51,10 +53,10 @@ func roundTrip(t *testing.T, r *http.Request) reply {
 	t.Helper()
 	r.Close = true
 	response, err := http.DefaultTransport.RoundTrip(r)
-	must(t, err)
+	require.NoError(t, err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	must(t, err)
+	require.NoError(t, err)
 	return reply{response.StatusCode, response.Header, string(body)}
 }
 
@@ -188,13 +190,13 @@ func (s *server) testForms(t *testing.T) {
 		form := multipart.NewWriter(&body)
 		for field := range strings.FieldsSeq(fields) {
 			name, value, _ := strings.Cut(field, "=")
-			must(t, form.WriteField(name, value))
+			require.NoError(t, form.WriteField(name, value))
 		}
 		_, err := form.CreateFormFile("file", "photo")
-		must(t, err)
-		must(t, form.Close())
+		require.NoError(t, err)
+		require.NoError(t, form.Close())
 		r, err := http.NewRequestWithContext(t.Context(), "POST", "http://"+s.listen+"/forms", &body)
-		must(t, err)
+		require.NoError(t, err)
 		r.Header.Set("Content-Type", form.FormDataContentType())
 		if got := roundTrip(t, r); got.status != want {
 			t.Errorf("%s: status %d, want %d: %s", fields, got.status, want, got.body)

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestFinds: the package comment of jepsen names the tests of what the fault harness has found. Whoever renames one of
@@ -31,9 +33,7 @@ func TestFinds(t *testing.T) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for name := range missing {
 		t.Errorf("jepsen/doc.go names %s, which is not there", name)
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/testing/patch"
+	"eggsfs/internal/testing/require"
 )
 
 // TestGuards takes away the guard of each race, and checks that the race's test fails. A test that still passes proves
@@ -22,9 +23,7 @@ func TestGuards(t *testing.T) {
 	top, bin := root(t), t.TempDir()
 	only := regexp.MustCompile(os.Getenv("GUARD"))
 	overlay, err := patch.Overlay(top, t.TempDir(), guards())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	built := map[string]bool{}
 	for _, r := range Races {
 		if !only.MatchString(r.Name) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/testing/require"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/reference.md")
@@ -270,9 +271,7 @@ func TestReferenceHelp(t *testing.T) {
 	names, help := manual(t, bin, "eggs")
 	want := reference(t, bin, names, help)
 	if *update {
-		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(file, []byte(want), 0o644))
 	}
 	if got, _ := os.ReadFile(file); string(got) != want {
 		t.Error("docs/reference.md is out of date: make golden")
@@ -285,9 +284,7 @@ func TestReferenceHelp(t *testing.T) {
 		help[strings.TrimSpace("eggss3 "+name)] = more[name]
 	}
 	targets, err := os.ReadFile(filepath.Join(root(t), "Makefile"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	seen := 0
 	pages(t, func(page, text string) {
 		for _, m := range command.FindAllStringSubmatch(text, -1) {

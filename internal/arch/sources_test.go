@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 const module = "eggsfs"
@@ -15,9 +17,7 @@ const module = "eggsfs"
 func root(t *testing.T) string {
 	t.Helper()
 	dir, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := os.Stat(filepath.Join(dir, "go.mod")); err != nil {
 		t.Fatal(err)
 	}
@@ -28,9 +28,7 @@ func root(t *testing.T) string {
 func read(t *testing.T, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(root(t), path))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return string(b)
 }
 
@@ -64,9 +62,7 @@ func sources(t *testing.T, f func(rel string, set *token.FileSet, file *ast.File
 		f(rel, set, file)
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if n < 20 {
 		t.Fatalf("looked at %d files only: the walk is broken", n)
 	}

@@ -21,16 +21,10 @@ import (
 	"eggsfs/internal/backup"
 	"eggsfs/internal/fsck"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func config(data string) node.Config {
 	// A restore asks the old address. On 127.0.0.1 another test's node may have that port by then.
@@ -58,7 +52,7 @@ func open(t testing.TB, data string) (*client.Client, func()) {
 
 func start(t testing.TB, data string) *node.Node {
 	n, err := node.Start(config(data))
-	must(t, err)
+	require.NoError(t, err)
 	select {
 	case <-n.Ready():
 	case <-time.After(time.Minute):
@@ -71,30 +65,30 @@ func dial(t testing.TB, n *node.Node, data string, writeBehind bool) *client.Cli
 	c, err := client.Open(t.Context(), client.Config{
 		Addrs: []string{n.Addr()}, KeyFile: filepath.Join(data, "cluster.key"), WriteBehind: writeBehind,
 	})
-	must(t, err)
+	require.NoError(t, err)
 	return c
 }
 
 func put(t testing.TB, c *client.Client, dir eggs.InodeID, name string, size int) {
 	t.Helper()
 	f, err := c.Create(t.Context(), dir, name, client.CreateOptions{Mode: 0o640})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = f.Write(bytes.Repeat([]byte(name), size/len(name)))
-	must(t, err)
+	require.NoError(t, err)
 	_, err = f.Close(t.Context())
-	must(t, err)
+	require.NoError(t, err)
 }
 
 // get fails unless a file is as put made it.
 func get(t testing.TB, c *client.Client, path string) {
 	t.Helper()
 	a, err := c.Walk(t.Context(), path)
-	must(t, err)
+	require.NoError(t, err)
 	f, err := c.Open(t.Context(), a.ID)
-	must(t, err)
+	require.NoError(t, err)
 	defer f.Close()
 	b, err := io.ReadAll(io.NewSectionReader(f, 0, f.Size()))
-	must(t, err)
+	require.NoError(t, err)
 	if name := filepath.Base(path); len(b) == 0 || len(bytes.ReplaceAll(b, []byte(name), nil)) > 0 {
 		t.Errorf("%s holds other bytes than were written", path)
 	}
@@ -106,16 +100,16 @@ func TestRestore(t *testing.T) {
 	data := t.TempDir()
 	c, stop := open(t, data)
 	dir, err := c.Mkdir(t.Context(), eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-	must(t, err)
+	require.NoError(t, err)
 	for i := range 12 {
 		put(t, c, dir.ID, fmt.Sprint("file", i), 30+i%3*40_000)
 	}
 	var file bytes.Buffer
 	_, err = backup.Write(t.Context(), c, &file, nil)
-	must(t, err)
+	require.NoError(t, err)
 	put(t, c, dir.ID, "later", 80_000)
 	path := filepath.Join(t.TempDir(), "b")
-	must(t, os.WriteFile(path, file.Bytes(), 0o600))
+	require.NoError(t, os.WriteFile(path, file.Bytes(), 0o600))
 	beside := filepath.Join(t.TempDir(), "beside")
 	if _, err := node.Restore(config(beside), path, node.RestoreOptions{}); eggs.KindOf(err) != eggs.InUse {
 		t.Errorf("restored beside the running cluster: %v", err)
@@ -132,10 +126,10 @@ func TestRestore(t *testing.T) {
 	get(t, get0, "/dir/later")
 	stop()
 	for _, name := range []string{"node.json", "raft.log", "raft.log.journal", "state"} {
-		must(t, os.RemoveAll(filepath.Join(data, name)))
+		require.NoError(t, os.RemoveAll(filepath.Join(data, name)))
 	}
 	r, err := node.Restore(config(data), path, node.RestoreOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	if len(r.Faults) > 0 || r.Groups != eggs.Groups || r.NewCluster.String() == r.Cluster {
 		t.Errorf("restored %+v", r)
 	}
@@ -153,10 +147,10 @@ func TestRestore(t *testing.T) {
 		get(t, c, fmt.Sprint("/dir/new", i))
 	}
 	_, err = c.Mkdir(t.Context(), dir.ID, "new", client.CreateOptions{Mode: 0o755})
-	must(t, err)
+	require.NoError(t, err)
 	for i := range 2 {
 		r, err := fsck.Run(t.Context(), fsck.Config{Client: c, Repair: i == 0})
-		must(t, err)
+		require.NoError(t, err)
 		switch {
 		case i == 1 && r.Found() == 0:
 		case i == 0 && len(r.Faults) == 1 && r.Faults[0].What == "leaked blocks" && r.Repaired() == r.Found():
@@ -172,26 +166,26 @@ func TestSurvivor(t *testing.T) {
 	data, path := t.TempDir(), filepath.Join(t.TempDir(), "b")
 	c, stop := open(t, data)
 	dir, err := c.Mkdir(t.Context(), eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-	must(t, err)
+	require.NoError(t, err)
 	put(t, c, dir.ID, "large", 80_000)
 	_, err = c.MakeKey(t.Context(), "reader", "old", filepath.Join(t.TempDir(), "key"))
-	must(t, err)
+	require.NoError(t, err)
 	if _, err := node.Export(config(data), path); eggs.KindOf(err) != eggs.InUse {
 		t.Errorf("exported a running node: %v", err)
 	}
 	stop()
 	exported, err := node.Export(config(data), path)
-	must(t, err)
+	require.NoError(t, err)
 	if left, _ := os.ReadDir(filepath.Dir(path)); len(exported.Faults) > 0 || len(left) != 1 {
 		t.Errorf("faults %q, files %v", exported.Faults, left)
 	}
 	for _, name := range []string{"node.json", "raft.log", "raft.log.journal", "state", "cluster.key"} {
-		must(t, os.RemoveAll(filepath.Join(data, name)))
+		require.NoError(t, os.RemoveAll(filepath.Join(data, name)))
 	}
 	cfg := config(data)
 	cfg.BackupDir = t.TempDir()
 	r, err := node.Restore(cfg, path, node.RestoreOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	c, stop = open(t, data)
 	defer stop()
 	get(t, c, "/dir/large")
@@ -211,9 +205,9 @@ func TestDrillOfReleases(t *testing.T) {
 		network := &dialRecorder{Network: wire.Machine}
 		cfg := node.Config{Data: t.TempDir(), Network: network}
 		r, err := node.Restore(cfg, filepath.Join("testdata", name), node.RestoreOptions{Drill: true})
-		must(t, err)
+		require.NoError(t, err)
 		n, err := node.Start(cfg)
-		must(t, err)
+		require.NoError(t, err)
 		t.Cleanup(n.Close)
 		wait.Until(t, "the drill is ready", func() bool { return n.Waiting() == "" })
 		c := dial(t, n, cfg.Data, false)
@@ -251,7 +245,7 @@ func TestWriteBehind(t *testing.T) {
 	defer c.Close()
 	defer late.Close()
 	dir, err := late.Mkdir(t.Context(), eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-	must(t, err)
+	require.NoError(t, err)
 	for i := range 5000 {
 		last := fmt.Sprint("file", i)
 		put(t, late, dir.ID, last, 10)
@@ -259,9 +253,9 @@ func TestWriteBehind(t *testing.T) {
 			continue // they take longer to send than a snapshot takes
 		}
 		s, err := c.Snapshot(t.Context())
-		must(t, err)
+		require.NoError(t, err)
 		found := false
-		must(t, s.Copy(t.Context(), eggs.GroupID(dir.ID.Shard()), func(p *wire.Pairs) error {
+		require.NoError(t, s.Copy(t.Context(), eggs.GroupID(dir.ID.Shard()), func(p *wire.Pairs) error {
 			found = found || slices.ContainsFunc(p.Keys, func(k []byte) bool { return bytes.Contains(k, []byte(last)) })
 			return nil
 		}))
@@ -279,7 +273,7 @@ func TestDamage(t *testing.T) {
 	put(t, c, eggs.Root, "x", 100)
 	var file bytes.Buffer
 	total, err := backup.Write(t.Context(), c, &file, nil)
-	must(t, err)
+	require.NoError(t, err)
 	whole := file.Bytes()
 	if _, got, err := backup.Verify(bytes.NewReader(whole)); err != nil || got != total {
 		t.Fatalf("a whole one: %+v, %v; %+v was written", got, err, total)
@@ -303,7 +297,7 @@ func TestDamage(t *testing.T) {
 	refused("twice", append(bytes.Clone(whole), whole...))
 
 	path, data := filepath.Join(t.TempDir(), "b"), filepath.Join(t.TempDir(), "data")
-	must(t, os.WriteFile(path, whole[:len(whole)-1], 0o600))
+	require.NoError(t, os.WriteFile(path, whole[:len(whole)-1], 0o600))
 	if _, err := node.Restore(config(data), path, node.RestoreOptions{}); eggs.KindOf(err) != eggs.Corrupt {
 		t.Errorf("restored from a damaged file: %v", err)
 	}

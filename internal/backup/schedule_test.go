@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -61,7 +62,7 @@ func writeEmpty(to io.Writer, h backup.Header) error {
 }
 
 func plant(t *testing.T, path string, cluster eggs.ClusterID, taken time.Time) {
-	must(t, backup.WriteFile(path, path+".tmp", func(to io.Writer) error {
+	require.NoError(t, backup.WriteFile(path, path+".tmp", func(to io.Writer) error {
 		return writeEmpty(to, backup.Header{Cluster: cluster.String(), Taken: taken})
 	}))
 }
@@ -80,7 +81,7 @@ func schedule(t *testing.T, dir string, c *emptyCluster, node eggs.NodeID) (s *b
 func wantAges(t *testing.T, dir string, want ...int) {
 	t.Helper()
 	files, err := backup.List(dir, "eggs-auto-0000000000000001-2000")
-	must(t, err)
+	require.NoError(t, err)
 	var ages []int
 	for _, f := range files {
 		ages = append(ages, int(time.Since(f.Taken).Seconds()))
@@ -100,16 +101,16 @@ func TestSchedulePrunesOnlyItsOwn(t *testing.T) {
 		plant(t, at("eggs-auto-0000000000000001-19990101T000000Z.backup"), 2, old)
 		plant(t, at("eggs-auto-0000000000000001-19990102T000000Z.backup.keep"), 1, old)
 		plant(t, at("eggs-auto-0000000000000001-20990101T000000Z.backup"), 1, old.AddDate(99, 0, 0))
-		must(t, os.WriteFile(at("eggs-auto-0000000000000001-19990103T000000Z.backup"), []byte("notes"), 0o600))
+		require.NoError(t, os.WriteFile(at("eggs-auto-0000000000000001-19990103T000000Z.backup"), []byte("notes"), 0o600))
 		others, err := os.ReadDir(dir)
-		must(t, err)
+		require.NoError(t, err)
 		s, stop := schedule(t, dir, &emptyCluster{id: 1}, 1)
 		defer stop()
 		time.Sleep(4*time.Minute + 5*time.Second)
 		wantAges(t, dir, 125, 65, 5)
 		for _, e := range others {
 			_, err := os.Stat(at(e.Name()))
-			must(t, err)
+			require.NoError(t, err)
 		}
 		if st := s.Status(); st.Overdue || st.Error != "" || time.Since(time.Unix(0, st.Last)) != 5*time.Second {
 			t.Errorf("status: %v", st)
@@ -160,7 +161,7 @@ func TestScheduleReportsFailures(t *testing.T) {
 		if st := s.Status(); !strings.Contains(st.Error, "no such file") || st.Last != 0 {
 			t.Errorf("without the folder: %v", st)
 		}
-		must(t, os.Mkdir(dir, 0o700))
+		require.NoError(t, os.Mkdir(dir, 0o700))
 		time.Sleep(time.Minute)
 		if st := s.Status(); st.Error != "" || st.Last == 0 {
 			t.Errorf("with the folder: %v", st)
@@ -187,8 +188,8 @@ func TestCheckReplace(t *testing.T) {
 	dir := t.TempDir()
 	plant(t, filepath.Join(dir, "own"), 1, time.Now())
 	plant(t, filepath.Join(dir, "other"), 2, time.Now())
-	must(t, os.WriteFile(filepath.Join(dir, "empty"), nil, 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "cluster.key"), []byte("eggsfs-key-1"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "empty"), nil, 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "cluster.key"), []byte("eggsfs-key-1"), 0o600))
 	for name, refused := range map[string]bool{
 		"new": false, "empty": false, "own": false, "other": true, "cluster.key": true,
 	} {

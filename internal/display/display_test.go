@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // TestWriter: no control character reaches a terminal, and ordinary text is unchanged.
@@ -34,9 +35,7 @@ func TestWriter(t *testing.T) {
 func TestJSONWriter(t *testing.T) {
 	const name = "\x1b\x7f\u009b\u202eü"
 	var out strings.Builder
-	if err := json.NewEncoder(NewJSONWriter(&out)).Encode(name); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, json.NewEncoder(NewJSONWriter(&out)).Encode(name))
 	var got string
 	if err := json.Unmarshal([]byte(out.String()), &got); err != nil || got != name {
 		t.Errorf("decoded %q, %v", got, err)

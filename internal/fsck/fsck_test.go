@@ -21,6 +21,7 @@ import (
 	"eggsfs/internal/gc"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -80,9 +81,7 @@ func (w *world) open() {
 
 func (w *world) must(err error) {
 	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
+	require.NoError(w, err)
 }
 
 func (w *world) mkdir(dir eggs.InodeID, name string) eggs.InodeID {

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -24,7 +25,7 @@ func unexpired(t testing.TB, c client.Operator, shard eggs.ShardID) (n int) {
 	ans, err := c.Query(bg, &wire.ShardQuery{
 		Shard: uint32(shard), Query: &wire.ShardQuery_ListTransient{ListTransient: &wire.ListTransient{Limit: 1000}},
 	})
-	must(t, err)
+	require.NoError(t, err)
 	for _, f := range ans.GetListTransient().GetFiles() {
 		if !f.Expired {
 			n++
@@ -60,9 +61,9 @@ func TestNothingLeft(t *testing.T) {
 	begin := func(name string, o client.CreateOptions) client.Writer {
 		blocks := w.Blocks()
 		wr, err := c.Create(bg, eggs.Root, name, o)
-		must(t, err)
+		require.NoError(t, err)
 		_, err = wr.Write(make([]byte, 150_000))
-		must(t, err)
+		require.NoError(t, err)
 		wait.Until(t, "two full spans of 4+2 blocks are stored", func() bool { return w.Blocks() >= blocks+12 })
 		return wr
 	}
@@ -79,13 +80,13 @@ func TestNothingLeft(t *testing.T) {
 	}
 	for i := range dirs {
 		entries, _, _, err := c.ReadDir(bg, dirs[i], 0, 1000, true)
-		must(t, err)
+		require.NoError(t, err)
 		for _, e := range entries { // what has a name is still there, whole
 			if e.Target.Kind() != eggs.KindFile {
 				continue
 			}
 			rd, err := c.Open(bg, e.Target)
-			must(t, err)
+			require.NoError(t, err)
 			if _, err := rd.ReadAt(make([]byte, rd.Size()), 0); err != nil && rd.Size() > 0 {
 				t.Fatal(err)
 			}
@@ -117,7 +118,7 @@ func versions(t testing.TB, c client.Operator, dir eggs.InodeID) (past, markers 
 			Dir: uint64(dir), Limit: 1000,
 		}},
 	})
-	must(t, err)
+	require.NoError(t, err)
 	for _, e := range ans.GetListSnapshots().GetEdges() {
 		switch {
 		case e.Current:
@@ -136,7 +137,7 @@ func TestKeepFor(t *testing.T) {
 	for range 3 {
 		memcluster.Put(t, c, eggs.Root, "f", 20_000)
 	}
-	must(t, c.Unlink(bg, eggs.Root, "f", 0))
+	require.NoError(t, c.Unlink(bg, eggs.Root, "f", 0))
 	g := newCollector(c)
 	collectAll(t, g)
 	if past, markers := versions(t, c, eggs.Root); past != 3 || markers != 1 {
@@ -144,7 +145,7 @@ func TestKeepFor(t *testing.T) {
 	}
 	w.Advance(61 * time.Minute)
 	r, err := g.CollectDir(bg, eggs.Root)
-	must(t, err)
+	require.NoError(t, err)
 	if r.Files != 3 || r.Versions != 4 {
 		t.Fatalf("%+v", r)
 	}
@@ -208,7 +209,7 @@ func TestDirectoryIsPostponed(t *testing.T) {
 	memcluster.Put(t, c, eggs.Root, "f", 500)
 	wait.Until(t, "the version that is one too many goes", past(1))
 	few(1)
-	must(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0))
+	require.NoError(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0))
 	wait.Until(t, "nothing is kept", past(0))
 }
 
@@ -228,7 +229,7 @@ func TestMoved(t *testing.T) {
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	d := memcluster.Mkdir(t, c, eggs.Root, "d")
 	id := memcluster.Put(t, c, eggs.Root, "f", 20_000)
-	must(t, c.Rename(bg, eggs.Root, "f", d, "g", false))
+	require.NoError(t, c.Rename(bg, eggs.Root, "f", d, "g", false))
 	g := newCollector(c)
 	collectAll(t, g)
 	if past, markers := versions(t, c, eggs.Root); past+markers != 0 {
@@ -237,9 +238,9 @@ func TestMoved(t *testing.T) {
 	if a, err := c.Stat(bg, id); err != nil || a.Transient {
 		t.Fatal(a, err)
 	}
-	must(t, c.Unlink(bg, d, "g", id)) // its inode lives in the other directory's shard
+	require.NoError(t, c.Unlink(bg, d, "g", id)) // its inode lives in the other directory's shard
 	r, err := g.CollectDir(bg, eggs.Root)
-	must(t, err)
+	require.NoError(t, err)
 	if r.Files != 1 {
 		t.Fatalf("%+v", r)
 	}
@@ -300,9 +301,9 @@ func TestRun(t *testing.T) {
 func TestCollectTransient(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	wr, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = wr.Write(make([]byte, 100_000))
-	must(t, err)
+	require.NoError(t, err)
 	g := newCollector(c)
 	wait.Until(t, "a block is stored", func() bool { return w.Blocks() > 0 })
 	if _, err = g.CollectTransient(bg, wr.ID()); eggs.KindOf(err) != eggs.Conflict {
@@ -336,10 +337,10 @@ func TestDestroyIsCheap(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	for name, spans := range map[string]int{"one": 1, "four": 4} {
 		id := memcluster.Put(t, c, eggs.Root, name, spans<<16)
-		must(t, c.Unlink(bg, eggs.Root, name, id))
+		require.NoError(t, c.Unlink(bg, eggs.Root, name, id))
 		d := &destroyer{Operator: c}
 		r, err := newCollector(d).CollectDir(bg, eggs.Root)
-		must(t, err)
+		require.NoError(t, err)
 		if n := int(d.asked.Load()); r.Files != 1 || r.Spans != spans || n != spans+1 {
 			t.Errorf("%d spans: %d requests, %s", spans, n, r)
 		}
@@ -355,7 +356,7 @@ func TestPages(t *testing.T) {
 		for i := range eggs.Shards + 10 { // some lie in one shard
 			d := memcluster.Mkdir(t, c, eggs.Root, fmt.Sprint(i))
 			memcluster.Put(t, c, d, "f", 10)
-			must(t, c.Unlink(bg, d, "f", 0))
+			require.NoError(t, c.Unlink(bg, d, "f", 0))
 		}
 		o := &watcher{Operator: c, saw: func(q *wire.ShardQuery) {
 			if l := q.GetListDirs(); l != nil {
@@ -366,7 +367,7 @@ func TestPages(t *testing.T) {
 		}}
 		g := newCollector(o)
 		collectAll(t, g)
-		must(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0))
+		require.NoError(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0))
 		memcluster.Empty(t, c, eggs.Root)
 		collectAll(t, g)
 		if !old { // a node of version 1 does not list what this collector has postponed
@@ -385,7 +386,7 @@ func TestScratchExpires(t *testing.T) {
 		&wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: &wire.InitiateSpan{
 			Size: 4096, D: 1, Stripes: 1, CellSize: 4096, BlockCrcs: []uint32{1}, StripeCrcs: []uint32{1}, Crc: 1,
 		}}})
-	must(t, err)
+	require.NoError(t, err)
 	w.Advance(6 * time.Minute)
 	g := gc.NewCollector(gc.Config{
 		Client: c, Clock: func() eggs.Time { return eggs.TimeOf(time.Now().Add(6 * time.Minute)) },

@@ -8,18 +8,12 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/gc"
+	"eggsfs/internal/testing/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var bg = context.Background()
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func newCollector(c client.Operator) *gc.Collector { return gc.NewCollector(gc.Config{Client: c}) }
 
@@ -27,6 +21,6 @@ func newCollector(c client.Operator) *gc.Collector { return gc.NewCollector(gc.C
 func collectAll(t testing.TB, g *gc.Collector) gc.Report {
 	t.Helper()
 	r, err := g.CollectAll(bg)
-	must(t, err)
+	require.NoError(t, err)
 	return r
 }

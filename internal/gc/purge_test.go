@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // TestCollectNow: a full disk must have free space again at once after "rm -r", though the policy keeps what was
@@ -38,10 +39,10 @@ func TestCollectNow(t *testing.T) {
 			if x.removed {
 				remove(t, c, eggs.Root, "a")
 			} else {
-				must(t, c.Unlink(bg, dirs[2], "f", 0))
+				require.NoError(t, c.Unlink(bg, dirs[2], "f", 0))
 			}
 			r, err := newCollector(c).CollectNow(bg, dir, name)
-			must(t, err)
+			require.NoError(t, err)
 			if r.Blocks == 0 {
 				t.Errorf("no space was freed: %s", r)
 			}

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -33,9 +34,9 @@ func collect(t testing.TB, c client.Operator) gc.Report {
 func remove(t testing.TB, c client.API, dir eggs.InodeID, name string) {
 	t.Helper()
 	e, err := c.Lookup(bg, dir, name)
-	must(t, err)
+	require.NoError(t, err)
 	memcluster.Empty(t, c, e.Target)
-	must(t, c.Rmdir(bg, dir, name))
+	require.NoError(t, c.Rmdir(bg, dir, name))
 }
 
 // deep makes a/b/c with a file in each, and returns the three directories.
@@ -54,16 +55,16 @@ func deep(t testing.TB, c client.API) (dirs []eggs.InodeID) {
 // path.
 func TestKeptStaysRestorable(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
-	must(t, c.SetPolicy(bg, deep(t, c)[0], snapshot(100*time.Hour, 0), 0))
+	require.NoError(t, c.SetPolicy(bg, deep(t, c)[0], snapshot(100*time.Hour, 0), 0))
 	remove(t, c, eggs.Root, "a")
 	w.Advance(50 * time.Hour)
 	collect(t, c)
 	versions, err := c.Versions(bg, eggs.Root, "a")
-	must(t, err)
+	require.NoError(t, err)
 	if len(versions) != 1 || versions[0].Until != versions[0].To+eggs.Time(100*time.Hour) {
 		t.Fatalf("after 50 of 100 hours there is %+v", versions)
 	}
-	must(t, c.Restore(bg, "/a", client.Restore{Recursive: true}))
+	require.NoError(t, c.Restore(bg, "/a", client.Restore{Recursive: true}))
 	if _, err := c.Walk(bg, "/a/b/c/f"); err != nil {
 		t.Fatal(err)
 	}
@@ -82,10 +83,10 @@ func TestNothingIsKeptForever(t *testing.T) {
 		ends func(t *testing.T, c *client.Client)
 	}{
 		{"the policy that they inherit is changed", 0, func(t *testing.T, c *client.Client) {
-			must(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
+			require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
 		}},
 		{"they have their own, and the one above is changed", 3, func(t *testing.T, c *client.Client) {
-			must(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
+			require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
 		}},
 		{"another directory has had the name since", 0, func(t *testing.T, c *client.Client) {
 			memcluster.Mkdir(t, c, eggs.Root, "a")
@@ -93,15 +94,15 @@ func TestNothingIsKeptForever(t *testing.T) {
 			if h := memcluster.Count(t, c); h.Directories != 2 || h.Files != 0 {
 				t.Errorf("beside the new one there is %v", h)
 			}
-			must(t, c.Rmdir(bg, eggs.Root, "a"))
-			must(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
+			require.NoError(t, c.Rmdir(bg, eggs.Root, "a"))
+			require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
 		}},
 	} {
 		t.Run(x.say, func(t *testing.T) {
 			w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 1))
 			for _, dir := range deep(t, c) {
 				if x.own > 0 {
-					must(t, c.SetPolicy(bg, dir, snapshot(0, x.own), 0))
+					require.NoError(t, c.SetPolicy(bg, dir, snapshot(0, x.own), 0))
 				}
 			}
 			remove(t, c, eggs.Root, "a")
@@ -120,12 +121,12 @@ func TestNothingIsKeptForever(t *testing.T) {
 func TestCollectRemovedTree(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 1))
 	for _, dir := range deep(t, c) {
-		must(t, c.SetPolicy(bg, dir, snapshot(0, 2), 0))
+		require.NoError(t, c.SetPolicy(bg, dir, snapshot(0, 2), 0))
 	}
 	remove(t, c, eggs.Root, "a")
-	must(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
+	require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
 	r, err := newCollector(c).CollectDir(bg, eggs.Root)
-	must(t, err)
+	require.NoError(t, err)
 	if r.Directories != 3 || r.Files != 3 {
 		t.Errorf("%+v", r)
 	}
@@ -141,10 +142,10 @@ func TestCollectShorterThanAbove(t *testing.T) {
 			_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 1))
 			dirs := deep(t, c)
 			i := int(name[0] - 'a')
-			must(t, c.SetPolicy(bg, dirs[i], snapshot(0, 0), 0))
+			require.NoError(t, c.SetPolicy(bg, dirs[i], snapshot(0, 0), 0))
 			remove(t, c, eggs.Root, "a")
 			r, err := newCollector(c).CollectDir(bg, eggs.Root)
-			must(t, err)
+			require.NoError(t, err)
 			if want := len(dirs) - i; r.Files != want || r.Directories != want {
 				t.Errorf("%s; want %d directories with a file each", r, want)
 			}
@@ -160,12 +161,12 @@ func TestCollectShorterThanAbove(t *testing.T) {
 func TestOnlyTheLastName(t *testing.T) {
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	keeps := memcluster.Mkdir(t, c, eggs.Root, "keeps")
-	must(t, c.SetPolicy(bg, keeps, snapshot(0, 1), 0))
+	require.NoError(t, c.SetPolicy(bg, keeps, snapshot(0, 1), 0))
 	dir := memcluster.Mkdir(t, c, eggs.Root, "d")
 	memcluster.Put(t, c, dir, "f", 20_000)
-	must(t, c.Rename(bg, eggs.Root, "d", keeps, "d", false))
-	must(t, c.Unlink(bg, dir, "f", 0))
-	must(t, c.Rmdir(bg, keeps, "d"))
+	require.NoError(t, c.Rename(bg, eggs.Root, "d", keeps, "d", false))
+	require.NoError(t, c.Unlink(bg, dir, "f", 0))
+	require.NoError(t, c.Rmdir(bg, keeps, "d"))
 	collect(t, c)
 	if past, markers := versions(t, c, eggs.Root); past+markers != 0 {
 		t.Errorf("the old name is kept: %d, %d", past, markers)
@@ -173,7 +174,7 @@ func TestOnlyTheLastName(t *testing.T) {
 	if a, err := c.Stat(bg, dir); err != nil || a.Released {
 		t.Errorf("%+v %v", a, err)
 	}
-	must(t, c.Restore(bg, "/keeps/d/f", client.Restore{}))
+	require.NoError(t, c.Restore(bg, "/keeps/d/f", client.Restore{}))
 }
 
 // TestExchangedNames: two names that were exchanged are of one time, and still two names.
@@ -181,20 +182,20 @@ func TestExchangedNames(t *testing.T) {
 	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	dir := memcluster.Mkdir(t, c, eggs.Root, "x")
 	memcluster.Mkdir(t, c, eggs.Root, "y")
-	must(t, c.SetPolicy(bg, dir, snapshot(time.Hour, 0), 0))
+	require.NoError(t, c.SetPolicy(bg, dir, snapshot(time.Hour, 0), 0))
 	memcluster.Put(t, c, dir, "f", 20_000)
-	must(t, c.Exchange(bg, eggs.Root, "x", "y"))
+	require.NoError(t, c.Exchange(bg, eggs.Root, "x", "y"))
 	remove(t, c, eggs.Root, "x")
 	remove(t, c, eggs.Root, "y")
 	collect(t, c)
-	must(t, c.Restore(bg, "/y/f", client.Restore{}))
+	require.NoError(t, c.Restore(bg, "/y/f", client.Restore{}))
 }
 
 // TestNameIsUsedAgain: what had the name of a removed directory later goes when its own time comes.
 func TestNameIsUsedAgain(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
 	dir := memcluster.Mkdir(t, c, eggs.Root, "x")
-	must(t, c.SetPolicy(bg, dir, snapshot(100*time.Hour, 0), 0))
+	require.NoError(t, c.SetPolicy(bg, dir, snapshot(100*time.Hour, 0), 0))
 	memcluster.Put(t, c, dir, "f", 20_000)
 	was := eggs.TimeOf(time.Now())
 	w.Advance(time.Millisecond)
@@ -202,7 +203,7 @@ func TestNameIsUsedAgain(t *testing.T) {
 	for range 2 {
 		memcluster.Put(t, c, eggs.Root, "x", 20_000)
 	}
-	must(t, c.Unlink(bg, eggs.Root, "x", 0))
+	require.NoError(t, c.Unlink(bg, eggs.Root, "x", 0))
 	w.Advance(2 * time.Hour)
 	collect(t, c)
 	memcluster.Check(t, c)
@@ -237,10 +238,10 @@ func (l *interceptor) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRep
 	return l.Operator.CDC(ctx, r)
 }
 
-// TestReleasedIsRestored: a released directory that is restored keeps what its policy says, although the collector had
+// TestReleasedComesBack: a released directory that is restored keeps what its policy says, although the collector had
 // already decided, and whatever shard the file lives in. Guard: history in raftshard wants the directory to be removed
 // still, since the time that the collector saw.
-func TestReleasedIsRestored(t *testing.T) {
+func TestReleasedComesBack(t *testing.T) {
 	for _, from := range []string{"d", "elsewhere"} {
 		t.Run(from, func(t *testing.T) {
 			_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
@@ -249,26 +250,26 @@ func TestReleasedIsRestored(t *testing.T) {
 			for i := 0; other.Shard() == dir.Shard(); i++ {
 				other = memcluster.Mkdir(t, c, eggs.Root, fmt.Sprint("elsewhere", i))
 			}
-			must(t, c.SetPolicy(bg, dir, snapshot(0, 1), 0))
+			require.NoError(t, c.SetPolicy(bg, dir, snapshot(0, 1), 0))
 			if from == "d" {
 				memcluster.Put(t, c, dir, "f", 20_000)
 			} else {
 				memcluster.Put(t, c, other, "f", 20_000)
-				must(t, c.Rename(bg, other, "f", dir, "f", false))
+				require.NoError(t, c.Rename(bg, other, "f", dir, "f", false))
 			}
 			remove(t, c, eggs.Root, "d")
 			back := false
 			g := gc.NewCollector(gc.Config{Client: &interceptor{c, func() {
 				if a, err := c.Stat(bg, dir); !back && err == nil && a.Released {
 					back = true
-					must(t, c.ResurrectDir(bg, dir, eggs.Root, "d"))
+					require.NoError(t, c.ResurrectDir(bg, dir, eggs.Root, "d"))
 				}
 			}}})
 			collectAll(t, g)
 			if !back {
 				t.Fatal("it was never released")
 			}
-			must(t, c.Restore(bg, "/d/f", client.Restore{}))
+			require.NoError(t, c.Restore(bg, "/d/f", client.Restore{}))
 			memcluster.Check(t, c)
 		})
 	}
@@ -353,7 +354,7 @@ func TestEmptyDirectoriesGoTogether(t *testing.T) {
 	var back sync.Once
 	o.removing = func(shard eggs.ShardID, dirs int) {
 		if dirs > 1 {
-			back.Do(func() { must(t, c.ResurrectDir(bg, in[shard], eggs.Root, "back")) })
+			back.Do(func() { require.NoError(t, c.ResurrectDir(bg, in[shard], eggs.Root, "back")) })
 		}
 	}
 	r := collectAll(t, newCollector(o))
@@ -361,7 +362,7 @@ func TestEmptyDirectoriesGoTogether(t *testing.T) {
 	if r.Directories != n-1 || len(o.lists) > 10 || len(o.removals) > eggs.Shards+64 {
 		t.Errorf("%s: %d lists and %d removals", r, len(o.lists), len(o.removals))
 	}
-	must(t, c.Rmdir(bg, eggs.Root, "back"))
+	require.NoError(t, c.Rmdir(bg, eggs.Root, "back"))
 	collect(t, c)
 	w.NothingLeft(c)
 }
@@ -377,11 +378,11 @@ func TestPostponedTooLong(t *testing.T) {
 	memcluster.Put(t, c, b, "f", 20_000)
 	memcluster.Empty(t, c, a)
 	is, err := c.Stat(bg, a)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = c.Shard(bg, a.Shard(), &wire.Verb{Verb: &wire.Verb_LeaveDirectory{LeaveDirectory: &wire.LeaveDirectory{
 		Dir: uint64(a), Until: int64(eggs.TimeOf(time.Now().Add(24 * time.Hour))), Ctime: int64(is.Ctime),
 	}}})
-	must(t, err)
+	require.NoError(t, err)
 
 	var looks, rounds atomic.Int32 // at a; begun after that
 	o := &watcher{Operator: w.Client(), saw: func(q *wire.ShardQuery) {
@@ -406,7 +407,7 @@ func TestPostponedTooLong(t *testing.T) {
 		t.Fatalf("the name of a directory that is there is kept %d times", past)
 	}
 	_, err = newCollector(c).CollectDir(bg, b)
-	must(t, err)
+	require.NoError(t, err)
 	wait.Until(t, "nothing is kept", func() bool { past, markers := versions(t, c, a); return past+markers == 0 })
 }
 
@@ -423,14 +424,14 @@ func TestEmptyDirectoriesAreKept(t *testing.T) {
 			w.Advance(101 * time.Hour)
 		}},
 		{"for their number", 0, 1, func(t *testing.T, _ *memcluster.World, c *client.Client) {
-			must(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
+			require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
 		}},
 	} {
 		t.Run(row.say, func(t *testing.T) {
 			w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(row.keep, row.versions))
 			a, err := c.Mkdir(bg, eggs.Root, "a", client.CreateOptions{Mode: 0o700, UID: 5, GID: 6})
-			must(t, err)
-			must(t, c.SetXattr(bg, a.ID, "user.x", []byte("y"), false, false))
+			require.NoError(t, err)
+			require.NoError(t, c.SetXattr(bg, a.ID, "user.x", []byte("y"), false, false))
 			const n = 300 // more than one request leaves alone
 			for i := range n {
 				memcluster.Mkdir(t, c, eggs.Root, fmt.Sprint(i))
@@ -444,16 +445,16 @@ func TestEmptyDirectoriesAreKept(t *testing.T) {
 				ans, err := c.Query(bg, &wire.ShardQuery{Shard: shard, Query: &wire.ShardQuery_ListDirs{
 					ListDirs: &wire.ListDirs{Due: true, LeftBefore: math.MaxInt64, Limit: 1},
 				}})
-				if must(t, err); len(ans.GetListDirs().Ids) > 1 {
+				if require.NoError(t, err); len(ans.GetListDirs().Ids) > 1 {
 					t.Fatalf("shard %d lists %d directories at once", shard, len(ans.GetListDirs().Ids))
 				}
 			}
-			must(t, c.Restore(bg, "/a", client.Restore{}))
+			require.NoError(t, c.Restore(bg, "/a", client.Restore{}))
 			b, err := c.Walk(bg, "/a")
 			if err != nil || b.ID != a.ID || b.Mode != a.Mode || b.UID != 5 || b.GID != 6 || b.Xattrs["user.x"] == nil {
 				t.Errorf("%+v came back as %+v, %v", a, b, err)
 			}
-			must(t, c.Rmdir(bg, eggs.Root, "a"))
+			require.NoError(t, c.Rmdir(bg, eggs.Root, "a"))
 			row.then(t, w, c)
 			collect(t, c)
 			w.NothingLeft(c)

@@ -11,6 +11,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -43,7 +44,7 @@ func (x *changes) replace(n int, thin bool) {
 		r, err := x.c.Shard(bg, x.dir.Shard(),
 			&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}},
 			&wire.Verb{Verb: &wire.Verb_LinkFile{LinkFile: link}})
-		must(x.t, err)
+		require.NoError(x.t, err)
 		at := eggs.Time(r.Results[1].GetLinked().Time)
 		if last != nil {
 			last.over, last.thin = at, thin
@@ -65,7 +66,7 @@ func (x *changes) remove() {
 		r, err := x.c.Shard(bg, x.dir.Shard(), &wire.Verb{Verb: &wire.Verb_Unlink{
 			Unlink: &wire.Unlink{Dir: uint64(x.dir), Name: x.name},
 		}})
-		must(x.t, err)
+		require.NoError(x.t, err)
 		last.over = eggs.Time(r.Results[0].GetUnlinked().Time)
 	}
 }
@@ -98,7 +99,7 @@ func (x *changes) left() (ids []eggs.InodeID) {
 				Dir: uint64(x.dir), Name: x.name, Since: since, Limit: 50,
 			}},
 		})
-		must(x.t, err)
+		require.NoError(x.t, err)
 		l := ans.GetListSnapshots()
 		for _, e := range l.Edges {
 			if id := eggs.InodeID(e.Target); id != 0 && !slices.Contains(ids, id) {
@@ -114,7 +115,7 @@ func (x *changes) left() (ids []eggs.InodeID) {
 // groupTime returns the time of the directory's group.
 func (x *changes) groupTime() eggs.Time {
 	r, err := x.c.Shard(bg, x.dir.Shard())
-	must(x.t, err)
+	require.NoError(x.t, err)
 	return eggs.Time(r.Time)
 }
 
@@ -172,7 +173,7 @@ func TestThinKeepsRenamedFile(t *testing.T) {
 	x := &changes{t: t, c: c, dir: eggs.Root, name: "db"}
 	w.Advance(time.Duration(eggs.Time(time.Minute) - x.groupTime()%eggs.Time(time.Minute)))
 	x.replace(2, true)
-	must(t, c.Rename(bg, eggs.Root, other.name, eggs.Root, x.name, false))
+	require.NoError(t, c.Rename(bg, eggs.Root, other.name, eggs.Root, x.name, false))
 	x.all = append(x.all, other.all[0])
 	x.replace(1, true)
 	w.Advance(eggs.ThinAfter + time.Minute)
@@ -215,7 +216,7 @@ func TestThinLongName(t *testing.T) {
 		t.Helper()
 		asked = 0
 		_, err := g.CollectDir(bg, x.dir)
-		must(t, err)
+		require.NoError(t, err)
 		if got, want := x.left(), x.stay(x.groupTime()); !slices.Equal(got, want) {
 			t.Fatalf("of %d versions %d are left, want %d", len(x.all), len(got), len(want))
 		}
@@ -251,7 +252,7 @@ func TestThinIsDue(t *testing.T) {
 				Shard: uint32(x.dir.Shard()),
 				Query: &wire.ShardQuery_ListDirs{ListDirs: &wire.ListDirs{Due: true, LeftBefore: int64(before)}},
 			})
-			must(t, err)
+			require.NoError(t, err)
 			due = due || slices.Contains(ans.GetListDirs().GetIds(), uint64(x.dir))
 		}
 		if !due {

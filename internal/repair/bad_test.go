@@ -10,6 +10,7 @@ import (
 	"eggsfs/internal/repair"
 	"eggsfs/internal/safety"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -47,7 +48,7 @@ func TestLossIsRecorded(t *testing.T) {
 		}
 	}
 	flip()
-	must(t, client.ReportBad(bg, c, &wire.BadBlock{File: uint64(id), Disk: s.Blocks[0].Disk, Block: s.Blocks[0].Block}))
+	require.NoError(t, client.ReportBad(bg, c, &wire.BadBlock{File: uint64(id), Disk: s.Blocks[0].Disk, Block: s.Blocks[0].Block}))
 	if got := rootSafety(w); got.Reported != 1 || got.Lost != nil {
 		t.Errorf("before verification: %v", got)
 	}
@@ -55,14 +56,14 @@ func TestLossIsRecorded(t *testing.T) {
 		t.Fatalf("repair of a lost span: %v", err)
 	}
 	got, unreadable, err := c.CountSafety(bg, nil, nil)
-	must(t, err)
+	require.NoError(t, err)
 	if got.Lost.GetFiles() != 1 || got.Lost.GetBytes() != 60_000 || got.Reported != 0 || got.Shards != eggs.Shards ||
 		len(unreadable) != 1 || unreadable[0] != id {
 		t.Errorf("after verification: %v, unreadable %v", got, unreadable)
 	}
 	flip()
 	_, err = nodeMigrator(w, c).Once(bg, nil)
-	must(t, err)
+	require.NoError(t, err)
 	if got := rootSafety(w); got.Lost != nil || got.Degraded != nil {
 		t.Errorf("with the blocks back: %v", got)
 	}
@@ -81,7 +82,7 @@ func TestWrongReport(t *testing.T) {
 	}
 	w.Disk(eggs.DiskID(spans[0].Blocks[1].Disk)).Fail(eggs.E("test", eggs.BadDisk, ""))
 	st, err := m.Once(bg, nil)
-	must(t, err)
+	require.NoError(t, err)
 	if got := rootSafety(w); st.Blocks != 0 || got.Degraded != nil || m.Unverified() != 1 {
 		t.Errorf("%+v, %v, %d unverified", st, got, m.Unverified())
 	}

@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -58,7 +59,7 @@ func TestSpread(t *testing.T) {
 	}
 	m := newMigrator(c)
 	st, err := m.Balance(bg)
-	must(t, err)
+	require.NoError(t, err)
 	if st.Blocks != 0 {
 		t.Errorf("%+v: moved though there was nowhere to go", st)
 	}
@@ -68,13 +69,13 @@ func TestSpread(t *testing.T) {
 		t.Fatal("nothing is unbalanced")
 	}
 	st, err = m.Balance(bg)
-	must(t, err)
+	require.NoError(t, err)
 	if int(st.Balanced) != n || st.Rebuilt != 0 || st.Failed != 0 || st.Blocks > 2*st.Balanced {
 		t.Errorf("%+v of %d unbalanced spans", st, n)
 	}
 	spread(t, w, c, files.ids)
 	again, err := m.Balance(bg)
-	must(t, err)
+	require.NoError(t, err)
 	if again != st {
 		t.Errorf("%+v, and once more %+v", st, again)
 	}
@@ -97,7 +98,7 @@ func TestSpreadNotInAnOutage(t *testing.T) {
 	}
 	m := newMigrator(c)
 	st, err := m.Balance(bg)
-	must(t, err)
+	require.NoError(t, err)
 	if st.Blocks != 0 {
 		t.Errorf("%+v: blocks of nodes that are away were moved", st)
 	}
@@ -120,7 +121,7 @@ func TestSpreadByTwo(t *testing.T) {
 	wg.Wait()
 	spread(t, w, c, files.ids)
 	st, err := newMigrator(c).Balance(bg)
-	must(t, err)
+	require.NoError(t, err)
 	if st.Blocks != 0 {
 		t.Errorf("%+v: there was something left to move", st)
 	}

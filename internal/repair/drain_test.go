@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // TestNoPlace: a disk is drained and every other one has a block of its spans already. Writers go on, with the disks
@@ -23,7 +24,7 @@ func TestNoPlace(t *testing.T) {
 			leaving = append(leaving, d.ID)
 		}
 		why, err := repair.NoPlace(bg, c, leaving)
-		if must(t, err); !strings.HasSuffix(why, want) || (why == "") != (want == "") {
+		if require.NoError(t, err); !strings.HasSuffix(why, want) || (why == "") != (want == "") {
 			t.Errorf("%d of 6 disks leave: %q; it should end with %q", n, why, want)
 		}
 	}
@@ -39,11 +40,11 @@ func TestNoPlace(t *testing.T) {
 		t.Error(err)
 	}
 	left, err := repair.LeftOn(bg, c, leaving)
-	if must(t, err); left[disks[0].ID].Files > 0 {
+	if require.NoError(t, err); left[disks[0].ID].Files > 0 {
 		// What was swapped out is the collector's.
 		collected(t, c)
 		left, err = repair.LeftOn(bg, c, leaving)
-		if must(t, err); left[disks[0].ID].Files > 0 {
+		if require.NoError(t, err); left[disks[0].ID].Files > 0 {
 			t.Errorf("%+v is left on it", left[disks[0].ID])
 		}
 	}

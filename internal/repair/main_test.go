@@ -16,18 +16,12 @@ import (
 	"eggsfs/internal/gc"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var bg = context.Background()
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // newLargeWorld starts four nodes of four disks, so that repair has disks to choose from.
 func newLargeWorld(t *testing.T) (*memcluster.World, *client.Client) {
@@ -41,18 +35,18 @@ func putBytes(t testing.TB, c client.API, name string, n int) (eggs.InodeID, []b
 	data := make([]byte, n)
 	rand.New(rand.NewSource(int64(n))).Read(data)
 	w, err := c.Create(bg, eggs.Root, name, client.CreateOptions{Mode: 0o644})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = w.Write(data)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = w.Close(bg)
-	must(t, err)
+	require.NoError(t, err)
 	return w.ID(), data
 }
 
 func reads(t testing.TB, c client.API, id eggs.InodeID, want []byte) {
 	t.Helper()
 	r, err := c.Open(bg, id)
-	must(t, err)
+	require.NoError(t, err)
 	defer r.Close()
 	got := make([]byte, len(want))
 	if _, err := r.ReadAt(got, 0); err != nil && err != io.EOF {
@@ -92,7 +86,7 @@ func spansOf(t testing.TB, c client.Operator, ids ...eggs.InodeID) (all []*clien
 	t.Helper()
 	for _, id := range ids {
 		for s, err := range repair.Spans(bg, c, id) {
-			must(t, err)
+			require.NoError(t, err)
 			all = append(all, s)
 		}
 	}
@@ -142,7 +136,7 @@ func spread(t testing.TB, w *memcluster.World, c client.Operator, ids []eggs.Ino
 func collected(t testing.TB, c client.Operator) {
 	t.Helper()
 	_, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg)
-	must(t, err)
+	require.NoError(t, err)
 	memcluster.Check(t, c)
 }
 

@@ -14,6 +14,7 @@ import (
 	"eggsfs/internal/gc"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -28,13 +29,13 @@ func TestRetiredDisk(t *testing.T) {
 	if on(t, c, files.ids, dead.ID) == 0 {
 		t.Fatal("nothing is on the disk")
 	}
-	must(t, c.Unlink(bg, eggs.Root, "deleted", 0))
+	require.NoError(t, c.Unlink(bg, eggs.Root, "deleted", 0))
 	dead.Lose()
 	dead.Fail(eggs.E("test", eggs.IO, "gone"))
 	w.SetDisk(bg, c, dead.ID, "retired")
 	m := newMigrator(c)
 	st, err := m.Once(bg, nil)
-	must(t, err)
+	require.NoError(t, err)
 	if st.Rebuilt == 0 || st.Rebuilt != st.Blocks {
 		t.Errorf("%+v: all must be rebuilt", st)
 	}
@@ -44,7 +45,7 @@ func TestRetiredDisk(t *testing.T) {
 	spread(t, w, c, files.ids)
 	collected(t, c)
 	left, err := repair.LeftOn(bg, c, []eggs.DiskID{dead.ID})
-	must(t, err)
+	require.NoError(t, err)
 	if left[dead.ID] != (repair.Left{}) {
 		t.Errorf("left on the disk: %+v", left)
 	}
@@ -59,7 +60,7 @@ func TestDrain(t *testing.T) {
 	d := w.Disks()[0]
 	w.SetDisk(bg, c, d.ID, "draining")
 	st, err := newMigrator(c).Once(bg, []eggs.DiskID{d.ID})
-	must(t, err)
+	require.NoError(t, err)
 	if st.Blocks == 0 || st.Rebuilt != 0 {
 		t.Errorf("%+v: all must be copied", st)
 	}
@@ -79,7 +80,7 @@ func TestLateWriter(t *testing.T) {
 	w.SetDisk(bg, c, d.ID, "draining")
 	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1, Interval: 20 * time.Millisecond})
 	_, err := m.Once(bg, nil) // there is nothing
-	must(t, err)
+	require.NoError(t, err)
 	w.SetDisk(bg, c, d.ID, "") // as a shard sees it that has not heard yet
 	var ids []eggs.InodeID
 	for i := 0; on(t, c, ids, d.ID) == 0; i++ {
@@ -139,7 +140,7 @@ func TestLeastRedundancyFirst(t *testing.T) {
 	o := &order{}
 	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1, Parallel: 1, Logger: slog.New(o)})
 	_, err := m.Once(bg, nil)
-	must(t, err)
+	require.NoError(t, err)
 	if len(o.files) < 5 || o.files[0] != large.String() {
 		t.Errorf("%s was to be the first of %v", large, o.files)
 	}
@@ -151,7 +152,7 @@ func TestTwoMigrators(t *testing.T) {
 	w, c := newLargeWorld(t)
 	files := putFiles(t, c, 16, 5000, 20_000)
 	old, err := c.Open(bg, files.ids[15])
-	must(t, err)
+	require.NoError(t, err)
 	defer old.Close()
 	for i, d := range w.Disks()[:3] {
 		w.SetDisk(bg, c, d.ID, []string{"draining", "retired", "draining"}[i])
@@ -199,7 +200,7 @@ func TestBadBlock(t *testing.T) {
 	m.Report(bad(1)) // is good
 	m.Report(bad(2))
 	st, err := m.Once(bg, nil)
-	must(t, err)
+	require.NoError(t, err)
 	if st.Blocks == 0 || st.Lost != 0 {
 		t.Errorf("%+v", st)
 	}
@@ -209,11 +210,11 @@ func TestBadBlock(t *testing.T) {
 	}
 	m.Report(bad(0))
 	_, err = m.Once(bg, nil)
-	must(t, err)
+	require.NoError(t, err)
 	collected(t, c)
 	after = spansOf(t, c, id)
 	for _, b := range after[0].Blocks {
-		must(t, c.CheckBlock(bg, b))
+		require.NoError(t, c.CheckBlock(bg, b))
 	}
 	reads(t, c, id, data)
 }

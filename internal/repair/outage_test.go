@@ -8,6 +8,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -45,7 +46,7 @@ func TestCostOf(t *testing.T) {
 	_, err := c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
 		MarkDamaged: &wire.MarkDamaged{File: uint64(id), Damaged: spans[0].BlockIDs()[:1]},
 	}})
-	must(t, err)
+	require.NoError(t, err)
 	for _, protocol := range []uint32{6, wire.MaxVersion} {
 		if got, err := repair.CostOf(bg, c, protocol, outage{}, outage{Gone: d[1:3]}); err != nil || got.Lost != one {
 			t.Errorf("a third block is damaged, protocol %d: %+v, %v", protocol, got, err)
@@ -65,10 +66,10 @@ func TestRemainingOn(t *testing.T) {
 	putBytes(t, c, "f", 60_000)
 	check(repair.Remaining{Linked: 1})
 	writer, err := c.Create(bg, eggs.Root, "g", client.CreateOptions{Mode: 0o644})
-	must(t, err)
+	require.NoError(t, err)
 	defer writer.Abort()
 	_, err = writer.Write(make([]byte, 4*64<<10)) // it returns when the first spans have arrived
-	must(t, err)
+	require.NoError(t, err)
 	for _, p := range []uint32{3, 2} {
 		setParity(t, c, eggs.Root, 6-p, p)
 		rewrite(t, repair.RewriteConfig{Client: c}, "/f")

@@ -15,6 +15,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -22,7 +23,7 @@ import (
 // setParity gives a directory a policy with one class of spans.
 func setParity(t *testing.T, c *client.Client, dir eggs.InodeID, d, p uint32) {
 	t.Helper()
-	must(t, c.SetPolicy(bg, dir, &wire.Policies{
+	require.NoError(t, c.SetPolicy(bg, dir, &wire.Policies{
 		Span: &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: 64 << 10, D: d, P: p}}},
 	}, 0))
 }
@@ -32,7 +33,7 @@ func wantParity(t *testing.T, c *client.Client, want string, ids ...eggs.InodeID
 	t.Helper()
 	for i, id := range ids {
 		spans, _, err := c.BlockSpans(bg, id, 0)
-		if must(t, err); len(spans) == 0 {
+		if require.NoError(t, err); len(spans) == 0 {
 			t.Fatalf("file %d has no span of blocks", i)
 		}
 		for _, s := range spans {
@@ -54,7 +55,7 @@ func rewrite(t *testing.T, cfg repair.RewriteConfig, path string) (repair.Rewrit
 		failed[path] = err
 	}
 	r := newMigrator(cfg.Client).NewRewriter(cfg)
-	must(t, r.Run(bg, path))
+	require.NoError(t, r.Run(bg, path))
 	return r.Stats(), failed
 }
 
@@ -64,22 +65,22 @@ func TestRewriteTree(t *testing.T) {
 	tree := memcluster.Mkdir(t, c, eggs.Root, "tree")
 	own, removed := memcluster.Mkdir(t, c, tree, "own"), memcluster.Mkdir(t, c, tree, "removed")
 	current, data := putBytes(t, c, "current", 150_000)
-	must(t, c.Rename(bg, eggs.Root, "current", tree, "current", false))
+	require.NoError(t, c.Rename(bg, eggs.Root, "current", tree, "current", false))
 	inTree := []eggs.InodeID{
 		current, memcluster.Put(t, c, tree, "deleted", 5000), memcluster.Put(t, c, removed, "f", 20_000),
 		memcluster.Put(t, c, tree, "replaced", 20_000), memcluster.Put(t, c, tree, "replaced", 30_000),
 	}
 	inOwn, outside := memcluster.Put(t, c, own, "f", 20_000), memcluster.Put(t, c, tree, "moved", 20_000)
 	memcluster.Put(t, c, tree, "inline", 10)
-	must(t, c.Rename(bg, tree, "moved", eggs.Root, "moved", false))
-	must(t, c.Unlink(bg, tree, "deleted", 0))
-	must(t, c.Unlink(bg, removed, "f", 0))
-	must(t, c.Rmdir(bg, tree, "removed"))
+	require.NoError(t, c.Rename(bg, tree, "moved", eggs.Root, "moved", false))
+	require.NoError(t, c.Unlink(bg, tree, "deleted", 0))
+	require.NoError(t, c.Unlink(bg, removed, "f", 0))
+	require.NoError(t, c.Rmdir(bg, tree, "removed"))
 	setParity(t, c, tree, 2, 1)
 	setParity(t, c, own, 3, 3)
 	ids := append([]eggs.InodeID{tree, own, inOwn}, inTree...)
 	before, err := c.StatMany(bg, ids)
-	must(t, err)
+	require.NoError(t, err)
 
 	dry, _ := rewrite(t, repair.RewriteConfig{Client: c, DryRun: true}, "/tree")
 	wantParity(t, c, "4+2", current, inOwn)
@@ -95,7 +96,7 @@ func TestRewriteTree(t *testing.T) {
 		t.Errorf("the second run did %+v", again)
 	}
 	after, err := c.StatMany(bg, ids)
-	must(t, err)
+	require.NoError(t, err)
 	for i := range ids {
 		a, b := after[i], before[i]
 		if a.Mtime != b.Mtime || a.Ctime != b.Ctime || a.Size != b.Size || a.Usage != b.Usage {
@@ -117,7 +118,7 @@ func TestRewriteUnderReader(t *testing.T) {
 	id, data := putBytes(t, c, "f", 150_000)
 	for _, parity := range [][2]uint32{{1, 0}, {3, 2}} {
 		r, err := w.Client().Open(bg, id)
-		must(t, err)
+		require.NoError(t, err)
 		setParity(t, c, eggs.Root, parity[0], parity[1])
 		w.Lose(wire.MethodShard, 2)
 		if stats, failed := rewrite(t, repair.RewriteConfig{Client: c}, "/"); stats.Spans != 3 || len(failed) > 0 {
@@ -131,7 +132,7 @@ func TestRewriteUnderReader(t *testing.T) {
 		if _, err := r.ReadAt(got, 0); err != nil || !bytes.Equal(got, data) {
 			t.Errorf("%v: the open reader got other bytes, or %v", parity, err)
 		}
-		must(t, r.Close())
+		require.NoError(t, r.Close())
 	}
 }
 
@@ -198,11 +199,11 @@ func TestRewriteDamaged(t *testing.T) {
 	_, err := c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
 		MarkDamaged: &wire.MarkDamaged{File: uint64(id), Damaged: spans[0].BlockIDs()[:1]},
 	}})
-	must(t, err)
+	require.NoError(t, err)
 	setParity(t, c, eggs.Root, 2, 1)
 	for _, want := range []uint64{1, 0} {
 		count, _, err := c.CountSafety(bg, nil, nil)
-		if must(t, err); count.GetDegraded().GetFiles() != want {
+		if require.NoError(t, err); count.GetDegraded().GetFiles() != want {
 			t.Errorf("%v; want %d degraded files", count, want)
 		}
 		rewrite(t, repair.RewriteConfig{Client: c}, "/")
@@ -214,7 +215,7 @@ func TestRewriteDamaged(t *testing.T) {
 func earlyClient(t *testing.T, w *memcluster.World, disks uint32) *client.Client {
 	t.Helper()
 	c, err := client.New(client.Options{Router: fewDisks{w, disks}, Key: w.Key, Network: w.Network})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -263,14 +264,14 @@ func TestUpgradeParity(t *testing.T) {
 		files[name] = memcluster.Put(t, early, dirs[name], "f", 20_000)
 	}
 	wantParity(t, c, "1+0", slices.Collect(maps.Values(files))...)
-	must(t, c.Unlink(bg, dirs["removed"], "f", 0))
-	must(t, c.Rmdir(bg, eggs.Root, "removed"))
+	require.NoError(t, c.Unlink(bg, dirs["removed"], "f", 0))
+	require.NoError(t, c.Rmdir(bg, eggs.Root, "removed"))
 	setParity(t, c, dirs["scratch"], 2, 0)
 	setParity(t, c, dirs["archive"], 2, 1)
 	setParity(t, c, dirs["deliberate"], 4, 2)
 	provisional := func() uint64 {
 		count, _, err := c.CountSafety(bg, nil, nil)
-		must(t, err)
+		require.NoError(t, err)
 		return count.GetProvisional().GetFiles()
 	}
 	if n := provisional(); n != 4 {

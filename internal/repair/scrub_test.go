@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -22,18 +23,18 @@ func TestScrub(t *testing.T) {
 	lost.Lose()
 	m := newMigrator(c)
 	s := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: -1, Bad: m.Report})
-	must(t, s.All(bg))
+	require.NoError(t, s.All(bg))
 	if st := s.Stats(); st.Bad != n || st.Files != 6 || st.Blocks == 0 {
 		t.Errorf("%+v, want %d bad", st, n)
 	}
 	st, err := m.Once(bg, []eggs.DiskID{})
-	must(t, err)
+	require.NoError(t, err)
 	if st.Blocks != n {
 		t.Errorf("%+v, want %d blocks rebuilt", st, n)
 	}
 	collected(t, c)
 	again := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: -1})
-	must(t, again.All(bg))
+	require.NoError(t, again.All(bg))
 	if st := again.Stats(); st.Bad != 0 {
 		t.Errorf("after repair: %+v", st)
 	}
@@ -54,7 +55,7 @@ func TestReaderReports(t *testing.T) {
 	})
 	wait.Until(t, "the block is repaired", func() bool {
 		_, err := m.Once(bg, []eggs.DiskID{})
-		must(t, err)
+		require.NoError(t, err)
 		return m.Stats().Blocks > 0
 	})
 	spans = spansOf(t, c, id)

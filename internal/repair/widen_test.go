@@ -8,6 +8,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -34,7 +35,7 @@ func TestWiden(t *testing.T) {
 	}
 	openNodes(w, c, 3)
 	n, err := m.Widen(bg)
-	if must(t, err); uint64(n) != narrow || narrowSpans(t, c) != 0 {
+	if require.NoError(t, err); uint64(n) != narrow || narrowSpans(t, c) != 0 {
 		t.Errorf("%d of %d spans are widened, %d are narrow still", n, narrow, narrowSpans(t, c))
 	}
 	if n, err := m.Widen(bg); n != 0 || err != nil {

@@ -10,16 +10,10 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/require"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // entry is an entry of some group's log.
 type entry struct {
@@ -41,17 +35,17 @@ func (r recorder) Apply(tx statestore.Tx, e statestore.Entry) any {
 // survivor returns the replicas of a node that has received these entries.
 func survivor(t *testing.T, log []entry) (Replay, func()) {
 	store, err := statestore.Open("", statestore.Options{InMemory: true})
-	must(t, err)
+	require.NoError(t, err)
 	return func(id eggs.GroupID, m statestore.Machine) (*statestore.Group, error) {
 		g, err := store.Group(id, m)
-		must(t, err)
+		require.NoError(t, err)
 		for _, e := range log {
 			if e.group == id {
 				g.Append(e.data)
 			}
 		}
 		return g, nil
-	}, func() { must(t, store.Close()) }
+	}, func() { require.NoError(t, store.Close()) }
 }
 
 // history returns the entries of all groups, in the order of their commits, for some directory operations.
@@ -69,15 +63,15 @@ func history(t *testing.T) (log []entry) {
 	defer l.engine.Wait()
 	defer cancel()
 	_, err := l.Do(ctx, &wire.ShardRequest{Shard: uint32(eggs.Root.Shard())}) // makes the root
-	must(t, err)
+	require.NoError(t, err)
 	c := cdc.New(cdc.Config{Group: l, Machine: machine, Shards: l, Clock: l.clock})
 	var session, sequence uint64
 	do := func(r *wire.CdcRequest) *wire.CdcReply {
 		r.Session, r.Sequence, r.Lowest = session, sequence, sequence
 		sequence++
 		reply, err := c.Do(ctx, r)
-		must(t, err)
-		must(t, reply.Error.AsError())
+		require.NoError(t, err)
+		require.NoError(t, reply.Error.AsError())
 		return reply
 	}
 	session = do(&wire.CdcRequest{Op: &wire.CdcRequest_OpenSession{OpenSession: &wire.OpenSession{}}}).Session
@@ -89,10 +83,10 @@ func history(t *testing.T) (log []entry) {
 	do(&wire.CdcRequest{Op: &wire.CdcRequest_RenameDirectory{RenameDirectory: &wire.RenameDirectory{
 		FromDir: root, From: "b", Target: b, ToDir: a, To: "b",
 	}}})
-	must(t, c.Drain(ctx))
+	require.NoError(t, c.Drain(ctx))
 	do(&wire.CdcRequest{Op: &wire.CdcRequest_Rmdir{Rmdir: &wire.Rmdir{Dir: a, Name: "b"}}})
 	mkdir("c")
-	must(t, c.Drain(ctx))
+	require.NoError(t, c.Drain(ctx))
 	return log
 }
 
@@ -102,12 +96,12 @@ func salvaged(t *testing.T, log []entry) (faults []*wire.Fault) {
 	replay, closeStore := survivor(t, log)
 	defer closeStore()
 	s, err := Open(replay)
-	must(t, err)
+	require.NoError(t, err)
 	view := s.groups[eggs.CDCGroup].View()
 	defer view.Close()
 	state := &wire.CdcState{}
 	value, _ := view.Get([]byte{0x01}) // see "Formats" in package cdc
-	must(t, state.UnmarshalVT(value))
+	require.NoError(t, state.UnmarshalVT(value))
 	for _, e := range log {
 		var shard wire.ShardEntry
 		if e.group == eggs.CDCGroup || shard.UnmarshalVT(e.data) != nil {

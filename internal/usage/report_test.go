@@ -12,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/usage"
 	"eggsfs/wire"
@@ -23,7 +24,7 @@ func reportAll(t testing.TB, c client.Operator) {
 	u := usage.NewReporter(usage.Config{Client: c, Interval: time.Millisecond})
 	for round := 0; ; round++ {
 		left, err := u.Round(bg)
-		must(t, err)
+		require.NoError(t, err)
 		if left == 0 {
 			return
 		}
@@ -37,7 +38,7 @@ func reportAll(t testing.TB, c client.Operator) {
 func counted(t testing.TB, c client.API, dir eggs.InodeID) (u eggs.Usage) {
 	t.Helper()
 	for entries, err := range client.EntryPages(bg, c, dir, 100, true) {
-		must(t, err)
+		require.NoError(t, err)
 		for _, e := range entries {
 			if !e.Target.IsDir() {
 				u.Files++
@@ -51,7 +52,7 @@ func counted(t testing.TB, c client.API, dir eggs.InodeID) (u eggs.Usage) {
 		}
 	}
 	a, err := c.Stat(bg, dir)
-	must(t, err)
+	require.NoError(t, err)
 	if a.Usage != u {
 		t.Errorf("directory %v says %+v; a walk counts %+v", dir, a.Usage, u)
 	}
@@ -140,14 +141,14 @@ func TestUsageBacksOff(t *testing.T) {
 		memcluster.Put(t, c, d, fmt.Sprint(i), 10)
 		before := w.Count(wire.MethodShard)
 		_, err := u.Round(bg)
-		must(t, err)
+		require.NoError(t, err)
 		if sent := w.Count(wire.MethodShard) - before; sent > 0 != (i == 0) {
 			t.Errorf("round %d sent %d requests", i, sent)
 		}
 	}
 	for range 3 { // it is idle: a report, a receipt, nothing
 		_, err := u.Round(bg)
-		must(t, err)
+		require.NoError(t, err)
 	}
 	if left, err := u.Round(bg); left != 0 || err != nil {
 		t.Errorf("%d directories are still to be reported, %v", left, err)

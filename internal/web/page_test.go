@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -214,9 +215,7 @@ func BenchmarkLargePage(b *testing.B) {
 		l := newModel(st, now, "./")
 		l.survey(surveyed{}, &estimator{})
 		var page bytes.Buffer
-		if err := templates.ExecuteTemplate(&page, "page", l.page()); err != nil {
-			b.Fatal(err)
-		}
+		require.NoError(b, templates.ExecuteTemplate(&page, "page", l.page()))
 		b.ReportMetric(float64(page.Len()), "bytes")
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
@@ -46,10 +47,10 @@ func (e *endless) Read(p []byte) (int, error) {
 func (g *gate) memory(t *testing.T) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.p.PID()))
-	must(t, err)
+	require.NoError(t, err)
 	m := regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(b)
 	kib, err := strconv.Atoi(string(m[1]))
-	must(t, err)
+	require.NoError(t, err)
 	return kib / 1024
 }
 
@@ -80,9 +81,9 @@ var codeOf = regexp.MustCompile("<Code>(.*?)</Code>")
 func TestBadRequests(t *testing.T) {
 	s := use(t)
 	addr, err := cluster.FreeAddr()
-	must(t, err)
+	require.NoError(t, err)
 	g := &gate{s: s, name: "gateway of bad requests", addr: addr}
-	must(t, g.start())
+	require.NoError(t, g.start())
 	defer g.kill()
 	dir := s.bucket(t, "bad-requests")
 	defer s.drop(t, "bad-requests")
@@ -135,7 +136,7 @@ func TestBadRequests(t *testing.T) {
 		},
 	} {
 		r, err := http.NewRequestWithContext(ctx, test.method, g.url()+"/bad-requests"+test.path, test.body)
-		must(t, err)
+		require.NoError(t, err)
 		r.ContentLength = test.length
 		if test.hash == "" {
 			test.hash = hex.EncodeToString(sha256.New().Sum(nil))
@@ -145,7 +146,7 @@ func TestBadRequests(t *testing.T) {
 			key.SecretAccessKey = test.key
 		}
 		r.Header.Set("X-Amz-Content-Sha256", test.hash)
-		must(t, v4.NewSigner().SignHTTP(ctx, key, r, test.hash, "s3", region, time.Now()))
+		require.NoError(t, v4.NewSigner().SignHTTP(ctx, key, r, test.hash, "s3", region, time.Now()))
 		if test.change != nil {
 			test.change(r)
 		}
@@ -173,11 +174,11 @@ func garbage(t *testing.T, g *gate) {
 	random := randomBytes(t, 3)
 	for range 50 {
 		c, err := net.Dial("tcp", g.addr)
-		must(t, err)
+		require.NoError(t, err)
 		b := make([]byte, 10_000)
 		_, _ = random.Read(b)
 		_, _ = c.Write(b) // it may hang up before it has all
-		must(t, c.SetDeadline(time.Now().Add(wait.Limit)))
+		require.NoError(t, c.SetDeadline(time.Now().Add(wait.Limit)))
 		answer, err := io.ReadAll(c)
 		c.Close()
 		if os.IsTimeout(err) || len(answer) > 0 && !codeOf.Match(answer) {

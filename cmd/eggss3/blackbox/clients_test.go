@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestAWS: Amazon's command line copies a folder in and out.
@@ -72,12 +74,12 @@ func TestRestic(t *testing.T) {
 	}
 	restic(s.gates[0], "init")
 	restic(s.gates[0], "backup", from)
-	must(t, os.Remove(filepath.Join(from, "a/b.large")))
+	require.NoError(t, os.Remove(filepath.Join(from, "a/b.large")))
 	restic(s.gates[1], "backup", from)
 	restic(s.gates[1], "forget", "--keep-last", "1", "--group-by", "", "--prune")
 	restic(s.gates[0], "check", "--read-data")
 	restic(s.gates[1], "restore", "latest", "--target", to)
 	s.same(t, from, filepath.Join(to, from))
-	must(t, os.RemoveAll(filepath.Join(s.mnt, "of-restic", "backup")))
+	require.NoError(t, os.RemoveAll(filepath.Join(s.mnt, "of-restic", "backup")))
 	s.run(t, nil, "aws", "--endpoint-url", s.gates[0].url(), "s3", "rb", "s3://of-restic")
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 )
@@ -59,7 +60,7 @@ func equal(t *testing.T, r io.Reader, size int64) {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			break
 		}
-		must(t, err)
+		require.NoError(t, err)
 	}
 	if want.at != size {
 		t.Fatalf("%d bytes instead of %d", want.at, size)
@@ -74,21 +75,21 @@ func TestLarge(t *testing.T) {
 	begin := time.Now()
 	_, err := s.minio(t, s.gates[0]).Client.PutObject(t.Context(), "large", "by-s3", newPattern(t, size), size,
 		minio.PutObjectOptions{PartSize: 64 << 20, NumThreads: 4, DisableContentSha256: true})
-	must(t, err)
+	require.NoError(t, err)
 	t.Logf("put: %.0f MB/s", size/1e6/time.Since(begin).Seconds())
 	f, err := os.Open(filepath.Join(dir, "by-s3"))
-	must(t, err)
+	require.NoError(t, err)
 	defer f.Close()
 	equal(t, f, size)
-	must(t, f.Close())
-	must(t, os.Rename(filepath.Join(dir, "by-s3"), filepath.Join(dir, "renamed")))
+	require.NoError(t, f.Close())
+	require.NoError(t, os.Rename(filepath.Join(dir, "by-s3"), filepath.Join(dir, "renamed")))
 	begin = time.Now()
 	r, _, _, err := s.minio(t, s.gates[1]).GetObject(t.Context(), "large", "renamed", minio.GetObjectOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	defer r.Close()
 	equal(t, r, size)
 	t.Logf("get: %.0f MB/s", size/1e6/time.Since(begin).Seconds())
-	must(t, os.Remove(filepath.Join(dir, "renamed")))
+	require.NoError(t, os.Remove(filepath.Join(dir, "renamed")))
 	s.drop(t, "large")
 }
 
@@ -110,10 +111,10 @@ func (s *system) abortAll(t *testing.T, bucket string) {
 	t.Helper()
 	c := s.minio(t, s.gates[0])
 	all, err := c.ListMultipartUploads(t.Context(), bucket, "", "", "", "", 1000)
-	must(t, err)
+	require.NoError(t, err)
 	t.Logf("%d uploads are not complete", len(all.Uploads))
 	for _, u := range all.Uploads {
-		must(t, c.AbortMultipartUpload(t.Context(), bucket, u.Key, u.UploadID))
+		require.NoError(t, c.AbortMultipartUpload(t.Context(), bucket, u.Key, u.UploadID))
 	}
 }
 
@@ -121,7 +122,7 @@ func (s *system) abortAll(t *testing.T, bucket string) {
 // half there.
 func TestKilled(t *testing.T) {
 	s, err := start()
-	must(t, err)
+	require.NoError(t, err)
 	defer s.close()
 	dir := s.bucket(t, "killed")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -162,17 +163,17 @@ func TestKilled(t *testing.T) {
 		if kills%3 == 0 {
 			n := s.Node(random.IntN(3))
 			n.Kill()
-			must(t, n.Start())
-			must(t, n.WaitReady(t.Context()))
+			require.NoError(t, n.Start())
+			require.NoError(t, n.WaitReady(t.Context()))
 			continue
 		}
 		g := s.gates[random.IntN(2)]
 		g.kill()
-		must(t, g.start())
+		require.NoError(t, g.start())
 	}
 	wg.Wait()
 	found := 0
-	must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			if d != nil && d.Name() == ".eggss3" {
 				return fs.SkipDir
@@ -198,7 +199,7 @@ func TestKilled(t *testing.T) {
 	s.abortAll(t, "killed")
 	// Of those that were just beginning there is a directory for another hour.
 	left, err := filepath.Glob(filepath.Join(dir, ".eggss3", "*", "*"))
-	must(t, err)
+	require.NoError(t, err)
 	for _, name := range left {
 		if filepath.Base(name) != "attributes" {
 			t.Errorf("%s is left of an upload", name)

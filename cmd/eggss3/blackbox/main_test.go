@@ -13,10 +13,10 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"eggsfs/internal/procs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/jepsen/cluster"
 )
@@ -89,7 +89,7 @@ func TestMain(m *testing.M) {
 func use(t *testing.T) *system {
 	t.Helper()
 	t.Parallel()
-	must(t, startShared())
+	require.NoError(t, startShared())
 	return shared
 }
 
@@ -217,15 +217,8 @@ func (s *system) run(t *testing.T, env []string, program string, args ...string)
 func (s *system) minio(t *testing.T, g *gate) *minio.Core {
 	t.Helper()
 	c, err := minio.NewCore(g.addr, &minio.Options{Creds: credentials.NewStaticV4(access, secret, ""), Region: region})
-	must(t, err)
+	require.NoError(t, err)
 	return c
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // randomBytes returns an endless reader. Different streams give independent bytes.
@@ -247,8 +240,8 @@ func tree(t *testing.T) string {
 		data := make([]byte, size)
 		_, _ = random.Read(data)
 		file := filepath.Join(dir, name)
-		must(t, os.MkdirAll(filepath.Dir(file), 0o755))
-		must(t, os.WriteFile(file, data, 0o644))
+		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
+		require.NoError(t, os.WriteFile(file, data, 0o644))
 	}
 	return dir
 }

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -18,14 +19,14 @@ import (
 func (s *system) bucket(t *testing.T, name string) string {
 	t.Helper()
 	c := s.minio(t, s.gates[0])
-	must(t, c.MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
+	require.NoError(t, c.MakeBucket(t.Context(), name, minio.MakeBucketOptions{}))
 	return filepath.Join(s.mnt, name)
 }
 
 // drop removes an empty bucket.
 func (s *system) drop(t *testing.T, name string) {
 	t.Helper()
-	must(t, s.minio(t, s.gates[1]).RemoveBucket(t.Context(), name))
+	require.NoError(t, s.minio(t, s.gates[1]).RemoveBucket(t.Context(), name))
 	if _, err := os.Lstat(filepath.Join(s.mnt, name)); !os.IsNotExist(err) {
 		t.Errorf("the bucket's directory is still there: %v", err)
 	}
@@ -34,10 +35,10 @@ func (s *system) drop(t *testing.T, name string) {
 func read(t *testing.T, c *minio.Core, bucket, key string, o minio.GetObjectOptions) (string, minio.ObjectInfo) {
 	t.Helper()
 	r, info, _, err := c.GetObject(t.Context(), bucket, key, o)
-	must(t, err)
+	require.NoError(t, err)
 	defer r.Close()
 	b, err := io.ReadAll(r)
-	must(t, err)
+	require.NoError(t, err)
 	return string(b), info
 }
 
@@ -49,23 +50,23 @@ func TestMountAndS3(t *testing.T) {
 
 	_, err := one.Client.PutObject(t.Context(), "both-doors", "a/ü", strings.NewReader("by S3"), 5,
 		minio.PutObjectOptions{ContentType: "text/x", UserMetadata: map[string]string{"Color": "blue"}})
-	must(t, err)
+	require.NoError(t, err)
 	b, err := os.ReadFile(filepath.Join(dir, "a/ü"))
-	must(t, err)
+	require.NoError(t, err)
 	if string(b) != "by S3" {
 		t.Errorf("the mount reads %q", b)
 	}
 	value := make([]byte, 100)
 	for attr, want := range map[string]string{"user.mime_type": "text/x", "user.color": "blue"} {
 		n, err := syscall.Getxattr(filepath.Join(dir, "a/ü"), attr, value)
-		must(t, err)
+		require.NoError(t, err)
 		if string(value[:n]) != want {
 			t.Errorf("%s is %q", attr, value[:n])
 		}
 	}
 	last := ""
 	for _, want := range []string{"by the mount", "and again"} {
-		must(t, os.WriteFile(filepath.Join(dir, "a/ü"), []byte(want), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "a/ü"), []byte(want), 0o644))
 		for _, c := range []*minio.Core{one, two} {
 			got, info := read(t, c, "both-doors", "a/ü", minio.GetObjectOptions{})
 			if got != want || info.Size != int64(len(want)) || info.ETag == last {
@@ -75,14 +76,14 @@ func TestMountAndS3(t *testing.T) {
 		_, info := read(t, one, "both-doors", "a/ü", minio.GetObjectOptions{})
 		last = info.ETag
 	}
-	must(t, os.Remove(filepath.Join(dir, "a/ü")))
+	require.NoError(t, os.Remove(filepath.Join(dir, "a/ü")))
 	for _, c := range []*minio.Core{one, two} {
 		_, err := c.StatObject(t.Context(), "both-doors", "a/ü", minio.StatObjectOptions{})
 		if minio.ToErrorResponse(err).Code != minio.NoSuchKey {
 			t.Errorf("an object that the mount removed: %v", err)
 		}
 	}
-	must(t, os.Remove(filepath.Join(dir, "a")))
+	require.NoError(t, os.Remove(filepath.Join(dir, "a")))
 	s.drop(t, "both-doors")
 }
 
@@ -108,13 +109,13 @@ func TestExclusive(t *testing.T) {
 		}
 		wg.Wait()
 		b, err := os.ReadFile(filepath.Join(dir, key))
-		must(t, err)
+		require.NoError(t, err)
 		for n := range won {
 			if won[n] != (string(b) == fmt.Sprint(n)) {
 				t.Errorf("%s has %s, and %d was told %v", key, b, n, won[n])
 			}
 		}
-		must(t, s.minio(t, s.gates[0]).RemoveObject(t.Context(), "exclusive", key, minio.RemoveObjectOptions{}))
+		require.NoError(t, s.minio(t, s.gates[0]).RemoveObject(t.Context(), "exclusive", key, minio.RemoveObjectOptions{}))
 	}
 	s.drop(t, "exclusive")
 }
@@ -125,7 +126,7 @@ func TestParts(t *testing.T) {
 	dir := s.bucket(t, "in-parts")
 	clients := []*minio.Core{s.minio(t, s.gates[0]), s.minio(t, s.gates[1])}
 	id, err := clients[0].NewMultipartUpload(t.Context(), "in-parts", "a/b", minio.PutObjectOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	random := randomBytes(t, 1)
 	var whole []byte
 	var parts []minio.CompletePart
@@ -134,7 +135,7 @@ func TestParts(t *testing.T) {
 		_, _ = random.Read(data)
 		p, err := clients[i%2].PutObjectPart(t.Context(), "in-parts", "a/b", id, i+1, bytes.NewReader(data), int64(len(data)),
 			minio.PutObjectPartOptions{})
-		must(t, err)
+		require.NoError(t, err)
 		whole, parts = append(whole, data...), append(parts, minio.CompletePart{PartNumber: i + 1, ETag: p.ETag})
 	}
 	etags := make([]string, 2)
@@ -150,7 +151,7 @@ func TestParts(t *testing.T) {
 	}
 	wg.Wait()
 	b, err := os.ReadFile(filepath.Join(dir, "a/b"))
-	must(t, err)
+	require.NoError(t, err)
 	if !bytes.Equal(b, whole) || etags[0] != etags[1] || !strings.HasSuffix(etags[0], "-4") {
 		t.Errorf("%d bytes, and %d were sent; %q", len(b), len(whole), etags)
 	}
@@ -158,9 +159,9 @@ func TestParts(t *testing.T) {
 	if got, _ := read(t, clients[1], "in-parts", "a/b", o); got != string(whole[10<<20+1:15<<20+3]) {
 		t.Errorf("part 3 has %d bytes", len(got))
 	}
-	must(t, clients[1].RemoveObject(t.Context(), "in-parts", "a/b", minio.RemoveObjectOptions{}))
+	require.NoError(t, clients[1].RemoveObject(t.Context(), "in-parts", "a/b", minio.RemoveObjectOptions{}))
 	left, err := os.ReadDir(dir)
-	must(t, err)
+	require.NoError(t, err)
 	if len(left) > 0 {
 		t.Errorf("%s is left", left[0].Name())
 	}
@@ -178,7 +179,7 @@ func TestAtOnce(t *testing.T) {
 	list := func(i int, want int) {
 		t.Helper()
 		l, err := any().ListObjectsV2("at-once", "a/locks/", "", "", "", 10)
-		must(t, err)
+		require.NoError(t, err)
 		if len(l.Contents) != want {
 			t.Fatalf("after %d rounds %d objects are listed, and there are %d", i, len(l.Contents), want)
 		}
@@ -186,9 +187,9 @@ func TestAtOnce(t *testing.T) {
 	for i := range 50 {
 		key := fmt.Sprint("a/locks/", i)
 		_, err := any().Client.PutObject(t.Context(), "at-once", key, strings.NewReader("x"), 1, minio.PutObjectOptions{})
-		must(t, err)
+		require.NoError(t, err)
 		list(i, 1)
-		must(t, any().RemoveObject(t.Context(), "at-once", key, minio.RemoveObjectOptions{}))
+		require.NoError(t, any().RemoveObject(t.Context(), "at-once", key, minio.RemoveObjectOptions{}))
 		list(i, 0)
 	}
 	s.drop(t, "at-once")

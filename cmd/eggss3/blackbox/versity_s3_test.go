@@ -14,6 +14,8 @@ import (
 
 	"github.com/versity/versitygw/tests/integration"
 	"golang.org/x/sync/errgroup"
+
+	"eggsfs/internal/testing/require"
 )
 
 // admin stands in for `versitygw admin`, by which these tests make accounts.
@@ -41,7 +43,7 @@ exit 1
 // TestVersity runs versitygw's own tests of S3, and fails unless those of testdata/versity.txt fail, and only those.
 func TestVersity(t *testing.T) {
 	s, err := start()
-	must(t, err)
+	require.NoError(t, err)
 	defer s.close()
 	expected, omitted := readExpected(t)
 	for _, v := range append(os.Environ(), s.env...) { // the settings of this machine do not count
@@ -54,7 +56,7 @@ func TestVersity(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	flags := fmt.Sprintf("--cluster %s --key-file %s", strings.Join(s.Addrs(), ","), s.Key())
-	must(t, os.WriteFile("versitygw", fmt.Appendf(nil, admin, filepath.Join(s.bin, "eggss3"), flags), 0o755))
+	require.NoError(t, os.WriteFile("versitygw", fmt.Appendf(nil, admin, filepath.Join(s.bin, "eggss3"), flags), 0o755))
 
 	tests := integration.GetIntTests()
 	var alone, together []string
@@ -102,7 +104,7 @@ func TestVersity(t *testing.T) {
 func readExpected(t *testing.T) (fail map[string]string, omitted []string) {
 	t.Helper()
 	f, err := os.Open("testdata/versity.txt")
-	must(t, err)
+	require.NoError(t, err)
 	defer f.Close()
 	fail = make(map[string]string)
 	why := ""

@@ -19,6 +19,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -46,17 +47,10 @@ func (r request) Value(key any) any {
 func makeBucket(t testing.TB, g *Gateway, name string, owner auth.Account) eggs.InodeID {
 	t.Helper()
 	acl := []byte(`{"Owner":"` + owner.Access + `"}`)
-	must(t, g.CreateBucket(request{bg, owner}, &s3.CreateBucketInput{Bucket: &name}, acl))
+	require.NoError(t, g.CreateBucket(request{bg, owner}, &s3.CreateBucketInput{Bucket: &name}, acl))
 	id, err := g.bucket(bg, name)
-	must(t, err)
+	require.NoError(t, err)
 	return id
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // wantCode fails unless err is that one of S3's.
@@ -84,7 +78,7 @@ func TestBuckets(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	_, err := c.Mkdir(bg, eggs.Root, "s3", client.CreateOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	g, other := gatewayTo(w, "/s3"), gatewayTo(w, "s3/")
 	ann, bob := auth.Account{Access: "ann", UserID: 7, GroupID: 8}, auth.Account{Access: "bob"}
 	id := makeBucket(t, g, "first", ann)
@@ -93,9 +87,9 @@ func TestBuckets(t *testing.T) {
 		t.Errorf("%+v, %v", a, err)
 	}
 	_, err = c.Mkdir(bg, top(t, g), "mounted", client.CreateOptions{Mode: 0o755})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = c.Mkdir(bg, top(t, g), "No Bucket", client.CreateOptions{Mode: 0o755})
-	must(t, err)
+	require.NoError(t, err)
 
 	for by, code := range map[string]s3err.ErrorCode{
 		"ann": s3err.ErrBucketAlreadyOwnedByYou, "bob": s3err.ErrBucketAlreadyExists,
@@ -114,7 +108,7 @@ func TestBuckets(t *testing.T) {
 	}
 
 	g.Account = func(access string) (auth.Account, error) { return auth.Account{Access: access, UserID: 9}, nil }
-	must(t, g.ChangeBucketOwner(bg, "mounted", "ann"))
+	require.NoError(t, g.ChangeBucketOwner(bg, "mounted", "ann"))
 	if a, err := c.Walk(bg, "/s3/mounted"); err != nil || a.UID != 9 {
 		t.Errorf("%+v, %v", a, err)
 	}
@@ -139,19 +133,19 @@ func TestBuckets(t *testing.T) {
 	}
 
 	_, err = c.Mkdir(bg, id, "dir", client.CreateOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	wantCode(t, g.DeleteBucket(bg, "first"), s3err.ErrBucketNotEmpty)
-	must(t, c.Rmdir(bg, id, "dir"))
+	require.NoError(t, c.Rmdir(bg, id, "dir"))
 	uploads, err := c.Mkdir(bg, id, hidden, client.CreateOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = c.Mkdir(bg, uploads.ID, "019b5757-0000-7000-8000-000000000000", client.CreateOptions{})
-	must(t, err)
-	must(t, other.DeleteBucket(bg, "first"))
+	require.NoError(t, err)
+	require.NoError(t, other.DeleteBucket(bg, "first"))
 	wantCode(t, g.DeleteBucket(bg, "first"), s3err.ErrNoSuchBucket)
-	must(t, g.DeleteBucket(bg, "first-2"))
-	must(t, g.DeleteBucket(bg, "mounted"))
+	require.NoError(t, g.DeleteBucket(bg, "first-2"))
+	require.NoError(t, g.DeleteBucket(bg, "mounted"))
 	dir, err := g.settingsDir(bg)
-	must(t, err)
+	require.NoError(t, err)
 	if left, _, _, err := c.ReadDir(bg, dir, 0, 10, false); err != nil || len(left) != 0 {
 		t.Errorf("left of the buckets: %+v, %v", left, err)
 	}
@@ -160,7 +154,7 @@ func TestBuckets(t *testing.T) {
 func top(t *testing.T, g *Gateway) eggs.InodeID {
 	t.Helper()
 	id, err := g.topDir(bg)
-	must(t, err)
+	require.NoError(t, err)
 	return id
 }
 
@@ -186,13 +180,13 @@ func TestSettings(t *testing.T) {
 		_, err := x.get(bg, name)
 		wantCode(t, err, x.none)
 		for _, text := range []string{"<a>\n</a>", `{"x": "&"}`} {
-			must(t, x.put(bg, name, []byte(text)))
+			require.NoError(t, x.put(bg, name, []byte(text)))
 			if b, err := x.get(bg, name); err != nil || string(b) != text {
 				t.Errorf("%q, %v; want %q", b, err, text)
 			}
 		}
-		must(t, x.drop(bg, name))
-		must(t, x.drop(bg, name))
+		require.NoError(t, x.drop(bg, name))
+		require.NoError(t, x.drop(bg, name))
 		_, err = x.get(bg, name)
 		wantCode(t, err, x.none)
 		_, err = x.get(bg, "none")
@@ -200,23 +194,23 @@ func TestSettings(t *testing.T) {
 	}
 	_, err := g.GetBucketTagging(bg, name)
 	wantCode(t, err, s3err.ErrBucketTaggingNotFound)
-	must(t, g.PutBucketTagging(bg, name, map[string]string{"a": "b"}))
-	must(t, g.PutBucketOwnershipControls(bg, name, types.ObjectOwnershipObjectWriter))
+	require.NoError(t, g.PutBucketTagging(bg, name, map[string]string{"a": "b"}))
+	require.NoError(t, g.PutBucketOwnershipControls(bg, name, types.ObjectOwnershipObjectWriter))
 	if tags, err := other.GetBucketTagging(bg, name); err != nil || len(tags) != 1 || tags["a"] != "b" {
 		t.Errorf("%v, %v", tags, err)
 	}
-	must(t, g.DeleteBucketTagging(bg, name))
+	require.NoError(t, g.DeleteBucketTagging(bg, name))
 	if o, err := other.GetBucketOwnershipControls(bg, name); err != nil || o != types.ObjectOwnershipObjectWriter {
 		t.Errorf("%v, %v", o, err)
 	}
-	must(t, g.DeleteBucketOwnershipControls(bg, name))
+	require.NoError(t, g.DeleteBucketOwnershipControls(bg, name))
 	_, err = other.GetBucketOwnershipControls(bg, name)
 	wantCode(t, err, s3err.ErrOwnershipControlsNotFound)
 	_, err = other.GetObjectLockConfiguration(bg, name)
 	wantCode(t, err, s3err.ErrObjectLockConfigurationNotFound)
 	for _, status := range []types.BucketVersioningStatus{"", "Enabled", "Suspended", "Enabled", "Enabled"} {
 		if status != "" {
-			must(t, g.PutBucketVersioning(bg, name, status))
+			require.NoError(t, g.PutBucketVersioning(bg, name, status))
 		}
 		out, err := other.GetBucketVersioning(bg, name)
 		if err != nil || (out.Status == nil) != (status == "") || status != "" && *out.Status != status {
@@ -227,16 +221,16 @@ func TestSettings(t *testing.T) {
 		t.Errorf("the ACL of no bucket: %s", acl)
 	}
 	bucket, err := g.bucket(bg, name)
-	must(t, err)
-	must(t, g.c.SetPolicy(bg, bucket, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
+	require.NoError(t, err)
+	require.NoError(t, g.c.SetPolicy(bg, bucket, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
 	if err := g.PutBucketVersioning(bg, name, "Enabled"); !errors.Is(err, errKeepsNothing) {
 		t.Errorf("versioning where nothing is kept: %v", err)
 	}
 	_, file, err := g.settings(bg, bucket)
-	must(t, err)
+	require.NoError(t, err)
 	uid := uint32(7)
 	_, err = g.c.SetAttr(bg, file, client.SetAttr{UID: &uid})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = g.GetBucketVersioning(bg, name) // the file may have been created on a mount
 	wantCode(t, err, s3err.ErrAccessDenied)
 }
@@ -271,18 +265,18 @@ func TestSweepSettings(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	g := gatewayTo(w, "/")
 	id := makeBucket(t, g, "gone", auth.Account{Access: "ann"})
-	must(t, g.c.Rmdir(bg, eggs.Root, "gone"))
+	require.NoError(t, g.c.Rmdir(bg, eggs.Root, "gone"))
 	dir, err := g.settingsDir(bg)
-	must(t, err)
+	require.NoError(t, err)
 	put(t, g.c, dir, eggs.MakeInodeID(eggs.KindDirectory, 12345).String(), "{}")
 	_, err = g.c.Mkdir(bg, dir, draft+"1", client.CreateOptions{})
-	must(t, err)
-	must(t, g.sweepSettings(bg, dir))
+	require.NoError(t, err)
+	require.NoError(t, g.sweepSettings(bg, dir))
 	left, _, _, err := g.c.ReadDir(bg, dir, 0, 10, false)
 	if err != nil || len(left) != 2 {
 		t.Errorf("%+v, %v; want the settings of the removed bucket, and a directory that is being made", left, err)
 	}
-	must(t, g.c.ResurrectDir(bg, id, eggs.Root, "back"))
+	require.NoError(t, g.c.ResurrectDir(bg, id, eggs.Root, "back"))
 	if s, err := g.set(bg, "back"); err != nil || s.owner != "ann" {
 		t.Errorf("%+v, %v", s, err)
 	}

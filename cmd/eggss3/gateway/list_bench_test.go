@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // BenchmarkList reads pages of 1000 keys: of one directory, and of as many directories as keys.
@@ -27,12 +28,12 @@ func BenchmarkList(b *testing.B) {
 	for i := range 2000 {
 		all.Go(func() error {
 			a, err := g.c.Mkdir(bg, deep, fmt.Sprintf("%06d", i), client.CreateOptions{})
-			must(b, err)
+			require.NoError(b, err)
 			put(b, g.c, a.ID, "file", "")
 			return nil
 		})
 	}
-	must(b, all.Wait())
+	require.NoError(b, all.Wait())
 	for name, q := range map[string]query{
 		"flat":   {after: "010000", most: 1000},
 		"deep":   {after: "000500/z", most: 1000},

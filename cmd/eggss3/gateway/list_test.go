@@ -13,6 +13,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -20,11 +21,11 @@ import (
 func put(t testing.TB, c client.API, dir eggs.InodeID, name, content string) eggs.InodeID {
 	t.Helper()
 	w, err := c.Create(bg, dir, name, client.CreateOptions{Mode: 0o644})
-	must(t, err)
+	require.NoError(t, err)
 	_, err = w.Write([]byte(content))
-	must(t, err)
+	require.NoError(t, err)
 	_, err = w.Close(bg)
-	must(t, err)
+	require.NoError(t, err)
 	return w.ID()
 }
 
@@ -73,10 +74,10 @@ func (m *model) grow(t *testing.T, c client.API, r *rand.Rand, dir eggs.InodeID,
 			m.keys = append(m.keys, key)
 		case 3, 4:
 			a, err := c.Mkdir(bg, dir, name, client.CreateOptions{})
-			must(t, err)
+			require.NoError(t, err)
 			m.dirs = append(m.dirs, key+"/")
 			if r.IntN(3) == 0 {
-				must(t, c.SetXattr(bg, a.ID, etagAttr, validFor(a.ID, "tag"), false, false))
+				require.NoError(t, c.SetXattr(bg, a.ID, etagAttr, validFor(a.ID, "tag"), false, false))
 				m.keys = append(m.keys, key+"/")
 			}
 			if strings.Count(path, "/") < 2 {
@@ -84,7 +85,7 @@ func (m *model) grow(t *testing.T, c client.API, r *rand.Rand, dir eggs.InodeID,
 			}
 		case 5:
 			_, err := c.Symlink(bg, dir, name, "a", client.CreateOptions{})
-			must(t, err)
+			require.NoError(t, err)
 		}
 	}
 }
@@ -117,7 +118,7 @@ func TestListsAsModel(t *testing.T) {
 			put(t, g.c, bucket, hidden, "")
 		} else {
 			a, err := g.c.Mkdir(bg, bucket, hidden, client.CreateOptions{})
-			must(t, err)
+			require.NoError(t, err)
 			put(t, g.c, a.ID, "upload", "")
 		}
 		slices.Sort(m.keys)
@@ -175,9 +176,9 @@ func TestListObjects(t *testing.T) {
 	old := s3.ListObjectsInput{Bucket: &name, MaxKeys: &most}
 	for {
 		out, err := g.ListObjectsV2(bg, &in)
-		must(t, err)
+		require.NoError(t, err)
 		first, err := g.ListObjects(bg, &old)
-		must(t, err)
+		require.NoError(t, err)
 		if *out.KeyCount != 1 || len(out.Contents) != 1 || len(first.Contents) != 1 {
 			t.Fatalf("%+v, %+v", out, first)
 		}

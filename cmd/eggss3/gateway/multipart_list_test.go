@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/versity/versitygw/s3response"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestUploadPages: pages of any size show each upload and each common prefix once, also while uploads end in between.
@@ -14,9 +16,7 @@ func TestUploadPages(t *testing.T) {
 	var all []*upload
 	for _, key := range []string{"a", "a", "a", "b/1", "b/1", "b/2", "b/c/3", "b0", "c"} {
 		id, err := uuid.NewV7()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		all = append(all, &upload{key: key, id: id.String()})
 	}
 	for _, c := range []struct {
@@ -39,9 +39,7 @@ func TestUploadPages(t *testing.T) {
 						Prefix: c.prefix, Delimiter: c.delimiter, MaxUploads: size, KeyMarker: key, UploadIDMarker: id,
 					}
 					rest, err := uploadsAfter(now, key, id)
-					if err != nil {
-						t.Fatal(err)
-					}
+					require.NoError(t, err)
 					showUploads(&out, rest)
 					for _, u := range out.Uploads {
 						got = append(got, u.Key)

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 // codeOf returns S3's name of an error.
@@ -30,9 +31,7 @@ func codeOf(err error) string {
 func sumOf(t *testing.T, a types.ChecksumAlgorithm, body string) string {
 	t.Helper()
 	r, err := newSummed(strings.NewReader(body), checksum{}, a)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	if _, err := io.Copy(io.Discard, r); err != nil {
 		t.Fatal(err)
 	}

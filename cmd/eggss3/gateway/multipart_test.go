@@ -23,6 +23,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -53,9 +54,7 @@ func (u *uploads) gateway(o client.Options) *Gateway {
 
 func (u *uploads) must(err error) {
 	u.Helper()
-	if err != nil {
-		u.Fatal(err)
-	}
+	require.NoError(u, err)
 }
 
 func (u *uploads) begin(key string) string {

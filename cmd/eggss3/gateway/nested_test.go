@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // innerGateway creates an account and a settings file as a gateway with the top directory top stores them. It returns a
@@ -16,7 +17,7 @@ import (
 func (s *store) innerGateway(top eggs.InodeID) (check func()) {
 	base := memcluster.Mkdir(s, s.c, top, hidden)
 	for _, name := range []string{"users", "buckets"} {
-		must(s, s.writeSmall(s.ctx, memcluster.Mkdir(s, s.c, base, name), "ann", []byte("secret"), nil))
+		require.NoError(s, s.writeSmall(s.ctx, memcluster.Mkdir(s, s.c, base, name), "ann", []byte("secret"), nil))
 	}
 	before := s.tree()
 	return func() {
@@ -31,7 +32,7 @@ func (s *store) innerGateway(top eggs.InodeID) (check func()) {
 func TestSweepKeepsAccounts(t *testing.T) {
 	s := newStore(t)
 	defer s.innerGateway(s.bucket)()
-	must(t, s.removeAbandoned(s.ctx, eggs.TimeOf(time.Now().Add(2*abandonedAfter))))
+	require.NoError(t, s.removeAbandoned(s.ctx, eggs.TimeOf(time.Now().Add(2*abandonedAfter))))
 }
 
 // TestDeleteBucketKeepsAccounts: DeleteBucket removed them together with the uploads.
@@ -58,5 +59,5 @@ func TestNestedAccountsAreNoObjects(t *testing.T) {
 		t.Error("PutObject created an account")
 	}
 	_, err := s.DeleteObject(s.ctx, &s3.DeleteObjectInput{Bucket: pointer("bkt"), Key: pointer(key)})
-	must(t, err)
+	require.NoError(t, err)
 }

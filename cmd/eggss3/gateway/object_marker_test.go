@@ -8,19 +8,21 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestVersionIDs: answers name the versions that a list shows. Deleting a delete marker brings the object back, also
 // when its directory was removed with it.
 func TestVersionIDs(t *testing.T) {
 	s := newStore(t)
-	must(t, s.PutBucketVersioning(s.ctx, "bkt", types.BucketVersioningStatusEnabled))
+	require.NoError(t, s.PutBucketVersioning(s.ctx, "bkt", types.BucketVersioningStatusEnabled))
 	s.put("dir/stays", "x")
 	for _, key := range []string{"dir/a", "other/b"} {
 		var ids []string
 		for _, contents := range []string{"old", "new"} {
 			out, err := s.PutObject(s.ctx, putting(key, contents))
-			must(t, err)
+			require.NoError(t, err)
 			ids = append(ids, out.VersionID)
 		}
 		if ids[0] == ids[1] {

@@ -19,6 +19,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 // TestBrokenBodies: of a body that is not what the client announced nothing appears, and the old object stays.
@@ -27,7 +28,7 @@ func TestBrokenBodies(t *testing.T) {
 	s.put("old", "old")
 	md5Of := func(r io.Reader, sum string) io.Reader {
 		h, err := utils.NewHashReader(r, sum, utils.HashTypeContentMD5)
-		must(t, err)
+		require.NoError(t, err)
 		return h
 	}
 	for _, size := range []int{100, heldBody + 100} {
@@ -139,7 +140,7 @@ func TestPutConditions(t *testing.T) {
 		in := putting(c.key, "2")
 		in.IfMatch, in.IfNoneMatch = c.match, c.noneOf
 		if _, err := s.PutObject(s.ctx, in); c.code == 0 {
-			must(t, err)
+			require.NoError(t, err)
 		} else {
 			wantCode(t, err, c.code)
 		}
@@ -192,7 +193,7 @@ func TestFolders(t *testing.T) {
 	in.Metadata, in.IfNoneMatch = map[string]string{"k": "v"}, pointer("*")
 	in.ContentType = pointer(defaultType)
 	_, err := s.PutObject(s.ctx, in)
-	must(t, err)
+	require.NoError(t, err)
 	in.Body = bytes.NewReader(nil)
 	_, err = s.PutObject(s.ctx, in)
 	wantCode(t, err, s3err.ErrPreconditionFailed)
@@ -238,7 +239,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 func (s *store) delete(key string) {
 	s.Helper()
 	_, err := s.DeleteObject(s.ctx, &s3.DeleteObjectInput{Bucket: pointer("bkt"), Key: &key})
-	must(s, err)
+	require.NoError(s, err)
 }
 
 // TestDelete: directories without settings are removed with their last object.
@@ -248,11 +249,11 @@ func TestDelete(t *testing.T) {
 		s.put(key, key)
 	}
 	x, err := s.c.Walk(bg, "/bkt/x")
-	must(t, err)
-	must(t, s.c.SetXattr(bg, x.ID, "user.project", []byte("x"), false, false))
+	require.NoError(t, err)
+	require.NoError(t, s.c.SetXattr(bg, x.ID, "user.project", []byte("x"), false, false))
 	q, err := s.c.Walk(bg, "/bkt/q")
-	must(t, err)
-	must(t, s.c.SetPolicy(bg, q.ID, memcluster.Policy(time.Hour, 1), 0))
+	require.NoError(t, err)
+	require.NoError(t, s.c.SetPolicy(bg, q.ID, memcluster.Policy(time.Hour, 1), 0))
 	for _, key := range []string{"none", "6/none", "a/b/1", "a/b/1", "x/y/4", "q/5", "a/b"} {
 		s.delete(key)
 	}
@@ -321,7 +322,7 @@ func TestCopy(t *testing.T) {
 	in := putting("a", "xyz")
 	in.ContentType, in.Metadata, in.Tagging = pointer("text/x"), map[string]string{"k": "v"}, pointer("t=1")
 	put, err := s.PutObject(s.ctx, in)
-	must(t, err)
+	require.NoError(t, err)
 	replace := s3response.CopyObjectInput{
 		MetadataDirective: types.MetadataDirectiveReplace, Metadata: map[string]string{"new": "1"},
 	}
@@ -369,11 +370,11 @@ func TestCopy(t *testing.T) {
 // of a name must be a copy: otherwise nobody could put this object again, since its name stays reserved.
 func TestLentStrings(t *testing.T) {
 	s := newStore(t)
-	must(t, s.c.SetPolicy(bg, s.bucket, memcluster.Policy(0, 0), 0)) // small spans: the cluster hears of a file early
+	require.NoError(t, s.c.SetPolicy(bg, s.bucket, memcluster.Policy(0, 0), 0)) // small spans: the cluster hears of a file early
 	other := gatewayTo(s.w, "/")
 	for i := range 5 {
 		_, err := other.PutObject(s.ctx, putting("dir/other", "x")) // so that the cluster decides who is first
-		must(t, err)
+		require.NoError(t, err)
 		lent := []byte("bkt dir/key")
 		in := putting(unsafe.String(&lent[4], 7), contentsOf(t, heldBody+1)[1:])
 		in.Bucket, in.IfNoneMatch, *in.ContentLength = pointer(unsafe.String(&lent[0], 3)), pointer("*"), heldBody+1
@@ -385,7 +386,7 @@ func TestLentStrings(t *testing.T) {
 		in = putting("dir/key", fmt.Sprint(i))
 		in.IfNoneMatch = pointer("*")
 		_, err = s.PutObject(s.ctx, in)
-		must(t, err)
+		require.NoError(t, err)
 		s.delete("dir/key")
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -96,7 +97,7 @@ func (s *store) tree() string {
 	var walk func(dir eggs.InodeID, path string)
 	walk = func(dir eggs.InodeID, path string) {
 		entries, _, _, err := s.c.ReadDir(bg, dir, 0, 1000, false)
-		must(s, err)
+		require.NoError(s, err)
 		for _, e := range entries {
 			if e.Target.IsDir() {
 				e.Name += "/"
@@ -156,7 +157,7 @@ func TestMountedFile(t *testing.T) {
 		}
 	}
 	_, err := s.c.Symlink(bg, s.bucket, "link", "a", client.CreateOptions{})
-	must(t, err)
+	require.NoError(t, err)
 	s.missing("link")
 	s.missing("a/b")
 	s.missing("a//b")
@@ -204,8 +205,8 @@ func TestParts(t *testing.T) {
 	s := newStore(t)
 	s.put("a", "abcdefgh")
 	a, err := s.c.Walk(bg, "/bkt/a")
-	must(t, err)
-	must(t, s.c.SetXattr(bg, a.ID, partsAttr, validFor(a.ID, "upload 3*2,2"), false, false))
+	require.NoError(t, err)
+	require.NoError(t, s.c.SetXattr(bg, a.ID, partsAttr, validFor(a.ID, "upload 3*2,2"), false, false))
 	for i, want := range []string{"abc", "def", "gh"} {
 		got, o, err := s.get(s3.GetObjectInput{Key: pointer("a"), PartNumber: pointer(int32(i + 1))})
 		if err != nil || got != want || *o.PartsCount != 3 || !strings.HasSuffix(*o.ContentRange, "/8") {
@@ -221,7 +222,7 @@ func TestReadConditions(t *testing.T) {
 	s := newStore(t)
 	etag := strings.Trim(s.put("a", "x"), `"`)
 	o, err := s.HeadObject(s.ctx, &s3.HeadObjectInput{Bucket: pointer("bkt"), Key: pointer("a")})
-	must(t, err)
+	require.NoError(t, err)
 	now, before := *o.LastModified, o.LastModified.Add(-time.Second)
 	not, failed := s3err.ErrNotModified, s3err.ErrPreconditionFailed
 	for i, c := range []struct {
@@ -253,17 +254,17 @@ func TestTags(t *testing.T) {
 	in := putting("a", "x")
 	in.Tagging = pointer("k=v%20w")
 	_, err := s.PutObject(s.ctx, in)
-	must(t, err)
+	require.NoError(t, err)
 	for _, set := range []map[string]string{{"k": "v w"}, {"a": "1", "b/c": "="}, {}} {
 		if set["k"] == "" {
-			must(t, s.PutObjectTagging(s.ctx, "bkt", "a", "", set))
+			require.NoError(t, s.PutObjectTagging(s.ctx, "bkt", "a", "", set))
 		}
 		got, err := s.GetObjectTagging(s.ctx, "bkt", "a", "null")
 		if err != nil || !maps.Equal(got, set) {
 			t.Errorf("%v %v, want %v", got, err, set)
 		}
 	}
-	must(t, s.DeleteObjectTagging(s.ctx, "bkt", "a", ""))
+	require.NoError(t, s.DeleteObjectTagging(s.ctx, "bkt", "a", ""))
 	wantCode(t, s.PutObjectTagging(s.ctx, "bkt", "none", "", nil), s3err.ErrNoSuchKey)
 }
 

@@ -19,6 +19,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -68,7 +69,7 @@ func versionPages(t *testing.T, g *Gateway, bucket eggs.InodeID, q query) (got [
 	t.Helper()
 	for id := ""; ; {
 		page, err := g.listVersions(bg, bucket, q, id)
-		must(t, err)
+		require.NoError(t, err)
 		for _, p := range page.prefixes {
 			got = append(got, "prefix "+*p.Prefix)
 		}
@@ -78,7 +79,7 @@ func versionPages(t *testing.T, g *Gateway, bucket eggs.InodeID, q query) (got [
 			if v.deleted() {
 				wantCode(t, err, s3err.ErrMethodNotAllowed)
 			} else {
-				must(t, err)
+				require.NoError(t, err)
 				content = read(t, g, e.Target)
 			}
 			got = append(got, fmt.Sprintf("%s %q null=%v latest=%v", v.key, content, v.id == noVersion, v.latest))
@@ -93,10 +94,10 @@ func versionPages(t *testing.T, g *Gateway, bucket eggs.InodeID, q query) (got [
 func read(t *testing.T, g *Gateway, file eggs.InodeID) string {
 	t.Helper()
 	r, err := g.c.Open(bg, file)
-	must(t, err)
+	require.NoError(t, err)
 	defer r.Close()
 	b, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-	must(t, err)
+	require.NoError(t, err)
 	return string(b)
 }
 
@@ -113,12 +114,12 @@ func TestVersionsAsModel(t *testing.T) {
 		for i := range 90 {
 			if r.IntN(12) == 0 {
 				m.status = []types.BucketVersioningStatus{"Enabled", "Enabled", "Suspended"}[r.IntN(3)]
-				must(t, g.PutBucketVersioning(bg, name, m.status))
+				require.NoError(t, g.PutBucketVersioning(bg, name, m.status))
 			}
 			key, content := keys[r.IntN(len(keys))], ""
 			if lines := m.keys[key]; len(lines) > 0 && lines[0].content != "" && r.IntN(2) == 0 {
 				_, err := g.DeleteObject(bg, &s3.DeleteObjectInput{Bucket: &name, Key: &key})
-				must(t, err)
+				require.NoError(t, err)
 			} else {
 				content = fmt.Sprint(key, i)
 				_, err := g.PutObject(bg, s3response.PutObjectInput{
@@ -153,14 +154,14 @@ func TestVersionsAsModel(t *testing.T) {
 func TestUnfinishedFilesAreNoVersions(t *testing.T) {
 	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
 	bucket := makeBucket(t, g, "bucket", auth.Account{})
-	must(t, g.PutBucketVersioning(bg, "bucket", types.BucketVersioningStatusEnabled))
+	require.NoError(t, g.PutBucketVersioning(bg, "bucket", types.BucketVersioningStatusEnabled))
 	put(t, g.c, bucket, "a", "whole")
 	for _, key := range []string{"a", "b"} {
 		w, err := g.c.Create(bg, bucket, key, client.CreateOptions{})
-		must(t, err)
+		require.NoError(t, err)
 		_, err = w.Write([]byte("half"))
-		must(t, err)
-		must(t, w.(client.Archiver).Archive(bg))
+		require.NoError(t, err)
+		require.NoError(t, w.(client.Archiver).Archive(bg))
 	}
 	in := s3.ListObjectVersionsInput{Bucket: pointer("bucket"), MaxKeys: pointer(int32(9))}
 	out, err := g.ListObjectVersions(bg, &in)

@@ -14,6 +14,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 )
 
 func TestMain(m *testing.M) {
@@ -37,9 +38,7 @@ func TestAccounts(t *testing.T) {
 		{Access: "bob", Name: "bob", Secret: "secret of bob", UID: 7, GID: 8},
 		{Access: "AKIA1", Name: "ann", Secret: "secret of ann", Admin: true},
 	} {
-		if err := admin.Add(ctx, u); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, admin.Add(ctx, u))
 	}
 	if err := admin.Add(ctx, User{Access: "bob", Secret: "another secret"}); !errors.Is(err, eggs.Exist) {
 		t.Errorf("the same access key again: %v", err)
@@ -56,9 +55,7 @@ func TestAccounts(t *testing.T) {
 	if err != nil || len(all) != 2 || all[0].Name != "ann" || all[1].Access != "bob" || all[0].Secret+all[1].Secret != "" {
 		t.Errorf("the list is %+v, %v", all, err)
 	}
-	if err := admin.Remove(ctx, "bob"); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, admin.Remove(ctx, "bob"))
 	if missing, err := gateway.ResolveAccounts([]string{"AKIA1", "bob", "../bob"}); err != nil || len(missing) != 2 {
 		t.Errorf("missing are %v, %v", missing, err)
 	}
@@ -66,9 +63,7 @@ func TestAccounts(t *testing.T) {
 		t.Errorf("removed again: %v", err)
 	}
 	// The same key with another secret, as after a leak.
-	if err := admin.Add(ctx, User{Access: "bob", Secret: "new secret"}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, admin.Add(ctx, User{Access: "bob", Secret: "new secret"}))
 	if got, err := gateway.GetUserAccount("bob"); err != nil || got.Secret != "new secret" {
 		t.Errorf("the new secret is not in force: %+v, %v", got, err)
 	}
@@ -85,13 +80,9 @@ func TestForeignAccounts(t *testing.T) {
 		func(a *client.SetAttr) { a.Mode = new(uint32(0o644)) },
 	} {
 		access := strings.Repeat("x", 2+i)
-		if err := s.Add(ctx, User{Access: access, Secret: "long enough"}); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, s.Add(ctx, User{Access: access, Secret: "long enough"}))
 		file, err := c.Walk(ctx, "/.eggss3/users/"+access)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		var a client.SetAttr
 		change(&a)
 		if _, err := c.SetAttr(ctx, file.ID, a); err != nil {
@@ -110,15 +101,11 @@ func TestForeignAccounts(t *testing.T) {
 // then had the access key of another account.
 func TestLentKey(t *testing.T) {
 	s := New(memcluster.New(t, memcluster.Config{}).Client(), "/")
-	if err := s.Add(t.Context(), User{Access: "bob", Secret: "secret of bob"}); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, s.Add(t.Context(), User{Access: "bob", Secret: "secret of bob"}))
 	gateway := s.Service(slog.New(slog.DiscardHandler))
 	lent := []byte("bob")
 	first, err := gateway.GetUserAccount(unsafe.String(&lent[0], len(lent)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	copy(lent, "eve")
 	if again, err := gateway.GetUserAccount("bob"); err != nil || first.Access != "bob" || again != first {
 		t.Errorf("bob is %v, then %v, %v", first, again, err)
