@@ -16,7 +16,7 @@ import (
 
 func init() { helpers["create"], helpers["stats"] = helpCreate, helpStats }
 
-// helpCreate makes files of 1 KiB: FOLDER COUNT CALLERS.
+// helpCreate makes files of 1 KiB: DIR COUNT CALLERS.
 func helpCreate(args []string) error { return many(args, makeOne) }
 
 // helpStats stats them.

@@ -91,8 +91,8 @@ func (p *passthrough) backings() (n int) {
 	return n
 }
 
-// Programs can do with a file that the kernel reads from the cache what they can do with any finished file. In each case
-// who has it open goes on reading the old bytes.
+// Programs can do with a file that the kernel reads from the cache what they can do with any finished file. In each
+// case whoever has it open goes on reading the old bytes.
 func TestWriteWhileReadFromCache(t *testing.T) {
 	r := newTestMount(t, withCache(t, true))
 	want := fstest.Pattern(copySize, 1)
@@ -168,7 +168,7 @@ func TestWriteWhileReadFromCache(t *testing.T) {
 		r.reads(name, after)
 		got, err := io.ReadAll(reader)
 		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s: who has it open reads %d bytes, %v", name, len(got), err)
+			t.Errorf("%s: an existing reader reads %d bytes, %v", name, len(got), err)
 		}
 		if got, err := os.ReadFile(r.path(name)); err != nil || string(got) != after {
 			t.Errorf("%s: then it reads %d bytes, %v", name, len(got), err)
@@ -178,7 +178,7 @@ func TestWriteWhileReadFromCache(t *testing.T) {
 	}
 }
 
-// A mount without a cache says so, and works. Here another mount has its cache in the folder.
+// A mount without a cache says so, and works. Here another mount has its cache in the directory.
 func TestNoCache(t *testing.T) {
 	dir := t.TempDir()
 	r := newTestMount(t, func(c *Config) { c.CacheDir = dir })

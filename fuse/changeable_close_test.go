@@ -17,14 +17,14 @@ import (
 	"eggsfs/internal/vfs"
 )
 
-// TestCloseBesideLogger: close(2) publishes a line though another program keeps the log open. The line was on this mount
-// only until that program closed the log, which may take days, and was lost when the mount was killed before.
+// TestCloseBesideLogger: close(2) publishes a line though another program keeps the log open. The line was on this
+// mount only until that program closed the log, which may take days, and was lost when the mount was killed before.
 func TestCloseBesideLogger(t *testing.T) {
 	r := newChangeable(t)
 	logger, err := os.OpenFile(r.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	r.ok(err)
 	defer logger.Close()
-	for _, wrote := range []string{"", "logger\n"} { // before the first line there is nobody to be found who wrote
+	for _, wrote := range []string{"", "logger\n"} { // before the first line no writer can be found
 		_, err = logger.WriteString(wrote)
 		r.ok(err)
 		r.sh(`echo line >> log; cmp log "$O/log"`)
@@ -32,8 +32,8 @@ func TestCloseBesideLogger(t *testing.T) {
 	r.reads("log", "line\nlogger\nline\n")
 }
 
-// TestOpenLog: what a program appends to a log that it keeps open for days is published, too. What it writes elsewhere in
-// a file waits for its close.
+// TestOpenLog: what a program appends to a log that it keeps open for days is published, too. What it writes elsewhere
+// in a file waits for its close.
 func TestOpenLog(t *testing.T) {
 	r := newChangeable(t)
 	for name, flags := range map[string]int{"log": os.O_APPEND, "other": 0} {
@@ -95,7 +95,7 @@ func TestReadsWhatStatSays(t *testing.T) {
 }
 
 // TestUnknownAppend: a line is there once when the answer to its close(2) was lost. The end of the handle publishes
-// again, and put the line behind the version that had it already.
+// again, and put the line after the version that had it already.
 func TestUnknownAppend(t *testing.T) {
 	r := newChangeable(t)
 	r.sh(`echo one > log`)
@@ -134,8 +134,9 @@ func TestSyncFails(t *testing.T) {
 	r.reads("log", "line\n")
 }
 
-// TestRenameInDoubt: a new file is renamed in the cluster, too, when an fsync(2) that failed has published it.
-func TestRenameInDoubt(t *testing.T) {
+// TestRenameAfterIndeterminateCommit: a new file is renamed in the cluster, too, when an fsync(2) that failed has
+// published it.
+func TestRenameAfterIndeterminateCommit(t *testing.T) {
 	r := newChangeable(t)
 	f := r.open("tmp", os.O_CREATE|os.O_WRONLY)
 	r.write(f, "new")
@@ -194,7 +195,7 @@ func TestOpenDuringRename(t *testing.T) {
 	r.reads("log.1", "one\ntwo\n")
 }
 
-// TestOpenDuringMove: who opens a file that has left the directory since the look-up gets what has the name now.
+// TestOpenDuringMove: whoever opens a file that has left the directory since the lookup gets what has the name now.
 func TestOpenDuringMove(t *testing.T) {
 	r := newChangeable(t)
 	r.sh(`cd "$O"; mkdir old; echo one > log`)

@@ -74,10 +74,10 @@ func (r *testMount) succeed(name, more string) error {
 
 const toAppend = os.O_CREATE | os.O_WRONLY | os.O_APPEND
 
-// TestAppendOutrun: appends of two mounts are both there, whether the log is new, in memory, or leaves it by either of
-// them, and also when the other mount comes at the last moment. A log that became a stream took the other one's place,
-// and one that left the memory by the merge ended the mount.
-func TestAppendOutrun(t *testing.T) {
+// TestAppendConflict: appends of two mounts are both there, whether the log is new, in memory, or leaves it by either
+// of them, and also when the other mount comes at the last moment. A log that became a stream took the other one's
+// place, and one that left the memory by the merge ended the mount.
+func TestAppendConflict(t *testing.T) {
 	r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 	for _, old := range []int{0, 10, spool.MinMemory - 15, 2 * spool.MinMemory} {
 		for _, size := range []int{10, 2 * spool.MinMemory} {
@@ -122,7 +122,7 @@ func TestRenamedElsewhere(t *testing.T) {
 	r.sh(`echo one > log`)
 	reader := r.open("log", os.O_RDONLY)
 	r.sh(`cd "$O"; mv log log.1; echo two >> log.1`)
-	// The attributes of the look-up are good for a tick, which may not be over.
+	// The attributes of the lookup are good for a tick, which may not be over.
 	const ask = unix.AT_EMPTY_PATH | unix.AT_STATX_FORCE_SYNC
 	r.ok(unix.Statx(int(reader.Fd()), "", ask, unix.STATX_SIZE, &unix.Statx_t{}))
 	r.shows(reader, "one\ntwo\n")
@@ -134,8 +134,8 @@ func TestRenamedElsewhere(t *testing.T) {
 	r.reads("log.2", "one\ntwo\nthree\n")
 }
 
-// TestMovedElsewhere: who changes a file that another mount has moved to another directory is told that the change has
-// no name. It gets there when this mount comes across the file.
+// TestMovedElsewhere: whoever changes a file that another mount has moved to another directory is told that the change
+// has no name. It gets there when this mount comes across the file.
 func TestMovedElsewhere(t *testing.T) {
 	r := newChangeable(t)
 	r.sh(`mkdir old; echo one > log`)
@@ -177,8 +177,8 @@ func TestRememberedNames(t *testing.T) {
 	r.reads("g", "New\n")
 }
 
-// TestPolicyWhileOpen: who has opened a file before its directory got the policy sees it change, and leaves no pages of
-// the old version to others.
+// TestPolicyWhileOpen: whoever has opened a file before its directory got the policy sees it change, and leaves no
+// pages of the old version to others.
 func TestPolicyWhileOpen(t *testing.T) {
 	r := newTestMount(t)
 	r.sh(`for f in here there writable; do echo old > "$O/$f"; done`)
@@ -259,7 +259,7 @@ func TestStreamKept(t *testing.T) {
 	r.reads("f", "new")
 }
 
-// TestStaleNodeIsLookedUpAgain: the file behind a node may be gone between the kernel's LOOKUP and its GETATTR, while the
+// TestStaleNodeIsLookedUpAgain: the file of a node may be gone between the kernel's LOOKUP and its GETATTR, while the
 // name exists all the time. When two mounts created one file at once, open(O_CREAT) failed with ENOENT for that reason.
 func TestStaleNodeIsLookedUpAgain(t *testing.T) {
 	r := newChangeable(t)

@@ -22,15 +22,15 @@ var randomRuns = flag.Int("runs", 20, "seeds of TestRandomFiles")
 
 var randomNames = []string{"a", "b", "c", "d/a"}
 
-// randomFolder is a folder with open files. Two that get the same random numbers do the same.
-type randomFolder struct {
+// randomDir is a directory with open files. Two that get the same random numbers do the same.
+type randomDir struct {
 	dir  string
 	fds  [4]int // 0: closed
 	rand *rand.Rand
 }
 
 // step does one thing, and says what came of it.
-func (f *randomFolder) step() string {
+func (f *randomDir) step() string {
 	const most = 3 * spool.MinMemory // bytes: content lies in memory, in a stream, and in an overlay
 	r := f.rand
 	slot, name, to := r.IntN(len(f.fds)), randomNames[r.IntN(4)], randomNames[r.IntN(4)]
@@ -73,7 +73,7 @@ func (f *randomFolder) step() string {
 }
 
 // describe says what the names in dir have, and which of the descriptors are of the same inode.
-func (f *randomFolder) describe(dir string) (s string) {
+func (f *randomDir) describe(dir string) (s string) {
 	for _, name := range randomNames {
 		var st, open unix.Stat_t
 		err := unix.Stat(filepath.Join(dir, name), &st)
@@ -90,7 +90,7 @@ func (f *randomFolder) describe(dir string) (s string) {
 }
 
 // finish closes all files, and describes them as they are in dir.
-func (f *randomFolder) finish(dir string) (s string) {
+func (f *randomDir) finish(dir string) (s string) {
 	for slot, fd := range f.fds {
 		if fd != 0 {
 			s += fmt.Sprintln("fsync and close", slot, unix.Fsync(fd), unix.Close(fd))
@@ -108,8 +108,8 @@ func TestRandomFiles(t *testing.T) {
 	for seed := range seed.Runs(t, *randomRuns) {
 		name := fmt.Sprint(seed)
 		dirs := []string{r.path(name), r.other(name)}
-		plain := &randomFolder{dir: filepath.Join(local, name), rand: rand.New(rand.NewPCG(seed, 0))}
-		mount := &randomFolder{rand: rand.New(rand.NewPCG(seed, 0))}
+		plain := &randomDir{dir: filepath.Join(local, name), rand: rand.New(rand.NewPCG(seed, 0))}
+		mount := &randomDir{rand: rand.New(rand.NewPCG(seed, 0))}
 		r.ok(os.MkdirAll(plain.dir+"/d", 0o755))
 		r.ok(os.MkdirAll(dirs[0]+"/d", 0o755))
 		var did strings.Builder

@@ -148,13 +148,13 @@ func TestRemovedElsewhere(t *testing.T) {
 	r.ok(err)
 	r.ok(f.Close())
 	r.absent("f")
-	r.eventually("it is kept in the past", func() bool {
+	r.eventually("it is kept as a snapshot", func() bool {
 		past := r.mem.Versions(eggs.Root, "f")
 		return len(past) > 3 && r.content(past[len(past)-2].Target) == "oldnew"
 	})
 }
 
-// TestConflict: of two changes that are no appends the last close wins, whole. The other one is in the past, and a
+// TestConflict: of two changes that are no appends the last close wins, whole. The other one becomes a snapshot, and a
 // program that held a lock is told.
 func TestConflict(t *testing.T) {
 	r := newChangeable(t)
@@ -199,7 +199,7 @@ func TestSyncPublishes(t *testing.T) {
 	}
 }
 
-// TestChangeMax: a file that is too large to be sent anew with each change stays write-once, and the error says why.
+// TestChangeMax: a file that is too large to be sent again with each change stays write-once, and the error says why.
 func TestChangeMax(t *testing.T) {
 	r := newChangeable(t, func(c *Config) { c.ChangeMax = 100 })
 	r.ok(os.WriteFile(r.path("f"), make([]byte, 101), 0o644))
@@ -234,7 +234,7 @@ func TestFailedChange(t *testing.T) {
 	r.reads("f", "oldmore\n")
 }
 
-// TestFailedStream: a change that is lost as a whole leaves the old version, also to who has kept the file open.
+// TestFailedStream: a change that is lost as a whole leaves the old version, also for whoever has kept the file open.
 func TestFailedStream(t *testing.T) {
 	r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 	r.sh(`echo old > f`)
@@ -347,9 +347,9 @@ func (c *changer) mapped(path string) string {
 	return fmt.Sprintf(" map %d+%d", off, n)
 }
 
-// helpFill changes a part of a file through a shared mapping: FILE OFFSET LENGTH SEED. With "wait" it does so once more,
-// with the next seed, after a line on its standard input. It is a program of its own, since a thread that waits for a
-// page of a mount holds up the garbage collector of its process, and with it the mount.
+// helpFill changes a part of a file through a shared mapping: FILE OFFSET LENGTH SEED. With "wait" it does so once
+// more, with the next seed, after a line on its standard input. It is a program of its own, since a thread that waits
+// for a page of a mount holds up the garbage collector of its process, and with it the mount.
 func helpFill(args []string) error {
 	var off, n, seed int
 	for i, to := range []*int{&off, &n, &seed} {
@@ -423,7 +423,7 @@ func firstDifference(a, b []byte) int {
 }
 
 // TestMapElsewhere: a program that maps a file here keeps the version that it began with, so that no page of it
-// overwrites what another mount has published; the other one's version is in the past then.
+// overwrites what another mount has published; the other one's version becomes a snapshot.
 func TestMapElsewhere(t *testing.T) {
 	r := newChangeable(t)
 	want := bytes.Repeat([]byte("a"), 20_000)

@@ -30,7 +30,7 @@ type Config struct {
 	Suid, Dev  bool // honour set-user-id bits and device files; off as with any FUSE mount
 
 	// Sync has the kernel follow each write(2) with an fsync(2). DirSync asks that changes of names are durable when
-	// they return, which they are unless the client writes behind.
+	// they return, which they are except with write-behind.
 	Sync, DirSync bool
 
 	// Settings are whatever the caller wants ReadSettings to report about the mount.
@@ -53,18 +53,18 @@ type Config struct {
 
 	FileMemory  int64  // bytes of one file under construction kept in memory; default 4 MiB
 	TotalMemory int64  // the same for all files; beyond, each keeps 64 KiB; default 96 MiB
-	SpillDir    string // where files lie that are not written front to back; default SpillFolder()
+	SpillDir    string // for files that are not written sequentially; default SpillFolder()
 	SpillMax    int64  // bytes of all of them together, then ENOSPC; default 64 GiB
 
 	// ChangeMax is the size in bytes up to which a changeable file may be opened for a change; default 256 MiB. Each
 	// change sends the whole file again.
 	ChangeMax int64
 
-	CacheDir  string         // where copies of files lie that are read again; default none
-	CacheSize int64          // bytes of all copies; default 16 GiB
-	Cluster   eggs.ClusterID // whose files they are: several clusters may share the folder
+	CacheDir  string         // caches files that are read repeatedly; default none
+	CacheSize int64          // bytes of all cached files; default 16 GiB
+	Cluster   eggs.ClusterID // whose files they are: several clusters may share the directory
 
-	noPassthrough bool          // for tests: the kernel reads no copies by itself, as if the user was not root
+	noPassthrough bool          // for tests: no passthrough, as if the user were not root
 	pollInterval  time.Duration // for tests that decide themselves when a log is published
 	shutdownLimit time.Duration // for tests of a cluster that does not answer
 	blind         bool          // for tests: find out nothing about processes, as if they might not be looked at

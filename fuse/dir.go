@@ -47,7 +47,7 @@ func (f *fileSystem) Forget(node, lookups uint64) {
 	if inSnapshot(node) {
 		f.snapshots.forget(node, lookups)
 	} else {
-		f.vfs.Forget(eggs.InodeID(node), lookups)
+		f.vfs.Forget(f.inode(node), lookups)
 	}
 }
 

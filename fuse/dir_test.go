@@ -13,7 +13,7 @@ import (
 	"eggsfs/internal/testing/fstest"
 )
 
-// To make a file costs one look-up of its name and its publishing, and no request for attributes of its own. The
+// To make a file costs one lookup of its name and its publishing, and no request for attributes of its own. The
 // directory's times show each change.
 func TestRequestsOfACreate(t *testing.T) {
 	r := newTestMount(t)
@@ -52,10 +52,10 @@ func TestRequestsOfACreate(t *testing.T) {
 		}
 		last = fi.ModTime()
 	}
-	expiries := int64(time.Since(begin)/time.Second) + 1 // one question a second for each of / and d
+	expiries := int64(time.Since(begin)/time.Second) + 1 // one request a second for each of / and d
 	// The name at the open, and again for setxattr's own path; / and d once a second.
 	if l := lookups.Load(); l > 2*n+2*expiries+2 {
-		t.Errorf("%d look-ups for %d files", l, n)
+		t.Errorf("%d lookups for %d files", l, n)
 	}
 	if closes.Load() != n || others.Load() != 0 {
 		t.Errorf("%d closes and %d other requests for %d files", closes.Load(), others.Load(), n)

@@ -86,8 +86,8 @@ func TestThereAfterCloseWhileForking(t *testing.T) {
 }
 
 // A child inherits an open file, as every child does, and ends. The kernel tells the mount of a close each time. What
-// the parent is still writing must not be published by that, nor in two parts. Guard: draft.closed publishes nothing
-// while another process holds the file, which procfs.Inspector finds in /proc.
+// the parent is still writing must not be published by that, nor in two parts. Guard: writeOnce.onClose publishes
+// nothing while another process holds the file, which procfs.Inspector finds in /proc.
 func TestChildEndsWhileParentWrites(t *testing.T) {
 	r := newTestMount(t)
 	for name, child := range map[string]string{

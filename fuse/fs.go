@@ -3,6 +3,7 @@ package fuse
 import (
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
@@ -35,6 +36,36 @@ type fileSystem struct {
 
 	gate     gate
 	shutdown func() error // vfs.Shutdown, run once
+}
+
+// handle is an open file or directory. One field is set, or none if the kernel names an unknown handle.
+type handle struct {
+	file     *vfs.Handle
+	dir      *vfs.Dir
+	snapshot *snapshotListing
+}
+
+// handles are the open handles by the number that the kernel knows.
+type handles struct {
+	last atomic.Uint64
+	open sync.Map
+}
+
+func (t *handles) add(h handle) uint64 {
+	fh := t.last.Add(1)
+	t.open.Store(fh, h)
+	return fh
+}
+
+func (t *handles) get(fh uint64) handle {
+	value, _ := t.open.Load(fh)
+	h, _ := value.(handle)
+	return h
+}
+
+func (t *handles) remove(fh uint64) handle {
+	defer t.open.Delete(fh)
+	return t.get(fh)
 }
 
 func newFileSystem(c Config, backend vfs.Backend) *fileSystem {

@@ -149,7 +149,7 @@ func options(c *Config) gofuse.MountOptions {
 	if c.DebugKernel {
 		level = slog.LevelInfo
 	}
-	// ATOMIC_O_TRUNC: an OPEN says that it truncates. HANDLE_KILLPRIV_V2: no question about capabilities with each
+	// ATOMIC_O_TRUNC: an OPEN says that it truncates. HANDLE_KILLPRIV_V2: no request for capabilities with each
 	// write. EXPORT_SUPPORT is not offered: a node's name would be asked for.
 	extra := uint64(gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_READDIRPLUS_AUTO)
 	return gofuse.MountOptions{

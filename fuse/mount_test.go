@@ -313,7 +313,7 @@ func TestKilledWriterLeavesNoName(t *testing.T) {
 			}
 			r.ok(syscall.Kill(-c.Process.Pid, sig))
 			c.Wait()
-			r.eventually("the draft is gone", func() bool {
+			r.eventually("the file is released", func() bool {
 				_, err := os.Stat(r.path(name))
 				return os.IsNotExist(err)
 			})
@@ -322,7 +322,7 @@ func TestKilledWriterLeavesNoName(t *testing.T) {
 	}
 	// What inherited the descriptor and is killed with the writer does not publish for it.
 	r.try("exec 3> i; echo half >&3; sleep 60 & kill -9 $! $$")
-	r.eventually("the draft is gone", func() bool {
+	r.eventually("the file is released", func() bool {
 		_, err := os.Stat(r.path("i"))
 		return os.IsNotExist(err)
 	})
@@ -579,7 +579,7 @@ func TestRenameBeforeClose(t *testing.T) {
 func TestTruncateThroughProc(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("echo old > f; exec 3< f; echo new > /proc/self/fd/3; [ $(cat $O/f) = new ]; [ $(cat f) = new ]; [ $(cat <&3) = old ]")
-	// The draft of the old file may still be there: its RELEASE comes late, or a reader keeps it.
+	// The old file may still be open: its RELEASE comes late, or a reader keeps it.
 	r.sh("exec 4> g; echo old >&4; exec 3< g 4>&-; echo new > /proc/self/fd/3; [ $(cat $O/g) = new ]; [ $(cat g) = new ]")
 }
 
@@ -775,7 +775,7 @@ func TestInterrupts(t *testing.T) {
 	}
 }
 
-// Room for content, as df shows it.
+// Space for content, as df shows it.
 func TestStatFS(t *testing.T) {
 	r := newTestMount(t)
 	var st unix.Statfs_t

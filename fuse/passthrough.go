@@ -11,16 +11,17 @@ import (
 	"eggsfs/internal/vfs"
 )
 
-// passthrough has the kernel read copies on the local disk by itself.
+// passthrough lets the kernel read cached copies on the local disk directly.
 //
 // While a node is read so, the kernel refuses every other way to open it. A node is read so only when nobody else has
-// it open, and then until all have closed it. Who opens the file for writing meanwhile gets a second node of it, by the
-// ESTALE that has the kernel look the name up again. Through the first node, a shared mapping would write to the copy.
+// it open, and then until all have closed it. Whoever opens the file for writing meanwhile gets a second node of it, by
+// the ESTALE that has the kernel look the name up again. Through the first node, a shared mapping would write to the
+// copy.
 //
-// Who opens it by /proc/PID/fd has no name to look up, and gets the first node. All but mappings go through the daemon
-// then. What somebody writes to the copy by a mapping is noticed when the file is opened next.
+// Whoever opens it by /proc/PID/fd has no name to look up, and gets the first node. All but mappings go through the
+// daemon then. A write to the copy through a mapping is noticed when the file is opened next.
 type passthrough struct {
-	server *gofuse.Server // nil: the daemon reads copies
+	server *gofuse.Server // nil: passthrough is off
 	log    *slog.Logger
 
 	mu    sync.Mutex
@@ -32,7 +33,7 @@ type openNode struct {
 	handles int
 	backing int32           // the kernel's number of the copy, or 0; it changes only while there is one handle, or none
 	content eggs.InodeID    // whose copy that is
-	second  bool            // look-ups find the second node
+	second  bool            // lookups find the second node
 	sent    map[uint32]bool // threads that were told to look the name up again
 }
 
@@ -95,7 +96,7 @@ func (p *passthrough) end(node uint64) {
 	}
 }
 
-// shown is the node that a look-up answers with.
+// shown is the node that a lookup answers with.
 func (p *passthrough) shown(out *gofuse.EntryOut) {
 	if p.server == nil {
 		return
@@ -114,7 +115,7 @@ func (p *passthrough) opened(node uint64, flags uint32, h *vfs.Handle, out *gofu
 		return
 	}
 	if isSecondNode(node) {
-		out.OpenFlags &^= gofuse.FOPEN_KEEP_CACHE // the pages may be those of a draft
+		out.OpenFlags &^= gofuse.FOPEN_KEEP_CACHE // the pages may be those of unpublished content
 		return
 	}
 	p.mu.Lock()

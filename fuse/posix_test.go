@@ -49,7 +49,7 @@ func TestPosix(t *testing.T) {
 	}
 }
 
-// hanging is a file system whose look-ups of one name never end.
+// hanging is a file system whose lookups of one name never end.
 type hanging struct {
 	vfs.Backend
 	asked *atomic.Bool
@@ -70,7 +70,7 @@ func TestKilledWhileWaiting(t *testing.T) {
 	r := newTestMount(t, func(c *Config) { c.Client = hanging{c.Client.(vfs.Backend), &asked} })
 	c := exec.Command("stat", r.path("hang"))
 	r.ok(c.Start())
-	r.eventually("the look-up has arrived", asked.Load)
+	r.eventually("the lookup has arrived", asked.Load)
 	r.ok(c.Process.Kill())
 	ended := make(chan struct{})
 	go func() { c.Wait(); close(ended) }()

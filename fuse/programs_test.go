@@ -10,7 +10,7 @@ import (
 )
 
 // TestPrograms: programs that people use change files in place, as on a local disk. Each script in testdata/programs
-// has one mount as its folder, and the other one as $O.
+// has one mount as its directory, and the other one as $O.
 func TestPrograms(t *testing.T) {
 	scripts, err := filepath.Glob("testdata/programs/*.sh")
 	if err != nil || len(scripts) == 0 {

@@ -23,7 +23,7 @@ child = os.fork()
 if child == 0:
     os.close(w)
     os.read(r, 1)                 # until the parent is done
-    os.write(f.fileno(), b'y')    # who writes later makes a new version
+    os.write(f.fileno(), b'y')    # a later write creates a new version
     os._exit(0)
 f.close(); flag.close()
 other = os.environ['O']

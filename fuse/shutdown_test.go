@@ -30,7 +30,7 @@ func (r *testMount) openWith(name string, flags int, content string) *os.File {
 // wantUnfinished checks that a name has exactly one unfinished version, with this content.
 func (r *testMount) wantUnfinished(name, want string) {
 	r.Helper()
-	if got := r.inPast(name); len(got) != 1 || got[0] != want {
+	if got := r.unfinishedSnapshots(name); len(got) != 1 || got[0] != want {
 		r.Fatalf("unfinished versions of %s: %q, want %q", name, got, want)
 	}
 }
@@ -98,7 +98,7 @@ func TestShutdownWritesBackSecondNode(t *testing.T) {
 	r := newTestMount(t, withCache(t, true), func(c *Config) { c.pollInterval = time.Hour })
 	old := fstest.Pattern(copySize, 1)
 	r.ok(os.WriteFile(r.path("f"), old, 0o644))
-	r.eventually("the first draft has ended", r.allClosed)
+	r.eventually("the first file is released", r.allClosed)
 	r.warm("f")
 	r.open("f", os.O_RDONLY)
 	r.allowChanges(true)

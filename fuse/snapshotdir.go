@@ -58,7 +58,7 @@ func (s *snapshotNodes) get(node uint64) *snapshotNode {
 	return s.byNode[node]
 }
 
-// put counts a look-up of n and returns its node: the one that the kernel has for this name, if that still means the
+// put counts a lookup of n and returns its node: the one that the kernel has for this name, if that still means the
 // same. Nothing is shared between names, since the kernel allows a directory only one name.
 func (s *snapshotNodes) put(n *snapshotNode) uint64 {
 	s.mu.Lock()

@@ -114,7 +114,7 @@ func TestSynchronousWrites(t *testing.T) {
 func TestFsyncOfReader(t *testing.T) {
 	r := newTestMount(t)
 	r.ok(os.WriteFile(r.path("f"), []byte("old"), 0o644))
-	r.eventually("the first draft has ended", r.allClosed)
+	r.eventually("the first file is released", r.allClosed)
 	reader, err := os.Open(r.path("f"))
 	r.ok(err)
 	defer reader.Close()

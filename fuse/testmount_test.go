@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -105,7 +106,7 @@ func newTestMount(t *testing.T, change ...func(*Config)) *testMount {
 }
 
 // onCluster mounts a directory of a running cluster instead: EGGS_TEST_CLUSTER=ADDR[,ADDR…] with EGGS_KEY_FILE runs the
-// tests of what a user sees on a real cluster, with EGGS_TEST_WRITE_BEHIND=1 on mounts that write behind. Tests that
+// tests of what a user sees on a real cluster, with EGGS_TEST_WRITE_BEHIND=1 on mounts with write-behind. Tests that
 // make the memory fail do not work there.
 func (r *testMount) onCluster(addrs string, change ...func(*Config)) {
 	r.Helper()
@@ -258,19 +259,7 @@ func (r *testMount) eventually(what string, ok func() bool) {
 
 func (r *testMount) errno(what string, err error, want syscall.Errno) {
 	r.Helper()
-	var got syscall.Errno
-	for e := err; e != nil; {
-		if n, ok := e.(syscall.Errno); ok {
-			got = n
-			break
-		}
-		u, ok := e.(interface{ Unwrap() error })
-		if !ok {
-			break
-		}
-		e = u.Unwrap()
-	}
-	if got != want {
+	if got, _ := errors.AsType[syscall.Errno](err); got != want {
 		r.Fatalf("%s: %v, want %v", what, err, want)
 	}
 }

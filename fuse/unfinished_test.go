@@ -86,8 +86,8 @@ func helpHalf(args []string) error {
 	return syscall.Kill(os.Getpid(), syscall.SIGKILL)
 }
 
-// inPast returns what the unfinished versions of a name have, oldest first.
-func (r *testMount) inPast(name string) (all []string) {
+// unfinishedSnapshots returns what the unfinished versions of a name have, oldest first.
+func (r *testMount) unfinishedSnapshots(name string) (all []string) {
 	r.Helper()
 	for _, v := range r.mem.Versions(eggs.Root, name) {
 		if a, err := r.mem.Stat(r.Context(), v.Target); err != nil || !a.Unfinished || !v.Owned {
@@ -102,7 +102,7 @@ func (r *testMount) inPast(name string) (all []string) {
 	return all
 }
 
-// What a killed program wrote is never under the name, and not lost: all of it is in the past, wherever the mount had
+// What a killed program wrote is never under the name, and not lost: all of it is in a snapshot, wherever the mount had
 // it. The name leads to what it led to before.
 func TestKilledWriterLeavesAnUnfinishedFile(t *testing.T) {
 	r := newTestMount(t, func(c *Config) { c.FileMemory = 1 << 20 })
@@ -127,14 +127,14 @@ func TestKilledWriterLeavesAnUnfinishedFile(t *testing.T) {
 		if slices.Contains(x.more, "seek") {
 			copy(want, "header")
 		}
-		before := len(r.inPast(x.name))
+		before := len(r.unfinishedSnapshots(x.name))
 		out, err := r.helper("half", append([]string{x.at, strconv.Itoa(x.size)}, x.more...)...).CombinedOutput()
 		if len(out) > 0 {
 			t.Fatalf("%s: %s %v", x.at, out, err)
 		}
-		r.eventually(x.at+" is in the past", func() bool { return len(r.inPast(x.name)) > before })
-		if got := r.inPast(x.name); len(got) != before+1 || got[before] != string(want) {
-			t.Errorf("%s: in the past are %d files, the last one of %d bytes that begin with %q", x.at,
+		r.eventually(x.at+" is a snapshot", func() bool { return len(r.unfinishedSnapshots(x.name)) > before })
+		if got := r.unfinishedSnapshots(x.name); len(got) != before+1 || got[before] != string(want) {
+			t.Errorf("%s: there are %d snapshots, the last one of %d bytes that begin with %q", x.at,
 				len(got), len(got[before]), clip(got[before]))
 		}
 		if x.name != "old" {
@@ -148,7 +148,7 @@ func TestKilledWriterLeavesAnUnfinishedFile(t *testing.T) {
 	r.absent("f")
 }
 
-// A mount that ends while a program writes puts what it has written into the past, too.
+// A mount that ends while a program writes keeps what it has written as a snapshot, too.
 func TestEndedMountLeavesUnfinishedFiles(t *testing.T) {
 	r := newTestMount(t)
 	f := r.create("f")
@@ -157,11 +157,11 @@ func TestEndedMountLeavesUnfinishedFiles(t *testing.T) {
 	r.ok(err)
 	r.ok(r.m.Unmount())
 	f.Close()
-	r.eventually("it is in the past", func() bool { return len(r.inPast("f")) == 1 })
+	r.eventually("it is a snapshot", func() bool { return len(r.unfinishedSnapshots("f")) == 1 })
 }
 
-// A large file that moves to another directory while it is written, and is synced there, is whole. It was once published
-// without the bytes that had been sent before the move.
+// A large file that moves to another directory while it is written, and is synced there, is whole. It was once
+// published without the bytes that had been sent before the move.
 func TestSyncAfterMove(t *testing.T) {
 	r := newTestMount(t, func(c *Config) { c.FileMemory = 1 << 20 })
 	r.ok(os.Mkdir(r.path("sub"), 0o755))
@@ -175,7 +175,7 @@ func TestSyncAfterMove(t *testing.T) {
 	r.reads("f", string(want))
 }
 
-// A program that can't write an archive anew, and finds that out only by its first write, leaves it as it was.
+// A program that cannot rewrite an archive, and finds that out only by its first write, leaves it as it was.
 func TestRefusedUpdateLeavesTheFile(t *testing.T) {
 	r := newTestMount(t)
 	tool(t, "python3", "python3")

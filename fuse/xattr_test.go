@@ -14,7 +14,7 @@ import (
 
 // Extended attributes live in the cluster's logs, so an inode has few. setxattr(2) fails with ENOSPC when they are
 // full, as on ext4, for finished files, files that are being made and directories alike. What was there stays, and
-// removing one makes room.
+// removing one frees space.
 func TestXattrsAreBounded(t *testing.T) {
 	r := newTestMount(t)
 	r.ok(os.WriteFile(r.path("finished"), []byte("x"), 0o644))
@@ -54,7 +54,7 @@ func TestXattrsAreBounded(t *testing.T) {
 	}
 }
 
-// ACLs and labels are not stored, and the answer to a question about them is ENOTSUP. So "ls -l" asks for one file of a
+// ACLs and labels are not stored, and the answer to a request for them is ENOTSUP. So "ls -l" asks for one file of a
 // directory, not for each, and getfacl(1) shows the mode.
 func TestOtherAttributesAreNotSupported(t *testing.T) {
 	r := newTestMount(t)

@@ -151,7 +151,7 @@ func (s *settings) serve(ready func() error) (err error) {
 		return err
 	}
 	if err := os.Chdir("/"); err != nil {
-		s.log.Warn("stays in its folder", "err", err)
+		s.log.Warn("stays in its directory", "err", err)
 	}
 	abort, err := m.AbortFile()
 	if err == nil {

@@ -14,7 +14,7 @@ import (
 	"eggsfs/internal/metrics/expose"
 )
 
-// metricsTimeout is how long a monitor may take for its question, and for reading the answer.
+// metricsTimeout is how long a monitor may take for its request, and for reading the answer.
 const metricsTimeout = 10 * time.Second
 
 // readMetrics checks --metrics.

@@ -20,7 +20,7 @@ import (
 )
 
 // Words of mount(8) mean what its manual says. Of two opposite ones the last holds. set-user-id programs and devices
-// are honoured only when somebody asked for them. mount.fuse3 adds "dev,suid" for root by itself.
+// are honoured only when the user asked for them. mount.fuse3 adds "dev,suid" for root by itself.
 func TestOptions(t *testing.T) {
 	for _, c := range []struct {
 		args []string
@@ -58,7 +58,7 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// A cache has a folder, and options of mount(8) say where it is and how large.
+// A cache has a directory, and options of mount(8) say where it is and how large.
 func TestCacheOptions(t *testing.T) {
 	for words, want := range map[string]fuse.Config{
 		"cache_dir=/c,cache_size=2GiB": {CacheDir: "/c", CacheSize: 2 << 30},

@@ -328,8 +328,8 @@ func (a *apply) choice() *wire.Choice {
 	},
 	{
 		"fork/exec duplicating an open file", "fuse", "TestChildEndsWhileParentWrites",
-		"draft.closed publishes nothing while somebody holds the file",
-		cut("internal/vfs/close.go", "if c.Held != procfs.Nobody {",
+		"writeOnce.onClose publishes nothing while a process holds the file",
+		cut("internal/vfs/write_once.go", "if c.Held != procfs.Nobody {",
 			"if c.Held != procfs.Nobody && !OFF {"),
 	},
 	{

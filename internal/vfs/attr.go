@@ -10,7 +10,7 @@ import (
 )
 
 // tick is the shortest time-out: the kernel rounds it up to its clock's next tick. It lets the stat(2) that caused a
-// look-up use the attributes that came with the name.
+// lookup use the attributes that came with the name.
 const tick = time.Nanosecond
 
 // Attr is what stat(2) shows. Its ID is the node.
@@ -33,286 +33,273 @@ func NewAttr(a *client.Attr, timeout time.Duration) Attr {
 }
 
 // attr converts the current attributes of a node, and records what they say of set-group-id directories.
-func (f *FS) attr(a *client.Attr, timeout time.Duration) Attr {
-	f.setgid.update(a)
+func (fs *FS) attr(a *client.Attr, timeout time.Duration) Attr {
+	fs.setgid.update(a)
 	out := NewAttr(a, timeout)
-	if out.Blocks == 0 && a.Size > 0 && f.mayHaveDirtyPages(a.ID) {
+	if out.Blocks == 0 && a.Size > 0 && fs.mayHaveDirtyPages(a.ID) {
 		out.Blocks = 1 // "tar -S" does not read a file without blocks
 	}
 	return out
 }
 
 // statAttr is attr for the answer to GetAttr or SetAttr.
-func (f *FS) statAttr(a *client.Attr) Attr {
-	out := f.attr(a, f.timeout(a.ID))
-	out.Unlinked = f.unlinked(a.ID)
+func (fs *FS) statAttr(a *client.Attr) Attr {
+	out := fs.attr(a, fs.timeout(a.ID))
+	out.Unlinked = fs.inodes.isUnlinked(a.ID)
 	return out
 }
 
 // entry is the answer to a lookup that found a published inode.
-func (f *FS) entry(a *client.Attr) Entry {
-	return Entry{f.attr(a, max(f.timeout(a.ID), tick)), f.timeout(a.ID)}
+func (fs *FS) entry(a *client.Attr) Entry {
+	return Entry{fs.attr(a, max(fs.timeout(a.ID), tick)), fs.timeout(a.ID)}
 }
 
-func (f *FS) timeout(id eggs.InodeID) time.Duration {
+func (fs *FS) timeout(id eggs.InodeID) time.Duration {
 	if id.IsDir() {
-		return f.config.DirTimeout
+		return fs.config.DirTimeout
 	}
-	return f.config.FileTimeout
+	return fs.config.FileTimeout
 }
 
-// draftEntry is the answer to a lookup that found a draft. The kernel caches none of it.
-func (f *FS) draftEntry(d *draft) Entry {
-	a := d.snapshot()
-	return Entry{Attr: f.attr(&a, tick)}
+// openEntry is the answer to a lookup that found an open file. The kernel caches none of it.
+func (fs *FS) openEntry(f *file) Entry {
+	fs.inodes.countLookup(f.node)
+	a := f.currentAttr()
+	return Entry{Attr: fs.attr(&a, tick)}
 }
 
 // Lookup finds a name.
-func (f *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name string) (Entry, error) {
+func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name string) (Entry, error) {
 	if len(name) > eggs.MaxName {
 		return Entry{}, eggs.NameTooLong
 	}
 	at := dentry{dir, name}
-	if !f.drafts.empty() {
-		d := f.drafts.awaited(pendingKey{at, c.PID})
-		if d == nil {
-			d, _ = f.drafts.visible(at, c.PID)
+	if fs.inodes.count() > 0 {
+		f := fs.inodes.awaited(pendingKey{at, c.PID})
+		if f == nil {
+			f, _ = fs.visible(at, c.PID)
 		}
-		if d != nil {
-			return f.draftEntry(d), nil
+		if f != nil {
+			return fs.openEntry(f), nil
 		}
 	}
-	e, err := f.client.Lookup(ctx, at.dir, name)
+	e, err := fs.client.Lookup(ctx, at.dir, name)
 	if err == nil && e.Attr == nil {
 		var a client.Attr
-		a, err = f.client.Stat(ctx, e.Target)
+		a, err = fs.client.Stat(ctx, e.Target)
 		e.Attr = &a
 	}
 	if err != nil {
-		if eggs.KindOf(err) == eggs.NotExist && f.config.NegativeTimeout > 0 {
-			return Entry{NameTimeout: f.config.NegativeTimeout}, nil
+		if eggs.KindOf(err) == eggs.NotExist && fs.config.NegativeTimeout > 0 {
+			return Entry{NameTimeout: fs.config.NegativeTimeout}, nil
 		}
 		return Entry{}, err
 	}
 	if e.Target.IsDir() {
-		f.names.put(e.Target, at) // for paths in the log
-		return f.entry(e.Attr), nil
+		fs.names.put(e.Target, at) // for paths in the log
+		return fs.entry(e.Attr), nil
 	}
-	return f.fileEntry(ctx, at, &e)
+	return fs.lookupFile(ctx, at, &e)
 }
 
 // Forget says that the kernel has dropped that many lookups of a node.
-func (f *FS) Forget(node eggs.InodeID, lookups uint64) { f.versions.forget(node, lookups) }
+func (fs *FS) Forget(node eggs.InodeID, lookups uint64) { fs.inodes.forget(node, lookups) }
 
-// fileEntry answers a look-up that found a file or a symlink.
-func (f *FS) fileEntry(ctx context.Context, at dentry, e *client.Entry) (Entry, error) {
-	node, id, a := nodeOf(e.Attr), e.Target, *e.Attr
-	f.noteName(&a, at)
-	if d := f.drafts.ofFile(node, at); d != nil {
-		if err := d.found(ctx, at, &a); err != nil {
-			return Entry{}, err
+// lookupFile answers a lookup that found a file or a symlink.
+func (fs *FS) lookupFile(ctx context.Context, at dentry, e *client.Entry) (Entry, error) {
+	node, a := nodeOf(e.Attr), *e.Attr
+	fs.cacheName(&a, at)
+	if f := fs.inodes.fileOf(node, at); f != nil {
+		if a.First != 0 && a.ID != f.info().id { // another mount may know of a policy that is new here
+			if _, _, err := fs.isChangeable(ctx, f.node, true); err != nil {
+				return Entry{}, err
+			}
 		}
-		s := d.info()
-		if s.unpublished || d.changeable.Load() && (s.id != id || d.node != node) && !s.ended {
-			return f.draftEntry(d), nil // the kernel has one size for an inode, and appends at that
+		switch useOpenFile, err := f.mode().onLookup(ctx, at, &a); {
+		case err != nil:
+			return Entry{}, err
+		case useOpenFile: // the kernel has one size for an inode, and appends at that
+			return fs.openEntry(f), nil
 		}
 	}
-	f.noteVersion(node, id, 1)
+	fs.recordVersion(node, e.Target, 1)
 	a.ID = node
-	out := f.entry(&a)
-	if f.drafts.at(at) {
+	out := fs.entry(&a)
+	if len(fs.inodes.filesAt(at)) > 0 {
 		out.NameTimeout = 0 // the name is about to mean another file
 	}
 	return out, nil
 }
 
-// noteName remembers the name of a file: by its node, and by its version, which a draft may replace.
-func (f *FS) noteName(a *client.Attr, at dentry) {
-	f.names.put(a.ID, at)
+// cacheName remembers the name of a file: by its node, and by its version, which an open file may replace.
+func (fs *FS) cacheName(a *client.Attr, at dentry) {
+	fs.names.put(a.ID, at)
 	if a.First != 0 {
-		f.names.put(a.First, at)
+		fs.names.put(a.First, at)
 	}
 }
 
 // Stat returns the attributes of the newest version of a node.
-func (f *FS) Stat(ctx context.Context, node eggs.InodeID) (client.Attr, error) {
-	if err := f.catchUp(ctx, node); err != nil {
+func (fs *FS) Stat(ctx context.Context, node eggs.InodeID) (client.Attr, error) {
+	if err := fs.update(ctx, node); err != nil {
 		return client.Attr{}, err
 	}
-	return f.shownAttr(ctx, node)
+	return fs.nodeAttr(ctx, node)
 }
 
 // StatHoles is Stat for SEEK_DATA and SEEK_HOLE. A file that may have been written anywhere has no holes.
-func (f *FS) StatHoles(ctx context.Context, node eggs.InodeID) (client.Attr, error) {
-	mapped := f.mayHaveDirtyPages(node)
-	a, err := f.Stat(ctx, node)
-	if d := f.drafts.node(node); mapped || d != nil && d.info().unpublished {
+func (fs *FS) StatHoles(ctx context.Context, node eggs.InodeID) (client.Attr, error) {
+	mapped := fs.mayHaveDirtyPages(node)
+	a, err := fs.Stat(ctx, node)
+	if f := fs.inodes.file(node); mapped || f != nil && f.info().unpublished {
 		a.Holes = nil
 	}
 	return a, err
 }
 
 // Quotas returns those that apply to a node. A file's are those of the directory where it was last seen.
-func (f *FS) Quotas(ctx context.Context, node eggs.InodeID) ([]client.Quota, error) {
+func (fs *FS) Quotas(ctx context.Context, node eggs.InodeID) ([]client.Quota, error) {
 	if !node.IsDir() {
-		at, ok := f.names.get(node)
+		at, ok := fs.names.get(node)
 		if !ok {
 			return nil, nil
 		}
 		node = at.dir
 	}
-	return f.client.Quotas(ctx, node)
+	return fs.client.Quotas(ctx, node)
 }
 
-// shownAttr returns the attributes of the version that a node shows.
-func (f *FS) shownAttr(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
-	d := f.drafts.node(id)
-	version := f.versions.of(id)
-	if d != nil {
-		s := d.info()
-		if s.unpublished || s.id == 0 {
-			return d.snapshot(), nil
-		}
-		version = s.id
+// nodeAttr returns the attributes of the version that a node shows.
+func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, err error) {
+	if f := fs.inodes.file(node); f == nil {
+		a, err = fs.client.Stat(ctx, fs.inodes.versionOf(node))
+	} else if s := f.info(); s.unpublished || s.id == 0 {
+		a = f.currentAttr()
+	} else {
+		a, err = f.mode().stat(ctx, s.id)
 	}
-	a, err := f.client.Stat(ctx, version)
-	if d != nil && d.outlives(err) {
-		return d.snapshot(), nil
-	}
-	if !id.IsDir() {
-		a.ID = id
-	}
+	a.ID = node
 	return a, err
 }
 
 // GetAttr answers stat(2). forIO: a read(2) or write(2) asks where the file ends.
-func (f *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr, error) {
-	d := f.drafts.node(node)
-	if d != nil && forIO && d.untold.Swap(false) {
-		a := d.snapshot()
-		return f.statAttr(&a), nil
+func (fs *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr, error) {
+	f := fs.inodes.file(node)
+	if f != nil && forIO && f.inode.pages.sizeIgnored.Swap(false) {
+		a := f.currentAttr()
+		return fs.statAttr(&a), nil
 	}
 	var drops uint64
-	if d != nil {
-		drops = d.drops.Load()
+	if f != nil {
+		drops = f.inode.pages.drops.Load()
 	}
-	a, err := f.Stat(ctx, node)
-	if f.isStaleNode(node, err) {
+	a, err := fs.Stat(ctx, node)
+	if fs.isStaleNode(node, err) {
 		err = eggs.Stale
 	}
 	if err != nil {
 		return Attr{}, err
 	}
-	if d != nil && d.drops.Load() != drops {
-		d.tellSize(a.Size)
+	if f != nil && f.inode.pages.drops.Load() != drops {
+		f.storeSize(a.Size)
 	}
-	return f.statAttr(&a), nil
+	return fs.statAttr(&a), nil
 }
 
 // isStaleNode reports whether err means that the kernel has resolved a path to a file that no longer exists under that
 // id. The name may still exist: when two mounts create a file at once, one of them publishes its data as a version of
 // the other's file. After ESTALE the kernel resolves the path again, whereas ENOENT would fail even open(O_CREAT).
-func (f *FS) isStaleNode(node eggs.InodeID, err error) bool {
-	return eggs.KindOf(err) == eggs.NotExist && !node.IsDir() && f.openFiles.named(node) == nil
-}
-
-// unlinked reports whether an open file is known to have no name.
-func (f *FS) unlinked(id eggs.InodeID) bool {
-	if d := f.drafts.node(id); d != nil {
-		s := d.info()
-		return !s.linked && s.orphan != movedAway
-	}
-	return f.openFiles.isGone(id)
+func (fs *FS) isStaleNode(node eggs.InodeID, err error) bool {
+	return eggs.KindOf(err) == eggs.NotExist && !node.IsDir() && fs.inodes.openName(node) == nil
 }
 
 // SetAttr answers chmod, chown, utimensat and, if size is not nil, truncate. h may be nil.
-func (f *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s client.SetAttr) (Attr, error) {
-	d := f.drafts.node(node)
-	if h != nil && h.draft != nil {
-		d = h.draft
+func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s client.SetAttr) (Attr, error) {
+	f := fs.inodes.file(node)
+	if h != nil && h.file != nil {
+		f = h.file
 	}
 	if size != nil {
-		if err := f.truncate(origin{c, h}, d, node, *size); err != nil {
+		if err := fs.truncate(origin{c, h}, f, node, *size); err != nil {
 			return Attr{}, err
 		}
-		if d != nil && d.info().ended { // another draft may have made the change
-			d = f.drafts.node(node)
+		if f != nil && f.info().ended { // another open file may have made the change
+			f = fs.inodes.file(node)
 		}
 	}
 	if (s.UID != nil || s.GID != nil || c.ClearSetID) && s.Mode == nil && !node.IsDir() {
-		if err := f.dropSetID(&s, node, d); err != nil {
+		if err := fs.dropSetID(&s, node, f); err != nil {
 			return Attr{}, err
 		}
 	}
-	if s.Mtime != nil && size == nil && f.mayHaveDirtyPages(node) {
-		f.kernel.InvalidatePages(node) // this writes them back, which would otherwise replace the time later
+	if s.Mtime != nil && size == nil && fs.mayHaveDirtyPages(node) {
+		fs.kernel.InvalidatePages(node) // this writes them back, which would otherwise replace the time later
 	}
 	var a client.Attr
 	var err error
 	switch {
 	case s == (client.SetAttr{}):
-		a, err = f.shownAttr(f.ctx, node) // not Stat: the kernel can drop no dirty page during a truncate
-	case d != nil:
-		a, err = d.setAttr(s, c.PID)
+		a, err = fs.nodeAttr(fs.ctx, node) // not Stat: the kernel can drop no dirty page during a truncate
+	case f != nil:
+		a, err = f.setAttr(s, c.PID)
 	default:
-		a, err = f.setPublishedAttr(node, f.versions.of(node), s)
+		a, err = fs.setPublishedAttr(node, fs.inodes.versionOf(node), s)
 		if a.ID = node; err == nil {
-			f.forReplacing(node, func(d *draft) { d.inherit(s) })
+			fs.forEachReplacement(node, func(f *file) { f.inherit(s) })
 		}
 	}
 	if err != nil {
 		return Attr{}, err
 	}
-	return f.statAttr(&a), nil
+	return fs.statAttr(&a), nil
 }
 
-// truncate changes the size of a draft, or of a changeable file. Another finished file can only become empty, which
-// makes a new version.
-func (f *FS) truncate(by origin, d *draft, id eggs.InodeID, size uint64) error {
+// truncate changes the size of an open or changeable file. Any other file can only become empty, which
+// creates a new version.
+func (fs *FS) truncate(by origin, f *file, id eggs.InodeID, size uint64) error {
 	if size > math.MaxInt64 {
 		return eggs.E("fuse.truncate", eggs.Invalid, "")
 	}
-	if d != nil && (by.h != nil || d.info().unpublished && !d.changeable.Load()) {
-		return d.truncate(by, int64(size))
+	if f != nil && (by.h != nil || f.info().unpublished && !f.isChangeable()) {
+		return f.truncate(by, int64(size))
 	}
-	switch at, changeable, err := f.isChangeable(f.ctx, id, size > 0); {
+	switch at, changeable, err := fs.isChangeable(fs.ctx, id, size > 0); {
 	case err != nil:
 		return err
 	case changeable:
-		return f.resize(f.ctx, id, at, int64(size), by)
+		return fs.resize(fs.ctx, id, at, int64(size), by)
 	case at == dentry{}: // the kernel looks the name up again
 		return eggs.E("fuse.truncate", eggs.Stale, "the file's name is not known")
 	case size > 0:
 		return eggs.E("fuse.truncate", eggs.ReadOnly, "the file is finished")
 	}
-	id = f.versions.of(id)
-	if d != nil {
-		id = d.info().id
+	id = fs.inodes.versionOf(id)
+	if f != nil {
+		id = f.info().id
 	}
-	return f.emptyNow(f.ctx, id, by.PID)
+	return fs.truncateByName(fs.ctx, id, by.PID)
 }
 
-// forReplacing calls change for each draft that will replace a finished file. Who changes that file's attributes means
-// those of the name, and the close of the next version must not undo that.
-func (f *FS) forReplacing(id eggs.InodeID, change func(*draft)) {
-	if id.IsDir() || f.drafts.empty() {
-		return
-	}
-	if at, ok := f.names.get(id); ok {
-		for _, d := range f.drafts.replacing(at) {
-			change(d)
+// forEachReplacement calls change for each open file that will replace a finished one. A change of that file's
+// attributes is meant for the name, and the close of the replacement must not undo it.
+func (fs *FS) forEachReplacement(id eggs.InodeID, change func(*file)) {
+	if at, ok := fs.names.get(id); ok && !id.IsDir() {
+		for _, f := range fs.inodes.filesAt(at) {
+			if f.info().visibility == toWriters {
+				change(f)
+			}
 		}
 	}
 }
 
 // inherit takes mode and owner over from the file that will be replaced.
-func (d *draft) inherit(s client.SetAttr) {
-	d.io.Lock()
-	defer d.io.Unlock()
-	d.meta.Lock()
-	defer d.meta.Unlock()
-	setAccess(&d.attr, s)
-	setAccess(&d.change.attr, s)
+func (f *file) inherit(s client.SetAttr) {
+	f.io.Lock()
+	defer f.io.Unlock()
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	setAccess(&f.attr, s)
+	setAccess(&f.base, s)
 }
 
 // setAccess applies a change of mode and owner.
@@ -323,12 +310,12 @@ func setAccess(a *client.Attr, s client.SetAttr) {
 }
 
 // dropSetID clears the set-id bits, as a change of owner or content does on any system. The kernel leaves that to the
-// file system (HANDLE_KILLPRIV_V2), which saves it a question with every write.
-func (f *FS) dropSetID(s *client.SetAttr, id eggs.InodeID, d *draft) error {
-	if d != nil {
-		id = d.node
+// file system (HANDLE_KILLPRIV_V2), which saves it a request with every write.
+func (fs *FS) dropSetID(s *client.SetAttr, id eggs.InodeID, f *file) error {
+	if f != nil {
+		id = f.node
 	}
-	a, err := f.shownAttr(f.ctx, id)
+	a, err := fs.nodeAttr(fs.ctx, id)
 	if err != nil {
 		return err
 	}

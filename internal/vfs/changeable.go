@@ -1,220 +1,232 @@
 package vfs
 
 import (
-	"cmp"
 	"context"
-
-	"golang.org/x/sys/unix"
+	"os"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
+	"eggsfs/internal/procfs"
 )
 
-// change is what was done to a changeable file since its last version. draft.io guards it.
-type change struct {
-	from      int64       // the size of that version
-	appended  bool        // all was written by descriptors that append (O_APPEND)
-	attr      client.Attr // of the newest version, when the draft saw it last
-	displaces bool        // a new file that takes its name from another one, and is no version of that
+// partialAppendTime is longer than the kernel takes from one request of a write(2) to the next, on a busy machine. It
+// delays a close only when another program's last line ends where a page ends.
+const partialAppendTime = time.Second
+
+// changeable is the mode of a file that may be changed in place. Each publish creates a version of the same file, which
+// may conflict with another mount's (conflict.go). file.io guards the fields.
+type changeable struct {
+	*file
+	baseSize      int64 // of the version that the changes build on
+	displaces     bool  // a new file that takes its name from another one, and is no version of that
+	indeterminate []indeterminateCommit
+
+	// The kernel splits a write(2) at the end of a page that it has not cached. So more of the same line may follow
+	// an append that fills the rest of a page.
+	partialBy *Handle
+	partialAt time.Time
+
+	lastCommit time.Time
+	commitTook time.Duration
 }
 
-// beginVersion prepares the content of a changeable file for the first change since its last version. io is held.
-func (d *draft) beginVersion(e event) error {
-	if err := d.checkIdentityFits(); err != nil {
-		return err
+func (f *changeable) onFirstChange(e event) error {
+	// The file got such attributes before it became changeable, or from another kind of client.
+	if n := client.XattrBytes(f.currentAttr().Xattrs); n > f.xattrLimit() {
+		f.fs.log.Warn("a file cannot be changed until it has fewer extended attributes", "name", f.info().at.name,
+			"bytes", n, "max", f.xattrLimit())
+		return eggs.E("fuse.write", eggs.NoSpace, "the extended attributes exceed the limit of a changeable file")
 	}
-	d.change = change{from: d.body.Size(), appended: true, attr: d.snapshot()}
-	d.activity = logActivity{}
+	f.base, f.baseSize, f.displaces = f.currentAttr(), f.body.Size(), false
+	f.onlyAppended, f.activity = true, logActivity{}
 	if e == onTruncate { // nothing of the last version is part of the next one
-		d.body.Reset()
+		f.body.Reset()
 		return nil
 	}
-	return d.body.Load()
+	return f.body.Load()
 }
 
-// openChangeable opens a file of a directory whose files may change. All its handles on this mount share one draft,
-// whether they write or not, as they share the kernel's pages.
-func (f *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
-	h, truncates := by.h, by.h.truncates()
-	h.publishes = Mutates(h.flags)
-	d, err := f.share(ctx, h, at, by.PID)
-	if err != nil {
-		return err
+// placeWrite moves an append to the end of the file, if another mount has changed the size that the kernel knows.
+func (f *changeable) placeWrite(by origin, off, n int64, appends bool) (int64, bool) {
+	f.partialBy = nil
+	if !appends || off != f.body.Size() && f.fs.procs.OverridesAppend(by.PID) {
+		return off, false
 	}
-	d.settlePages()
-	if err = d.mayOpen(ctx, h, truncates); err == nil && truncates {
-		err = d.empty(by)
+	if page := int64(os.Getpagesize()); n < page && (off+n)%page == 0 {
+		f.partialBy, f.partialAt = by.h, time.Now()
 	}
-	if err != nil {
-		d.release(h)
-		return err
+	if off != f.body.Size() {
+		f.inode.pages.stale.Store(true)
 	}
-	if h.mayMap() {
-		d.addMapper(by.PID)
+	return f.body.Size(), true
+}
+
+// midLine reports whether a publish now might include half of a line that another handle than h appends.
+func (f *changeable) midLine(h *Handle) bool {
+	return f.partialBy != nil && f.partialBy != h && time.Since(f.partialAt) < partialAppendTime
+}
+
+// inspectClose ignores mappings: each close publishes what was written, and the end of the mapping publishes the rest.
+func (f *changeable) inspectClose(h *Handle, pid uint32, start time.Time) (procfs.CloseInfo, bool) {
+	c, wait := f.inspect(h, pid, start, false)
+	return c, wait || f.midLine(h) && time.Since(start) < 2*partialAppendTime
+}
+
+// onClose publishes even if other programs have the file open, which they may for days. It treats a killed writer like
+// any other, since a local disk keeps what was written, too.
+func (f *changeable) onClose(h *Handle, c procfs.CloseInfo) error {
+	switch {
+	case c.Held == procfs.Nobody:
+		f.countClosed(h)
+	case c.By == procfs.ByOther || f.unclosed < 2:
+		return nil
+	case c.Held == procfs.Itself && f.body.Size() == 0: // a shell has truncated it, and closes a duplicate
+		return nil
 	}
-	d.attach(h)
+	if f.on(onLastClose) {
+		return f.commit()
+	}
 	return nil
 }
 
-// share counts a handle of a changeable file in its draft, which it begins when there is none, and refreshes that.
-// After Kind Stale the kernel looks the name up again.
-func (f *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*draft, error) {
-	d := f.joinShared(h.node)
-	if d == nil {
-		a, err := f.lookupVersion(ctx, at, h.node)
-		if err != nil {
-			return nil, err
-		}
-		if a == nil { // it has lost the name since the kernel's look-up
-			last, err := f.client.Stat(ctx, f.versions.of(h.node))
-			if err != nil || last.Transient || nodeOf(&last) != h.node {
-				return nil, eggs.Stale
-			}
-			a = &last
-		}
-		d = f.beginShared(h, at, a, pid)
+func (f *changeable) onRelease(h *Handle) {
+	due := f.unclosed == 0 || h.changed > f.publishes && !f.midLine(h)
+	if h.publishes && due && f.err == nil && f.on(onRelease) {
+		_ = f.commit() // it logs a failure
 	}
-	err := d.refresh(ctx) // also a new draft: another one may have come and gone since the look-up
-	if err == nil && h.publishes {
-		err = f.checkName(d, at, pid)
+	if f.err != nil && len(f.writable) == 0 && f.id != 0 {
+		f.revert()
+		f.dropStalePages(false)
 	}
-	if err != nil {
-		d.release(h)
-		return nil, err
-	}
-	return d, nil
 }
 
-// checkName returns Kind Stale if the kernel has found a file by a name that it has lost: the file was moved to another
-// directory, or the kernel caches names. It accepts a caller's second try, after which the kernel gives up.
-func (f *FS) checkName(d *draft, at dentry, pid uint32) error {
-	s := d.info()
-	stale := s.orphan == movedAway || f.config.FileTimeout > 0 && (s.orphan == removed || s.at != at)
-	if second, _ := f.drafts.isSecondOpen(pendingKey{pid: pid}, d.node); second || !stale {
-		return nil
-	}
-	return f.drafts.retryOpen(pendingKey{pid: pid}, &pendingOpen{})
-}
-
-// beginShared begins the draft of a changeable file from a version, with one handle.
-func (f *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32) *draft {
-	d := &draft{
-		fs: f, node: h.node, first: h.node, id: version.ID, handles: 1,
-		at: at, state: clean, linked: true, replaces: true,
-	}
-	d.changeable.Store(true)
-	if h.publishes {
-		d.opener, d.thread, d.forksAtOpen = f.procs.ProcessOf(pid), pid, f.procs.Forks()
-		d.writers = []uint32{d.opener}
-	}
-	a := *version
-	d.adoptAttr(&a)
-	ds := f.drafts
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	if other := ds.byNode[h.node]; other != nil { // another open was faster
-		other.handles++
-		return other
-	}
-	d.body = spool.New(f.config.Limits)
-	d.body.SetBase(f.openReader(d.id), a.Size)
-	_, mixed := f.stalePages.LoadAndDelete(h.node)
-	d.stalePages.Store(mixed || !f.versions.havePages(h.node, d.id))
-	ds.byNode[h.node] = d
-	ds.byDentry[at] = append(ds.byDentry[at], d)
-	return d
-}
-
-// joinShared counts a handle in the draft of its file, if there is one.
-func (f *FS) joinShared(node eggs.InodeID) *draft {
-	ds := f.drafts
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	d := ds.byNode[node]
-	if d != nil {
-		d.handles++
-	}
-	return d
-}
-
-// mayOpen refuses to have a large file changed, since each change sends it anew. It also refuses a file that has come
-// to lie in a write-once directory since its draft began.
-func (d *draft) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
-	d.io.Lock()
-	defer d.io.Unlock()
-	if !h.mayWrite() || truncates || d.state.unpublished() || d.body.Size() == 0 {
-		return nil
-	}
-	if may, err := d.fs.mayChangeNow(ctx, d.info().at.dir); !may {
-		return cmp.Or[error](err, eggs.E("fuse.open", eggs.ReadOnly, "the file is finished"))
-	}
-	if d.body.Size() <= d.fs.config.ChangeMax {
-		return nil
-	}
-	d.fs.log.Warn("a file is too large to be changed: eggsfuse --change-max", "name", d.info().at.name,
-		"size", d.body.Size(), "max", d.fs.config.ChangeMax)
-	return eggs.E("fuse.open", eggs.TooLarge, "it is too large to be changed")
-}
-
-// empty truncates a file to nothing. One that is empty gets another time only.
-func (d *draft) empty(by origin) error {
-	d.io.Lock()
-	nothing := d.body.Size() == 0 && !d.state.unpublished()
-	d.io.Unlock()
-	if !nothing {
-		return d.truncate(by, 0)
-	}
-	s := client.SetAttr{MtimeNow: true}
-	if by.ClearSetID {
-		if err := d.fs.dropSetID(&s, d.node, d); err != nil {
-			return err
-		}
-	}
-	_, err := d.setAttr(s, by.PID)
-	return err
-}
-
-// resize changes the size of a file that the caller has not opened. It publishes that at once, since there is no close
-// to wait for, unless another handle's will.
-func (f *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int64, by origin) error {
-	h := &Handle{node: node, flags: unix.O_WRONLY, publishes: true}
-	by.h = h
-	d, err := f.share(ctx, h, at, by.PID)
-	if err != nil {
-		return err
-	}
-	defer d.settlePagesSoon() // the kernel writes no pages until it has the answer, so it could drop no dirty one
-	defer d.release(h)
-	if err := d.mayOpen(ctx, h, size == 0); err != nil {
-		return err
-	}
-	if size == 0 {
-		err = d.empty(by)
-	} else {
-		err = d.truncate(by, size)
-	}
-	if err != nil {
-		return err
-	}
-	d.io.Lock()
-	defer d.io.Unlock()
-	d.countClosed(h)
-	if d.unclosed > 0 || !d.state.unpublished() {
-		return nil
-	}
-	return d.publish()
-}
-
-// revert goes back to the published version when a change is lost, and all its writers are gone. Otherwise the file
-// would be of no use on this mount as long as a reader has it open. io is held.
-func (d *draft) revert() {
-	a, err := d.fs.client.Stat(d.fs.ctx, d.id)
+// revert returns to the published version when a change is lost and all its writers are gone. Otherwise the file would
+// be unusable on this mount as long as a reader has it open.
+func (f *changeable) revert() {
+	a, err := f.fs.client.Stat(f.fs.ctx, f.id)
 	if err != nil {
 		return
 	}
-	d.dropWriter()
-	d.adopt(&a)
-	d.setState(clean)
-	d.err, d.doubts = nil, nil
+	f.dropWriter()
+	f.adopt(&a)
+	f.setState(clean)
+	f.err, f.indeterminate = nil, nil
 }
+
+// onFsync publishes, unless the file is a stream that is too large to be sent again each time.
+func (f *changeable) onFsync() error {
+	if f.body.Streaming() && f.body.Size() > f.fs.config.ChangeMax {
+		return f.saveUnfinished()
+	}
+	return f.commit()
+}
+
+// commit keeps the changes if it fails, so that the next close or fsync(2) tries again. Only a stream is lost.
+func (f *changeable) commit() error {
+	if s := f.info(); !s.linked && s.orphan != movedAway {
+		return f.orphanError()
+	}
+	start := time.Now()
+	next, overwrote, err := f.sendVersion()
+	if next == nil && err == nil {
+		return f.orphanError()
+	}
+	unknown := eggs.KindOf(err) == eggs.Indeterminate
+	if err == nil && f.durable {
+		err = f.fs.Sync()
+		unknown = true // an error may be another file's
+	}
+	switch {
+	case err != nil && f.body.Streaming():
+		return f.giveUp(err, f.id != 0)
+	case err != nil:
+		if unknown && f.writer != nil {
+			f.indeterminate = append(f.indeterminate, indeterminateCommit{f.writer.ID(), f.body.Size()})
+		}
+		f.dropWriter()
+		f.fs.log.Warn("a change could not be published", "inode", f.node, "err", err)
+		return err
+	}
+	f.fs.names.put(f.node, f.info().at)
+	f.committed(next.First, start)
+	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
+	return f.conflictError(overwrote)
+}
+
+func (f *changeable) publishedVersion() (*client.Attr, error) { return f.locate(f.fs.ctx) }
+
+func (f *changeable) beforeRename() error {
+	_, err := f.resolveIndeterminate()
+	if s := f.info(); err == nil && s.id != 0 && s.linked && !s.ended {
+		_, err = f.locate(f.fs.ctx)
+	}
+	return err
+}
+
+func (*changeable) allowChanges(context.Context) error { return nil }
+
+// visibility leaves a file that has been published to the cluster's entry, which leads to the same node.
+func (f *changeable) visibility() visibility {
+	if f.state.unpublished() && f.id == 0 {
+		return toAll
+	}
+	return toNobody
+}
+
+// onSuperseded does nothing: locate finds out what has the name.
+func (*changeable) onSuperseded() {}
+
+func (f *changeable) onEnd() {
+	if f.id == 0 {
+		f.inode.pages.stale.Store(false) // nobody can open the node again
+		return
+	}
+	if f.state.unpublished() || f.err != nil {
+		f.inode.pages.stale.Store(true)
+	}
+	if f.id != f.node || f.inode.version != 0 || f.inode.pages.stale.Load() {
+		f.inode.version = f.id
+	}
+}
+
+func (f *changeable) onLookup(ctx context.Context, at dentry, version *client.Attr) (bool, error) {
+	if err := f.seenAt(ctx, at); err != nil {
+		return false, err
+	}
+	err := f.update(ctx)
+	s := f.info()
+	return s.unpublished || (s.id != version.ID || f.node != nodeOf(version)) && !s.ended, err
+}
+
+// refresh leaves a file with changes alone, and also one that a program may write through a mapping: its pages are
+// parts of the version that it began with.
+func (f *changeable) refresh(ctx context.Context) error {
+	mappers, err := f.advance(ctx, false)
+	if len(mappers) > 0 && !f.fs.procs.Mapped(mappers, uint64(f.node)) { // without io: a mapper may be waiting for it
+		_, err = f.advance(ctx, true)
+	}
+	return err
+}
+
+func (f *changeable) dropStalePages(wait bool) {
+	if wait {
+		f.fs.invalidateStale(f.inode)
+	} else if f.inode.pages.stale.Load() {
+		go f.fs.invalidateStale(f.inode)
+	}
+}
+
+// stat tolerates that the collector has removed the version, which the file outlives (detachBase).
+func (f *changeable) stat(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
+	a, err := f.fs.client.Stat(ctx, id)
+	if eggs.KindOf(err) == eggs.NotExist {
+		return f.currentAttr(), nil
+	}
+	return a, err
+}
+
+func (f *changeable) listedNode(eggs.InodeID) eggs.InodeID { return f.node }
+
+// xattrLimit leaves space for the attribute that identifies the file across versions.
+func (*changeable) xattrLimit() int { return client.MaxChangeableXattrBytes }

@@ -6,137 +6,171 @@ import (
 	"eggsfs/internal/spool"
 )
 
-// maxOutrun is how often a publish begins anew because another mount was faster. Each round is a request or two.
-const maxOutrun = 100
+// maxConflicts is how often a commit starts again because another mount was faster. Each try is a request or two.
+const maxConflicts = 100
 
-// sendNext sends the draft. A changeable file's next version takes the place of the newest one, which may be another
-// mount's. The writer is nil when the file has no name any more. io is held.
-func (d *draft) sendNext() (Writer, error) {
-	if !d.changeable.Load() {
-		d.mergeReplacedAttr()
-		return d.send()
-	}
-	if (d.change.appended || d.activity.isLog()) && d.body.Streaming() && d.body.Size() <= d.fs.config.ChangeMax {
-		// A stream is gone when its close is refused. So a log is sent once more, from there.
-		if err := d.body.ToOverlay(); err != nil {
-			return nil, err
+// sendVersion commits the next version of a changeable file, which replaces the newest one. If that is another mount's,
+// there is a write conflict: appends are rebased onto that version, and any other change overwrites it.
+//
+// next is nil if the file has lost its name. overwrote is the other mount's version, if its changes are not part of the
+// new one. io is held.
+func (f *changeable) sendVersion() (next *client.Succession, overwrote eggs.InodeID, err error) {
+	if (f.onlyAppended || f.activity.isLog()) && f.body.Streaming() && f.body.Size() <= f.fs.config.ChangeMax {
+		// A stream is lost when its commit is refused, so a log moves to an overlay, which can be sent again.
+		if err := f.body.ToOverlay(); err != nil {
+			return nil, 0, err
 		}
 	}
 	for try := 0; ; try++ {
-		if named, err := d.findNewest(); err != nil || !named {
-			return nil, err
+		if next, err = f.prepareSuccession(); next == nil {
+			return nil, 0, err
 		}
-		w, err := d.send()
+		replaced, err := f.send(next)
+		if overwrote = 0; !f.displaces && replaced != next.Follows {
+			overwrote = replaced
+		}
 		k := eggs.KindOf(err)
-		if k != eggs.Conflict && k != eggs.Exist || d.body.Streaming() || d.isExclusive() || try == maxOutrun {
-			return w, err
+		if k != eggs.Conflict && k != eggs.Exist || f.body.Streaming() || f.isExclusive() || try == maxConflicts {
+			return next, overwrote, err
 		}
-		d.dropWriter()
+		f.dropWriter()
 	}
 }
 
-// findNewest finds out what the next version follows, and puts what was only appended behind that. It reports false
-// when the file has become an orphan: what was written is kept in the past then. io is held.
-func (d *draft) findNewest() (named bool, err error) {
-	newest, err := d.newest()
+// prepareSuccession finds the version that the next one follows, and rebases appends and attributes onto it. It returns
+// nil if the file has become an orphan, whose changes are kept as an unfinished snapshot. io is held.
+func (f *changeable) prepareSuccession() (*client.Succession, error) {
+	newest, err := f.newest()
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	// Not before the look-up: a version in doubt may get the name at any moment.
-	switch landed, err := d.settleDoubts(); {
+	// Not before the lookup: an indeterminate commit may take effect at any moment.
+	switch committed, err := f.resolveIndeterminate(); {
 	case err != nil:
-		return false, err
-	case landed:
-		return d.findNewest()
+		return nil, err
+	case committed:
+		return f.prepareSuccession()
 	}
 	switch {
-	case newest == nil && d.id != 0:
-		d.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", d.info().at.name)
-		return false, nil
-	case d.isExclusive(): // the shard refuses it if the name is taken
-		d.next = client.Succession{First: d.node, New: true}
-		return true, nil
+	case newest == nil && f.id != 0:
+		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
+		return nil, nil
+	case f.isExclusive(): // the shard refuses it if the name is taken
+		return &client.Succession{First: f.node, New: true}, nil
 	case newest == nil || newest.ID.Kind() != eggs.KindFile:
-		d.next = client.Succession{
-			First: d.node, New: newest == nil && d.change.appended && !d.change.displaces && !d.body.Streaming(),
-		}
-		return true, nil
-	case d.id == 0 && d.change.attr.ID == 0: // two mounts have made it at once
-		d.change.attr = d.snapshot()
-		d.change.attr.Xattrs = nil
+		mustBeNew := newest == nil && f.onlyAppended && !f.displaces && !f.body.Streaming()
+		return &client.Succession{First: f.node, New: mustBeNew}, nil
+	case f.id == 0 && f.base.ID == 0: // two mounts have created it at once
+		f.base = f.currentAttr()
+		f.base.Xattrs = nil
 	}
-	if newest.ID != d.id && d.change.appended {
-		if err := d.appendTo(newest); err != nil {
-			return false, err
+	if newest.ID != f.id && f.onlyAppended {
+		if err := f.rebaseAppend(newest); err != nil {
+			return nil, err
 		}
 	}
-	d.mergeAttr(newest)
-	d.setFirst(nodeOf(newest))
-	d.next = client.Succession{First: d.first, Follows: d.id}
-	if !d.body.Streaming() { // otherwise it can't be sent twice
-		d.next.Replaces = newest.ID
+	f.mergeAttr(newest)
+	f.setFirst(nodeOf(newest))
+	next := &client.Succession{First: f.first, Follows: f.id}
+	if !f.body.Streaming() { // a stream cannot be sent twice
+		next.Replaces = newest.ID
 	}
-	return true, nil
+	return next, nil
 }
 
-// newest returns the version that the next one will replace, or nil. That of a new file is what another mount has made
-// under its name. io is held.
-func (d *draft) newest() (*client.Attr, error) {
-	if d.id != 0 {
-		return d.locate(d.fs.ctx)
+// newest returns the version that the next one will replace, or nil. For a new file that is whatever another mount has
+// created under its name. io is held.
+func (f *changeable) newest() (*client.Attr, error) {
+	if f.id != 0 {
+		return f.locate(f.fs.ctx)
 	}
-	if d.change.displaces {
+	if f.displaces {
 		return nil, nil
 	}
-	at := d.info().at
-	e, err := d.fs.client.Lookup(d.fs.ctx, at.dir, at.name)
+	at := f.info().at
+	e, err := f.fs.client.Lookup(f.fs.ctx, at.dir, at.name)
 	if eggs.KindOf(err) == eggs.NotExist {
 		return nil, nil
 	}
 	return e.Attr, err
 }
 
-// appendTo puts what was appended behind another version. io is held.
-func (d *draft) appendTo(version *client.Attr) error {
-	next := spool.New(d.fs.config.Limits)
-	next.SetBase(d.fs.openReader(version.ID), version.Size)
+// rebaseAppend moves what was appended to the end of another version. io is held.
+func (f *changeable) rebaseAppend(version *client.Attr) error {
+	next := spool.New(f.fs.config.Limits)
+	next.SetBase(f.fs.openReader(version.ID), version.Size)
 	err := next.Load()
 	if err == nil {
-		err = next.AppendFrom(&d.body, d.change.from)
+		err = next.AppendFrom(&f.body, f.baseSize)
 	}
 	if err != nil {
 		next.Release()
 		return err
 	}
-	d.stalePages.Store(true)
-	d.body.Release()
-	d.body, d.change.from = next, version.Size
-	d.dropWriter() // it may have bytes of the old content
-	d.setVersion(version.ID)
-	d.contentChanged()
+	f.inode.pages.stale.Store(true)
+	f.body.Release()
+	f.body, f.baseSize = next, version.Size
+	f.dropWriter() // it may have bytes of the old content
+	f.setVersion(version.ID)
+	f.touch()
 	return nil
 }
 
-// tellOverwritten returns an error when the version that was published took the place of one that another mount had
-// made meanwhile, and a program here relies on a lock. The other version is in the past, whole. io is held.
-func (d *draft) tellOverwritten() error {
-	if d.overwrote == 0 {
-		return nil
-	}
-	at := d.info().at
-	d.fs.log.Warn("two mounts changed a file at once: the other version is in the past", "name", at.name,
-		"version", d.overwrote)
-	if !d.isLocked() {
-		return nil
-	}
-	return d.stale("another mount changed the file, which does not see locks of this one")
+// indeterminateCommit is a version whose commit had an unknown outcome.
+type indeterminateCommit struct {
+	id   eggs.InodeID
+	size int64
 }
 
-func (d *draft) isLocked() bool { return d.fs.locks.held(d.fs.openFiles.named(d.node)) }
+// resolveIndeterminate finds out whether an indeterminate commit has taken effect. Then only what was written later
+// remains to be appended. io is held.
+func (f *changeable) resolveIndeterminate() (committed bool, err error) {
+	for _, x := range f.indeterminate {
+		a, err := f.fs.client.Stat(f.fs.ctx, x.id)
+		if eggs.KindOf(err) == eggs.NotExist || err == nil && a.Transient {
+			continue
+		}
+		if err != nil {
+			return false, err
+		}
+		f.indeterminate, f.baseSize = nil, x.size
+		f.setFirst(nodeOf(&a))
+		f.setVersion(x.id)
+		return true, nil
+	}
+	return false, nil
+}
 
-// stale is the error of a change that another mount got in the way of.
-func (d *draft) stale(cause string) error {
-	at := d.info().at
+// conflictError returns an error if a commit overwrote another mount's version, and a program here relies on a lock.
+// The other version remains as a snapshot. io is held.
+func (f *changeable) conflictError(overwrote eggs.InodeID) error {
+	if overwrote == 0 {
+		return nil
+	}
+	f.fs.log.Warn("write conflict: the other mount's version is kept as a snapshot", "name", f.info().at.name,
+		"version", overwrote)
+	if !f.isLocked() {
+		return nil
+	}
+	return f.staleError("another mount changed the file; it does not see this mount's locks")
+}
+
+// orphanError returns the error of a close(2) or fsync(2) that had no name to publish under. As on a local disk, a
+// program that writes to a removed file gets none, unless it relies on a lock. io is held.
+func (f *changeable) orphanError() error {
+	switch s := f.info(); {
+	case s.orphan == movedAway:
+		return f.staleError("another mount has moved the file to another directory")
+	case s.orphan == removed && f.isLocked():
+		return f.staleError("another mount has removed the file; it does not see this mount's locks")
+	}
+	return nil
+}
+
+func (f *changeable) isLocked() bool { return f.fs.locks.held(f.fs.inodes.openName(f.node)) }
+
+func (f *changeable) staleError(cause string) error {
+	at := f.info().at
 	return &eggs.Error{
 		Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Stale, Err: eggs.E("", eggs.Conflict, cause),
 	}

@@ -1,7 +1,9 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -9,98 +11,94 @@ import (
 )
 
 // Mkdir creates a directory.
-func (f *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry, error) {
-	o := f.options(c, dir, mode)
-	if f.inherits(dir) {
+func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry, error) {
+	o := fs.options(c, dir, mode)
+	if fs.inherits(dir) {
 		o.Mode |= modeSetGID
 	}
-	a, err := f.client.Mkdir(f.ctx, dir, name, o)
+	a, err := fs.client.Mkdir(fs.ctx, dir, name, o)
 	if err != nil {
 		return Entry{}, err
 	}
-	f.client.Prepare(a.ID)
-	f.names.put(a.ID, dentry{dir, name})
-	return f.entry(&a), nil
+	fs.client.Prepare(a.ID)
+	fs.names.put(a.ID, dentry{dir, name})
+	return fs.entry(&a), nil
 }
 
 // Symlink creates a symlink.
-func (f *FS) Symlink(c Caller, dir eggs.InodeID, name, target string) (Entry, error) {
-	a, err := f.client.Symlink(f.ctx, dir, name, target, f.options(c, dir, 0o777))
+func (fs *FS) Symlink(c Caller, dir eggs.InodeID, name, target string) (Entry, error) {
+	a, err := fs.client.Symlink(fs.ctx, dir, name, target, fs.options(c, dir, 0o777))
 	if err != nil {
 		return Entry{}, err
 	}
-	return f.entry(&a), nil
+	return fs.entry(&a), nil
 }
 
 // Mknod creates an empty file, and publishes it at once, since there is no close to wait for.
-func (f *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry, error) {
-	o := f.options(c, dir, mode)
+func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry, error) {
+	o := fs.options(c, dir, mode)
 	o.Exclusive = true
-	w, err := f.client.Create(f.ctx, dir, name, o)
+	w, err := fs.client.Create(fs.ctx, dir, name, o)
 	if err != nil {
 		return Entry{}, err
 	}
-	if _, err := w.Close(f.ctx); err != nil {
+	if _, err := w.Close(fs.ctx); err != nil {
 		w.Abort()
 		return Entry{}, err
 	}
-	a, err := f.client.Stat(f.ctx, w.ID())
+	a, err := fs.client.Stat(fs.ctx, w.ID())
 	if err != nil {
 		return Entry{}, err
 	}
-	f.names.put(a.ID, dentry{dir, name})
-	return f.entry(&a), nil
+	fs.names.put(a.ID, dentry{dir, name})
+	return fs.entry(&a), nil
 }
 
-// Unlink removes a name: a draft's, a finished file's, or both.
-func (f *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
+// Unlink removes a name: that of an unpublished file, of a published one, or of both.
+func (fs *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
 	at := dentry{dir, name}
-	d, over := f.drafts.visible(at, c.PID)
-	locked, err := f.lockDrafts([]dentry{at}, d)
+	f, over := fs.visible(at, c.PID)
+	locked, err := fs.lockFiles([]dentry{at}, f)
 	defer locked.unlock()
 	if err != nil {
 		return err
 	}
-	if d != nil && !over && d.id == 0 {
-		f.drafts.unlinkAll(at, nil)
-		f.openFiles.moved(at, dentry{})
-		return nil
+	if f == nil || over || f.id != 0 {
+		err := fs.client.Unlink(fs.ctx, dir, name, 0)
+		if err != nil && (f == nil || eggs.KindOf(err) != eggs.NotExist) {
+			return err
+		}
 	}
-	err = f.client.Unlink(f.ctx, at.dir, name, 0)
-	if err != nil && (d == nil || eggs.KindOf(err) != eggs.NotExist) {
-		return err
-	}
-	f.drafts.unlinkAll(at, nil)
-	f.openFiles.moved(at, dentry{})
+	fs.inodes.unlinked(at)
 	return nil
 }
 
-// Rmdir removes an empty directory; one in which this mount is making a file is not empty.
-func (f *FS) Rmdir(ctx context.Context, dir eggs.InodeID, name string) error {
-	if err := f.noDrafts(ctx, dentry{dir, name}, dir); err != nil {
+// Rmdir removes an empty directory; one in which this mount is creating a file is not empty.
+func (fs *FS) Rmdir(ctx context.Context, dir eggs.InodeID, name string) error {
+	if err := fs.checkNoNewFiles(ctx, dentry{dir, name}, dir); err != nil {
 		return err
 	}
-	return f.client.Rmdir(f.ctx, dir, name)
+	return fs.client.Rmdir(fs.ctx, dir, name)
 }
 
-// noDrafts fails when this mount is making a file in the directory that at names, unless that directory is
-// other. It asks the cluster only when there is a draft that may be in it.
-func (f *FS) noDrafts(ctx context.Context, at dentry, other eggs.InodeID) error {
-	if !f.drafts.newOutside(at.dir, other) {
+// checkNoNewFiles fails when this mount is creating a file in the directory that at names, unless that directory is
+// other. It asks the cluster only when there is an unpublished file that may be in it.
+func (fs *FS) checkNoNewFiles(ctx context.Context, at dentry, other eggs.InodeID) error {
+	if !fs.inodes.newOutside(at.dir, other) {
 		return nil
 	}
-	e, err := f.client.Lookup(ctx, at.dir, at.name)
+	e, err := fs.client.Lookup(ctx, at.dir, at.name)
 	if err != nil {
 		return err
 	}
-	if len(f.drafts.newIn(e.Target)) > 0 {
+	if len(fs.inodes.newIn(e.Target)) > 0 {
 		return eggs.NotEmpty
 	}
 	return nil
 }
 
-// Rename renames a finished file or a directory, or the name that a draft will have. flags are renameat2(2)'s.
-func (f *FS) Rename(
+// Rename renames a published file or a directory, or an unpublished file. flags are those of renameat2(2).
+func (fs *FS) Rename(
 	ctx context.Context, c Caller, oldDir eggs.InodeID, oldName string, newDir eggs.InodeID, newName string,
 	flags uint32,
 ) error {
@@ -109,77 +107,75 @@ func (f *FS) Rename(
 	switch flags {
 	case 0, unix.RENAME_NOREPLACE:
 	case unix.RENAME_EXCHANGE:
-		return f.exchange(from, to, c.PID)
+		return fs.exchange(from, to, c.PID)
 	default:
 		return eggs.Invalid
 	}
 	if len(newName) > eggs.MaxName {
 		return eggs.NameTooLong
 	}
-	d, over := f.drafts.visible(from, c.PID)
-	other, _ := f.drafts.visible(to, c.PID)
-	if noReplace && other != nil && other != d {
+	f, over := fs.visible(from, c.PID)
+	other, _ := fs.visible(to, c.PID)
+	if noReplace && other != nil && other != f {
 		return eggs.Exist
 	}
-	locked, err := f.lockDrafts([]dentry{from, to}, d, other)
+	locked, err := fs.lockFiles([]dentry{from, to}, f, other)
 	defer locked.unlock()
 	if err != nil {
 		return err
 	}
-	if d != nil {
-		if s := d.info(); (!over || d.changeable.Load()) && s.id == 0 && s.unpublished && s.at == from {
-			return f.renameDraft(ctx, d, to, noReplace)
+	if f != nil {
+		if s := f.info(); (!over || s.visibility == toAll) && s.id == 0 && s.unpublished && s.at == from {
+			return fs.renameNew(ctx, f, to, noReplace)
 		}
 	}
-	if err := f.noDrafts(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
+	if err := fs.checkNoNewFiles(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err // a directory that is not empty is not replaced
 	}
-	err = f.client.Rename(f.ctx, from.dir, oldName, to.dir, newName, noReplace)
+	err = fs.client.Rename(fs.ctx, from.dir, oldName, to.dir, newName, noReplace)
 	if err != nil {
 		return err
 	}
-	if f.config.FileTimeout > 0 { // otherwise the kernel's next look-up notes the name
-		if e, err := f.client.Lookup(f.ctx, to.dir, to.name); err == nil && e.Attr != nil && !e.Target.IsDir() {
-			f.noteName(e.Attr, to)
+	if fs.config.FileTimeout > 0 { // otherwise the kernel's next lookup notes the name
+		if e, err := fs.client.Lookup(fs.ctx, to.dir, to.name); err == nil && e.Attr != nil && !e.Target.IsDir() {
+			fs.cacheName(e.Attr, to)
 		}
 	}
 	if from != to {
-		f.drafts.moved(from, to, locked)
-		f.openFiles.moved(from, to)
+		fs.inodes.renamed(from, to, locked)
 	}
 	return nil
 }
 
 // exchange swaps what two names have. Between two directories that would have to be atomic over two shards, which is
-// not supported; and a file that is still being made cannot be exchanged.
-func (f *FS) exchange(a, b dentry, pid uint32) error {
+// not supported; and a file that is still unpublished cannot be exchanged.
+func (fs *FS) exchange(a, b dentry, pid uint32) error {
 	if a.dir != b.dir {
 		return eggs.CrossDir
 	}
 	for _, at := range []dentry{a, b} {
-		if d, _ := f.drafts.visible(at, pid); d != nil && d.info().unpublished {
+		if f, _ := fs.visible(at, pid); f != nil && f.info().unpublished {
 			return eggs.Busy
 		}
 	}
-	locked, err := f.lockDrafts([]dentry{a, b})
+	locked, err := fs.lockFiles([]dentry{a, b})
 	defer locked.unlock()
 	if err == nil {
-		err = f.client.Exchange(f.ctx, a.dir, a.name, b.name)
+		err = fs.client.Exchange(fs.ctx, a.dir, a.name, b.name)
 	}
 	if err != nil {
 		return err
 	}
 	if a != b {
-		f.drafts.exchanged(a, b)
-		f.openFiles.exchanged(a, b)
+		fs.inodes.exchanged(a, b)
 	}
 	return nil
 }
 
-// renameDraft changes the name that a draft of a new name will get. Other mounts see neither the old name nor the new
-// one before it is published. io is held.
-func (f *FS) renameDraft(ctx context.Context, d *draft, to dentry, noReplace bool) error {
-	e, err := f.client.Lookup(ctx, to.dir, to.name)
+// renameNew changes the name that a new file will be published under. Other mounts see neither the old name nor the new
+// one before that. io is held.
+func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool) error {
+	e, err := fs.client.Lookup(ctx, to.dir, to.name)
 	there := err == nil
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err
@@ -190,29 +186,66 @@ func (f *FS) renameDraft(ctx context.Context, d *draft, to dentry, noReplace boo
 	if noReplace && there {
 		return eggs.Exist
 	}
-	changeable, err := f.mayChange(ctx, to.dir)
+	mayChange, err := fs.mayChange(ctx, to.dir)
 	if err == nil && noReplace {
-		if err := d.reserve(ctx, to); err != nil {
+		if err := f.reserve(ctx, to); err != nil {
 			return err
 		}
 	}
-	if s := d.info(); err == nil && s.replaces && d.changeable.Load() { // what it had displaced must not come back
-		err = f.client.Unlink(f.ctx, s.at.dir, s.at.name, 0)
+	if s := f.info(); err == nil && s.replaces && f.isChangeable() { // what it had displaced must not come back
+		err = fs.client.Unlink(fs.ctx, s.at.dir, s.at.name, 0)
 	}
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err
 	}
 	if !noReplace {
-		d.unreserve()
+		f.unreserve()
 	}
-	f.drafts.unlinkAll(to, d)
-	f.openFiles.moved(d.info().at, to)
-	ds := f.drafts
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	ds.move(d, to)
-	d.replaces = there
-	d.change.displaces = true
-	d.changeable.Store(changeable)
+	t := fs.inodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unlinkAll(to, f)
+	t.moveOpenName(f.at, to)
+	t.move(f, to)
+	f.replaces = there
+	if mayChange {
+		f.changeable.CompareAndSwap(nil, &changeable{file: f})
+		f.changeable.Load().displaces = true
+	} else {
+		f.changeable.Store(nil)
+	}
 	return nil
+}
+
+// lockedFiles are files whose io is held.
+type lockedFiles []*file
+
+// lockFiles keeps files from being published while this mount changes their names: the changeable ones of these names,
+// and those in also that are not nil. Files that another mount has renamed get their new names. unlock must be called.
+func (fs *FS) lockFiles(names []dentry, also ...*file) (list lockedFiles, err error) {
+	list = slices.DeleteFunc(also, func(f *file) bool { return f == nil })
+	for _, at := range names {
+		for _, c := range changeableOf(fs.inodes.filesAt(at)) {
+			list = append(list, c.file)
+		}
+	}
+	slices.SortFunc(list, func(a, b *file) int { return cmp.Compare(a.node, b.node) })
+	list = slices.Compact(list)
+	for _, f := range list {
+		f.io.Lock()
+		if err == nil {
+			err = f.mode().beforeRename()
+		}
+	}
+	return list, err
+}
+
+// unlock ends a change of names. Files that have lost theirs release their reservations.
+func (list lockedFiles) unlock() {
+	for _, f := range list {
+		if !f.info().linked {
+			f.unreserve()
+		}
+		f.io.Unlock()
+	}
 }

@@ -3,26 +3,26 @@
 // interfaces Backend, Kernel and Processes, so that tests can run several mounts without a kernel.
 //
 // A node is the id by which the kernel knows an inode: the inode's own, or that of the first version of a changeable
-// file. So an FS keeps state only for inodes that are open or have changed.
+// file. So the inode table (inodes.go) has records only for nodes that are open or have changed. The handles of a node
+// that is being written share a file (file.go), whose mode (mode.go) is write-once or changeable.
 //
-// # Files under construction
+// # Write-once files
 //
-// A finished file never changes, and its id never means other content. So the kernel keeps its pages for ever
-// (FOPEN_KEEP_CACHE), and writing to it is EROFS. An empty file is an exception: it has no content that could change,
-// and lock files need to keep their inode.
+// A finished file is immutable, and its id never means other content. So the kernel may cache its pages indefinitely,
+// and writing to it is EROFS. An empty file is an exception: it has no content that could change, and lock files need
+// to keep their inode.
 //
-// What a program does to a file between its creation and its close is done to a draft. A draft begins with CREATE, or
-// with an OPEN that truncates or fills an empty file. close(2) publishes it, whole and durable, and waits for that. A
-// finished file that is opened for writing may be truncated to nothing before it is written. That begins a draft, too.
-// A write before that is EROFS, and so is opening the file to append to it.
+// New content starts with CREATE, or with an OPEN that truncates or fills an empty file. close(2) publishes it,
+// atomically and durably, and waits for that (write_once.go). A finished file that is opened for writing may be
+// truncated to nothing and then written. A write before that is EROFS, and so is opening the file to append to it.
 //
-// The content of a draft is a spool.File: in memory while it is small (Config.Limits), then
-// streamed to the cluster, or kept in a local overlay if it is not written sequentially.
+// Unpublished content is a spool.File: in memory while it is small (Config.Limits), then streamed to the cluster, or
+// kept in a local overlay if it is not written sequentially.
 //
 // # The publishing rule
 //
 // The kernel sends FLUSH at every close(2) of every duplicate of a descriptor, and RELEASE after the last one,
-// asynchronously. A draft is published when its last writer closes it. Its state (state.go) decides what an event does:
+// asynchronously. A file is published when its last writer closes it. Its state (state.go) decides what an event does:
 //
 //	              write         truncate      close         crash         last close    release
 //	finished      EROFS         dirty         finished      finished      finished      finished
@@ -46,7 +46,7 @@
 //	close         a writer closes it, and others have it open still
 //	crash         a writer is killed, or ends by a fault
 //	last close    the last writer closes it
-//	release       somebody who never wrote closes it last, or RELEASE comes without a FLUSH
+//	release       a process that never wrote closes it last, or RELEASE comes without a FLUSH
 //
 // After "publish" the file is clean. So when a writer crashes, its content is not published by a child that only
 // inherited the file and closes it; a later write makes the file good again. And content that close(2) has acknowledged
@@ -55,10 +55,10 @@
 // SIGINT, SIGTERM, SIGHUP, SIGPIPE and time limits ask a program to end. That is no crash: the file is published as it
 // is at that moment.
 //
-// Who has the file open still is found in /proc/PID/fd (procfs.Inspector): of the process that closes it, of those that
-// wrote, and of the ancestors of the closing process up to the one that opened the file. A child that inherited the
-// descriptor and did not write delays nothing. An exception is an empty file, which a shell may open for a child to
-// fill: it is held by a child that keeps the descriptor when it executes a program.
+// The remaining holders of the file are found in /proc/PID/fd (procfs.Inspector): of the process that closes it, of
+// those that wrote, and of the ancestors of the closing process up to the one that opened the file. A child that
+// inherited the descriptor and did not write delays nothing. An exception is an empty file, which a shell may open for
+// a child to fill: it is held by a child that keeps the descriptor when it executes a program.
 //
 // Reading /proc/PID/maps, stat or fd of another process can wait for that process, which may be waiting for the mount.
 // A request does so only through procfs.Query, which abandons a blocked read.
@@ -72,86 +72,86 @@
 // gets EROFS on a descriptor by which it created a file.
 //
 // fsync(2) makes what was written durable as an unfinished file of the cluster, which has no name. The cluster keeps it
-// for two hours if the mount dies. The content of a torn file, and of one that is open when the mount ends, becomes a
-// past version of its name, marked as unfinished (unfinished.go).
+// for two hours if the mount dies. The content of a torn file, and of one that is open when the mount ends, becomes an
+// unfinished snapshot of its name (unfinished.go).
 //
-// # Shutdown
-//
-// FS.Shutdown saves each draft (shutdown.go), and then waits for write-behind:
-//
-//  1. The kernel writes back the dirty pages of mappings.
-//  2. A changeable file, or one in the state acknowledged, is published.
-//  3. A name that O_EXCL reserved is released.
-//  4. Content that is still unpublished becomes an unfinished version.
-//
-// # Files that may change
+// # Changeable files
 //
 // Below a directory with the policy files=changeable, a program may open a finished file and write to it
-// (changeable.go). Each id's content stays as it is there, too: what is published is a new version. But on a mount all
-// versions of a file have the node of the first one (versions.go), and so its inode number, its pages and its locks.
-// All handles of the file share one draft, readers' too. Whoever opens it sees what was written last on this mount, as
-// on a local disk. Other mounts see each version whole, from a close or fsync(2) on.
+// (changeable.go). Each id's content is immutable there, too: what is published is a new version. But on a mount all
+// versions of a file have the node of the first one, and so its inode number, its pages and its locks. All handles
+// share one file, readers' too (shared.go). Whoever opens it sees what was written last on this mount, as on a local
+// disk. Other mounts see each version whole, from a close or fsync(2) on.
 //
 // The rule above holds, with three exceptions. No file is torn: what a killed program had written is published. Each
 // program's close publishes what was written, though the file may stay open or mapped for days. And what is appended to
 // a log that stays open is published every few seconds.
 //
-// A draft without changes follows what other mounts publish: when the kernel asks for attributes or opens the file, and
-// every few seconds (refresh.go, poll.go). The kernel's pages go first (pages.go). Otherwise it would show the end of
-// its last page as zeros once the file is longer. A program that has the file mapped for writing keeps the version that
-// it began with.
+// An open file without changes adopts what other mounts publish: when the kernel asks for attributes or opens it, and
+// every few seconds (refresh.go, poll.go). The kernel's pages are invalidated first (pages.go). Otherwise it would show
+// the end of its last page as zeros once the file is longer. A program that has the file mapped for writing keeps the
+// version that it began with.
 //
-// A draft knows its file by the first version. Its name is checked whenever it matters (locate.go). A file that another
-// mount has removed, or moved to a directory in which this one has not found it, is an orphan: its changes end in the
-// past of the old name. Another mount's changes of attributes are merged, and this mount's are applied to the published
-// version at once (attr_merge.go). Both hold for write-once files, too.
+// A file is identified by its first version, and its name is checked whenever it matters (locate.go). A file that
+// another mount has removed, or moved to a directory in which this one has not found it, is an orphan: its changes
+// become an unfinished snapshot of the old name. Another mount's changes of attributes are merged, and this mount's are
+// applied to the published version at once (attr_merge.go). Both hold for write-once files, too.
 //
-// The policy may come or go while a file is open (policy.go). Drafts and readers of a write-once file become those of a
-// changeable one when it changes.
+// The policy may be set or cleared while a file is open (policy.go). The writers and readers of a write-once file
+// switch to the changeable mode when it changes.
 //
-// A change may conflict with another mount's (conflict.go). Appends are rebased onto the newer content. Any other
-// change takes the name, whole, and the other version becomes a snapshot. A program that holds a lock then gets
-// ESTALE of fsync(2) or close(2), since locks hold on one mount only.
+// # Write conflicts
+//
+// Two mounts may change a file at once. The one whose commit finds a newer version resolves the conflict (conflict.go).
+// If it has only appended, it rebases the appended bytes onto that version. Otherwise the last close wins, and the
+// other version becomes a snapshot. A program that holds a lock then gets ESTALE from fsync(2) or close(2), since locks
+// are local to a mount.
 //
 // # Names
 //
-// This mount finds a draft by its name before it is published. Other mounts do not. Everybody on this mount sees a
-// draft of a new name. A draft that will replace a finished file is seen by the process that writes it and its
-// descendants; everybody else sees the old file until the close.
+// This mount finds a file by its name before it is published. Other mounts do not. Every process on this mount sees a
+// file with a new name. One that will replace a finished file is seen by the process that writes it and its
+// descendants; all others see the old file until the close.
 //
-// An OPEN with O_TRUNC of a finished file with content makes a draft under a new id, and answers ESTALE. The kernel
-// then looks the name up again, gets the new id, and opens that (otrunc.go). So the old file's pages stay valid, and
-// those who have it open go on reading it.
+// An OPEN with O_TRUNC of a finished file with content starts a file with a new id, and answers ESTALE. The kernel then
+// looks the name up again, gets the new id, and opens that (otrunc.go). So the old file's pages stay valid, and whoever
+// has it open goes on reading it.
 //
 // In three cases the next version gets the old node: when the file is opened by /proc/PID/fd, where no name is looked
-// up; when it is truncated after its OPEN; and when several callers of other pid namespaces, which nothing tells apart,
-// overwrite it at once. Whoever opens such a node to read gets the old bytes, past the kernel's pages. Whoever has it
-// open already may read the new ones.
+// up; when it is truncated after its OPEN; and when several callers of other pid namespaces, which cannot be told
+// apart, overwrite it at once. Whoever opens such a node to read gets the old bytes, bypassing the page cache. Whoever
+// has it open already may read the new ones.
 //
-// Time-outs of names and attributes are 0 for files and for absent names, and 1 s for directories. The attributes in
-// the answer to a look-up are valid for one tick of the kernel's clock, so that one stat(2) asks once. The name is
-// asked for again every time.
+// By default the kernel caches directories for 1 s, and files and absent names not at all. The attributes in the answer
+// to a lookup are valid for one tick of the kernel's clock, so that one stat(2) asks once. A repeated lookup costs no
+// request while the client leases the directory (internal/lease).
 //
-// A question that the kernel asks again costs no request while the client leases the directory (internal/lease).
+// With client.Config.WriteBehind, small files and changes of names are acknowledged before they are durable. The mount
+// waits for all of them at fsync(2) of a file or a directory, and at the close of a file for which fsync(2) was called.
 //
-// With client.Config.WriteBehind small files and changes of names are answered before they are durable. The mount
-// leaves that to the client. It waits for all of them at fsync(2) of a file or a directory, and at the close of a file
-// for which fsync(2) was called.
+// # File locks
 //
-// # Locks of programs
-//
-// The daemon keeps the locks of flock(2) and fcntl(2), for this mount only. They belong to a name and not to an inode
-// (open_files.go), since a lock file that is overwritten gets another inode. So all versions that are open by one name
-// have the same locks. A rename takes them along. A file that is put in the place of another one has its own.
+// The locks of flock(2) and fcntl(2) are local to a mount (locks.go). They belong to a name and not to an inode
+// (open_names.go), since a lock file that is overwritten gets another inode. So all versions that are open by one name
+// have the same locks. A rename takes them along. A file that is renamed over another one has its own.
 //
 // A lock of fcntl(2) ends with the FLUSH of its process, after what was written is published. So every close sends a
 // FLUSH, also of a file that is only read. A lock of flock(2) ends with RELEASE, which comes after close(2) has
-// returned. A request for a lock that does not wait, and meets one whose file was closed in the last second, is
-// answered as soon as that close proves to be the last one, or after a tenth of a second.
+// returned. A non-blocking request that conflicts with a lock whose file was closed in the last second is answered as
+// soon as that close proves to be the last one, or after a tenth of a second.
 //
-// # The order of mutexes
+// # Shutdown
 //
-// draft.settling (held while the kernel drops pages), then draft.io (content and publishing; held across the network;
-// of several drafts in the order of their nodes), then drafts.mu (names and states; held for moments), then draft.meta
-// (attributes; held for moments).
+// FS.Shutdown saves each open file (shutdown.go), and then waits for write-behind:
+//
+//  1. The kernel writes back the dirty pages of mappings.
+//  2. A changeable file, or one in the state acknowledged, is published.
+//  3. A name that O_EXCL reserved is released.
+//  4. Content that is still unpublished becomes an unfinished snapshot.
+//
+// # Lock order
+//
+// pageCache.mu (held while the kernel drops pages), then file.io (content and publishing; held across the network; of
+// several files in the order of their nodes), then inodeTable.mu (names and states; held briefly), then file.meta
+// (attributes; held briefly). A lock that is held across the network is an ioMutex.
 package vfs

@@ -3,7 +3,6 @@ package vfs
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -97,14 +96,11 @@ type FS struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	drafts     *drafts
-	names      nameCache
-	openFiles  *openFiles
-	locks      locks
-	setgid     setgidDirs
-	stalePages sync.Map // eggs.InodeID → true: the kernel may have pages of a later version under this id
-	versions   versions
-	outcome    outcome
+	inodes  *inodeTable
+	names   nameCache
+	locks   locks
+	setgid  setgidDirs
+	outcome outcome
 
 	cacheHits, cacheMisses atomic.Uint64
 }
@@ -112,23 +108,23 @@ type FS struct {
 // New returns an FS and starts its background work, which Shutdown or Close stops.
 func New(c Config) *FS {
 	ctx, cancel := context.WithCancel(context.Background())
-	f := &FS{
+	fs := &FS{
 		client: c.Backend, kernel: c.Kernel, procs: c.Processes, config: c, log: c.Logger, ctx: ctx, cancel: cancel,
-		drafts: newDrafts(), openFiles: newOpenFiles(),
-		outcome: outcome{unsaved: map[*draft]bool{}, losses: map[*draft]error{}},
+		inodes:  newInodeTable(),
+		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
-	go f.pollLoop()
-	return f
+	go fs.pollLoop()
+	return fs
 }
 
 // Context is canceled by Close, and at the end of Shutdown.
-func (f *FS) Context() context.Context { return f.ctx }
+func (fs *FS) Context() context.Context { return fs.ctx }
 
 // Close cancels all requests and background work. Unlike Shutdown it saves nothing.
-func (f *FS) Close() { f.cancel() }
+func (fs *FS) Close() { fs.cancel() }
 
 // Sync waits until all changes that write-behind has acknowledged are durable.
-func (f *FS) Sync() error { return f.client.Sync(f.ctx) }
+func (fs *FS) Sync() error { return fs.client.Sync(fs.ctx) }
 
 // Stats are the counters of an FS.
 type Stats struct {
@@ -137,13 +133,13 @@ type Stats struct {
 }
 
 // Stats returns the current counters.
-func (f *FS) Stats() Stats {
-	return Stats{len(f.drafts.all()), f.cacheHits.Load(), f.cacheMisses.Load()}
+func (fs *FS) Stats() Stats {
+	return Stats{fs.inodes.count(), fs.cacheHits.Load(), fs.cacheMisses.Load()}
 }
 
 // create starts a file in the cluster.
-func (f *FS) create(ctx context.Context, at dentry, o client.CreateOptions) (Writer, error) {
-	w, err := f.client.Create(ctx, at.dir, at.name, o)
+func (fs *FS) create(ctx context.Context, at dentry, o client.CreateOptions) (Writer, error) {
+	w, err := fs.client.Create(ctx, at.dir, at.name, o)
 	if err != nil {
 		return nil, err
 	}

@@ -104,15 +104,15 @@ func (m *testFS) published(name, want string) {
 	}
 }
 
-// TestTruncateNeedsNoPages: the kernel writes no pages while it changes a file's size, so that it can't drop a dirty
+// TestTruncateNeedsNoPages: the kernel writes no pages while it changes a file's size, so that it cannot drop a dirty
 // one. The answer must not wait for that.
 func TestTruncateNeedsNoPages(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		m.appendLine("f", "line\n")
-		d := m.open("f", unix.O_RDONLY).draft
-		d.settling.Lock()
-		defer d.settling.Unlock()
-		m.ok(m.resizeNode(d.node, 2))
+		n := m.open("f", unix.O_RDONLY).inode
+		n.pages.mu.Lock()
+		defer n.pages.mu.Unlock()
+		m.ok(m.resizeNode(n.id, 2))
 		m.published("f", "li")
 	})
 }

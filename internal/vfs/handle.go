@@ -21,19 +21,20 @@ type Handle struct {
 	fs        *FS
 	node      eggs.InodeID
 	flags     uint32 // of open(2)
-	inode     *openInode
+	inode     *inode
+	name      *openName
 	keepCache bool
 	direct    atomic.Bool
 	closed    atomic.Int64 // when one of its descriptors was last closed, in ns since 1970; or releasing
 
-	draft     *draft // of a file under construction
+	file      *file  // nil for a reader of a write-once file
 	publishes bool   // its close may publish
-	counted   bool   // it is counted in draft.unclosed; under draft.io
-	changed   uint64 // the number of the publish that its last change belongs to; under draft.io
+	counted   bool   // it is counted in file.unclosed; under file.io
+	changed   uint64 // the number of the publish that its last change belongs to; under file.io
 
-	reader  *lazyReader           // of a finished file
-	version eggs.InodeID          // what its node was when the reader was opened; 0: it bypasses the node's pages
-	joined  atomic.Pointer[draft] // read instead of reader, since the file has changed
+	reader  *lazyReader          // of a finished file
+	version eggs.InodeID         // what its node was when the reader was opened; 0: it bypasses the node's pages
+	joined  atomic.Pointer[file] // read instead of reader, since the file has changed
 }
 
 // Mutates reports whether open(2) with these flags may change the file.
@@ -68,7 +69,7 @@ func (h *Handle) Published() eggs.InodeID {
 	if h.reader != nil {
 		return h.reader.id
 	}
-	if s := h.draft.info(); h.draft.changeable.Load() && !s.unpublished {
+	if s := h.file.info(); h.file.isChangeable() && !s.unpublished {
 		return s.id
 	}
 	return 0
@@ -77,11 +78,11 @@ func (h *Handle) Published() eggs.InodeID {
 // Read reads at an offset, and returns fewer bytes than p holds at the end of the file. They are in p[:n], unless
 // there is a view, which the caller must release.
 func (h *Handle) Read(p []byte, off int64) (n int, view *client.View, err error) {
-	switch d, err := h.fs.draftFor(h); {
+	switch f, err := h.fs.fileFor(h); {
 	case err != nil:
 		return 0, nil, err
-	case d != nil:
-		n, err = d.read(p, off, h.mayWrite())
+	case f != nil:
+		n, err = f.read(p, off, h.mayWrite())
 		return n, nil, err
 	case h.reader.copy == nil:
 		view, err = h.reader.view(p, off)
@@ -96,45 +97,45 @@ func (h *Handle) Read(p []byte, off int64) (n int, view *client.View, err error)
 // Write writes at an offset. flags are the descriptor's current ones. writeback: the kernel writes back the pages of a
 // mapping, so that no program sees an error.
 func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bool) error {
-	d := h.draft
-	if d == nil {
+	f := h.file
+	if f == nil {
 		return ErrNotWritable
 	}
-	if err := d.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback); err != nil {
+	if err := f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback); err != nil {
 		if writeback {
-			d.reportLoss("write back mapped pages of", err)
+			f.reportLoss("write back mapped pages of", err)
 		}
 		return err
 	}
 	// The kernel follows a synchronous write by FSYNC, except with direct I/O.
 	if flags&unix.O_DSYNC != 0 && !writeback && h.direct.Load() {
-		if err := d.makeDurable(); err != nil {
+		if err := f.makeDurable(); err != nil {
 			return err
 		}
 	}
-	d.settlePagesSoon() // the kernel holds the last page until it has this answer
+	f.mode().dropStalePages(false) // the kernel holds the last page until it has this answer
 	return nil
 }
 
 // Allocate is fallocate(2). It extends a file or zeroes a range, but reserves no space: every write goes to new blocks.
 func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 	const zeroes = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
-	d := h.draft
+	f := h.file
 	switch {
-	case d == nil:
+	case f == nil:
 		return ErrNotWritable
 	case mode&^(zeroes|unix.FALLOC_FL_KEEP_SIZE) != 0 || off < 0 || n < 0 || off+n < 0:
 		return eggs.Unsupported
 	case mode&zeroes != 0:
-		if err := d.zero(origin{c, h}, off, n); err != nil {
+		if err := f.zero(origin{c, h}, off, n); err != nil {
 			return err
 		}
 	}
-	d.io.Lock()
-	size := d.body.Size()
-	d.io.Unlock()
+	f.io.Lock()
+	size := f.body.Size()
+	f.io.Unlock()
 	if mode&unix.FALLOC_FL_KEEP_SIZE == 0 && off+n > size {
-		return d.truncate(origin{c, h}, off+n)
+		return f.truncate(origin{c, h}, off+n)
 	}
 	return nil
 }
@@ -143,11 +144,11 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 // machine for two hours: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version,
 // unless it is a stream that is too large to be sent again each time.
 func (h *Handle) Fsync() error {
-	switch d, err := h.fs.draftFor(h); {
+	switch f, err := h.fs.fileFor(h); {
 	case err != nil:
 		return err
-	case d != nil:
-		return d.makeDurable()
+	case f != nil:
+		return f.makeDurable()
 	}
 	return h.fs.Sync()
 }
@@ -156,23 +157,24 @@ func (h *Handle) Fsync() error {
 // locks of lockOwner.
 func (h *Handle) Flush(c Caller, lockOwner uint64) error {
 	h.closed.Store(time.Now().UnixNano())
-	defer h.fs.locks.closed(h.inode.name, lockOwner)
+	defer h.fs.locks.closed(h.name, lockOwner)
 	if !h.publishes {
 		return nil
 	}
-	defer h.draft.settlePages()
-	return h.draft.flush(h, c.PID)
+	err := h.file.flush(h, c.PID)
+	h.file.mode().dropStalePages(true)
+	return err
 }
 
 // Release ends the handle, after its last descriptor and mapping.
 func (h *Handle) Release() {
 	h.closed.Store(releasing)
-	if d := cmp.Or(h.draft, h.joined.Load()); d != nil {
-		d.release(h)
+	if f := cmp.Or(h.file, h.joined.Load()); f != nil {
+		f.release(h)
 	}
 	if h.reader != nil {
 		h.reader.Close()
 	}
 	h.fs.locks.released(h)
-	h.fs.openFiles.remove(h.inode)
+	h.fs.inodes.removeHandle(h)
 }

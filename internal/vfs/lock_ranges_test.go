@@ -12,14 +12,14 @@ import (
 
 // show writes locks as owner, R or W, and the range.
 func (r lockRanges) show() string {
-	slices.SortFunc(r, func(a, b fileLock) int { return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(a.owner, b.owner)) })
+	slices.SortFunc(r, func(a, b fileLock) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.Owner, b.Owner)) })
 	var words []string
 	for _, x := range r {
 		kind := "R"
-		if x.writes {
+		if x.Write {
 			kind = "W"
 		}
-		words = append(words, fmt.Sprintf("%d%s%d-%d", x.owner, kind, x.start, x.end))
+		words = append(words, fmt.Sprintf("%d%s%d-%d", x.Owner, kind, x.Start, x.End))
 	}
 	return strings.Join(words, " ")
 }
@@ -32,19 +32,19 @@ func TestRanges(t *testing.T) {
 		unlock bool
 		want   string
 	}{
-		{nil, fileLock{start: 0, end: last, owner: 1}, false, "1R0-9223372036854775807"},
-		{lockRanges{{start: 0, end: last, owner: 1}}, fileLock{start: 5, end: 9, owner: 1}, true, "1R0-4 1R10-9223372036854775807"},
-		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 3, end: 5, owner: 1, writes: true}, false, "1R0-2 1W3-5 1R6-9"},
-		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 10, end: 12, owner: 1}, false, "1R0-12"},
-		{lockRanges{{start: 10, end: 12, owner: 1}}, fileLock{start: 0, end: 9, owner: 1}, false, "1R0-12"},
-		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 10, end: 12, owner: 2}, false, "1R0-9 2R10-12"},
-		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 11, end: 12, owner: 1}, false, "1R0-9 1R11-12"},
-		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 0, end: last, owner: 2}, true, "1R0-9"},
-		{lockRanges{{start: 0, end: 9, owner: 1}}, fileLock{start: 0, end: last, owner: 1}, true, ""},
+		{nil, fileLock{Lock: Lock{Start: 0, End: last, Owner: 1}}, false, "1R0-9223372036854775807"},
+		{lockRanges{{Lock: Lock{Start: 0, End: last, Owner: 1}}}, fileLock{Lock: Lock{Start: 5, End: 9, Owner: 1}}, true, "1R0-4 1R10-9223372036854775807"},
+		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 3, End: 5, Owner: 1, Write: true}}, false, "1R0-2 1W3-5 1R6-9"},
+		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 10, End: 12, Owner: 1}}, false, "1R0-12"},
+		{lockRanges{{Lock: Lock{Start: 10, End: 12, Owner: 1}}}, fileLock{Lock: Lock{Start: 0, End: 9, Owner: 1}}, false, "1R0-12"},
+		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 10, End: 12, Owner: 2}}, false, "1R0-9 2R10-12"},
+		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 11, End: 12, Owner: 1}}, false, "1R0-9 1R11-12"},
+		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 0, End: last, Owner: 2}}, true, "1R0-9"},
+		{lockRanges{{Lock: Lock{Start: 0, End: 9, Owner: 1}}}, fileLock{Lock: Lock{Start: 0, End: last, Owner: 1}}, true, ""},
 	} {
 		got := c.have.with(c.do)
 		if c.unlock {
-			got = c.have.without(c.do.owner, c.do.start, c.do.end)
+			got = c.have.without(c.do.Owner, c.do.Start, c.do.End)
 		}
 		if got.show() != c.want {
 			t.Errorf("%s and %+v: %s, want %s", c.have.show(), c.do, got.show(), c.want)
@@ -62,7 +62,7 @@ func TestRangesByByte(t *testing.T) {
 		owner, a, b := rng.IntN(2), rng.IntN(size), rng.IntN(size)
 		kind := rng.IntN(3)
 		a, b = min(a, b), max(a, b)
-		l := fileLock{start: uint64(a), end: uint64(b), owner: uint64(owner), writes: kind == 2}
+		l := fileLock{Lock: Lock{Start: uint64(a), End: uint64(b), Owner: uint64(owner), Write: kind == 2}}
 		against := false
 		for i := a; i <= b; i++ {
 			against = against || kind > 0 && model[1-owner][i]+kind > 2
@@ -74,7 +74,7 @@ func TestRangesByByte(t *testing.T) {
 		case against:
 			continue
 		case kind == 0:
-			r = r.without(l.owner, l.start, l.end)
+			r = r.without(l.Owner, l.Start, l.End)
 		default:
 			r = r.with(l)
 		}
@@ -85,9 +85,9 @@ func TestRangesByByte(t *testing.T) {
 		for o, bytes := range model {
 			for i, kind := range bytes {
 				if n := len(want) - 1; i > 0 && kind > 0 && bytes[i-1] == kind {
-					want[n].end++
+					want[n].End++
 				} else if kind > 0 {
-					want = append(want, fileLock{start: uint64(i), end: uint64(i), owner: uint64(o), writes: kind == 2})
+					want = append(want, fileLock{Lock: Lock{Start: uint64(i), End: uint64(i), Owner: uint64(o), Write: kind == 2}})
 				}
 			}
 		}

@@ -10,10 +10,10 @@ import (
 )
 
 // The kernel sends RELEASE, which ends a flock(2), after close(2) has returned. So a request that does not wait, and
-// meets a lock of a file that was closed lately, waits some ticks: that may have been the last close.
+// meets a lock of a file that was closed recently, waits some ticks: that may have been the last close.
 const (
-	closeTime  = time.Second           // for so long a close was "lately"; RELEASE comes sooner, even on a busy machine
-	closeTick  = 10 * time.Millisecond // how often the request looks whether the file was closed
+	closeTime  = time.Second           // for so long a close is recent; RELEASE comes sooner, even on a busy machine
+	closeTick  = 10 * time.Millisecond // how often the request checks whether the file was closed
 	closeTicks = 10                    // ticks take longer on a busy machine, as RELEASE does
 )
 
@@ -24,14 +24,6 @@ type locks struct {
 	waiting []*lockWait // in the order in which they came
 }
 
-// Lock is an advisory lock on a range of bytes.
-type Lock struct {
-	Start, End uint64 // the first and the last byte
-	Write      bool   // it is exclusive
-	Flock      bool   // of flock(2), not of fcntl(2)
-	Owner      uint64 // the kernel's number of a process, or of an open file description
-	PID        uint32
-}
 
 // lockKind is how a lock was asked for. The two kinds do not see each other, as on a local disk.
 type lockKind uint8
@@ -54,7 +46,7 @@ type closing uint8
 
 const (
 	staysOpen closing = iota
-	mayClose          // a descriptor of it was closed lately, perhaps the last
+	mayClose          // a descriptor of it was closed recently, perhaps the last
 	isClosed          // nobody has it open; what was written is being saved
 )
 
@@ -71,10 +63,10 @@ func (h *Handle) closing() closing {
 	return staysOpen
 }
 
-// take gives a request its lock, if no other lock is in its way. mu is held.
+// take gives a request its lock, unless another lock conflicts. mu is held.
 func (t *locks) take(w *lockWait) bool {
-	if w.kind == byFlock { // its old lock ends first; otherwise two readers that both want to write would wait for ever
-		t.drop(w.file, w.kind, func(x fileLock) bool { return x.owner == w.owner && x.writes != w.writes })
+	if w.kind == byFlock { // its old lock ends first; otherwise two readers that both want to write would wait forever
+		t.drop(w.file, w.kind, func(x fileLock) bool { return x.Owner == w.Owner && x.Write != w.Write })
 	}
 	all := w.file.locks[w.kind]
 	if len(all.conflicts(w.fileLock)) > 0 {
@@ -124,26 +116,26 @@ func (t *locks) held(file *openName) bool {
 func (t *locks) unlock(w *lockWait) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keep(w.file, w.kind, w.file.locks[w.kind].without(w.owner, w.start, w.end))
+	t.keep(w.file, w.kind, w.file.locks[w.kind].without(w.Owner, w.Start, w.End))
 }
 
 // closed ends what a process has locked by fcntl(2). Any close(2) of the file does that.
 func (t *locks) closed(file *openName, owner uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.drop(file, byFcntl, func(x fileLock) bool { return x.owner == owner })
+	t.drop(file, byFcntl, func(x fileLock) bool { return x.Owner == owner })
 }
 
 // released ends the locks of an open file description that has ended.
 func (t *locks) released(h *Handle) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for kind := range h.inode.name.locks {
-		t.drop(h.inode.name, lockKind(kind), func(x fileLock) bool { return x.by == h })
+	for kind := range h.name.locks {
+		t.drop(h.name, lockKind(kind), func(x fileLock) bool { return x.by == h })
 	}
 }
 
-// conflict returns the first lock that is in a request's way.
+// conflict returns the first lock that conflicts with a request.
 func (t *locks) conflict(w *lockWait) (fileLock, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -151,7 +143,7 @@ func (t *locks) conflict(w *lockWait) (fileLock, bool) {
 	if len(list) == 0 {
 		return fileLock{}, false
 	}
-	return slices.MinFunc(list, func(a, b fileLock) int { return cmp.Compare(a.start, b.start) }), true
+	return slices.MinFunc(list, func(a, b fileLock) int { return cmp.Compare(a.Start, b.Start) }), true
 }
 
 // lock gives a request its lock: at once, or when it is free if the request waits.
@@ -224,15 +216,15 @@ func (t *locks) deadlocks(w *lockWait) bool {
 		last := next[len(next)-1]
 		next = next[:len(next)-1]
 		for _, x := range last.file.locks[byFcntl].conflicts(last.fileLock) {
-			if x.owner == w.owner {
+			if x.Owner == w.Owner {
 				return true
 			}
-			if asked[x.owner] {
+			if asked[x.Owner] {
 				continue
 			}
-			asked[x.owner] = true
+			asked[x.Owner] = true
 			for _, other := range t.waiting {
-				if other.kind == byFcntl && other.owner == x.owner {
+				if other.kind == byFcntl && other.Owner == x.Owner {
 					next = append(next, other)
 				}
 			}
@@ -242,7 +234,7 @@ func (t *locks) deadlocks(w *lockWait) bool {
 }
 
 func (h *Handle) lockWait(l Lock) *lockWait {
-	w := &lockWait{file: h.inode.name, kind: byFcntl, fileLock: fileLock{l.Start, l.End, l.Write, l.Owner, l.PID, h}}
+	w := &lockWait{file: h.name, kind: byFcntl, fileLock: fileLock{l, h}}
 	if l.Flock {
 		w.kind = byFlock
 	}
@@ -260,5 +252,5 @@ func (h *Handle) Unlock(l Lock) { h.fs.locks.unlock(h.lockWait(l)) }
 // TestLock returns the first lock that conflicts with l.
 func (h *Handle) TestLock(l Lock) (conflict Lock, found bool) {
 	x, found := h.fs.locks.conflict(h.lockWait(l))
-	return Lock{x.start, x.end, x.writes, l.Flock, x.owner, x.pid}, found
+	return x.Lock, found
 }

@@ -16,13 +16,13 @@ type lockTest struct {
 }
 
 func (t *lockTest) want(kind lockKind, owner uint64, by *Handle, writes bool) *lockWait {
-	return &lockWait{file: &t.file, kind: kind, fileLock: fileLock{end: 9, owner: owner, by: by, writes: writes}}
+	return &lockWait{file: &t.file, kind: kind, fileLock: fileLock{Lock: Lock{End: 9, Owner: owner, Write: writes}, by: by}}
 }
 
 func (t *lockTest) lock(w *lockWait, want syscall.Errno) {
 	t.Helper()
 	if got := t.locks.lock(nil, w, false); got != want {
-		t.Errorf("owner %d: %v, want %v", w.owner, got, want)
+		t.Errorf("owner %d: %v, want %v", w.Owner, got, want)
 	}
 }
 
@@ -49,7 +49,6 @@ func (t *lockTest) empty() {
 func TestLocks(t *testing.T) {
 	a := &Handle{}
 	b := &Handle{}
-	a.inode = &openInode{}
 	for name, test := range map[string]func(t *lockTest){
 		"the two kinds": func(t *lockTest) {
 			t.lock(t.want(byFlock, 1, a, true), 0)
@@ -96,14 +95,14 @@ func TestLocks(t *testing.T) {
 		},
 		"two that wait for each other": func(t *lockTest) {
 			first, second := t.want(byFcntl, 1, a, true), t.want(byFcntl, 2, b, true)
-			second.start, second.end = 10, 19
+			second.Start, second.End = 10, 19
 			t.lock(first, 0)
 			t.lock(second, 0)
 			more := *second
-			more.owner = 1
+			more.Owner = 1
 			got := t.later(&more, nil)
 			less := *first
-			less.owner = 2
+			less.Owner = 2
 			if got := t.locks.lock(nil, &less, true); got != syscall.EDEADLK {
 				t.Error(got)
 			}
@@ -116,7 +115,7 @@ func TestLocks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := &lockTest{T: t}
-			a.inode.name = &l.file
+			a.name = &l.file
 			test(l)
 			l.empty()
 		})

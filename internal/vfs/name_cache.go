@@ -6,7 +6,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// nameCache remembers under which names files were looked up lately, since an OPEN with O_TRUNC names only the inode.
+// nameCache remembers under which names files were looked up recently, since an OPEN with O_TRUNC names only the inode.
 // It holds a bounded number. One that was forgotten is looked up again. Files have one name, so the last one seen is
 // the name.
 type nameCache struct {

@@ -7,18 +7,17 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/spool"
 )
 
-// reopenTimeout is how long a draft waits for the OPEN that follows the ESTALE by which it was made. The kernel sends
+// reopenTimeout is how long a new file waits for the OPEN that follows the ESTALE that started it. The kernel sends
 // that OPEN at once, but a thread may be stopped between the two.
 const reopenTimeout = 2 * time.Minute
 
-// crowdTime is how long several callers of other pid namespaces count as a crowd after two were seen at once.
-const crowdTime = 10 * time.Second
+// concurrentTime is how long several callers of other pid namespaces count as concurrent after two were seen at once.
+const concurrentTime = 10 * time.Second
 
 // lateTime is how long after the last replacement of a file an OPEN of another pid namespace counts as a second OPEN
-// that comes late. Its draft was taken by another caller, who has published it already. A program that overwrites the
+// that comes late. Its file was taken by another caller, who has published it already. A program that overwrites the
 // file more often than that is taken for such a caller, and writes where readers see it.
 const lateTime = 50 * time.Millisecond
 
@@ -31,155 +30,152 @@ type pendingKey struct {
 // pendingOpen is a new version that waits for its first OPEN. The OPEN with O_TRUNC that began it was answered ESTALE.
 //
 // The kernel looks the name up again after the first ESTALE of an open(2), and gives up at the second. So what its
-// second look-up finds must be there for its second OPEN, whatever others do to the name meanwhile. That is why nobody
-// else sees this draft before.
+// second lookup finds must be there for its second OPEN, whatever others do to the name meanwhile. That is why nobody
+// else sees this file before then.
 type pendingOpen struct {
-	d     *draft       // nil: the OPEN would not truncate
-	stale eggs.InodeID // the node that was opened
-	named bool         // it had the name then
-	end   *time.Timer  // gives the draft up
-	begun time.Time    // when the OPEN was answered
-	crowd time.Time    // when several callers of other pid namespaces were seen at once
+	f       *file        // nil: the OPEN would not truncate
+	stale   eggs.InodeID // the node that was opened
+	named   bool         // it had the name then
+	end     *time.Timer  // abandons f
+	begun   time.Time    // when the OPEN was answered
+	overlap time.Time    // when several callers of other pid namespaces were seen at once
 }
 
-// awaited returns the draft that a look-up of this caller must find.
-func (ds *drafts) awaited(c pendingKey) *draft {
-	ds.mu.RLock()
-	defer ds.mu.RUnlock()
-	if w := ds.pendingOpens[c]; w != nil && w.d != nil && w.d.state.unpublished() && (c.pid != 0 || w.d.pending) {
-		return w.d
+// awaited returns the file that a lookup of this caller must find.
+func (t *inodeTable) awaited(c pendingKey) *file {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if w := t.pendingOpens[c]; w != nil && w.f != nil && w.f.state.unpublished() && (c.pid != 0 || w.f.pending) {
+		return w.f
 	}
 	return nil
 }
 
 // retryOpen returns Kind Stale, and remembers the OPEN until its caller comes back or reopenTimeout is over.
-func (ds *drafts) retryOpen(c pendingKey, w *pendingOpen) error {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	ds.dropPendingOpen(c)
-	ds.pendingOpens[c], w.begun = w, time.Now()
+func (t *inodeTable) retryOpen(c pendingKey, w *pendingOpen) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.dropPendingOpen(c)
+	t.pendingOpens[c], w.begun = w, time.Now()
 	w.end = time.AfterFunc(reopenTimeout, func() {
-		ds.mu.Lock()
-		if ds.pendingOpens[c] == w {
-			delete(ds.pendingOpens, c)
+		t.mu.Lock()
+		if t.pendingOpens[c] == w {
+			delete(t.pendingOpens, c)
 		}
-		ds.mu.Unlock()
-		if w.d != nil {
-			w.d.abandon()
+		t.mu.Unlock()
+		if w.f != nil {
+			w.f.abandon()
 		}
 	})
 	return eggs.Stale
 }
 
-// dropPendingOpen forgets an OPEN. A draft that nobody has opened yet still has its time. mu is held.
-func (ds *drafts) dropPendingOpen(c pendingKey) {
-	if w := ds.pendingOpens[c]; w != nil {
-		delete(ds.pendingOpens, c)
-		if w.d == nil || !w.d.pending {
+// dropPendingOpen forgets an OPEN. A file that nobody has opened yet keeps its timer. mu is held.
+func (t *inodeTable) dropPendingOpen(c pendingKey) {
+	if w := t.pendingOpens[c]; w != nil {
+		delete(t.pendingOpens, c)
+		if w.f == nil || !w.f.pending {
 			w.end.Stop()
 		}
 	}
 }
 
 // returned notes that a caller came back with its second OPEN.
-func (ds *drafts) returned(c pendingKey) {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
+func (t *inodeTable) returned(c pendingKey) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if c.pid != 0 {
-		ds.dropPendingOpen(c)
+		t.dropPendingOpen(c)
 	}
 }
 
 // isSecondOpen reports whether an OPEN of a finished file is a caller's second one, after which the kernel gives up,
-// though not of the draft that was made for it. lost: the file did not have the name at the first OPEN.
+// though not of the file that was started for it. lost: the file did not have the name at the first OPEN.
 //
 // A caller whose thread is known has opened the file by /proc/PID/fd then, where no name is looked up.
-func (ds *drafts) isSecondOpen(c pendingKey, node eggs.InodeID) (second, lost bool) {
-	ds.mu.Lock()
-	w := ds.pendingOpens[c]
-	if w == nil || w.d != nil && c.pid == 0 {
-		defer ds.mu.Unlock()
-		return w != nil && w.crowded(), false
+func (t *inodeTable) isSecondOpen(c pendingKey, node eggs.InodeID) (second, lost bool) {
+	t.mu.Lock()
+	w := t.pendingOpens[c]
+	if w == nil || w.f != nil && c.pid == 0 {
+		defer t.mu.Unlock()
+		return w != nil && w.isConcurrent(), false
 	}
-	ds.dropPendingOpen(c)
-	ds.mu.Unlock()
-	if w.d == nil {
+	t.dropPendingOpen(c)
+	t.mu.Unlock()
+	if w.f == nil {
 		return true, false
 	}
-	w.d.abandon()
+	w.f.abandon()
 	return w.stale == node, !w.named
 }
 
-// crowded reports whether several callers of other pid namespaces replace a file at once. It can't be known which of
-// them is at its second OPEN, so each gets the file, as on a local disk. drafts.mu is held.
-func (w *pendingOpen) crowded() bool {
+// isConcurrent reports whether several callers of other pid namespaces replace a file at once. It cannot be known which
+// of them is at its second OPEN, so each gets the file, as on a local disk. inodeTable.mu is held.
+func (w *pendingOpen) isConcurrent() bool {
 	switch {
-	case w.d.pending:
+	case w.f.pending:
 		return false
-	case w.d.state.unpublished() && time.Since(w.begun) < crowdTime:
-		w.crowd = time.Now()
+	case w.f.state.unpublished() && time.Since(w.begun) < concurrentTime:
+		w.overlap = time.Now()
 		return true
 	}
-	return time.Since(w.crowd) < crowdTime || time.Since(w.begun) < lateTime
+	return time.Since(w.overlap) < concurrentTime || time.Since(w.begun) < lateTime
 }
 
 // replace starts the new version that an OPEN with O_TRUNC begins, under an id of its own, and answers ESTALE. The
 // kernel then looks the name up again and finds that id. a is the file that has the name, or had it last.
-func (f *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
-	c, ds := pendingKey{at, by.PID}, f.drafts
+func (fs *FS) replace(by origin, at dentry, a *client.Attr, named bool) error {
+	c, t := pendingKey{at, by.PID}, fs.inodes
 	if by.PID == 0 {
-		ds.mu.Lock()
-		if other := ds.pendingOpens[c]; other != nil && other.d != nil && other.d.pending {
-			other.crowd = time.Now()
-			ds.mu.Unlock()
+		t.mu.Lock()
+		if other := t.pendingOpens[c]; other != nil && other.f != nil && other.f.pending {
+			other.overlap = time.Now()
+			t.mu.Unlock()
 			return eggs.Stale
 		}
-		ds.mu.Unlock()
+		t.mu.Unlock()
 	}
 	o := client.CreateOptions{Mode: withoutSetID(a.Mode), UID: a.UID, GID: a.GID}
-	d, err := f.newDraft(f.ctx, at, o, draftOf{replaces: true, pending: true, replaced: a.ID, pid: by.PID})
+	f, err := fs.startFile(fs.ctx, by.PID, binding{at: at, replaces: true, pending: true, replaced: a.ID}, o)
 	if err != nil {
 		return err
 	}
-	d.io.Lock()
-	d.change.attr = *a
-	d.io.Unlock()
-	d.meta.Lock()
-	d.xattrs = maps.Clone(a.Xattrs)
-	d.attr.Size, d.attr.Mtime = a.Size, a.Mtime // those of the old file, until the draft is opened
-	d.meta.Unlock()
-	return ds.retryOpen(c, &pendingOpen{d: d, stale: by.h.node, named: named})
+	f.io.Lock()
+	f.base = *a
+	f.io.Unlock()
+	f.meta.Lock()
+	f.xattrs = maps.Clone(a.Xattrs)
+	f.attr.Size, f.attr.Mtime = a.Size, a.Mtime // those of the old file, until this one is opened
+	f.meta.Unlock()
+	return t.retryOpen(c, &pendingOpen{f: f, stale: by.h.node, named: named})
 }
 
-// abandon ends a draft that nobody has opened.
-func (d *draft) abandon() {
-	d.io.Lock()
-	defer d.io.Unlock()
-	d.fs.drafts.mu.RLock()
-	pending := d.pending
-	d.fs.drafts.mu.RUnlock()
-	if pending {
-		d.endIfUnused()
+// abandon ends a file that nobody has opened.
+func (f *file) abandon() {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if f.info().pending {
+		f.endIfUnused()
 	}
 }
 
-// firstOpen gives a draft that waits for its first OPEN to that OPEN.
-func (d *draft) firstOpen(h *Handle) bool {
-	d.io.Lock()
-	ds := d.fs.drafts
-	ds.mu.Lock()
-	if !d.pending || ds.byNode[d.node] != d {
-		ds.mu.Unlock()
-		d.io.Unlock()
+// firstOpen gives a file that waits for its first OPEN to that OPEN.
+func (f *file) firstOpen(h *Handle) bool {
+	f.io.Lock()
+	t := f.fs.inodes
+	t.mu.Lock()
+	if !f.pending || f.ended {
+		t.mu.Unlock()
+		f.io.Unlock()
 		return false
 	}
-	d.pending = false
-	d.handles++
-	ds.mu.Unlock()
-	d.contentChanged()
-	d.io.Unlock()
+	f.pending = false
+	f.handles++
+	t.mu.Unlock()
+	f.touch()
+	f.io.Unlock()
 	h.publishes = true
-	d.attach(h)
+	f.attach(h)
 	return true
 }
 
@@ -187,39 +183,33 @@ func (d *draft) firstOpen(h *Handle) bool {
 // opened so. An empty one has no bytes that a reader could see change, and programs that lock an empty file need the
 // same inode. One with content can be truncated to nothing, which begins its next version, and then be written. named:
 // the file still has the name.
-func (f *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
-	h, node, ds := by.h, by.h.node, f.drafts
-	ds.mu.Lock()
-	d := ds.byNode[node]
-	for d != nil && d.state.unpublished() { // another OPEN was faster
-		ds.mu.Unlock()
-		if ok, err := d.join(by); ok {
+func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
+	h, node, t := by.h, by.h.node, fs.inodes
+	t.mu.Lock()
+	f := t.fileLocked(node)
+	for f != nil && f.state.unpublished() { // another OPEN was faster
+		t.mu.Unlock()
+		if ok, err := f.join(by); ok {
 			return err
 		}
-		ds.mu.Lock()
-		d = ds.byNode[node]
+		t.mu.Lock()
+		f = t.fileLocked(node)
 	}
-	if d == nil {
-		opener := f.procs.ProcessOf(by.PID)
-		d = &draft{
-			fs: f, node: node, opener: opener, thread: by.PID, forksAtOpen: f.procs.Forks(),
-			at: at, state: clean, linked: named, replaces: true, id: a.ID, writers: []uint32{opener},
-		}
-		d.body = spool.New(f.config.Limits)
+	if f != nil {
+		f.handles++
+	} else {
+		f = fs.newFile(node, binding{at: at, state: clean, linked: named, replaces: true, id: a.ID})
+		f.setOpener(by.PID)
 		if a.Size > 0 {
-			d.state, d.nodeIsFinished = finished, true
-			d.body.SetBase(&lazyReader{fs: f, id: a.ID}, a.Size)
+			f.state, f.nodeIsFinished = finished, true
+			f.body.SetBase(&lazyReader{fs: fs, id: a.ID}, a.Size)
 		}
-		d.adoptAttr(a)
-		ds.byNode[node] = d
-		if named {
-			ds.byDentry[at] = append(ds.byDentry[at], d)
-		}
+		f.adoptAttr(a)
+		t.insert(f)
 	}
-	d.handles++
-	ds.mu.Unlock()
+	t.mu.Unlock()
 	h.publishes = true
-	if err := d.truncateAndAttach(by, h.truncates() && a.Size > 0); err != nil {
+	if err := f.truncateAndAttach(by, h.truncates() && a.Size > 0); err != nil {
 		return err
 	}
 	if a.Size > 0 {
@@ -229,13 +219,13 @@ func (f *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 	return nil
 }
 
-// emptyNow makes an empty version of a finished file at once, since truncate(2) by name has no close to wait for.
-func (f *FS) emptyNow(ctx context.Context, id eggs.InodeID, pid uint32) error {
-	at, ok := f.names.get(id)
+// truncateByName makes an empty version of a finished file at once, since truncate(2) by name has no close to wait for.
+func (fs *FS) truncateByName(ctx context.Context, id eggs.InodeID, pid uint32) error {
+	at, ok := fs.names.get(id)
 	if !ok {
 		return eggs.E("fuse.truncate", eggs.ReadOnly, "")
 	}
-	e, err := f.client.Lookup(ctx, at.dir, at.name)
+	e, err := fs.client.Lookup(ctx, at.dir, at.name)
 	switch {
 	case err != nil:
 		return err
@@ -245,16 +235,16 @@ func (f *FS) emptyNow(ctx context.Context, id eggs.InodeID, pid uint32) error {
 		return nil
 	}
 	o := client.CreateOptions{Mode: withoutSetID(e.Attr.Mode), UID: e.Attr.UID, GID: e.Attr.GID}
-	d, err := f.newDraft(ctx, at, o, draftOf{replaces: true, pid: pid})
+	f, err := fs.startFile(ctx, pid, binding{at: at, replaces: true}, o)
 	if err != nil {
 		return err
 	}
-	d.meta.Lock()
-	d.xattrs = e.Attr.Xattrs
-	d.meta.Unlock()
-	h := &Handle{publishes: true, draft: d}
-	defer d.release(h)
-	d.io.Lock()
-	defer d.io.Unlock()
-	return d.publish()
+	f.meta.Lock()
+	f.xattrs = e.Attr.Xattrs
+	f.meta.Unlock()
+	h := &Handle{publishes: true, file: f}
+	defer f.release(h)
+	f.io.Lock()
+	defer f.io.Unlock()
+	return f.mode().commit()
 }

@@ -1,49 +1,53 @@
 package vfs
 
-import "eggsfs/eggs"
+import (
+	"sync/atomic"
 
-// settlePages has the kernel forget pages that are not those of the draft any more. io must not be held: the kernel
-// waits for requests that read or write these pages.
-func (d *draft) settlePages() {
-	if !d.changeable.Load() {
-		return
-	}
-	d.settling.Lock() // who comes second waits, too
-	defer d.settling.Unlock()
-	if d.stalePages.Swap(false) {
-		d.fs.kernel.InvalidatePages(d.node)
-		d.drops.Add(1)
-		d.untold.Store(true)
+	"eggsfs/eggs"
+)
+
+// pageCache tracks the pages that the kernel has cached for a node.
+type pageCache struct {
+	stale       atomic.Bool   // some may be of another version
+	mu          ioMutex       // held while the kernel drops them
+	drops       atomic.Uint64 // how often it has
+	sizeIgnored atomic.Bool   // it ignores the answers to requests from before a drop, and so the new size
+}
+
+// invalidateStale makes the kernel drop a node's pages if they are stale. file.io must not be held: the kernel waits
+// for requests that read or write these pages.
+func (fs *FS) invalidateStale(n *inode) {
+	n.pages.mu.Lock() // a second caller has to wait for the first one's invalidation
+	defer n.pages.mu.Unlock()
+	if n.pages.stale.Swap(false) {
+		fs.kernel.InvalidatePages(n.id)
+		n.pages.drops.Add(1)
+		n.pages.sizeIgnored.Store(true)
 	}
 }
 
-// tellSize has the kernel take the size of a file that has grown, by giving it the last byte. It passes an answer on to
-// stat(2) without heeding it, when it has dropped pages since the question. A mapping of that size would end in SIGBUS.
-func (d *draft) tellSize(size int64) {
-	d.settling.Lock()
-	defer d.settling.Unlock()
-	before, last := d.info(), make([]byte, 1)
-	if size == 0 || before.unpublished || before.ended || d.stalePages.Load() {
+// storeSize makes the kernel accept the size of a file that has grown, by giving it the last byte. When the kernel has
+// dropped pages since a GETATTR, it passes the answer on to stat(2) but does not use it. A mapping of that size would
+// end in SIGBUS.
+func (f *file) storeSize(size int64) {
+	pages := &f.inode.pages
+	pages.mu.Lock()
+	defer pages.mu.Unlock()
+	before, last := f.info(), make([]byte, 1)
+	if size == 0 || before.unpublished || before.ended || pages.stale.Load() {
 		return
 	}
-	if n, err := d.read(last, size-1, false); n == 0 || err != nil || d.info() != before {
+	if n, err := f.read(last, size-1, false); n == 0 || err != nil || f.info() != before {
 		return
 	}
-	d.fs.kernel.StorePage(d.node, size-1, last)
-	if d.info() != before { // a change has come between
-		d.fs.kernel.InvalidatePages(d.node)
-	}
-}
-
-// settlePagesSoon is settlePages for a request whose answer the kernel needs before it can drop pages.
-func (d *draft) settlePagesSoon() {
-	if d.stalePages.Load() {
-		go d.settlePages()
+	f.fs.kernel.StorePage(f.node, size-1, last)
+	if f.info() != before { // the file has changed meanwhile
+		f.fs.kernel.InvalidatePages(f.node)
 	}
 }
 
 // mayHaveDirtyPages reports whether the kernel may hold data that a program wrote through a mapping, even in a hole.
-func (f *FS) mayHaveDirtyPages(node eggs.InodeID) bool {
-	d := f.drafts.node(node)
-	return d != nil && d.mappable.Load()
+func (fs *FS) mayHaveDirtyPages(node eggs.InodeID) bool {
+	f := fs.inodes.file(node)
+	return f != nil && f.mappable.Load()
 }

@@ -7,8 +7,8 @@ import (
 )
 
 // mayChange reports whether the files in a directory are changeable.
-func (f *FS) mayChange(ctx context.Context, dir eggs.InodeID) (bool, error) {
-	p, err := f.client.Policies(ctx, dir)
+func (fs *FS) mayChange(ctx context.Context, dir eggs.InodeID) (bool, error) {
+	p, err := fs.client.Policies(ctx, dir)
 	if eggs.KindOf(err) == eggs.NotExist { // an open file may outlive its directory
 		return false, nil
 	}
@@ -16,26 +16,26 @@ func (f *FS) mayChange(ctx context.Context, dir eggs.InodeID) (bool, error) {
 }
 
 // mayChangeNow is mayChange for a caller that would refuse a change. The policy may have been set a moment ago.
-func (f *FS) mayChangeNow(ctx context.Context, dir eggs.InodeID) (bool, error) {
-	may, err := f.mayChange(ctx, dir)
+func (fs *FS) mayChangeNow(ctx context.Context, dir eggs.InodeID) (bool, error) {
+	may, err := fs.mayChange(ctx, dir)
 	if !may && err == nil {
-		p, err := f.client.FreshPolicies(ctx, dir)
+		p, err := fs.client.FreshPolicies(ctx, dir)
 		return err == nil && p.Files.Changeable, nil
 	}
 	return may, err
 }
 
 // isChangeable reports whether a node is a changeable file, and its name. changes: the caller wants to change it in
-// place. A draft that was begun before the directory got the policy becomes changeable.
-func (f *FS) isChangeable(ctx context.Context, node eggs.InodeID, changes bool) (dentry, bool, error) {
-	d := f.drafts.node(node) // first: a draft records its name and version before it ends
-	at, named := f.names.get(node)
+// place. A file that was opened before the directory got the policy becomes changeable.
+func (fs *FS) isChangeable(ctx context.Context, node eggs.InodeID, changes bool) (dentry, bool, error) {
+	f := fs.inodes.file(node) // first: an open file records its name and version before it ends
+	at, named := fs.names.get(node)
 	if !named { // the cache evicts a file's node and its newest version independently
-		at, named = f.names.get(f.versions.of(node))
+		at, named = fs.names.get(fs.inodes.versionOf(node))
 	}
-	if d != nil {
-		s := d.info()
-		if d.changeable.Load() {
+	if f != nil {
+		s := f.info()
+		if f.isChangeable() {
 			return s.at, true, nil
 		}
 		at, named = s.at, s.linked && !s.pending
@@ -43,23 +43,25 @@ func (f *FS) isChangeable(ctx context.Context, node eggs.InodeID, changes bool) 
 	if !named {
 		return at, false, nil
 	}
-	ask := f.mayChange
+	ask := fs.mayChange
 	if changes {
-		ask = f.mayChangeNow
+		ask = fs.mayChangeNow
 	}
 	may, err := ask(ctx, at.dir)
-	if may && d != nil {
-		err = d.becomeChangeable(ctx)
+	if may && f != nil {
+		f.io.Lock()
+		defer f.io.Unlock()
+		err = f.mode().allowChanges(ctx)
 	}
 	return at, may && err == nil, err
 }
 
-// opensChangeable is isChangeable for an OPEN. A reader goes on when the policy can't be found out.
-func (f *FS) opensChangeable(ctx context.Context, h *Handle) (dentry, bool, error) {
+// opensChangeable is isChangeable for an OPEN. A reader goes on if the policy cannot be fetched.
+func (fs *FS) opensChangeable(ctx context.Context, h *Handle) (dentry, bool, error) {
 	writes, truncates := h.mayWrite(), h.truncates()
-	at, is, err := f.isChangeable(ctx, h.node, writes && !truncates)
-	if is && truncates { // its draft may be older than the policy, or than a move
-		is, err = f.mayChange(ctx, at.dir)
+	at, is, err := fs.isChangeable(ctx, h.node, writes && !truncates)
+	if is && truncates { // it may have been opened before the policy changed, or before a move
+		is, err = fs.mayChange(ctx, at.dir)
 	}
 	if !writes && !truncates {
 		err = nil
@@ -67,58 +69,33 @@ func (f *FS) opensChangeable(ctx context.Context, h *Handle) (dentry, bool, erro
 	return at, is, err
 }
 
-// becomeChangeable makes the draft of a write-once file that of a changeable one.
-func (d *draft) becomeChangeable(ctx context.Context) error {
-	d.io.Lock()
-	defer d.io.Unlock()
-	s := d.info()
-	if d.changeable.Load() || s.ended {
-		return nil
+// fileFor returns the open file that a handle reads, or nil. The reader of a write-once file joins the other handles
+// when the file changes after all. Otherwise it would fill the shared pages with its old version.
+func (fs *FS) fileFor(h *Handle) (*file, error) {
+	if h.file != nil || h.version == 0 {
+		return h.file, nil
 	}
-	d.change.displaces = s.replaces
-	if s.id != 0 {
-		a, err := d.fs.client.Stat(ctx, s.id)
-		if err != nil {
-			return err
-		}
-		d.change = change{attr: a}
-		d.setFirst(nodeOf(&a))
+	if f := h.joined.Load(); f != nil {
+		return f, nil
 	}
-	if d.state == finished {
-		d.setState(clean)
-	}
-	d.stalePages.Store(true)
-	d.changeable.Store(true)
-	return nil
-}
-
-// draftFor returns the draft that a handle reads, or nil. A handle that was opened as one of a write-once file joins
-// the draft when its file changes after all. Otherwise it would fill the pages that all share with its old version.
-func (f *FS) draftFor(h *Handle) (*draft, error) {
-	if h.draft != nil || h.version == 0 {
-		return h.draft, nil
-	}
-	if d := h.joined.Load(); d != nil {
-		return d, nil
-	}
-	version, changed := f.versions.known(h.node)
-	if d := f.drafts.node(h.node); d != nil && !d.changeable.Load() || d == nil && (!changed || version == h.version) {
+	version, changed := fs.inodes.knownVersion(h.node)
+	if f := fs.inodes.file(h.node); f != nil && !f.isChangeable() || f == nil && (!changed || version == h.version) {
 		return nil, nil
 	}
-	d := f.joinShared(h.node)
-	if d == nil {
-		a, err := f.client.Stat(f.ctx, f.versions.of(h.node))
+	f := fs.inodes.retain(h.node)
+	if f == nil {
+		a, err := fs.client.Stat(fs.ctx, fs.inodes.versionOf(h.node))
 		if err != nil {
 			return nil, err
 		}
-		at, ok := f.names.get(h.node)
+		at, ok := fs.names.get(h.node)
 		if !ok {
-			at = f.openFiles.nameOf(h.inode)
+			at = fs.inodes.lastName(h)
 		}
-		d = f.beginShared(h, at, &a, 0)
+		f = fs.beginShared(h, at, &a, 0)
 	}
-	if !h.joined.CompareAndSwap(nil, d) { // another read was faster
-		d.release(h)
+	if !h.joined.CompareAndSwap(nil, f) { // another read was faster
+		f.release(h)
 	}
-	return d, nil
+	return f, nil
 }

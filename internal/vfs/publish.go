@@ -7,149 +7,102 @@ import (
 	"eggsfs/eggs"
 )
 
-// publish makes the file durable and visible, unless it has no name any more. io is held.
-func (d *draft) publish() error {
-	if s := d.info(); !s.linked && s.orphan != movedAway {
-		return d.tellOrphan()
+// committed records that send has published the file. first is the first version of a changeable file. io is held.
+func (f *file) committed(first eggs.InodeID, start time.Time) {
+	t := f.fs.inodes
+	t.mu.Lock()
+	f.id, f.first, f.replaces = f.writer.ID(), first, true
+	t.setState(f, clean)
+	t.supersede(f)
+	at := f.at // another mount may have renamed a changeable file
+	t.mu.Unlock()
+	f.publishes++
+	f.writer = nil
+	f.fs.names.put(f.id, at)
+	if err := f.mergeLateAttr(); err != nil {
+		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}
-	start := time.Now()
-	w, err := d.sendNext()
-	if w == nil && err == nil {
-		return d.tellOrphan()
-	}
-	if err == nil && d.durable {
-		if err = d.fs.Sync(); err != nil {
-			d.doubted() // the error may be another file's
-		}
-	}
-	if err != nil {
-		return d.notPublished(err)
-	}
-	ds := d.fs.drafts
-	d.publishes++
-	ds.mu.Lock()
-	d.id, d.first, d.replaces = w.ID(), d.next.First, true
-	ds.setState(d, clean)
-	ds.replaced(d)
-	at := d.at // another mount may have renamed a changeable file
-	ds.mu.Unlock()
-	d.writer, d.doubts = nil, nil
-	d.fs.names.put(w.ID(), at)
-	if d.changeable.Load() {
-		d.fs.names.put(d.node, at)
-	}
-	if err := d.mergeLateAttr(); err != nil {
-		d.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
-	}
-	d.body.Rebase(&lazyReader{fs: d.fs, id: w.ID()})
-	d.published, d.took = time.Now(), time.Since(start)
-	d.fs.log.Debug("published", "inode", w.ID(), "name", at.name,
-		"size", d.body.Size(), "took", d.took)
-	return d.tellOverwritten()
+	f.body.Rebase(&lazyReader{fs: f.fs, id: f.id})
+	f.fs.log.Debug("published", "inode", f.id, "name", at.name, "size", f.body.Size(), "took", time.Since(start))
 }
 
-// send sends what is left and closes the writer. It replaces a writer whose construction expired, once, if all bytes
-// are still here. It always replaces one that was made for another directory, and sends everything anew: a file under
-// construction can't leave the shard of its directory.
-func (d *draft) send() (Writer, error) {
-	old := d.writer
-	moved := old != nil && d.writerFor.dir != d.info().at.dir
-	if moved && d.body.Streaming() {
-		if err := d.body.ToOverlay(); err != nil {
-			return nil, err
+// send sends the rest of the content and closes the writer, which makes the file durable and gives it its name. next is
+// nil for a write-once file. io is held.
+//
+// It replaces an expired writer once, if all bytes are still here. It always replaces one that was created for another
+// directory, and sends everything again: a transient file cannot leave the shard of its directory.
+func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) {
+	old := f.writer
+	moved := old != nil && f.writerFor.dir != f.info().at.dir
+	if moved && f.body.Streaming() || old != nil && f.body.Fragmented() {
+		if err := f.body.ToOverlay(); err != nil {
+			return 0, err
 		}
 	}
-	if old != nil && d.body.Fragmented() {
-		if err := d.body.ToOverlay(); err != nil {
-			return nil, err
-		}
-	}
-	fresh := old == nil || moved || d.body.WriterStale() || d.body.HasOverlay() && old.Size() > 0
+	fresh := old == nil || moved || f.body.WriterStale() || f.body.HasOverlay() && old.Size() > 0
 	defer func() {
-		if old != nil && old != d.writer {
-			d.retire(old)
+		if old != nil && old != f.writer {
+			f.retireWriter(old)
 		}
 	}()
 	for try := 0; ; try++ {
 		if fresh {
-			if _, err := d.newWriter(); err != nil {
-				return nil, err
+			if _, err := f.newWriter(); err != nil {
+				return 0, err
 			}
 		}
-		err := d.closeWriter()
-		if err == nil {
-			return d.writer, nil
-		}
+		replaced, err := f.closeWriter(next)
 		lost := eggs.KindOf(err) == eggs.Expired || eggs.KindOf(err) == eggs.BadSession
-		if try > 0 || !lost || d.body.Streaming() {
-			return nil, err
+		if try > 0 || !lost || f.body.Streaming() {
+			return replaced, err
 		}
-		if d.writer != old {
-			d.writer.Abort()
-			d.writer = old // it may hold the reservation of the name, which the next writer has to share
+		if f.writer != old {
+			f.writer.Abort()
+			f.writer = old // it may hold the reservation of the name, which the next writer has to share
 		}
 		fresh = true
 	}
 }
 
-func (d *draft) closeWriter() error {
-	if err := d.body.Send(d.writer); err != nil {
-		return err
+func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err error) {
+	if err := f.body.Send(f.writer); err != nil {
+		return 0, err
 	}
-	d.describe()
-	d.pin(d.writer) // the draft may outlive a close that fails
-	if d.changeable.Load() {
-		d.writer.Succeed(d.next)
+	f.describe()
+	f.pin(f.writer) // the file may outlive a close that fails
+	if next != nil {
+		f.writer.Succeed(*next)
 	}
-	replaced, err := d.writer.Close(d.fs.ctx)
-	d.overwrote = 0
-	if d.changeable.Load() && !d.change.displaces && replaced != d.next.Follows {
-		d.overwrote = replaced
-	}
-	return err
+	return f.writer.Close(f.fs.ctx)
 }
 
 // describe tells the writer the file's name and attributes. io is held.
-func (d *draft) describe() {
-	if name := d.info().at.name; name != d.writerFor.name {
-		d.writer.Rename(name)
-		d.writerFor.name = name
+func (f *file) describe() {
+	if name := f.info().at.name; name != f.writerFor.name {
+		f.writer.Rename(name)
+		f.writerFor.name = name
 	}
-	a := d.snapshot()
-	d.writer.SetAttr(client.SetAttr{
+	a := f.currentAttr()
+	f.writer.SetAttr(client.SetAttr{
 		Mode: &a.Mode, UID: &a.UID, GID: &a.GID, Mtime: &a.Mtime, Atime: &a.Atime,
 	})
-	d.writer.SetXattrs(a.Xattrs)
+	f.writer.SetXattrs(a.Xattrs)
 }
 
-// notPublished ends a publish that failed, which close(2) reports. The changes of a changeable file stay, and the next
-// close or fsync(2) tries again; another file is given up. io is held.
-func (d *draft) notPublished(err error) error {
-	if !d.changeable.Load() || d.body.Streaming() {
-		d.giveUp(err)
-		return err
+// giveUp drops the content after a failed publish, and returns err. io is held.
+func (f *file) giveUp(err error, keepName bool) error {
+	f.err = err
+	t := f.fs.inodes
+	t.mu.Lock()
+	t.setState(f, clean)
+	if !keepName {
+		t.unlink(f)
 	}
-	if eggs.KindOf(err) == eggs.Indeterminate {
-		d.doubted()
+	t.mu.Unlock()
+	if f.writer != nil && eggs.KindOf(err) != eggs.Indeterminate {
+		f.writer.Abort()
 	}
-	d.dropWriter()
-	d.fs.log.Warn("a change could not be published", "inode", d.node, "err", err)
+	f.writer = nil
+	f.fs.log.Warn("a file could not be published", "inode", f.node, "err", err)
 	return err
-}
-
-// giveUp drops the file after a failed publish.
-func (d *draft) giveUp(err error) {
-	d.err = err
-	ds := d.fs.drafts
-	ds.mu.Lock()
-	ds.setState(d, clean)
-	if !d.changeable.Load() || d.id == 0 {
-		ds.unlink(d)
-	}
-	ds.mu.Unlock()
-	if d.writer != nil && eggs.KindOf(err) != eggs.Indeterminate {
-		d.writer.Abort()
-	}
-	d.writer = nil
-	d.fs.log.Warn("a file could not be published", "inode", d.node, "err", err)
 }

@@ -48,12 +48,12 @@ type Dir struct {
 
 // page is what was answered; entries is nil before that.
 type page struct {
-	entries []client.Entry
-	owner   eggs.InodeID
-	known   int       // of entries: before it, directories have their attributes
-	end     bool      // it is the last
-	asked   time.Time // when it was asked for: its names and attributes are no older
-	made    []*draft  // the files that this mount was making in the directory then
+	entries  []client.Entry
+	owner    eggs.InodeID
+	known    int       // of entries: before it, directories have their attributes
+	end      bool      // it is the last
+	asked    time.Time // when it was asked for: its names and attributes are no older
+	creating []*file   // the files that this mount was creating in the directory then
 }
 
 // fetch is a page on its way. page and err may be read when done is closed.
@@ -81,7 +81,7 @@ type DirEntry struct {
 }
 
 // OpenDir opens a directory.
-func (f *FS) OpenDir(dir eggs.InodeID) *Dir { return &Dir{fs: f, id: dir} }
+func (fs *FS) OpenDir(dir eggs.InodeID) *Dir { return &Dir{fs: fs, id: dir} }
 
 // Close closes the directory.
 func (l *Dir) Close() {
@@ -111,29 +111,29 @@ func (l *Dir) ReadPlus(ctx context.Context, offset uint64, add func(DirEntry) bo
 // lookup answers a lookup from the current page. The kernel may cache the answer for the rest of its time-out, and gets
 // none when that is over.
 func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
-	f, isFile := l.fs, !e.Target.IsDir()
-	if e.Attr == nil || e.Attr.ID != e.Target || isFile && f.config.FileTimeout == 0 {
+	fs, isFile := l.fs, !e.Target.IsDir()
+	if e.Attr == nil || e.Attr.ID != e.Target || isFile && fs.config.FileTimeout == 0 {
 		return Entry{}, false
 	}
 	a := *e.Attr
 	if isFile {
 		at := dentry{l.id, e.Name}
-		f.noteName(&a, at)
-		if a.ID = nodeOf(&a); f.drafts.at(at) || f.drafts.node(a.ID) != nil {
+		fs.cacheName(&a, at)
+		if a.ID = nodeOf(&a); len(fs.inodes.filesAt(at)) > 0 || fs.inodes.file(a.ID) != nil {
 			return Entry{}, false // the name is about to mean another file
 		}
-		if shown, changed := f.versions.known(a.ID); changed && shown != e.Target {
+		if shown, changed := fs.inodes.knownVersion(a.ID); changed && shown != e.Target {
 			return Entry{}, false // the page may be older than the version that is shown
 		}
 	}
-	left := f.timeout(a.ID) - time.Since(l.asked)
+	left := fs.timeout(a.ID) - time.Since(l.asked)
 	if left <= 0 {
 		return Entry{}, false
 	}
 	if isFile {
-		f.noteVersion(a.ID, e.Target, 1)
+		fs.recordVersion(a.ID, e.Target, 1)
 	}
-	return Entry{f.attr(&a, left), left}, true
+	return Entry{fs.attr(&a, left), left}, true
 }
 
 func dirEntry(e *client.Entry, off uint64) DirEntry {
@@ -206,7 +206,7 @@ func (l *Dir) parent() eggs.InodeID {
 	return l.owner
 }
 
-// loadPage takes the page after an offset, adds this mount's drafts to it, and has the next page fetched.
+// loadPage takes the page after an offset, adds this mount's unpublished files to it, and has the next page fetched.
 func (l *Dir) loadPage(ctx context.Context, after uint64) error {
 	var p page
 	var err error
@@ -229,10 +229,10 @@ func (l *Dir) loadPage(ctx context.Context, after uint64) error {
 		last = p.entries[len(p.entries)-1].Cursor
 		l.ahead = l.fetchAhead(last, l.looks > 1)
 	}
-	p.entries = l.withDrafts(&p, after, last)
-	p.made = nil
+	p.entries = l.withUnpublished(&p, after, last)
+	p.creating = nil
 	if p.known > 0 {
-		p.known = len(p.entries) // drafts are files
+		p.known = len(p.entries) // unpublished files are not directories
 	}
 	l.page, l.next = p, 0
 	return nil
@@ -255,21 +255,21 @@ func (l *Dir) fetchAhead(after uint64, attrs bool) *fetch {
 // fetch asks for a page, with attributes if the kernel may keep those of files a while. The inode numbers of
 // changeable files are among their attributes, too.
 func (l *Dir) fetch(ctx context.Context, after uint64, limit int) (page, error) {
-	f, dir := l.fs, l.id
-	p := page{asked: time.Now(), made: f.drafts.newIn(dir)}
-	everything := f.config.FileTimeout > 0
+	fs, dir := l.fs, l.id
+	p := page{asked: time.Now(), creating: fs.inodes.newIn(dir)}
+	everything := fs.config.FileTimeout > 0
 	if !everything {
-		everything, _ = f.mayChange(ctx, dir) // the names are right without
+		everything, _ = fs.mayChange(ctx, dir) // the names are right without
 	}
 	var err error
-	p.entries, p.owner, p.end, err = f.client.ReadDir(ctx, dir, after, limit, everything)
+	p.entries, p.owner, p.end, err = fs.client.ReadDir(ctx, dir, after, limit, everything)
 	if err != nil {
 		return page{}, err
 	}
 	if p.entries == nil {
 		p.entries = []client.Entry{}
 	}
-	if everything || f.config.DirTimeout == 0 {
+	if everything || fs.config.DirTimeout == 0 {
 		p.known = len(p.entries)
 	}
 	return p, nil
@@ -305,20 +305,16 @@ func (l *Dir) statDirs(ctx context.Context, entries []client.Entry) {
 	}
 }
 
-// withDrafts merges into a page the files that this mount is making, and those that it was making when the page was
-// asked for. One that got its name since then may be in neither the page nor the present drafts.
-func (l *Dir) withDrafts(p *page, after, last uint64) []client.Entry {
-	list, entries := append(p.made, l.fs.drafts.newIn(l.id)...), p.entries
-	for _, d := range list {
-		s := d.info()
+// withUnpublished merges into a page the files that this mount is creating, and those that it was creating when the
+// page was asked for. One that got its name since then may be in neither the page nor the open files.
+func (l *Dir) withUnpublished(p *page, after, last uint64) []client.Entry {
+	list, entries := append(p.creating, l.fs.inodes.newIn(l.id)...), p.entries
+	for _, f := range list {
+		s := f.info()
 		c := eggs.NameHash(s.at.name)
 		named := func(e client.Entry) bool { return e.Name == s.at.name }
 		if s.linked && s.at.dir == l.id && c > after && c <= last && !slices.ContainsFunc(entries, named) {
-			id := cmp.Or(s.id, d.node)
-			if d.changeable.Load() {
-				id = d.node
-			}
-			entries = append(entries, client.Entry{Name: s.at.name, Target: id, Cursor: c})
+			entries = append(entries, client.Entry{Name: s.at.name, Target: f.mode().listedNode(s.id), Cursor: c})
 		}
 	}
 	if len(list) > 0 {

@@ -19,10 +19,10 @@ type lazyReader struct {
 }
 
 // openReader returns a reader that uses the cache, if the mount has one.
-func (f *FS) openReader(id eggs.InodeID) *lazyReader {
-	r := &lazyReader{fs: f, id: id}
-	if f.config.Cache != nil {
-		r.copy = f.config.Cache.Open(filecache.Key(id))
+func (fs *FS) openReader(id eggs.InodeID) *lazyReader {
+	r := &lazyReader{fs: fs, id: id}
+	if fs.config.Cache != nil {
+		r.copy = fs.config.Cache.Open(filecache.Key(id))
 	}
 	return r
 }

@@ -7,8 +7,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// setgidDirs are the directories that give their group to what is made in them: those with the set-group-id bit. The
-// kernel has asked for a directory's attributes before it makes something there, so they are known without a question.
+// setgidDirs are the directories that give their group to what is created in them: those with the set-group-id bit. The
+// kernel has asked for a directory's attributes before it creates something there, so they are known without a request.
 type setgidDirs struct {
 	mu   sync.RWMutex
 	gids map[eggs.InodeID]uint32
@@ -51,21 +51,21 @@ func (s *setgidDirs) update(a *client.Attr) {
 	s.gids[a.ID] = a.GID
 }
 
-// options are the attributes of what a caller makes in a directory.
-func (f *FS) options(c Caller, dir eggs.InodeID, mode uint32) client.CreateOptions {
+// options are the attributes of what a caller creates in a directory.
+func (fs *FS) options(c Caller, dir eggs.InodeID, mode uint32) client.CreateOptions {
 	o := client.CreateOptions{Mode: mode & 0o7777, UID: c.UID, GID: c.GID}
-	f.setgid.mu.RLock()
-	defer f.setgid.mu.RUnlock()
-	if gid, ok := f.setgid.gids[dir]; ok {
+	fs.setgid.mu.RLock()
+	defer fs.setgid.mu.RUnlock()
+	if gid, ok := fs.setgid.gids[dir]; ok {
 		o.GID = gid
 	}
 	return o
 }
 
 // inherits reports whether a directory made in dir gets the set-group-id bit.
-func (f *FS) inherits(dir eggs.InodeID) bool {
-	f.setgid.mu.RLock()
-	defer f.setgid.mu.RUnlock()
-	_, ok := f.setgid.gids[dir]
+func (fs *FS) inherits(dir eggs.InodeID) bool {
+	fs.setgid.mu.RLock()
+	defer fs.setgid.mu.RUnlock()
+	_, ok := fs.setgid.gids[dir]
 	return ok
 }

@@ -1,6 +1,6 @@
 package vfs
 
-// state says how far a file under construction is on its way to being published.
+// state says how far an open file is from being published.
 type state uint8
 
 const (
@@ -23,7 +23,7 @@ func (s state) String() string {
 // unpublished reports whether there is something to publish.
 func (s state) unpublished() bool { return s >= dirty }
 
-// event is what happens to a file under construction.
+// event is what happens to an open file.
 type event uint8
 
 const (
@@ -32,7 +32,7 @@ const (
 	onClose                  // a writer closes it, and others have it open still
 	onCrash                  // a writer is killed, or ends by a fault
 	onLastClose              // the last writer closes it
-	onRelease                // somebody who never wrote closes it last, or RELEASE comes without a FLUSH
+	onRelease                // a process that never wrote closes it last, or RELEASE comes without a FLUSH
 	events
 )
 
@@ -46,35 +46,35 @@ var transitions = [publish][events]state{
 	acknowledged: {acknowledged, acknowledged, acknowledged, acknowledged, publish, publish},
 }
 
-// on moves the draft to its next state, and reports whether it is to be published now. io is held.
-func (d *draft) on(e event) (publishNow bool) {
-	next := transitions[d.state][e]
+// on moves the file to its next state, and reports whether it is to be published now. io is held.
+func (f *file) on(e event) (publishNow bool) {
+	next := transitions[f.state][e]
 	if next == publish {
-		d.setState(dirty)
+		f.setState(dirty)
 		return true
 	}
-	d.setState(next)
+	f.setState(next)
 	return false
 }
 
-// setState is drafts.setState for a caller that holds io only. Most writes change no state, and take no lock.
-func (d *draft) setState(s state) {
-	if d.state == s {
+// setState is inodeTable.setState for a caller that holds io only. Most writes change no state, and take no lock.
+func (f *file) setState(s state) {
+	if f.state == s {
 		return
 	}
-	ds := d.fs.drafts
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	ds.setState(d, s)
+	t := f.fs.inodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.setState(f, s)
 }
 
-// setState keeps count of the unpublished drafts. mu is held, and the draft's io unless nobody else knows the draft.
-func (ds *drafts) setState(d *draft, s state) {
+// setState keeps count of the unpublished files. mu is held, and the file's io.
+func (t *inodeTable) setState(f *file, s state) {
 	switch {
-	case s.unpublished() && !d.state.unpublished():
-		ds.unpublished++
-	case d.state.unpublished() && !s.unpublished():
-		ds.unpublished--
+	case s.unpublished() && !f.state.unpublished():
+		t.unpublished++
+	case f.state.unpublished() && !s.unpublished():
+		t.unpublished--
 	}
-	d.state = s
+	f.state = s
 }

@@ -40,9 +40,9 @@ acknowledged  acknowledged  acknowledged  acknowledged  acknowledged  publish   
 
 // A file that is to be published stays dirty until that succeeds, so that the next close tries again.
 func TestPublishNow(t *testing.T) {
-	ds := newDrafts()
-	d := &draft{fs: &FS{drafts: ds}}
-	ds.add(d)
+	table := newInodeTable()
+	f := &file{fs: &FS{inodes: table}, binding: binding{state: dirty}}
+	table.insert(f)
 	for _, step := range []struct {
 		event   event
 		becomes state
@@ -57,13 +57,13 @@ func TestPublishNow(t *testing.T) {
 		{onCrash, acknowledged, false},
 		{onRelease, dirty, true},
 	} {
-		if publish := d.on(step.event); publish != step.publish || d.state != step.becomes || ds.unpublished != 1 {
+		if publish := f.on(step.event); publish != step.publish || f.state != step.becomes || table.unpublished != 1 {
 			t.Fatalf("event %d: %s, published %v, %d unpublished; want %s, %v, 1",
-				step.event, d.state, publish, ds.unpublished, step.becomes, step.publish)
+				step.event, f.state, publish, table.unpublished, step.becomes, step.publish)
 		}
 	}
-	ds.setState(d, clean)
-	if d.on(onRelease) || ds.unpublished != 0 {
-		t.Errorf("a published file is published again, or counts as unpublished (%d)", ds.unpublished)
+	table.setState(f, clean)
+	if f.on(onRelease) || table.unpublished != 0 {
+		t.Errorf("a published file is published again, or counts as unpublished (%d)", table.unpublished)
 	}
 }

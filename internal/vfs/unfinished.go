@@ -1,70 +1,84 @@
 package vfs
 
-// fsync makes what was written durable, as an unfinished file of the cluster. io is held.
-//
-// What is in memory stays there. When a program only appends, the writer gets what is new. Otherwise another writer
-// gets everything.
-func (d *draft) fsync() error {
-	if s := d.info(); !s.unpublished || !s.linked {
-		return nil
+// makeDurable does the work of Fsync for an open file.
+func (f *file) makeDurable() error {
+	defer func() { f.mode().dropStalePages(true) }()
+	f.io.Lock()
+	defer f.io.Unlock()
+	if f.err != nil {
+		return f.err
 	}
-	return d.sync()
+	if f.durable = true; !f.state.unpublished() {
+		return f.fs.Sync()
+	}
+	return f.mode().onFsync()
 }
 
-func (d *draft) sync() error {
-	moved := d.writer != nil && d.writerFor.dir != d.info().at.dir
-	if d.synced && !moved {
+// saveUnfinished makes what was written durable, as an unfinished file of the cluster, unless the file has lost its
+// name. io is held.
+func (f *file) saveUnfinished() error {
+	if !f.info().linked {
 		return nil
 	}
-	if moved && d.body.Streaming() { // its bytes are in the shard of the directory in which it was begun
-		if err := d.body.ToOverlay(); err != nil {
+	return f.checkpoint()
+}
+
+// checkpoint saves the content in the cluster. What is in memory stays there. When a program only appends, the writer
+// gets what is new. Otherwise another writer gets everything. io is held.
+func (f *file) checkpoint() error {
+	moved := f.writer != nil && f.writerFor.dir != f.info().at.dir
+	if f.synced && !moved {
+		return nil
+	}
+	if moved && f.body.Streaming() { // its bytes are in the shard of the directory in which it was created
+		if err := f.body.ToOverlay(); err != nil {
 			return err
 		}
 	}
-	old, oldFor := d.writer, d.writerFor
+	old, oldFor := f.writer, f.writerFor
 	var w Writer
 	var err error
-	if moved || d.body.HasOverlay() || d.body.WriterStale() {
-		w, err = d.newWriter()
+	if moved || f.body.HasOverlay() || f.body.WriterStale() {
+		w, err = f.newWriter()
 	} else {
-		w, err = d.currentWriter()
+		w, err = f.currentWriter()
 	}
 	if err != nil {
 		return err
 	}
-	if err = d.body.Checkpoint(w); err == nil {
-		err = w.Save(d.fs.ctx)
+	if err = f.body.Checkpoint(w); err == nil {
+		err = w.Save(f.fs.ctx)
 	}
-	if err != nil && !d.body.Streaming() && w != old { // the old writer has all that was saved before
+	if err != nil && !f.body.Streaming() && w != old { // the old writer has all that was saved before
 		w.Abort()
-		d.writer, d.writerFor = old, oldFor
-		d.body.SetWriterStale(true)
+		f.writer, f.writerFor = old, oldFor
+		f.body.SetWriterStale(true)
 		return err
 	}
 	if old != nil && old != w {
-		d.retire(old)
+		f.retireWriter(old)
 	}
-	d.synced = err == nil
+	f.synced = err == nil
 	return err
 }
 
-// leaveUnfinished puts an unfinished file into the past of its name when the draft ends, because its writer was killed
-// or the mount ends. If that can't be, the cluster keeps it for two hours. io is held.
-func (d *draft) leaveUnfinished() {
-	if d.body.Size() == 0 {
+// archiveUnfinished keeps unpublished content as an unfinished snapshot of its name, after its writer was killed or
+// when the mount ends. If that fails, the cluster keeps it for two hours. io is held.
+func (f *file) archiveUnfinished() {
+	if f.body.Size() == 0 {
 		return
 	}
-	if err := d.sync(); err != nil {
-		d.fs.log.Warn("an unfinished file is lost", "inode", d.node, "err", err)
-		d.reportLoss("save", err)
+	if err := f.checkpoint(); err != nil {
+		f.fs.log.Warn("an unfinished file is lost", "inode", f.node, "err", err)
+		f.reportLoss("save", err)
 		return
 	}
-	w, name := d.writer, d.fs.describe(d.info().at)
-	d.describe()
-	d.writer = nil
-	if err := w.Archive(d.fs.ctx); err != nil {
-		d.fs.log.Warn("an unfinished file is kept for two hours: eggs undelete --unfinished", "name", name, "err", err)
+	w, name := f.writer, f.fs.describe(f.info().at)
+	f.describe()
+	f.writer = nil
+	if err := w.Archive(f.fs.ctx); err != nil {
+		f.fs.log.Warn("an unfinished file is kept for two hours: eggs undelete --unfinished", "name", name, "err", err)
 		return
 	}
-	d.fs.log.Info("an unfinished file is kept: eggs undelete", "name", name)
+	f.fs.log.Info("an unfinished file is kept: eggs undelete", "name", name)
 }

@@ -36,7 +36,7 @@ var Harness = []patch.Patch{
 	forgetReply,
 	{
 		Name: "publish-flush", // a file is published at its first flush, while others still write
-		Cuts: patch.Replace("internal/vfs/close.go", "if c.Held != procfs.Nobody {",
+		Cuts: patch.Replace("internal/vfs/write_once.go", "if c.Held != procfs.Nobody {",
 			"if c.Held != procfs.Nobody && !OFF {"),
 	},
 	dropLock,
@@ -52,13 +52,13 @@ var Harness = []patch.Patch{
 	hastyAnswer, hastySync,
 	{
 		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
-		Cuts: patch.Replace("internal/vfs/pages.go", "if d.stalePages.Swap(false) {",
-			"if d.stalePages.Swap(false) && !OFF {"),
+		Cuts: patch.Replace("internal/vfs/pages.go", "if n.pages.stale.Swap(false) {",
+			"if n.pages.stale.Swap(false) && !OFF {"),
 	},
 	{
 		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile
-		Cuts: patch.Replace("internal/vfs/conflict.go", "if newest.ID != d.id && d.change.appended {",
-			"if newest.ID != d.id && d.change.appended && !OFF {"),
+		Cuts: patch.Replace("internal/vfs/conflict.go", "if newest.ID != f.id && f.onlyAppended {",
+			"if newest.ID != f.id && f.onlyAppended && !OFF {"),
 	},
 }
 

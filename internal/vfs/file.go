@@ -1,0 +1,384 @@
+package vfs
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/spool"
+)
+
+// maxWriters is how many processes that wrote to a file are remembered. The others are found as relatives of these.
+const maxWriters = 16
+
+// file is the state that the handles of a node share while it is open for writing or, if it is changeable, open at all.
+// It lasts until the last handle is released, also after it was published. It has one part per lock.
+type file struct {
+	fs             *FS
+	node           eggs.InodeID
+	inode          *inode
+	opener         uint32 // the process that opened it first; 0: of another pid namespace
+	forksAtOpen    uint64 // Processes.Forks when it was opened
+	nodeIsFinished bool   // the node is that of a published write-once file with content
+
+	// The following two may be read without a lock. Setting them takes io.
+
+	changeable atomic.Pointer[changeable] // nil: the file is write-once
+	mappable   atomic.Bool                // one of writable is open for reading, too, so that it may be mapped
+
+	binding // under inodeTable.mu
+	io      ioMutex
+	data    // under io
+	meta    sync.Mutex
+	attrs   // under meta
+}
+
+// binding is a file's name, state and users. Changing state, id or first takes io as well, so that either lock is
+// enough to read them.
+type binding struct {
+	at       dentry
+	state    state
+	linked   bool // it has its name, or will get it
+	replaces bool // the cluster has a file under that name
+	pending  bool // it waits for its first OPEN, and nobody else sees it (otrunc.go)
+	ended    bool // its last handle is gone
+	orphan   orphan
+	handles  int
+	id       eggs.InodeID // of what was published last, or 0
+	first    eggs.InodeID // of a changeable file: the first version; 0: none is published
+	replaced eggs.InodeID // the file that had the name when this one was started, or 0
+	writers  []uint32     // processes that wrote, the opener first
+}
+
+// data is a file's content, and what publishing it takes.
+type data struct {
+	body      spool.File
+	err       error       // why the content is lost
+	base      client.Attr // of the published version that this one replaces, as last seen; ID 0: there is none
+	writer    Writer      // of what will be published; nil after a publish
+	writerFor dentry      // the name for which writer was created
+	exclusive bool        // O_EXCL or RENAME_NOREPLACE gave it its name: see isExclusive
+	publishes uint64      // how many there were
+	durable   bool        // a program has called fsync(2), so that its close waits until the file is durable
+	synced    bool        // fsync(2) has nothing to do: all that was written is durable
+
+	// How it was written. This is recorded for write-once files, too, since they may become changeable.
+	onlyAppended bool // every change since the last version was a write with O_APPEND
+	activity     logActivity
+
+	unclosed    int       // handles whose close may publish, and that are not closed yet
+	writable    []*Handle // the same, until their RELEASE
+	thread      uint32    // that wrote last
+	holders     []uint32  // children that were found to hold it open
+	mappers     []uint32  // processes that have opened it as a changeable file for reading and writing
+	mayBeMapped bool
+}
+
+// attrs are the attributes of what will be published.
+type attrs struct {
+	attr   client.Attr // its ID is the node
+	xattrs map[string][]byte
+}
+
+// visibleTo reports whether a process reads what is being written, and not the published file.
+func (f *file) visibleTo(pid uint32) bool { return pid != 0 && f.fs.procs.Related(pid, f.writersNow()) }
+
+// isNew reports whether the file will be the first of its name. inodeTable.mu is held.
+func (f *file) isNew() bool { return f.state.unpublished() && !f.replaces }
+
+// fileInfo is a consistent copy of a file's binding.
+type fileInfo struct {
+	at                dentry
+	linked            bool
+	unpublished       bool
+	replaces, pending bool
+	ended             bool
+	orphan            orphan
+	visibility        visibility
+	id                eggs.InodeID
+}
+
+func (f *file) info() fileInfo {
+	f.fs.inodes.mu.RLock()
+	defer f.fs.inodes.mu.RUnlock()
+	return fileInfo{
+		f.at, f.linked, f.state.unpublished(), f.replaces, f.pending, f.ended, f.orphan, f.mode().visibility(), f.id,
+	}
+}
+
+// newFile returns a file with one handle, which is not in the inode table yet.
+func (fs *FS) newFile(node eggs.InodeID, b binding) *file {
+	b.handles = 1
+	return &file{fs: fs, node: node, binding: b, data: data{body: spool.New(fs.config.Limits)}}
+}
+
+// setOpener records the thread that opens a new file for writing.
+func (f *file) setOpener(thread uint32) {
+	f.opener, f.thread, f.forksAtOpen = f.fs.procs.ProcessOf(thread), thread, f.fs.procs.Forks()
+	f.writers = []uint32{f.opener}
+}
+
+// startFile creates an unpublished file for a thread. b has its name, and says what it replaces.
+func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.CreateOptions) (*file, error) {
+	mayChange, err := fs.mayChange(ctx, b.at.dir)
+	if err != nil {
+		return nil, err
+	}
+	w, err := fs.create(ctx, b.at, o)
+	if err != nil {
+		return nil, err
+	}
+	b.state, b.linked = dirty, true
+	f, now := fs.newFile(w.ID(), b), eggs.TimeOf(time.Now())
+	f.setOpener(thread)
+	f.writer, f.writerFor, f.exclusive, f.onlyAppended = w, b.at, o.Exclusive, true
+	f.attr = client.Attr{ID: w.ID(), Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now}
+	if b.pending {
+		f.handles = 0
+	}
+	if mayChange && !b.replaces { // a replacement was started by the rule for write-once files
+		f.changeable.Store(&changeable{file: f})
+		fs.inodes.isSecondOpen(pendingKey{pid: thread}, 0) // this may be the second try after checkName
+	}
+	fs.inodes.mu.Lock()
+	defer fs.inodes.mu.Unlock()
+	fs.inodes.insert(f)
+	return f, nil
+}
+
+// currentAttr returns the attributes, with the node's id.
+func (f *file) currentAttr() client.Attr {
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	a := f.attr
+	a.Xattrs = maps.Clone(f.xattrs)
+	return a
+}
+
+// touch records a change of content in the attributes. io is held.
+func (f *file) touch() {
+	f.synced = false
+	now := eggs.TimeOf(time.Now())
+	f.meta.Lock()
+	f.attr.Size, f.attr.Mtime, f.attr.Ctime = f.body.Size(), now, now
+	f.attr.Holes = f.body.Holes()
+	f.meta.Unlock()
+}
+
+// origin is who changes the content of a file.
+type origin struct {
+	Caller
+	h *Handle // may be nil
+}
+
+// beginChange must be called before the content changes. It refuses if the content is lost or read-only, and starts a
+// new version if the last one is published. io is held.
+func (f *file) beginChange(by origin, e event) error {
+	if f.err != nil {
+		return f.err
+	}
+	if transitions[f.state][e] == erofs {
+		return eggs.E("fuse.write", eggs.ReadOnly, "the file is finished; truncated to nothing it can be written")
+	}
+	if by.h != nil {
+		f.countOpen(by.h)
+		by.h.changed = f.publishes + 1
+	}
+	f.addWriter(by.PID)
+	if !f.state.unpublished() {
+		f.fs.log.Debug("a new version of a published file", "inode", f.node, "pid", by.PID)
+		if err := f.beginVersion(e); err != nil {
+			return err
+		}
+	}
+	f.on(e)
+	if by.ClearSetID {
+		f.meta.Lock()
+		f.attr.Mode = withoutSetID(f.attr.Mode)
+		f.meta.Unlock()
+	}
+	return nil
+}
+
+// beginVersion prepares attributes and content for the first change since the last publish. io is held.
+func (f *file) beginVersion(e event) error {
+	if s := f.info(); s.linked { // otherwise nobody will see its attributes
+		a, err := f.mode().stat(f.fs.ctx, s.id)
+		if err != nil {
+			return err
+		}
+		f.adoptAttr(&a)
+	}
+	return f.mode().onFirstChange(e)
+}
+
+// write writes for a process. appends: through a descriptor that writes to the end, wherever that is.
+func (f *file) write(by origin, p []byte, off int64, appends bool) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if err := f.beginChange(by, onWrite); err != nil {
+		return err
+	}
+	off, appends = f.mode().placeWrite(by, off, int64(len(p)), appends)
+	f.onlyAppended = f.onlyAppended && appends
+	f.activity.noteWrite(int64(len(p)), appends)
+	if err := f.body.Write(p, off, func() (spool.Writer, error) { return f.currentWriter() }); err != nil {
+		return f.failWrite(err)
+	}
+	f.touch()
+	return nil
+}
+
+// addWriter remembers the process of a thread that writes. io is held.
+func (f *file) addWriter(thread uint32) {
+	if thread == f.thread {
+		return
+	}
+	f.thread = thread
+	pid, t := f.fs.procs.ProcessOf(thread), f.fs.inodes
+	t.mu.RLock()
+	known := slices.Contains(f.writers, pid)
+	t.mu.RUnlock()
+	if known {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(f.writers) >= maxWriters {
+		f.writers = slices.DeleteFunc(f.writers, func(p uint32) bool { return p != f.opener && f.fs.procs.Gone(p) })
+	}
+	if len(f.writers) >= maxWriters {
+		f.writers = slices.Delete(f.writers, 1, 2)
+	}
+	f.writers = append(f.writers, pid)
+}
+
+// writersNow is a copy of the processes that wrote, the opener first.
+func (f *file) writersNow() []uint32 {
+	t := f.fs.inodes
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Clone(f.writers)
+}
+
+// isWriter reports whether a process opened the file or wrote to it.
+func (f *file) isWriter(pid uint32) bool {
+	return slices.ContainsFunc(f.writersNow(), func(p uint32) bool { return f.fs.procs.SameProcess(p, pid) })
+}
+
+// failWrite keeps the error of a write, so that close(2) reports it: bytes are missing, and a file that lacks some is
+// not published. io is held.
+func (f *file) failWrite(err error) error {
+	if eggs.KindOf(err) != eggs.TooLarge {
+		f.err = err
+		f.fs.log.Warn("a write has failed", "name", f.info().at.name, "err", err)
+	}
+	return err
+}
+
+func (f *file) truncate(by origin, size int64) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	e, was := onWrite, f.state
+	if size == 0 {
+		e = onTruncate
+	}
+	if err := f.beginChange(by, e); err != nil {
+		return err
+	}
+	if was == finished { // nothing of the finished file is part of its next version
+		f.body.Reset()
+	}
+	f.onlyAppended = false
+	if size == 0 {
+		f.activity = logActivity{}
+	}
+	f.mayBeMapped = f.mayBeMapped || size > f.body.Size()
+	if err := f.body.Truncate(size); err != nil {
+		return f.failWrite(err)
+	}
+	f.touch()
+	return nil
+}
+
+func (f *file) zero(by origin, off, n int64) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if err := f.beginChange(by, onWrite); err != nil {
+		return err
+	}
+	f.onlyAppended, f.activity.inPlace = false, true
+	if err := f.body.Zero(off, n); err != nil {
+		return f.failWrite(err)
+	}
+	f.touch()
+	return nil
+}
+
+// read reads what was written so far.
+func (f *file) read(p []byte, off int64, mayMap bool) (int, error) {
+	if mayMap {
+		f.io.Lock()
+		f.mayBeMapped = true
+		f.io.Unlock()
+	}
+	f.io.RLock()
+	defer f.io.RUnlock()
+	if f.ended {
+		return 0, nil
+	}
+	return f.body.Read(p, off)
+}
+
+// setAttr changes attributes of the open file, and of what was published of it, for a thread.
+func (f *file) setAttr(s client.SetAttr, thread uint32) (client.Attr, error) {
+	f.io.Lock()
+	defer f.io.Unlock()
+	st := f.info()
+	if !st.unpublished {
+		a, err := f.fs.setPublishedAttr(f.node, st.id, s)
+		if err == nil {
+			f.adoptAttr(&a)
+		}
+		return a, err
+	}
+	if err := f.setVisibleAttr(s, thread); err != nil {
+		return client.Attr{}, err
+	}
+	now := eggs.TimeOf(time.Now())
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	a := &f.attr
+	a.Ctime = now
+	setAccess(a, s)
+	set(&a.Mtime, s.Mtime)
+	set(&a.Atime, s.Atime)
+	if s.MtimeNow {
+		a.Mtime = now
+	}
+	if s.AtimeNow {
+		a.Atime = now
+	}
+	return *a, nil
+}
+
+func set[T any](to, from *T) {
+	if from != nil {
+		*to = *from
+	}
+}
+
+// adoptAttr makes the attributes of the published file those with which a new version begins, and shows them under the
+// node's id.
+func (f *file) adoptAttr(a *client.Attr) {
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	a.ID = f.node
+	f.attr = *a
+	f.xattrs = maps.Clone(a.Xattrs)
+}

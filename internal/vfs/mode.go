@@ -1,0 +1,84 @@
+package vfs
+
+import (
+	"context"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
+)
+
+// mode is what differs between write-once files (write_once.go) and changeable ones (changeable.go).
+type mode interface {
+	// These methods are called with file.io held.
+
+	// onFirstChange prepares the content for the first change since the last publish.
+	onFirstChange(e event) error
+	// placeWrite returns the offset at which a write of n bytes takes effect, and whether it appends.
+	placeWrite(by origin, off, n int64, appends bool) (int64, bool)
+	// inspectClose finds out who closes the file, and whether a close that began at start has to wait.
+	inspectClose(h *Handle, pid uint32, start time.Time) (c procfs.CloseInfo, wait bool)
+	// onClose applies the publishing rule to a close(2) of a file with unpublished content.
+	onClose(h *Handle, c procfs.CloseInfo) error
+	// onRelease applies it to the end of a handle.
+	onRelease(h *Handle)
+	// onFsync makes unpublished content durable.
+	onFsync() error
+	// commit publishes the content, unless the file has lost its name.
+	commit() error
+	// publishedVersion returns the version that other mounts see while the file has unpublished changes, or nil.
+	publishedVersion() (*client.Attr, error)
+	// beforeRename updates the file's name before this mount renames or removes it.
+	beforeRename() error
+	// allowChanges makes the file changeable.
+	allowChanges(ctx context.Context) error
+
+	// These are called with inodeTable.mu held.
+
+	visibility() visibility
+	// onSuperseded handles the publish of another file under the name of this one, which has no changes.
+	onSuperseded()
+	// onEnd leaves in the inode table what the node needs after the last handle. io is held, too.
+	onEnd()
+
+	// These are called without io.
+
+	// onLookup updates the file after a lookup has found one of its versions under a name. It reports whether the
+	// kernel must get the open file's node and attributes instead of that version's.
+	onLookup(ctx context.Context, at dentry, version *client.Attr) (useOpenFile bool, err error)
+	// refresh adopts the newest version that another mount has published.
+	refresh(ctx context.Context) error
+	// dropStalePages invalidates cached pages that are not the file's content. A request must not wait if the kernel
+	// needs its answer before it can drop pages.
+	dropStalePages(wait bool)
+
+	// These need no lock.
+
+	// stat returns the attributes of the published version id.
+	stat(ctx context.Context, id eggs.InodeID) (client.Attr, error)
+	// listedNode returns the node that a listing shows, given the id of what was published last.
+	listedNode(id eggs.InodeID) eggs.InodeID
+	// xattrLimit returns how many bytes the extended attributes may have.
+	xattrLimit() int
+}
+
+// mode returns the file's current mode. It changes only while io is held.
+func (f *file) mode() mode {
+	if c := f.changeable.Load(); c != nil {
+		return c
+	}
+	return writeOnce{f}
+}
+
+func (f *file) isChangeable() bool { return f.changeable.Load() != nil }
+
+// changeableOf returns those of the files that are changeable.
+func changeableOf(files []*file) (list []*changeable) {
+	for _, f := range files {
+		if c := f.changeable.Load(); c != nil {
+			list = append(list, c)
+		}
+	}
+	return list
+}

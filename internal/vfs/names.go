@@ -1,0 +1,185 @@
+package vfs
+
+import (
+	"slices"
+
+	"eggsfs/eggs"
+)
+
+// dentry is a name in a directory.
+type dentry struct {
+	dir  eggs.InodeID
+	name string
+}
+
+// visibility says who finds an open file by its name, instead of what has that name in the cluster.
+type visibility uint8
+
+const (
+	toNobody  visibility = iota
+	toWriters            // and their descendants
+	toAll
+)
+
+// unlink removes an open file's name, so that it will not be published. mu is held.
+func (t *inodeTable) unlink(f *file) {
+	if f.linked {
+		f.linked = false
+		t.removeDentry(f)
+	}
+}
+
+func (t *inodeTable) removeDentry(f *file) {
+	list := slices.DeleteFunc(t.files[f.at], func(x *file) bool { return x == f })
+	if len(list) == 0 {
+		delete(t.files, f.at)
+	} else {
+		t.files[f.at] = list
+	}
+}
+
+func (t *inodeTable) move(f *file, to dentry) {
+	t.removeDentry(f)
+	f.at = to
+	t.files[to] = append(t.files[to], f)
+}
+
+// supersede tells the other open files of a name that f was published under it. mu is held.
+func (t *inodeTable) supersede(f *file) {
+	for _, x := range slices.Clone(t.files[f.at]) {
+		switch {
+		case x == f:
+		case x.state.unpublished():
+			x.replaces = true
+		default:
+			x.mode().onSuperseded()
+		}
+	}
+}
+
+// fileOf returns the open file that has a name and whose first version is first. Its node differs from first when two
+// mounts have created the file at once, and the other one was faster.
+func (t *inodeTable) fileOf(first eggs.InodeID, at dentry) *file {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if f := t.fileLocked(first); f != nil {
+		return f
+	}
+	for _, f := range t.files[at] {
+		if f.first == first {
+			return f
+		}
+	}
+	return nil
+}
+
+// filesAt lists the open files of a name.
+func (t *inodeTable) filesAt(at dentry) []*file {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Clone(t.files[at])
+}
+
+// visible returns the unpublished file that a process finds under a name, and whether the name has a published file,
+// too.
+func (fs *FS) visible(at dentry, pid uint32) (f *file, replaces bool) {
+	for _, f := range slices.Backward(fs.inodes.filesAt(at)) {
+		s := f.info()
+		named := s.at == at && s.linked && !s.pending
+		if named && (s.visibility == toAll || s.visibility == toWriters && f.visibleTo(pid)) {
+			return f, s.replaces
+		}
+	}
+	return nil, false
+}
+
+// newIn lists the unpublished files with new names in a directory.
+func (t *inodeTable) newIn(dir eggs.InodeID) []*file {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if t.unpublished == 0 {
+		return nil
+	}
+	var list []*file
+	for at, here := range t.files {
+		for _, f := range here {
+			if at.dir == dir && f.isNew() {
+				list = append(list, f)
+				break
+			}
+		}
+	}
+	return list
+}
+
+// newOutside reports whether there are unpublished files with new names in directories other than these two.
+func (t *inodeTable) newOutside(a, b eggs.InodeID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if t.unpublished == 0 {
+		return false
+	}
+	for at, here := range t.files {
+		if at.dir != a && at.dir != b && slices.ContainsFunc(here, (*file).isNew) {
+			return true
+		}
+	}
+	return false
+}
+
+// unlinked follows the removal of a name.
+func (t *inodeTable) unlinked(at dentry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.unlinkAll(at, nil)
+	t.moveOpenName(at, dentry{})
+}
+
+// unlinkAll removes a name from all its open files but keep. mu is held.
+func (t *inodeTable) unlinkAll(at dentry, keep *file) {
+	for _, f := range slices.Clone(t.files[at]) {
+		if f != keep && !f.pending { // one that waits for its first OPEN gets the name after this
+			t.unlink(f)
+		}
+	}
+}
+
+// renamed follows the rename of a published file. An open file that would replace it still does, under the new name.
+// A changeable one that was opened during the rename may be the renamed file itself, and finds out later.
+func (t *inodeTable) renamed(from, to dentry, before lockedFiles) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, f := range slices.Clone(t.files[to]) {
+		if !f.pending && (!f.isChangeable() || slices.Contains(before, f)) {
+			t.unlink(f)
+		}
+	}
+	for _, f := range slices.Clone(t.files[from]) {
+		if !f.pending {
+			t.move(f, to)
+		}
+	}
+	t.moveOpenName(from, to)
+}
+
+// exchanged follows an exchange of two names.
+func (t *inodeTable) exchanged(a, b dentry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	atA, atB := slices.Clone(t.files[a]), slices.Clone(t.files[b])
+	for _, f := range atA {
+		t.move(f, b)
+	}
+	for _, f := range atB {
+		t.move(f, a)
+	}
+	x, y := t.openNames[a], t.openNames[b]
+	delete(t.openNames, a)
+	delete(t.openNames, b)
+	if x != nil {
+		x.at, t.openNames[b] = b, x
+	}
+	if y != nil {
+		y.at, t.openNames[a] = a, y
+	}
+}

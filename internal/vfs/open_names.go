@@ -1,0 +1,110 @@
+package vfs
+
+import (
+	"cmp"
+
+	"eggsfs/eggs"
+)
+
+// openName is a file as programs know it: whatever version has a name. It follows renames, and ends when the last inode
+// that was opened by that name is closed. It serves two purposes: fstat(2) shows no links once this mount has removed
+// the name, and all versions that are open by one name share their locks.
+type openName struct {
+	at    dentry
+	nodes int
+	gone  bool          // the name was removed, or given to another file
+	locks [2]lockRanges // by lockKind; under locks.mu
+}
+
+// addHandle counts a handle of a node. named: at is its name, as far as that is known.
+func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.record(node)
+	if n.handles++; n.handles == 1 {
+		n.name = &openName{at: at}
+		if named {
+			n.name = cmp.Or(t.openNames[at], n.name)
+			t.openNames[at] = n.name
+		}
+		n.name.nodes++
+	}
+	h.inode, h.name = n, n.name
+}
+
+func (t *inodeTable) removeHandle(h *Handle) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := h.inode
+	if n.handles--; n.handles > 0 {
+		return
+	}
+	if n.name.nodes--; n.name.nodes == 0 && t.openNames[n.name.at] == n.name {
+		delete(t.openNames, n.name.at)
+	}
+	n.name = nil
+	t.prune(n)
+}
+
+// moveOpenName follows a rename. With an empty name in to, from was removed. mu is held.
+func (t *inodeTable) moveOpenName(from, to dentry) {
+	if from == to {
+		return
+	}
+	if n := t.openNames[to]; n != nil {
+		n.gone = true
+		delete(t.openNames, to)
+	}
+	n := t.openNames[from]
+	if n == nil {
+		return
+	}
+	delete(t.openNames, from)
+	if to.name == "" {
+		n.gone = true
+	} else {
+		n.at, t.openNames[to] = to, n
+	}
+}
+
+// relink follows another mount's rename of an open file. Another file may be open under its old name by now.
+func (t *inodeTable) relink(f *file, to dentry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.move(f, to)
+	f.linked, f.orphan = true, notOrphan
+	if n := f.inode.name; n != nil {
+		if t.openNames[n.at] == n {
+			delete(t.openNames, n.at)
+		}
+		n.at, n.gone, t.openNames[to] = to, false, n
+	}
+}
+
+// lastName returns the last name of a handle's file.
+func (t *inodeTable) lastName(h *Handle) dentry {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return h.name.at
+}
+
+// openName returns what a node was opened as, or nil if it is not open.
+func (t *inodeTable) openName(node eggs.InodeID) *openName {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if n := t.byNode[node]; n != nil {
+		return n.name
+	}
+	return nil
+}
+
+// isUnlinked reports whether a node is open and known to have no name.
+func (t *inodeTable) isUnlinked(node eggs.InodeID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	n := t.byNode[node]
+	if n != nil && n.file != nil {
+		return !n.file.linked && n.file.orphan != movedAway
+	}
+	return n != nil && n.name != nil && n.name.gone
+}

@@ -1,0 +1,167 @@
+package vfs
+
+import (
+	"cmp"
+	"context"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// openChangeable opens a file of a directory whose files may change. All its handles on this mount share one file,
+// whether they write or not, as they share the kernel's pages.
+func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
+	h, truncates := by.h, by.h.truncates()
+	h.publishes = Mutates(h.flags)
+	f, err := fs.share(ctx, h, at, by.PID)
+	if err != nil {
+		return err
+	}
+	f.mode().dropStalePages(true)
+	if err = f.mayOpen(ctx, h, truncates); err == nil && truncates {
+		err = f.empty(by)
+	}
+	if err != nil {
+		f.release(h)
+		return err
+	}
+	if h.mayMap() {
+		f.addMapper(by.PID)
+	}
+	f.attach(h)
+	return nil
+}
+
+// share counts a handle of a changeable file in its shared state, which it creates if necessary and refreshes.
+// After Kind Stale the kernel looks the name up again.
+func (fs *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*file, error) {
+	f := fs.inodes.retain(h.node)
+	if f == nil {
+		a, err := fs.lookupVersion(ctx, at, h.node)
+		if err != nil {
+			return nil, err
+		}
+		if a == nil { // it has lost the name since the kernel's lookup
+			last, err := fs.client.Stat(ctx, fs.inodes.versionOf(h.node))
+			if err != nil || last.Transient || nodeOf(&last) != h.node {
+				return nil, eggs.Stale
+			}
+			a = &last
+		}
+		f = fs.beginShared(h, at, a, pid)
+	}
+	err := f.mode().refresh(ctx) // also a new one: another one may have come and gone since the lookup
+	if err == nil && h.publishes {
+		err = fs.checkName(f, at, pid)
+	}
+	if err != nil {
+		f.release(h)
+		return nil, err
+	}
+	return f, nil
+}
+
+// checkName returns Kind Stale if the kernel has found a file by a name that it has lost: the file was moved to another
+// directory, or the kernel caches names. It accepts a caller's second try, after which the kernel gives up.
+func (fs *FS) checkName(f *file, at dentry, pid uint32) error {
+	s := f.info()
+	stale := s.orphan == movedAway || fs.config.FileTimeout > 0 && (s.orphan == removed || s.at != at)
+	if second, _ := fs.inodes.isSecondOpen(pendingKey{pid: pid}, f.node); second || !stale {
+		return nil
+	}
+	return fs.inodes.retryOpen(pendingKey{pid: pid}, &pendingOpen{})
+}
+
+// beginShared opens a changeable file at a version, with one handle.
+func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32) *file {
+	f := fs.newFile(h.node, binding{at: at, state: clean, linked: true, replaces: true, first: h.node, id: version.ID})
+	f.changeable.Store(&changeable{file: f})
+	if h.publishes {
+		f.setOpener(pid)
+	}
+	a := *version
+	f.adoptAttr(&a)
+	t := fs.inodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if other := t.fileLocked(h.node); other != nil { // another open was faster
+		other.handles++
+		return other
+	}
+	f.body.SetBase(fs.openReader(f.id), a.Size)
+	t.insert(f)
+	if cmp.Or(f.inode.version, f.node) != f.id {
+		f.inode.pages.stale.Store(true)
+	}
+	return f
+}
+
+// mayOpen refuses to change a large file, since each change sends all of it again. It also refuses a file whose
+// directory has become write-once since it was first opened.
+func (f *file) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
+	f.io.Lock()
+	defer f.io.Unlock()
+	if !h.mayWrite() || truncates || f.state.unpublished() || f.body.Size() == 0 {
+		return nil
+	}
+	if may, err := f.fs.mayChangeNow(ctx, f.info().at.dir); !may {
+		return cmp.Or[error](err, eggs.E("fuse.open", eggs.ReadOnly, "the file is finished"))
+	}
+	if f.body.Size() <= f.fs.config.ChangeMax {
+		return nil
+	}
+	f.fs.log.Warn("a file is too large to be changed: eggsfuse --change-max", "name", f.info().at.name,
+		"size", f.body.Size(), "max", f.fs.config.ChangeMax)
+	return eggs.E("fuse.open", eggs.TooLarge, "it is too large to be changed")
+}
+
+// empty truncates a file to nothing. One that is empty gets another time only.
+func (f *file) empty(by origin) error {
+	f.io.Lock()
+	nothing := f.body.Size() == 0 && !f.state.unpublished()
+	f.io.Unlock()
+	if !nothing {
+		return f.truncate(by, 0)
+	}
+	s := client.SetAttr{MtimeNow: true}
+	if by.ClearSetID {
+		if err := f.fs.dropSetID(&s, f.node, f); err != nil {
+			return err
+		}
+	}
+	_, err := f.setAttr(s, by.PID)
+	return err
+}
+
+// resize changes the size of a file that the caller has not opened. It publishes that at once, since there is no close
+// to wait for, unless another handle's will.
+func (fs *FS) resize(ctx context.Context, node eggs.InodeID, at dentry, size int64, by origin) error {
+	h := &Handle{node: node, flags: unix.O_WRONLY, publishes: true}
+	by.h = h
+	f, err := fs.share(ctx, h, at, by.PID)
+	if err != nil {
+		return err
+	}
+	defer f.mode().dropStalePages(false) // until it has the answer, the kernel cannot write back and drop a dirty page
+	defer f.release(h)
+	if err := f.mayOpen(ctx, h, size == 0); err != nil {
+		return err
+	}
+	if size == 0 {
+		err = f.empty(by)
+	} else {
+		err = f.truncate(by, size)
+	}
+	if err != nil {
+		return err
+	}
+	f.io.Lock()
+	defer f.io.Unlock()
+	f.countClosed(h)
+	if f.unclosed > 0 || !f.state.unpublished() {
+		return nil
+	}
+	return f.mode().commit()
+}
