@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/require"
 )
 
 func init() { helpers["create"], helpers["stats"] = helpCreate, helpStats }
@@ -101,17 +102,13 @@ func BenchmarkMount(b *testing.B) {
 func benchMount(b *testing.B) (*Mounted, string) {
 	dir := b.TempDir()
 	m, err := Mount(Config{Client: fstest.NewMemory(), Mountpoint: dir})
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	return m, dir
 }
 
 func benchHelper(b *testing.B, name string, args ...string) *exec.Cmd {
 	exe, err := os.Executable()
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	c := exec.Command(exe, args...)
 	c.Env = append(os.Environ(), "EGGS_HELPER="+name)
 	return c

@@ -21,12 +21,9 @@ import (
 // mount only until that program closed the log, which may take days, and was lost when the mount was killed before.
 func TestCloseBesideLogger(t *testing.T) {
 	r := newChangeable(t)
-	logger, err := os.OpenFile(r.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	r.ok(err)
-	defer logger.Close()
+	logger := r.open("log", os.O_CREATE|os.O_APPEND|os.O_WRONLY)
 	for _, wrote := range []string{"", "logger\n"} { // before the first line no writer can be found
-		_, err = logger.WriteString(wrote)
-		r.ok(err)
+		r.write(logger, wrote)
 		r.sh(`echo line >> log; cmp log "$O/log"`)
 	}
 	r.reads("log", "line\nlogger\nline\n")
@@ -40,8 +37,7 @@ func TestOpenLog(t *testing.T) {
 		f, err := os.OpenFile(r.path(name), os.O_CREATE|os.O_WRONLY|flags, 0o644)
 		r.ok(err)
 		defer f.Close()
-		_, err = f.WriteString("line\n")
-		r.ok(err)
+		r.write(f, "line\n")
 	}
 	slow := r.create("slow") // a copy whose first bytes are on their way
 	defer slow.Close()
@@ -107,10 +103,8 @@ func TestUnknownAppend(t *testing.T) {
 		lost = true
 		return eggs.E("Close", eggs.Indeterminate, "the answer was lost")
 	})
-	f, err := os.OpenFile(r.path("log"), os.O_APPEND|os.O_WRONLY, 0)
-	r.ok(err)
-	_, err = f.WriteString("two\n")
-	r.ok(err)
+	f := r.open("log", os.O_APPEND|os.O_WRONLY)
+	r.write(f, "two\n")
 	r.errno("close", f.Close(), syscall.EIO)
 	r.sh(`echo three >> log`)
 	r.reads("log", "one\ntwo\nthree\n")

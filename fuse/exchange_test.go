@@ -13,9 +13,7 @@ import (
 func TestExchange(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("echo a > a; echo b > b; mkdir d; echo in > d/in; cat a b d/in > /dev/null")
-	f, err := os.Open(r.path("a"))
-	r.ok(err)
-	defer f.Close()
+	f := r.open("a", os.O_RDONLY)
 	swap := func(a, b string) error {
 		return unix.Renameat2(-1, r.path(a), -1, r.path(b), unix.RENAME_EXCHANGE)
 	}
@@ -33,8 +31,7 @@ func TestExchange(t *testing.T) {
 		t.Errorf("an open file that changed its name has %d links", st.Nlink)
 	}
 	w := r.create("new")
-	_, err = w.WriteString("x")
-	r.ok(err)
+	r.write(w, "x")
 	r.errno("a file that is being made", swap("new", "a"), syscall.EBUSY)
 	r.ok(w.Close())
 	r.ok(swap("new", "a"))

@@ -17,8 +17,7 @@ import (
 func TestExecWhileWriting(t *testing.T) {
 	r := newTestMount(t)
 	f := r.create("f")
-	_, err := f.WriteString("a")
-	r.ok(err)
+	r.write(f, "a")
 	ended := make(chan error, 1)
 	go func() {
 		for range 3 {
@@ -36,8 +35,7 @@ func TestExecWhileWriting(t *testing.T) {
 		t.Fatal("the kernel waits for the mount, and the mount for the kernel")
 	}
 	r.absent("f")
-	_, err = f.WriteString("b")
-	r.ok(err)
+	r.write(f, "b")
 	r.ok(f.Close())
 	r.reads("f", "ab")
 

@@ -128,9 +128,7 @@ func TestLocksAreByName(t *testing.T) {
 	r.sh("echo new > N; mv N L; flock -n L true") // another file, as on a local disk
 	end()
 
-	a, err := os.OpenFile(r.path("L"), os.O_RDWR|os.O_TRUNC, 0)
-	r.ok(err)
-	defer a.Close()
+	a := r.open("L", os.O_RDWR|os.O_TRUNC)
 	b, err := os.Open(r.path("L"))
 	r.ok(err)
 	r.ok(unix.FcntlFlock(a.Fd(), unix.F_SETLK, &unix.Flock_t{Type: unix.F_WRLCK, Start: 5, Len: 10}))

@@ -206,21 +206,19 @@ func TestByNameBeforeClose(t *testing.T) {
 func TestUnlinkedBeforeClose(t *testing.T) {
 	r := newTestMount(t)
 	f := r.create("f")
-	_, err := f.WriteString("abc")
-	r.ok(err)
+	r.write(f, "abc")
 	r.ok(os.Remove(r.path("f")))
 	if _, err := os.Stat(r.path("f")); !os.IsNotExist(err) {
 		t.Fatal(err)
 	}
-	_, err = f.WriteString("def")
-	r.ok(err)
+	r.write(f, "def")
 	var st unix.Stat_t
 	r.ok(unix.Fstat(int(f.Fd()), &st))
 	if st.Nlink != 0 || st.Size != 6 {
 		t.Fatalf("fstat shows %d links, %d bytes", st.Nlink, st.Size)
 	}
 	b := make([]byte, 6)
-	_, err = f.ReadAt(b, 0)
+	_, err := f.ReadAt(b, 0)
 	r.ok(err)
 	r.ok(f.Close())
 	r.absent("f")
@@ -256,9 +254,7 @@ func TestOverwriteIsAtomic(t *testing.T) {
 	r := newTestMount(t)
 	old := string(fstest.Pattern(200_000, 1))
 	r.ok(os.WriteFile(r.path("f"), []byte(old), 0o604))
-	reader, err := os.Open(r.path("f"))
-	r.ok(err)
-	defer reader.Close()
+	reader := r.open("f", os.O_RDONLY)
 	writer := exec.Command("bash", "-c", `exec 3> f; echo new >&3; cat f; echo up; read; echo more >&3`)
 	r.enter(writer)
 	in, err := writer.StdinPipe()
@@ -448,9 +444,7 @@ func TestWritesAfterPublish(t *testing.T) {
 	r.ok(err)
 	r.ok(unix.Close(dup))
 	r.reads("h", string(big))
-	reader, err := os.Open(r.path("h"))
-	r.ok(err)
-	defer reader.Close()
+	r.open("h", os.O_RDONLY) // a reader stays
 	_, err = f.WriteAt([]byte("new"), 1000)
 	r.ok(err)
 	r.ok(os.Chmod(r.path("h"), 0o611))
@@ -478,8 +472,7 @@ func TestErrorsAreReported(t *testing.T) {
 		{eggs.Expired, syscall.EIO},
 	} {
 		f := r.create("f")
-		_, err := f.WriteString("abc")
-		r.ok(err)
+		r.write(f, "abc")
 		r.mem.SetHook(fail("Close", "f", c.kind))
 		r.errno("close", f.Close(), c.want)
 		r.mem.SetHook(nil)
@@ -489,8 +482,7 @@ func TestErrorsAreReported(t *testing.T) {
 		}
 	}
 	f := r.create("g")
-	_, err := f.WriteString("abc")
-	r.ok(err)
+	r.write(f, "abc")
 	r.mem.SetHook(fail("Closed", "g", eggs.Indeterminate))
 	r.errno("close of unknown outcome", f.Close(), syscall.EIO)
 	r.mem.SetHook(nil)
@@ -516,8 +508,7 @@ func TestErrorsAreReported(t *testing.T) {
 func TestExpiredConstructionIsRepeated(t *testing.T) {
 	r := newTestMount(t)
 	f := r.create("f")
-	_, err := f.WriteString("abc")
-	r.ok(err)
+	r.write(f, "abc")
 	once := true
 	r.mem.SetHook(func(c fstest.Call) error {
 		if c.Op == "Close" && once {
@@ -536,9 +527,8 @@ func TestRenameBeforeClose(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("mkdir d; echo old > g")
 	f := r.create("f")
-	_, err := f.WriteString("new")
-	r.ok(err)
-	err = unix.Renameat2(-1, r.path("f"), -1, r.path("g"), unix.RENAME_NOREPLACE)
+	r.write(f, "new")
+	err := unix.Renameat2(-1, r.path("f"), -1, r.path("g"), unix.RENAME_NOREPLACE)
 	r.errno("no replace", err, syscall.EEXIST)
 	r.ok(os.Rename(r.path("f"), r.path("g")))
 	r.reads("g", "old\n")
@@ -553,8 +543,7 @@ func TestRenameBeforeClose(t *testing.T) {
 	}
 	// One that replaces a finished file takes that file along.
 	f = r.create("g")
-	_, err = f.WriteString("newer")
-	r.ok(err)
+	r.write(f, "newer")
 	r.ok(os.Rename(r.path("g"), r.path("h")))
 	r.reads("h", "new")
 	r.ok(f.Close())
@@ -797,8 +786,7 @@ func TestUnmountDoesNotPublish(t *testing.T) {
 	_, r.otherDir = r.mount(r.mem.Client())
 	r.dir = dir
 	f := r.create("f")
-	_, err := f.WriteString("abc")
-	r.ok(err)
+	r.write(f, "abc")
 	r.ok(m.Unmount())
 	if err := f.Close(); err == nil {
 		t.Error("close of an unpublished file succeeded")
@@ -828,8 +816,7 @@ func TestSubdirectory(t *testing.T) {
 func TestHangUpIsNoEnd(t *testing.T) {
 	r := newTestMount(t)
 	f := r.create("f")
-	_, err := f.WriteString("abc")
-	r.ok(err)
+	r.write(f, "abc")
 	r.ok(f.Close())
 	r.mem.SetHook(func(c fstest.Call) error {
 		if c.Op == "Read" {

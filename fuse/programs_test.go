@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestPrograms: programs that people use change files in place, as on a local disk. Each script in testdata/programs
@@ -19,9 +21,7 @@ func TestPrograms(t *testing.T) {
 	for _, path := range scripts {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".sh"), func(t *testing.T) {
 			script, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, err)
 			r := newChangeable(t, func(c *Config) { c.pollInterval = 0 })
 			t.Setenv("TMP", t.TempDir())
 			r.sh(string(script))

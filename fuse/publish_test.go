@@ -60,15 +60,13 @@ func TestWhoIsAskedToEndKeepsItsFile(t *testing.T) {
 func TestTruncateBeforeWriting(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("echo old > f; echo old > g; echo old > h")
-	f, err := os.OpenFile(r.path("f"), os.O_RDWR, 0)
-	r.ok(err)
+	f := r.open("f", os.O_RDWR)
 	got := make([]byte, 4)
 	if _, err := f.ReadAt(got, 0); err != nil || string(got) != "old\n" {
 		t.Fatalf("reads %q, %v before it is cut", got, err)
 	}
 	r.ok(f.Truncate(0))
-	_, err = f.WriteString("newer")
-	r.ok(err)
+	r.write(f, "newer")
 	r.reads("f", "old\n")
 	r.ok(f.Close())
 	r.reads("f", "newer")

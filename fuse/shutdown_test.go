@@ -19,11 +19,9 @@ import (
 // openWith opens a file of the first mount, writes to it, and leaves it open.
 func (r *testMount) openWith(name string, flags int, content string) *os.File {
 	r.Helper()
-	f, err := os.OpenFile(r.path(name), flags|os.O_CREATE, 0o644)
-	r.ok(err)
+	f := r.open(name, flags|os.O_CREATE)
 	r.Cleanup(func() { f.Close() })
-	_, err = f.WriteString(content)
-	r.ok(err)
+	r.write(f, content)
 	return f
 }
 
@@ -272,7 +270,6 @@ func TestAbortFileSparesSuccessor(t *testing.T) {
 	r.ok(unix.Unmount(r.dir, unix.MNT_DETACH))
 	r.m.Wait()
 	_, r.dir = r.mount(r.mem.Client())
-	_, err = abort.WriteString("1")
-	r.ok(err)
+	r.write(abort, "1")
 	r.ok(os.WriteFile(r.path("f"), []byte("new"), 0o644))
 }

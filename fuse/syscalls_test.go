@@ -17,13 +17,10 @@ func TestUnsupportedCallsFail(t *testing.T) {
 	r := newChangeable(t)
 	content := string(fstest.Pattern(8192, 1))
 	r.ok(os.WriteFile(r.path("source"), []byte(content), 0o644))
-	source, err := os.Open(r.path("source"))
-	r.ok(err)
-	defer source.Close()
+	source := r.open("source", os.O_RDONLY)
 	f := r.create("f")
 	defer f.Close()
-	_, err = f.WriteString(content)
-	r.ok(err)
+	r.write(f, content)
 	fd := int(f.Fd())
 	const immutable = 0x10 // FS_IMMUTABLE_FL
 	acl := "\x02\x00\x00\x00" + "\x01\x00\x06\x00\xff\xff\xff\xff" + "\x02\x00\x06\x00\x07\x00\x00\x00" +
@@ -64,7 +61,7 @@ func TestUnsupportedCallsFail(t *testing.T) {
 		}
 	}
 	// Which of the two it is depends on the kernel's version.
-	err = unix.IoctlSetPointerInt(fd, unix.FS_IOC_SETFLAGS, immutable)
+	err := unix.IoctlSetPointerInt(fd, unix.FS_IOC_SETFLAGS, immutable)
 	if !errors.Is(err, unix.ENOTTY) && !errors.Is(err, unix.ENOTSUP) {
 		t.Errorf("chattr +i: %v, want ENOTTY or ENOTSUP", err)
 	}
@@ -115,15 +112,10 @@ func TestFsyncOfReader(t *testing.T) {
 	r := newTestMount(t)
 	r.ok(os.WriteFile(r.path("f"), []byte("old"), 0o644))
 	r.eventually("the first file is released", r.allClosed)
-	reader, err := os.Open(r.path("f"))
-	r.ok(err)
-	defer reader.Close()
+	reader := r.open("f", os.O_RDONLY)
 	r.allowChanges(true)
-	f, err := os.OpenFile(r.path("f"), os.O_WRONLY, 0)
-	r.ok(err)
-	defer f.Close()
-	_, err = f.WriteString("new")
-	r.ok(err)
+	f := r.open("f", os.O_WRONLY)
+	r.write(f, "new")
 	r.ok(reader.Sync())
 	r.reads("f", "new")
 }
@@ -132,12 +124,10 @@ func TestFsyncOfReader(t *testing.T) {
 func TestCopyRangeAndAppendFlag(t *testing.T) {
 	r := newTestMount(t)
 	r.ok(os.WriteFile(r.path("source"), []byte("copied"), 0o644))
-	source, err := os.Open(r.path("source"))
-	r.ok(err)
-	defer source.Close()
+	source := r.open("source", os.O_RDONLY)
 	f := r.create("f")
 	defer f.Close()
-	_, err = unix.CopyFileRange(int(source.Fd()), nil, int(f.Fd()), nil, 6, 0)
+	_, err := unix.CopyFileRange(int(source.Fd()), nil, int(f.Fd()), nil, 6, 0)
 	r.ok(err)
 	_, err = unix.Pwritev2(int(f.Fd()), [][]byte{[]byte(", appended")}, 0, unix.RWF_APPEND)
 	r.ok(errors.Join(err, f.Close()))

@@ -141,9 +141,7 @@ func (r *testMount) mount(mem client.API, change ...func(*Config)) (*Mounted, st
 		f(&c)
 	}
 	m, err := Mount(c)
-	if err != nil {
-		r.Fatal(err)
-	}
+	r.ok(err)
 	r.Cleanup(func() {
 		r.mem.SetHook(nil) // the shutdown saves files whose RELEASE has not come yet
 		if err := m.Unmount(); err != nil {
@@ -267,9 +265,7 @@ func (r *testMount) errno(what string, err error, want syscall.Errno) {
 func (r *testMount) create(name string) *os.File {
 	r.Helper()
 	f, err := os.OpenFile(r.path(name), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		r.Fatal(err)
-	}
+	r.ok(err)
 	return f
 }
 

@@ -46,8 +46,7 @@ func TestSyncedBytesSurvive(t *testing.T) {
 		r.ok(os.Remove(r.path("f")))
 	}
 	f := r.create("g")
-	_, err := f.WriteString("abc")
-	r.ok(err)
+	r.write(f, "abc")
 	r.mem.SetHook(fail("Save", "g", eggs.NoSpace))
 	if err := f.Sync(); err == nil || !strings.Contains(err.Error(), "no space") {
 		t.Errorf("fsync that could not: %v", err)
@@ -153,8 +152,7 @@ func TestEndedMountLeavesUnfinishedFiles(t *testing.T) {
 	r := newTestMount(t)
 	f := r.create("f")
 	defer f.Close()
-	_, err := f.WriteString("half")
-	r.ok(err)
+	r.write(f, "half")
 	r.ok(r.m.Unmount())
 	f.Close()
 	r.eventually("it is a snapshot", func() bool { return len(r.unfinishedSnapshots("f")) == 1 })

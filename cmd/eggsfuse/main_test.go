@@ -20,6 +20,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/fuse"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -93,9 +94,7 @@ const hang = 2 * time.Minute
 func eggsfuse(t *testing.T, as, name string, args ...string) (int, string) {
 	t.Helper()
 	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), hang)
 	defer cancel()
 	c := exec.CommandContext(ctx, exe)
@@ -162,9 +161,7 @@ func TestBackground(t *testing.T) {
 			!strings.Contains(how, "allow_other") || !strings.Contains(how, "default_permissions") {
 			t.Fatalf("mounted as %q %v", how, ok)
 		}
-		if err := os.WriteFile(filepath.Join(dir, "f"), []byte("x"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "f"), []byte("x"), 0o600))
 		pids := daemons(t, dir)
 		if len(pids) != 1 {
 			t.Fatalf("daemons %v", pids)
@@ -173,9 +170,7 @@ func TestBackground(t *testing.T) {
 			t.Fatalf("a second mount: %d %q", code, out)
 		}
 		if end == "umount" {
-			if err := syscall.Unmount(dir, 0); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, syscall.Unmount(dir, 0))
 		} else if err := syscall.Kill(pids[0], syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}

@@ -10,14 +10,14 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"eggsfs/internal/testing/require"
 )
 
 // A bad address is refused at once, by an error that names the flag.
 func TestMetricsAddress(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer taken.Close()
 	for _, addr := range []string{"5000", "host", "127.0.0.1:none", "127.0.0.1:70000", taken.Addr().String()} {
 		var s settings
@@ -40,9 +40,7 @@ func TestMetricsAddress(t *testing.T) {
 func TestMetricsServed(t *testing.T) {
 	needRoot(t)
 	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	addr := free.Addr().String()
 	free.Close()
 	dir := t.TempDir()
@@ -62,9 +60,7 @@ func TestMetricsServed(t *testing.T) {
 		"/api/mount": `"name":"eggsfs_mount_read_bytes_total"`,
 	} {
 		resp, err := http.Get("http://" + addr + path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		text, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
 		if err != nil || !strings.Contains(string(text), want) {

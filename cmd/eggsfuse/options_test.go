@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/fuse"
+	"eggsfs/internal/testing/require"
 )
 
 // Words of mount(8) mean what its manual says. Of two opposite ones the last holds. set-user-id programs and devices
@@ -124,20 +125,14 @@ func TestRemount(t *testing.T) {
 func started(t *testing.T, as, words string, args ...string) (*exec.Cmd, io.Closer) {
 	t.Helper()
 	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c := exec.Command(exe)
 	c.Args = append([]string{"eggsfuse"}, args...)
 	c.Env = append(os.Environ(), "EGGS_TEST_AS="+as)
 	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	c.Stderr = w
-	if err := c.Start(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Start())
 	w.Close()
 	t.Cleanup(func() { _ = c.Process.Kill() })
 	for lines := bufio.NewScanner(r); lines.Scan(); {
@@ -168,9 +163,7 @@ func TestSignalWhileConnecting(t *testing.T) {
 	for _, mode := range [][]string{{"--foreground"}, nil} {
 		dir := t.TempDir()
 		c, r := started(t, "connecting", "connecting", append(mode, "host", dir)...)
-		if err := c.Process.Signal(os.Interrupt); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Process.Signal(os.Interrupt))
 		ends(t, c)
 		r.Close()
 		waitExited(t, dir)
@@ -185,13 +178,9 @@ func TestLogIsClosed(t *testing.T) {
 	defer syscall.Unmount(dir, syscall.MNT_DETACH)
 	r.Close()
 	for range 3 {
-		if err := os.WriteFile(filepath.Join(dir, "f"), []byte("x"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "f"), []byte("x"), 0o600))
 	}
-	if err := c.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Process.Signal(syscall.SIGTERM))
 	ends(t, c)
 }
 
@@ -221,14 +210,10 @@ func TestNewCluster(t *testing.T) {
 func TestReasonOfFusermount(t *testing.T) {
 	needRoot(t)
 	dir, err := os.MkdirTemp("", "eggsfuse") // where a user may go
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer os.RemoveAll(dir)
 	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	program, point := filepath.Join(dir, "eggsfuse"), filepath.Join(dir, "foreign")
 	text, err := os.ReadFile(exe)
 	if err = errors.Join(err, os.WriteFile(program, text, 0o755), os.Mkdir(point, 0o755), os.Chmod(dir, 0o755)); err != nil {

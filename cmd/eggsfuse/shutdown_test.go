@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -60,9 +61,7 @@ func (d *daemon) watchdog() int {
 
 func must(t *testing.T, err error) {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 // However a busy mount ends, eggsfuse exits, logs what became of an open file, and exits with 1 if that was lost.

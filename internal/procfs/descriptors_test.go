@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/internal/testing/require"
 )
 
 // A signal makes the kernel return a short listing of descriptors, and the Go runtime signals its threads all the time.
@@ -17,9 +19,7 @@ func TestHoldsUnderSignals(t *testing.T) {
 	open := func(name string) *os.File {
 		t.Helper()
 		f, err := os.Create(filepath.Join(t.TempDir(), name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		t.Cleanup(func() { f.Close() })
 		return f
 	}
@@ -31,9 +31,7 @@ func TestHoldsUnderSignals(t *testing.T) {
 		t.Fatal(err)
 	}
 	var st unix.Statx_t
-	if err := unix.Statx(int(file.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_INO, &st); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, unix.Statx(int(file.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_INO, &st))
 	self := uint32(os.Getpid())
 	want := File{st.Dev_major, st.Dev_minor, st.Ino, true}
 
@@ -64,12 +62,8 @@ func TestHoldsUnderSignals(t *testing.T) {
 func TestProcCache(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	var st unix.Statx_t
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO, &st); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, os.WriteFile(path, nil, 0o600))
+	require.NoError(t, unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_INO, &st))
 	file := File{st.Dev_major, st.Dev_minor, st.Ino, true}
 	var c procCache
 	check := func(when string, pid int, want Access, wantOK bool) {
@@ -82,24 +76,18 @@ func TestProcCache(t *testing.T) {
 	for range 3 {
 		check("before it is opened", self, NoAccess, true)
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		check("while it is open", self, UntilExec, true)
 		f.Close()
 	}
 	out, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer out.Close()
 	var children []*exec.Cmd
 	for range maxProcs + 1 {
 		sleep := exec.CommandContext(t.Context(), "sleep", "600")
 		sleep.Stdout = out
-		if err := sleep.Start(); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, sleep.Start())
 		for InExec(uint32(sleep.Process.Pid)) {
 			runtime.Gosched()
 		}

@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -57,9 +58,7 @@ func drive(
 	size := len(*model)
 	put := func(off, n int) {
 		p := fstest.Pattern(n, byte(r.Uint32()))
-		if err := c.Write(p, int64(off), open); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Write(p, int64(off), open))
 		if off+n > len(*model) {
 			*model = append(*model, make([]byte, off+n-len(*model))...)
 		}
@@ -79,9 +78,7 @@ func drive(
 		if r.IntN(8) == 0 {
 			n = 0
 		}
-		if err := c.Truncate(int64(n)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Truncate(int64(n)))
 		if n <= size {
 			*model = (*model)[:n:n]
 		} else {
@@ -89,9 +86,7 @@ func drive(
 		}
 	case size > 0:
 		off, n := r.IntN(size), 1+r.IntN(9000)
-		if err := c.Zero(int64(off), int64(n)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, c.Zero(int64(off), int64(n)))
 		clear((*model)[off:min(off+n, size)])
 	}
 }
@@ -107,16 +102,12 @@ func check(
 			t.Fatal(err)
 		}
 	}
-	if err := c.Send(w); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Send(w))
 	if _, err := w.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	f, err := m.Open(t.Context(), w.ID())
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	got := make([]byte, f.Size())
 	if len(got) > 0 {
 		if _, err := f.ReadAt(got, 0); err != nil {
@@ -141,12 +132,8 @@ func TestLimits(t *testing.T) {
 	if err := c.Truncate(maxHole + 1); eggs.KindOf(err) != eggs.TooLarge {
 		t.Fatal(err)
 	}
-	if err := c.Truncate(11 << 20); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Write([]byte("x"), 10<<20, nil); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, c.Truncate(11<<20))
+	require.NoError(t, c.Write([]byte("x"), 10<<20, nil))
 	if err := c.Write(make([]byte, 1<<20), 0, nil); eggs.KindOf(err) != eggs.NoSpace {
 		t.Fatal(err)
 	}

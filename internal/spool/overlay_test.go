@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // ones is a file of any size whose bytes are all 1.
@@ -24,9 +26,7 @@ func TestPunchTakesNoSpace(t *testing.T) {
 	c.SetBase(ones{}, size)
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 	}
 	must(c.Write(bytes.Repeat([]byte{2}, mib), 8*mib, nil))
 	must(c.Zero(40<<30, size-40<<30-10))

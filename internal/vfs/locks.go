@@ -24,7 +24,6 @@ type locks struct {
 	waiting []*lockWait // in the order in which they came
 }
 
-
 // lockKind is how a lock was asked for. The two kinds do not see each other, as on a local disk.
 type lockKind uint8
 
