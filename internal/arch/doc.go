@@ -1,6 +1,6 @@
-// Package arch holds the rules of the house as tests: who may import whom, how long a file, a function and a line may
-// be, and what may not be in a file that must be pure. The docs are checked too: that what they link to, name, promise
-// and have people type is there.
+// Package arch enforces the project's rules as tests: the allowed imports, the sizes of packages, types, files,
+// functions and lines, and the determinism of code that every replica runs. It also checks that the links, files, tests
+// and commands that the docs refer to exist.
 //
 // The tests parse the files themselves, so that a planted violation can't hide behind the test cache.
 package arch
