@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"eggsfs/internal/procs"

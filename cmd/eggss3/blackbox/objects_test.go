@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/minio/minio-go/v7"
+
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
