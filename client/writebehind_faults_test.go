@@ -233,3 +233,26 @@ func TestOneShardStuck(t *testing.T) {
 		x.ok(x.count(51, len(list), err))
 	})
 }
+
+// TestAbortOfPendingFile: a mount aborts its writer when Sync fails after Close. That must not wait for the end of the
+// outage, and the file is still committed afterwards.
+func TestAbortOfPendingFile(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
+		x.put("first")
+		x.ok(x.wb.Sync(bg))
+		release := x.hold()
+		w, err := x.wb.Create(bg, x.dir, "pending", client.CreateOptions{Mode: 0o644})
+		x.ok(err)
+		_, err = w.Close(bg)
+		x.ok(err)
+		if err := x.wb.Sync(bg); eggs.KindOf(err) != eggs.Timeout {
+			t.Fatalf("Sync during the outage: %v", err)
+		}
+		w.Abort()
+		release()
+		x.ok(x.wb.Sync(bg))
+		_, err = x.other.Lookup(bg, x.dir, "pending")
+		x.ok(err)
+	})
+}

@@ -119,8 +119,14 @@ func (w *writer) end(state writerState) {
 	w.spans.release()
 }
 
-// Abort discards the file.
+// Abort discards the file, unless Close has returned.
 func (w *writer) Abort() {
+	w.mu.Lock()
+	pending := w.state == linkPending
+	w.mu.Unlock()
+	if pending {
+		return // write-behind holds wmu until the cluster answers
+	}
 	w.cancel() // cancels the uploads
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
