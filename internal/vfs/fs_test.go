@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"testing"
@@ -148,6 +149,25 @@ func TestListedAttributesExpire(t *testing.T) {
 		l.asked = time.Now().Add(-time.Second / 2)
 		if got, ok := l.lookup(e); !ok || got.NameTimeout != time.Second/2 || got.Timeout != time.Second/2 {
 			m.t.Errorf("attributes of half a second ago are given for %v and %v", got.NameTimeout, got.Timeout)
+		}
+	})
+}
+
+// lostWriteBehind is a backend that has lost a change which it had acknowledged.
+type lostWriteBehind struct{ Backend }
+
+func (lostWriteBehind) Sync(context.Context) error { return eggs.IO }
+
+// TestFsyncWaitsForWriteBehind: fsync(2) covers all earlier changes of the mount, also if it publishes nothing.
+func TestFsyncWaitsForWriteBehind(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		m.client = lostWriteBehind{m.mem}
+		h := m.open("write-once", toAppend)
+		defer h.Release()
+		m.append(h, "unpublished")
+		if err := h.Fsync(); eggs.KindOf(err) != eggs.IO {
+			m.t.Errorf("fsync: %v, want the error of write-behind", err)
 		}
 	})
 }

@@ -8,10 +8,12 @@ func (f *file) makeDurable() error {
 	if f.err != nil {
 		return f.err
 	}
-	if f.durable = true; !f.state.unpublished() {
-		return f.fs.Sync()
+	if f.durable = true; f.state.unpublished() {
+		if err := f.mode().onFsync(); err != nil {
+			return err
+		}
 	}
-	return f.mode().onFsync()
+	return f.fs.Sync() // write-behind of other files, too
 }
 
 // saveUnfinished makes what was written durable, as an unfinished file of the cluster, unless the file has lost its
