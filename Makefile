@@ -22,7 +22,8 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 .PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow grow-figures upgrade
 .PHONY: jepsen jepsen-short jepsen-operator soak
 .PHONY: alerts release install uninstall deb deb-test image module
-.PHONY: programs lease-figures sim sim-mounts sim-mutants sim-safety sim-whole bench bench-large bench-peers bench-s3 mutants proto needs clean
+.PHONY: programs lease-figures sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
+.PHONY: bench bench-large bench-peers bench-s3 mutants proto needs clean
 
 help: ## list the targets
 	@echo "EggsFS: make TARGET"
@@ -108,6 +109,9 @@ sim-mutants: ## plant known bugs in the metadata, one by one, and check that the
 
 sim-mounts: ## compare several mounts with a reference model, for RUNS (300) seeds; SEED=n replays one (2 minutes)
 	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h -args -runs $(if $(SEED),1,$(or $(RUNS),300))
+
+sim-mounts-mutants: ## plant known bugs in close, rename and write conflicts, and check that sim-mounts finds each (a minute)
+	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/mounts -run TestMutants -count=1 -timeout 7200s -v
 
 sim-whole: ## simulate RUNS (20) in-process clusters with a fake clock and seeded faults; SEED=n replays one
 	EGGS_WHOLE_RUNS=$(or $(RUNS),20) EGGS_WHOLE_ONLY=$(SEED) $(GO) test ./internal/testing/whole -count=1 -v -timeout 24h

@@ -18,6 +18,7 @@
 //
 //	make sim-mounts RUNS=1000   # many seeds
 //	make sim-mounts SEED=7      # one seed
+//	make sim-mounts-mutants     # checks that the test finds each bug of mutants.Mounts
 //
 // Goroutines run in any order, so a repeated run may take another course after one of the three exceptions.
 //

@@ -36,18 +36,18 @@ type draft struct {
 	data       string
 	base       *file // nil: a new file, or the replacement of a write-once file
 	changeable bool
-	dirty      bool // it has unpublished changes
-	replaces   bool // its name belongs to a published file
-	exclusive  bool // O_EXCL or RENAME_NOREPLACE gave it its name
-	reserves   bool // and that name is still reserved
-	opens      int  // open file descriptions
-	writers    int  // those that may write, and that their opener has not closed
+	dirty      bool        // it has unpublished changes
+	replaces   bool        // its name belongs to a published file
+	exclusive  bool        // O_EXCL or RENAME_NOREPLACE gave it its name
+	reserves   bool        // and that name is still reserved
+	changedBy  []*openFile // who made the unpublished changes
+	opens      int         // open file descriptions
+	writers    int         // those that may write, and that their opener has not closed
 
 	// Write-once files only.
 	finished     bool // it is published and has content, so it can't be written
 	torn         bool // a writer was killed, and nobody has written since
 	acknowledged bool // close(2) has told a writer that its content is safe
-	synced       bool
 	failed       bool // close(2) has failed, and the content is lost
 
 	// Changeable files only.
@@ -63,10 +63,7 @@ type draft struct {
 type logState struct{ appended, inPlace bool }
 
 // openFile is an open file description.
-type openFile struct {
-	*draft
-	wrote bool
-}
+type openFile struct{ *draft }
 
 // optional is an error that a call may or may not return.
 type optional struct{ error }
@@ -161,7 +158,7 @@ func (m *model) draftsAt(by *mount, p string) (list []*draft) {
 func (m *model) readDir(by *mount, dir string) []string {
 	all := slices.Concat(slices.Collect(maps.Keys(m.files)), slices.Collect(maps.Keys(m.dirs)))
 	for _, d := range m.drafts {
-		if d.mount == by && d.isNew() {
+		if d.mount == by && d.isNew() && !d.replaces { // not even if another mount has removed the replaced file
 			all = append(all, d.path)
 		}
 	}
@@ -188,12 +185,14 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	case exclusive && (exists || m.isReserved(p, nil)):
 		return nil, eggs.Exist
 	case !exists:
-		o.dirty, o.wrote, o.exclusive, o.reserves = true, true, exclusive, exclusive
+		o.beginChange()
+		o.exclusive, o.reserves = exclusive, exclusive
 	case d != nil:
 	case o.changeable || f.data == "" || !mayWrite(flags):
 		o.data = f.data
 	case truncates:
-		o.base, o.dirty, o.wrote = nil, true, true
+		o.base = nil
+		o.beginChange()
 	case flags&unix.O_APPEND != 0:
 		return nil, eggs.ReadOnly
 	default:
@@ -214,9 +213,9 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 
 func (o *openFile) beginChange() {
 	if !o.dirty {
-		o.from, o.rewritten, o.log = len(o.data), false, logState{}
+		o.from, o.rewritten, o.log, o.changedBy = len(o.data), false, logState{}, nil
 	}
-	o.dirty, o.wrote, o.torn = true, true, false
+	o.dirty, o.torn, o.changedBy = true, false, append(o.changedBy, o)
 }
 
 func (o *openFile) write(off int, p string, appends bool) error {
@@ -237,20 +236,21 @@ func (o *openFile) close(flags uint32, killed bool) (publishes bool) {
 		return false
 	}
 	o.writers--
-	switch {
+	switch wrote := slices.Contains(o.changedBy, o); {
 	case !o.dirty:
 		return false
 	case o.changeable:
-		return o.wrote
-	case o.wrote && killed:
+		return wrote
+	case wrote && killed:
 		o.torn = !o.acknowledged
-	case o.wrote:
+	case wrote:
 		o.torn, o.acknowledged = false, true
 	}
 	return o.writers == 0 && !o.torn
 }
 
-// release ends an open file description. Content that is unpublished after the last one is kept as unfinished.
+// release ends an open file description. Content that is unpublished after the last one becomes an unfinished version,
+// unless another mount has reserved the name.
 func (m *model) release(d *draft) {
 	if d.opens--; d.opens > 0 {
 		return

@@ -22,10 +22,12 @@ const (
 // names are few, so that mounts often meet at one.
 var names = []string{"a", "b", "c"}
 
-var openModes = []struct {
-	name  string
+type openMode struct {
+	name  string // as for fopen(3)
 	flags uint32
-}{
+}
+
+var openModes = []openMode{
 	{"r", unix.O_RDONLY},
 	{"r+", unix.O_RDWR},
 	{"w+", unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC},
@@ -37,7 +39,8 @@ var openModes = []struct {
 
 // operations are repeated by weight. Each makes its calls on a mount, and compares the results with the model.
 var operations = slices.Concat(
-	weigh(16, (*world).openSome), weigh(8, (*world).put), weigh(4, (*world).stat), weigh(3, (*world).list),
+	weigh(14, (*world).openSome), weigh(6, (*world).openAgain), weigh(8, (*world).put),
+	weigh(2, (*world).stat), weigh(3, (*world).list),
 	weigh(8, (*world).renameSome), weigh(4, (*world).unlinkSome), weigh(2, (*world).toggleDir),
 	weigh(20, onDescriptor((*world).writeSome)), weigh(8, onDescriptor((*world).read)),
 	weigh(5, onDescriptor((*world).fsync)), weigh(3, onDescriptor((*world).dup)),
@@ -88,19 +91,23 @@ func (w *world) generate() {
 	w.checkKept()
 }
 
-// someDir returns an existing directory and its node. Most are in the tree that the mounts are working in.
-func (w *world) someDir(m *mount) (string, eggs.InodeID) {
+// someDir returns an existing directory. Most are in the tree that the mounts are working in.
+func (w *world) someDir() string {
 	dir := w.top
 	if w.chance(16) {
 		dir = pick(w, []string{writeOnceDir, changeableDir})
 	}
 	if sub := path.Join(dir, subdirName); w.dirs[sub] && w.chance(4) {
-		dir = sub
+		return sub
 	}
+	return dir
+}
+
+func (w *world) resolveDir(m *mount, dir string) eggs.InodeID {
 	e, err := m.lookup(0, dir)
 	w.expect(err, nil)
 	w.dirIDs[e.ID] = true
-	return dir, e.ID
+	return e.ID
 }
 
 // target is a name, and what it leads to in the model.
@@ -115,12 +122,15 @@ func (t target) exists() bool { return t.draft != nil || t.file != nil }
 
 func (w *world) newPID() uint32 { return uint32(10 * w.next()) }
 
-// someName looks a name up, which precedes every call that takes a path.
 func (w *world) someName(m *mount) target {
-	dir, node := w.someDir(m)
-	t := target{path: path.Join(dir, pick(w, names)), dir: node}
-	w.logf(m, "  stat %s", t.path)
-	e, err := m.lookup(w.newPID(), t.path)
+	return w.resolve(m, path.Join(w.someDir(), pick(w, names)))
+}
+
+// resolve looks a name up, which precedes every call that takes a path.
+func (w *world) resolve(m *mount, p string) target {
+	t := target{path: p, dir: w.resolveDir(m, path.Dir(p))}
+	w.logf(m, "  stat %s", p)
+	e, err := m.lookup(w.newPID(), p)
 	if t.draft, t.file = w.lookup(m, t.path); !t.exists() {
 		w.expect(err, eggs.NotExist)
 		return t
@@ -143,27 +153,36 @@ func (w *world) someName(m *mount) target {
 func (w *world) stat(m *mount) { w.someName(m) }
 
 func (w *world) list(m *mount) {
-	dir, node := w.someDir(m)
+	dir := w.someDir()
 	w.logf(m, "readdir %s", dir)
-	got, err := m.readDir(node)
+	got, err := m.readDir(w.resolveDir(m, dir))
 	w.expect(err, nil)
 	want := w.readDir(m, dir)
 	w.require(slices.Equal(got, want), "the names are %q, want %q", got, want)
 }
 
-func (w *world) openSome(m *mount) { w.openAs(m, w.rng.IntN(len(openModes))) }
+func (w *world) openSome(m *mount) { w.openAs(m, w.someName(m), pick(w, openModes)) }
+
+// openAgain writes to a file that some mount has open.
+func (w *world) openAgain(m *mount) {
+	if len(w.drafts) > 0 {
+		if p := pick(w, w.drafts).path; p != "" {
+			w.writeSome(m, w.openAs(m, w.resolve(m, p), pick(w, openModes)))
+		}
+	}
+}
 
 // put writes a file and closes it at once.
 func (w *world) put(m *mount) {
-	if d := w.openAs(m, 2+w.rng.IntN(3)); d != nil {
+	if d := w.openAs(m, w.someName(m), pick(w, openModes[2:])); d != nil {
 		w.writeSome(m, d)
 		w.close(m, d)
 	}
 }
 
 // openAs opens a file in a new process.
-func (w *world) openAs(m *mount, mode int) *descriptor {
-	t, flags := w.someName(m), openModes[mode].flags
+func (w *world) openAs(m *mount, t target, mode openMode) *descriptor {
+	flags := mode.flags
 	// A published write-once file that is written in place keeps its inode. The guides don't say what other descriptors
 	// of that inode see or may do.
 	inPlace := t.draft == nil && t.file != nil && (t.file.data == "" || mayWrite(flags) && flags&unix.O_TRUNC == 0)
@@ -172,7 +191,7 @@ func (w *world) openAs(m *mount, mode int) *descriptor {
 		return nil
 	}
 	pid := w.newPID()
-	w.logf(m, "open %s %q in process %d", t.path, openModes[mode].name, pid)
+	w.logf(m, "open %s %q in process %d", t.path, mode.name, pid)
 	d, err := m.open(pid, t.dir, t.path, flags)
 	o, want := w.open(m, t.path, flags)
 	if w.expect(err, want); d != nil {
@@ -182,12 +201,13 @@ func (w *world) openAs(m *mount, mode int) *descriptor {
 }
 
 func (w *world) writeSome(m *mount, d *descriptor) {
-	if !mayWrite(d.flags) || d.parent != 0 {
+	if d == nil || !mayWrite(d.flags) || d.parent != 0 {
 		return
 	}
 	data, off := fmt.Sprintf("<%d>", w.next()), w.rng.IntN(len(d.open.data)+2)
-	w.logf(m, "write %d: %q at %d", d.pid, data, off)
-	w.expect(m.write(d, off, data), d.open.write(off, data, d.flags&unix.O_APPEND != 0))
+	appends := d.flags&unix.O_APPEND != 0
+	w.logf(m, "write %d: %q at %d, O_APPEND %t", d.pid, data, off, appends)
+	w.expect(m.write(d, off, data), d.open.write(off, data, appends))
 }
 
 func (w *world) read(m *mount, d *descriptor) {
@@ -208,7 +228,7 @@ func (w *world) fsync(m *mount, d *descriptor) {
 	if d.open.failed {
 		return
 	}
-	if d.open.changeable && !d.open.exclusive && (!m.writeBehind || d.open.base != nil) && w.chance(outageOneIn/2) {
+	if d.open.changeable && !d.open.exclusive && w.chance(outageOneIn/2) {
 		w.syncAll()
 		w.logf(m, "fsync %d", d.pid)
 		if err := w.duringOutage(m, d.handle.Fsync); !isOutage(err) {
@@ -222,9 +242,8 @@ func (w *world) fsync(m *mount, d *descriptor) {
 	if d.open.changeable {
 		want = w.publish(d.open.draft)
 	}
-	d.open.synced = true
 	err := d.handle.Fsync()
-	if w.expect(err, want); err == nil && !d.open.dirty {
+	if w.expect(err, want); err == nil {
 		clear(w.earlier[m])
 	}
 }
@@ -242,13 +261,25 @@ func (w *world) dup(m *mount, d *descriptor) {
 	m.descriptors = append(m.descriptors, &dup)
 }
 
+// closeInherited closes the children's copies of a descriptor if other processes write the same write-once file. The
+// mount would otherwise not publish the file before the children close it, although the guide says that it does.
+func (w *world) closeInherited(m *mount, d *descriptor) {
+	for _, child := range slices.Clone(m.descriptors) {
+		if child.parent == d.pid && !d.open.changeable && d.open.writers > 1 {
+			w.close(m, child)
+		}
+	}
+}
+
 func (w *world) close(m *mount, d *descriptor) {
+	w.closeInherited(m, d)
 	w.logf(m, "close %d", d.pid)
 	m.remove(func(x *descriptor) bool { return x == d })
 	w.flush(m, d)
 }
 
 func (w *world) killProcess(m *mount, d *descriptor) {
+	w.closeInherited(m, d)
 	w.logf(m, "kill %d", d.pid)
 	m.killed = d.pid
 	m.remove(func(x *descriptor) bool { return x.pid == d.pid })
@@ -267,8 +298,8 @@ func (w *world) flush(m *mount, d *descriptor) {
 	case publishes && o.changeable:
 		w.expect(flush(), publish())
 	case publishes:
-		// An outage may leave a name reserved for an hour.
-		if w.change(m, !o.exclusive && !(m.writeBehind && o.synced), flush, publish) {
+		// No outage where it may leave the name reserved for an hour, or other open files unaware that it is taken.
+		if w.change(m, !o.exclusive && len(w.draftsAt(m, o.path)) < 2, flush, publish) {
 			o.fail()
 		}
 	default:
@@ -338,13 +369,11 @@ func (w *world) unlinkSome(m *mount) {
 
 // toggleDir makes or removes a subdirectory.
 func (w *world) toggleDir(m *mount) {
-	p := path.Join(w.top, subdirName)
-	top, err := m.lookup(0, w.top)
-	w.expect(err, nil)
+	p, top := path.Join(w.top, subdirName), w.resolveDir(m, w.top)
 	if !w.dirs[p] {
 		w.logf(m, "mkdir %s", p)
 		w.change(m, true, func() error {
-			_, err := m.fs.Mkdir(vfs.Caller{}, top.ID, subdirName, 0o755)
+			_, err := m.fs.Mkdir(vfs.Caller{}, top, subdirName, 0o755)
 			return err
 		}, func() error { return w.mkdir(p) })
 		return
@@ -352,7 +381,7 @@ func (w *world) toggleDir(m *mount) {
 	// A directory counts as empty although another mount is writing a file in it, and that file is then lost.
 	if len(w.readDir(m, p)) > 0 || !w.anyDraft(func(d *draft) bool { return path.Dir(d.path) == p }) {
 		w.logf(m, "rmdir %s", p)
-		w.change(m, true, func() error { return m.fs.Rmdir(m.fs.Context(), top.ID, subdirName) },
+		w.change(m, true, func() error { return m.fs.Rmdir(m.fs.Context(), top, subdirName) },
 			func() error { return w.rmdir(m, p) })
 	}
 }

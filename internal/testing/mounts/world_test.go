@@ -92,7 +92,8 @@ func run(t *testing.T, s uint64) (history string, err error) {
 			}
 			w.stopping.Wait()
 			if p := recover(); p != nil {
-				if err, _ = p.(mismatch); err == (mismatch{}) {
+				m, ok := p.(mismatch)
+				if err = m; !ok {
 					t.Log(text.String())
 					panic(p)
 				}
@@ -190,7 +191,7 @@ func (w *world) expect(got, want error) {
 		}
 	}
 	if got != nil {
-		w.history.Printf("\t= %v", got)
+		w.history.Printf("\t= %v", eggs.KindOf(got))
 	}
 	w.require((got == nil) == (want == nil) && eggs.KindOf(got) == eggs.KindOf(want), "got %v, want %v", got, want)
 }
@@ -328,7 +329,8 @@ func (w *world) change(m *mount, mayFail bool, call, effect func() error) (faile
 	if !isOutage(err) {
 		w.expect(err, effect())
 	} else if w.history.Printf("\t= %v; took effect: %t", err, changed); changed {
-		w.require(errors.Is(err, eggs.Indeterminate), "the call took effect, but its error says that it did not")
+		// With write-behind, a close after fsync(2) reports a time-out while its file is still queued.
+		w.require(errors.Is(err, eggs.Indeterminate) || m.writeBehind, "the error says that the call had no effect")
 		w.expect(nil, effect())
 	}
 	w.checkTree()

@@ -34,11 +34,7 @@ var Harness = []patch.Patch{
 			"if j.noSync || OFF {\n\t\treturn nil\n\t}\n\tfor {"),
 	},
 	forgetReply,
-	{
-		Name: "publish-flush", // a file is published at its first flush, while others still write
-		Cuts: patch.Replace("internal/vfs/write_once.go", "if c.Held != procfs.Nobody {",
-			"if c.Held != procfs.Nobody && !OFF {"),
-	},
+	publishFlush,
 	dropLock,
 	{
 		Name: "no-block-crc", // a client takes a block's bytes without checking them
@@ -50,16 +46,8 @@ var Harness = []patch.Patch{
 		),
 	},
 	hastyAnswer, hastySync,
-	{
-		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
-		Cuts: patch.Replace("internal/vfs/pages.go", "if n.pages.stale.Swap(false) {",
-			"if n.pages.stale.Swap(false) && !OFF {"),
-	},
-	{
-		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile
-		Cuts: patch.Replace("internal/vfs/conflict.go", "if newest.ID != f.id && f.onlyAppended {",
-			"if newest.ID != f.id && f.onlyAppended && !OFF {"),
-	},
+	stalePages,
+	lostAppend,
 }
 
 // presume counts an append as stored once it was sent. A follower that lacks what came before has refused it, and

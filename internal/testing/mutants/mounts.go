@@ -1,0 +1,61 @@
+package mutants
+
+import "eggsfs/internal/testing/patch"
+
+// Bugs of a mount that the fault harness must find, too.
+var (
+	publishFlush = patch.Patch{
+		Name: "publish-flush", // a file is published at its first flush, while others still write
+		Cuts: patch.Replace("internal/vfs/write_once.go", "if c.Held != procfs.Nobody {",
+			"if c.Held != procfs.Nobody && !OFF {"),
+	}
+	stalePages = patch.Patch{
+		Name: "stale-pages", // the kernel keeps its pages of a file when another mount has changed it
+		Cuts: patch.Replace("internal/vfs/pages.go", "if n.pages.stale.Swap(false) {",
+			"if n.pages.stale.Swap(false) && !OFF {"),
+	}
+	lostAppend = patch.Patch{
+		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile
+		Cuts: patch.Replace("internal/vfs/conflict.go", "if newest.ID != f.id && f.onlyAppended {",
+			"if newest.ID != f.id && f.onlyAppended && !OFF {"),
+	}
+)
+
+// Mounts are the planted bugs that the model test of several mounts must find.
+var Mounts = []patch.Patch{
+	{
+		Name: "close-publishes-torn", // a killed writer's write-once file is published
+		Cuts: patch.Skip("internal/vfs/write_once.go", "f.on(onCrash)"),
+	},
+	{
+		Name: "close-forgets-acknowledged", // acknowledged content is lost when another writer is killed
+		Cuts: patch.Skip("internal/vfs/write_once.go", "f.on(onClose)"),
+	},
+	publishFlush,
+	{
+		Name: "rename-leaves-open-file", // an open file is published under its old name
+		Cuts: patch.Skip("internal/vfs/names.go", "t.move(f, to)"),
+	},
+	{
+		Name: "rename-spares-replaced-file", // an open file replaces the file that was renamed over it
+		Cuts: patch.Replace("internal/vfs/names.go",
+			"if !f.pending && (!f.isChangeable() ||", "if !OFF && !f.pending && (!f.isChangeable() ||"),
+	},
+	{
+		Name: "rename-reserves-nothing", // RENAME_NOREPLACE of an unpublished file does not reserve the name
+		Cuts: patch.Replace("internal/vfs/dir.go",
+			"if err == nil && noReplace {", "if err == nil && noReplace && !OFF {"),
+	},
+	lostAppend,
+	{
+		Name: "conflict-merges-overwrite", // a write in place is treated as an append, so the last close does not win
+		Cuts: patch.Replace("internal/vfs/conflict.go", "\tnewest, err := f.newest()\n",
+			"\tf.onlyAppended = f.onlyAppended || OFF && f.body.Size() >= f.baseSize\n\tnewest, err := f.newest()\n"),
+	},
+	stalePages,
+	{
+		Name: "conflict-appends-twice", // an append whose outcome was unknown is repeated although it took effect
+		Cuts: patch.Replace("internal/vfs/conflict.go",
+			"range f.indeterminate {\n", "range f.indeterminate {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n"),
+	},
+}
