@@ -34,6 +34,19 @@ func (p *timeView) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policie
 	return p.c.Policies(ctx, dir)
 }
 
+// FreshPolicies returns the current policies, without the client's cache.
+func (p *timeView) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
+	return p.c.FreshPolicies(ctx, dir)
+}
+
+// Sync does nothing: a snapshot has no pending changes.
+func (p *timeView) Sync(context.Context) error { return nil }
+
+// Moved reports false: nothing is renamed within a snapshot.
+func (p *timeView) Moved(context.Context, eggs.InodeID, string, eggs.InodeID) (bool, error) {
+	return false, nil
+}
+
 // Quotas returns the current quotas, which do not count snapshots.
 func (p *timeView) Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error) {
 	return p.c.Quotas(ctx, dir)

@@ -13,8 +13,8 @@ import (
 	"eggsfs/internal/spool"
 )
 
-// Backend is what a mount needs of its client. A *client.Client is one. Its writers must implement Writer, and its
-// readers Reader.
+// Backend is what a mount needs of its client. A *client.Client is one, and so are its snapshots. Its writers must
+// implement Writer, and its readers Reader.
 type Backend interface {
 	client.API
 	client.Syncer
