@@ -64,13 +64,16 @@ func (f *changeable) publishLog() {
 	defer f.mode().dropStalePages(true)
 	f.io.Lock()
 	defer f.io.Unlock()
+	if f.changeable.Load() != f { // it was renamed into a write-once directory since Poll listed it
+		return
+	}
 	isLog := f.activity.isLog() && f.activity.recent <= logPart && f.body.Size() <= f.fs.config.ChangeMax
 	f.activity.recent = 0
 	if !isLog || !f.state.unpublished() || !f.info().linked || f.err != nil || f.midLine(nil) ||
 		time.Since(f.lastCommit) < logShare*f.commitTook {
 		return
 	}
-	_ = f.mode().commit() // it logs a failure, and the next poll tries again
+	_ = f.commit() // it logs a failure, and the next poll tries again
 }
 
 // detachBase copies the version that the file builds on to this machine, if another one may have replaced it: the

@@ -10,6 +10,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/spool"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/wire"
 )
 
 // TestLogAfterBurst: a log is published again in the first poll in which it grows slowly. Growth was counted from the
@@ -53,5 +54,26 @@ func TestTruncatedLog(t *testing.T) {
 		m.append(h, "ine\n")
 		m.Poll()
 		m.published("log", "line\n")
+	})
+}
+
+// A new log may be renamed into a write-once directory after Poll has listed it. It must then wait for its close.
+func TestPollSkipsFileThatBecameWriteOnce(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		dir, err := m.Mkdir(Caller{}, eggs.Root, "once", 0o755)
+		m.ok(err)
+		m.ok(m.mem.SetPolicy(m.ctx, dir.ID, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		h := m.open("log", toAppend)
+		defer h.Release()
+		m.append(h, "half")
+		listed := h.file.changeable.Load()
+		m.ok(m.Rename(m.ctx, Caller{}, eggs.Root, "log", dir.ID, "log", 0))
+		if h.file.isChangeable() {
+			m.t.Fatal("the file is still changeable after the rename")
+		}
+		listed.publishLog()
+		if _, err := m.mem.Lookup(m.ctx, dir.ID, "log"); eggs.KindOf(err) != eggs.NotExist {
+			m.t.Errorf("before the close, another mount's lookup returns %v; want NotExist", err)
+		}
 	})
 }
