@@ -59,7 +59,7 @@ func (t *inodeTable) record(node eggs.InodeID) *inode {
 
 // prune deletes a record that has nothing to remember. mu is held.
 func (t *inodeTable) prune(n *inode) {
-	if n.file == nil && n.handles == 0 && n.version == 0 && !n.pages.stale.Load() && t.byNode[n.id] == n {
+	if n.file == nil && n.handles == 0 && n.version == 0 && n.pages.valid() && t.byNode[n.id] == n {
 		delete(t.byNode, n.id)
 	}
 }

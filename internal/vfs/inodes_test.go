@@ -29,3 +29,27 @@ func TestForgetKeepsKnownNode(t *testing.T) {
 		}
 	})
 }
+
+// hookedKernel calls a function while it invalidates pages.
+type hookedKernel struct {
+	noKernel
+	invalidating func()
+}
+
+func (k hookedKernel) InvalidatePages(eggs.InodeID) { k.invalidating() }
+
+// TestRecordOutlivesInvalidation: an open(2) finds the record of a node whose pages are being dropped, and so waits for
+// that. It would otherwise keep the pages of a change that was lost.
+func TestRecordOutlivesInvalidation(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		h := m.open("log", toAppend)
+		m.ok(h.Flush(Caller{}, 0))
+		n := m.inodes.get(h.node)
+		m.kernel = hookedKernel{invalidating: h.Release}
+		n.pages.stale.Store(true)
+		m.invalidateStale(n)
+		if m.inodes.count() != 0 || m.inodes.get(h.node) != n {
+			m.t.Errorf("%d open files and record %p, want 0 and %p", m.inodes.count(), m.inodes.get(h.node), n)
+		}
+	})
+}

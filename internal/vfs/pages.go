@@ -10,15 +10,21 @@ import (
 type pageCache struct {
 	stale       atomic.Bool   // some may be of another version
 	mu          ioMutex       // held while the kernel drops them
+	dropping    atomic.Bool   // set with mu, before stale is cleared
 	drops       atomic.Uint64 // how often it has
 	sizeIgnored atomic.Bool   // it ignores the answers to requests from before a drop, and so the new size
 }
+
+// valid reports whether the pages are neither stale nor being dropped.
+func (p *pageCache) valid() bool { return !p.stale.Load() && !p.dropping.Load() }
 
 // invalidateStale makes the kernel drop a node's pages if they are stale. file.io must not be held: the kernel waits
 // for requests that read or write these pages.
 func (fs *FS) invalidateStale(n *inode) {
 	n.pages.mu.Lock() // a second caller has to wait for the first one's invalidation
 	defer n.pages.mu.Unlock()
+	n.pages.dropping.Store(true)
+	defer n.pages.dropping.Store(false)
 	if n.pages.stale.Swap(false) {
 		fs.kernel.InvalidatePages(n.id)
 		n.pages.drops.Add(1)
