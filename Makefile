@@ -19,10 +19,10 @@ PREFIX    ?= /usr/local
 RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
-.PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow grow-figures upgrade
+.PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
 .PHONY: jepsen jepsen-short jepsen-operator soak
 .PHONY: alerts release install uninstall deb deb-test image module
-.PHONY: programs lease-figures sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
+.PHONY: programs measure-leases sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
 .PHONY: bench bench-large bench-peers bench-s3 mutants proto needs clean
 
 help: ## list the targets
@@ -155,11 +155,11 @@ grow: build ## long tests of growing, shrinking, repair and a million files (abo
 	$(GO) test -tags grow ./jepsen -run 'Grow|Repair' -count=1 -v -timeout 3600s
 	$(GO) test -tags grow ./internal/fsck -run Million -count=1 -v -timeout 3600s
 
-grow-figures: ## measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
-	$(GO) test -tags grow ./jepsen -run 'TestFigures(Fill|Move)|TestRepairFigures' -count=1 -v -timeout 7200s
+measure-grow: ## measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
+	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s
 
-lease-figures: ## measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
-	$(GO) test -tags grow ./jepsen -run TestFiguresHolders -count=1 -v -timeout 600s
+measure-leases: ## measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
+	$(GO) test -tags grow ./jepsen -run TestMeasureHolders -count=1 -v -timeout 600s
 
 upgrade: needs ## upgrade a cluster from each release, or FROM=commit, while clients work (10 minutes each, as root)
 	EGGS_UPGRADE_FROM=$(FROM) $(GO) test -tags upgrade ./jepsen -run UpgradeFromRelease -count=1 -v -timeout 3600s

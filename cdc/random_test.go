@@ -414,7 +414,7 @@ func (g *randomTest) report(t *rapid.T) {
 // The new leader may have been restarted.
 func (g *randomTest) lead(t *rapid.T) {
 	next := rapid.IntRange(0, 2).Draw(t, "leader")
-	if rapid.Bool().Draw(t, "anew") {
+	if rapid.Bool().Draw(t, "again") {
 		g.group.lead(-1)
 		g.group.restart(next, g.network, clock)
 		g.spreadTransactions()
@@ -434,8 +434,8 @@ func TestRandom(t *testing.T) {
 			g.spreadTransactions()
 			rt.Repeat(map[string]func(*rapid.T){
 				"round": g.round, "another": g.round, "one more": g.round, "report": g.report, "lead": g.lead,
-				"soon":   func(*rapid.T) { time.Sleep(tick) }, // there may be preallocated inodes
-				"settle": func(*rapid.T) { g.quiesce() },
+				"soon":    func(*rapid.T) { time.Sleep(tick) }, // there may be preallocated inodes
+				"quiesce": func(*rapid.T) { g.quiesce() },
 			})
 			w.inject(faults[0], 0)
 			w.quiesce()

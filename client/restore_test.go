@@ -307,5 +307,5 @@ func TestRestoreAgainstCollector(t *testing.T) {
 			whole++
 		}
 	}
-	t.Logf("%d of %d was restored", whole, n)
+	t.Logf("%d of %d were restored", whole, n)
 }

@@ -190,7 +190,7 @@ func TestPendingChangesAreAwaited(t *testing.T) {
 			list, _, _, err := x.other.At(now).ReadDir(bg, x.dir, 0, 10, true)
 			return x.count(1, len(list), err)
 		},
-		"a read of a whole shard": func(x *writeBehindTest) error { return x.w.Shard(x.dir.Shard()).Settle(bg) },
+		"a read of a whole shard": func(x *writeBehindTest) error { return x.w.Shard(x.dir.Shard()).FlushHolders(bg) },
 		"undelete": func(x *writeBehindTest) error {
 			versions, err := x.other.Versions(bg, x.dir, "file")
 			return x.count(2, len(versions), err)

@@ -17,7 +17,7 @@ var layouts = []string{
 // units are the units that ParseDuration reads beside those of time.ParseDuration.
 var units = map[string]time.Duration{"d": 24 * time.Hour, "w": 7 * 24 * time.Hour}
 
-// ParseTime reads a moment in the past as people write it: 2026-12-17T18:30:00Z, "2026-12-17 18:30", 2026-12-17 (its
+// ParseTime parses a past time as people write it: 2026-12-17T18:30:00Z, "2026-12-17 18:30", 2026-12-17 (its
 // first instant), 18:30 (the last one), @1797532200 (seconds since 1970), or how long ago it was: 90m, 3d. relative
 // is true for the latter, which are another moment at each call.
 func ParseTime(text string, now time.Time) (t Time, relative bool, err error) {
@@ -67,7 +67,7 @@ func ParseDuration(text string) (d time.Duration, ok bool) {
 // checkTime refuses a moment in the future, as the files at that moment could still change.
 func checkTime(text string, at, now time.Time, relative bool) (Time, bool, error) {
 	if at.After(now) || at.Unix() <= 0 {
-		return 0, false, E("eggs.ParseTime", Invalid, "not a time of the past: "+strconv.Quote(text))
+		return 0, false, E("eggs.ParseTime", Invalid, "not a past time: "+strconv.Quote(text))
 	}
 	return TimeOf(at), relative, nil
 }

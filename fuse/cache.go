@@ -63,7 +63,7 @@ func (f *fileSystem) Ioctl(
 	case err != nil:
 		return statusOf(err)
 	}
-	a := mountctl.Answer{Have: have, Size: size, Room: f.cache.Capacity(), Tiny: filecache.TinySize}
+	a := mountctl.Answer{Have: have, Size: size, Capacity: f.cache.Capacity(), Tiny: filecache.TinySize}
 	if !a.Put(buf) {
 		return gofuse.EINVAL
 	}

@@ -488,19 +488,19 @@ func TestErrorsAreReported(t *testing.T) {
 	r.mem.SetHook(nil)
 	r.reads("g", "abc")
 
-	r.mem.SetRoom(6 << 20)
+	r.mem.SetFreeSpace(6 << 20)
 	out, err := r.try("dd if=/dev/zero of=big bs=1M count=20")
 	if err == nil || !strings.Contains(out, "No space left") {
 		t.Fatalf("%v %s", err, out)
 	}
-	r.mem.SetRoom(1 << 30)
+	r.mem.SetFreeSpace(1 << 30)
 	r.absent("big")
 	r.sh("echo a > old")
-	r.mem.SetRoom(3)
+	r.mem.SetFreeSpace(3)
 	if out, err := r.try("cp /proc/version old"); err == nil || !strings.Contains(out, "No space left") {
 		t.Fatalf("%v %s", err, out)
 	}
-	r.mem.SetRoom(1 << 30)
+	r.mem.SetFreeSpace(1 << 30)
 	r.reads("old", "a\n")
 }
 

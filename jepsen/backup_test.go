@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -16,7 +17,7 @@ func TestBackup(t *testing.T) {
 	c := start(t, 3, "--block-services", "4")
 	src, safe := t.TempDir(), filepath.Join(t.TempDir(), "eggs.backup")
 	m, err := c.Mount()
-	must(t, err)
+	require.NoError(t, err)
 	mnt := m.Dir
 	sh(t, `mkdir -p %[1]s/a/b && for i in $(seq 30); do head -c $((i * i * 900)) /dev/urandom >%[1]s/a/b/$i; done
 		cp -a %[1]s/. %[2]s/ && mkdir %[2]s/busy
@@ -29,14 +30,14 @@ func TestBackup(t *testing.T) {
 	m.Close()
 	old := make([]string, 3)
 	for i, n := range c.Nodes() {
-		must(t, n.Stop())
+		require.NoError(t, n.Stop())
 		old[i] = filepath.Join(t.TempDir(), "old")
 		sh(t, "mkdir %[2]s && cd %[1]s && mv node.json raft.log raft.log.journal state %[2]s/", n.Data, old[i])
 	}
 	first := c.Node(0)
 	run(t, c, "restore", safe, "--data", first.Data, "--", "--listen", first.Addr, "--http", first.HTTP,
 		"--key-file", c.Key(), "--block-services", "4")
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	sh(t, "diff -r %s/a %s/a", src, mount(t, c))
 	if out := run(t, c, "fsck", "--metadata"); !strings.HasPrefix(out, "clean: ") {
 		t.Errorf("after the restore: %s", out)
@@ -44,9 +45,9 @@ func TestBackup(t *testing.T) {
 
 	for _, data := range old[1:] {
 		back, err := c.Add()
-		must(t, err)
-		must(t, os.Rename(data, back.Data))
-		must(t, back.Start())
+		require.NoError(t, err)
+		require.NoError(t, os.Rename(data, back.Data))
+		require.NoError(t, back.Start())
 	}
 	wait.Until(t, "a client refuses the addresses of both clusters", func() bool {
 		_, err := c.Eggs(t.Context(), "ls", "/")
@@ -58,7 +59,7 @@ func TestBackup(t *testing.T) {
 	}
 	mnt = mount(t, c)
 	sh(t, "diff -r %s/a %s/a", src, mnt)
-	// What was written after the backup has blocks that no file knows.
+	// Files written after the backup have left orphaned blocks.
 	if out := run(t, c, "fsck", "--repair"); !strings.Contains(out, "clean") && !strings.Contains(out, "repaired") {
 		t.Errorf("fsck --repair after the restore: %s", out)
 	}

@@ -16,11 +16,12 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
 
-// refused runs eggsnode and fails unless that ends with an error that contains want.
+// refused runs eggsnode and fails unless it exits with an error that contains want.
 func refused(t *testing.T, want string, args ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 60*time.Second)
@@ -31,7 +32,7 @@ func refused(t *testing.T, want string, args ...string) {
 		t.Fatalf("eggsnode %q was not refused (%v):\n%s", args, err, out)
 	}
 	if !strings.Contains(string(out), want) {
-		t.Fatalf("eggsnode %q says not %q but:\n%s", args, want, out)
+		t.Fatalf("eggsnode %q does not print %q:\n%s", args, want, out)
 	}
 	if strings.Contains(string(out), "goroutine ") {
 		t.Fatalf("eggsnode %q crashed:\n%s", args, out)
@@ -44,7 +45,7 @@ func TestBadInput(t *testing.T) {
 	c := start(t, 1)
 	n := c.Node(0)
 	pid := n.PID()
-	free := func() string { a, err := cluster.FreeAddr(); must(t, err); return a }
+	free := func() string { a, err := cluster.FreeAddr(); require.NoError(t, err); return a }
 	other := t.TempDir()
 
 	t.Run("flags", func(t *testing.T) {
@@ -69,15 +70,15 @@ func TestBadInput(t *testing.T) {
 	})
 	t.Run("a damaged key file", func(t *testing.T) {
 		bad := filepath.Join(other, "bad.key")
-		must(t, os.WriteFile(bad, []byte("nonsense\n"), 0o600))
+		require.NoError(t, os.WriteFile(bad, []byte("nonsense\n"), 0o600))
 		refused(t, "bad.key", "--data", other+"/badkey", "--listen", free(), "--join", n.Addr, "--key-file", bad)
 	})
 	t.Run("another cluster's data folder", func(t *testing.T) {
 		second := secondCluster(t)
-		must(t, second.Node(0).Stop())
+		require.NoError(t, second.Node(0).Stop())
 		refused(t, "belongs to cluster", "--data", second.Node(0).Data, "--listen", free(), "--join", n.Addr,
 			"--key-file", c.Key())
-		must(t, second.Start(t.Context())) // it is still what it was
+		require.NoError(t, second.Start(t.Context())) // its identity is unchanged
 	})
 	t.Run("garbage on the port", func(t *testing.T) { garbage(t, n.Addr) })
 	t.Run("strangers", func(t *testing.T) { strangers(t, c, n.Addr) })
@@ -86,7 +87,7 @@ func TestBadInput(t *testing.T) {
 		t.Fatal("the node ended meanwhile")
 	}
 	if out := run(t, c, "status"); !strings.Contains(out, "healthy") {
-		t.Fatalf("after all that the cluster is not healthy:\n%s", out)
+		t.Fatalf("the cluster is not healthy afterwards:\n%s", out)
 	}
 	nothingIsLeft(t, c, mount(t, c))
 }
@@ -96,8 +97,8 @@ func secondCluster(t *testing.T) *cluster.Cluster {
 	return start(t, 1)
 }
 
-// garbage sends bytes of other protocols to a node's port. The node answers with the reason or closes the connection, and
-// serves on.
+// garbage sends bytes of other protocols to a node's port. The node reports the reason or closes the connection, and
+// keeps serving.
 func garbage(t *testing.T, addr string) {
 	t.Helper()
 	random := make([]byte, 1<<20)
@@ -113,7 +114,7 @@ func garbage(t *testing.T, addr string) {
 		said := ""
 		for range 20 {
 			conn, err := net.DialTimeout("tcp", addr, 5*time.Second)
-			must(t, err)
+			require.NoError(t, err)
 			_ = conn.SetDeadline(time.Now().Add(500 * time.Millisecond))
 			_, _ = io.WriteString(conn, x.bytes)
 			b, _ := io.ReadAll(conn)
@@ -121,10 +122,10 @@ func garbage(t *testing.T, addr string) {
 			conn.Close()
 		}
 		if !strings.Contains(said, x.words) {
-			t.Errorf("%.20q is answered with %q, want a word of %q", x.bytes, said, x.words)
+			t.Errorf("%.20q is answered with %q, want it to contain %q", x.bytes, said, x.words)
 		}
 		udp, err := net.Dial("udp", addr)
-		must(t, err)
+		require.NoError(t, err)
 		_, _ = io.WriteString(udp, x.bytes[:min(len(x.bytes), 1400)])
 		udp.Close()
 	}
@@ -137,16 +138,16 @@ func strangers(t *testing.T, c *cluster.Cluster, addr string) {
 	defer cancel()
 	dial := func(keyFile, alpn string) func(ctx context.Context, addr string) (net.Conn, error) {
 		key, err := auth.LoadKey(keyFile)
-		must(t, err)
+		require.NoError(t, err)
 		conf, err := key.ClientTLS(auth.Identity{}, alpn)
-		must(t, err)
+		require.NoError(t, err)
 		return func(ctx context.Context, addr string) (net.Conn, error) {
 			return wire.DialTLS(ctx, wire.Machine, addr, conf)
 		}
 	}
 	other := filepath.Join(t.TempDir(), "other.key")
 	_, err := auth.CreateKey(other)
-	must(t, err)
+	require.NoError(t, err)
 	wrongCluster := wire.NewHello(0xC2, 0, "a stranger")
 	newer := wire.NewHello(0, 0, "of another version")
 	newer.MinVersion, newer.MaxVersion = 77, 99
@@ -170,27 +171,27 @@ func strangers(t *testing.T, c *cluster.Cluster, addr string) {
 		}
 	}
 	conn, err := dial(c.Key(), wire.ALPNRPC)(ctx, addr)
-	must(t, err)
+	require.NoError(t, err)
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
 	_, err = conn.Write(bytes.Repeat([]byte{0xff}, 64)) // the header of a frame of 4 GiB
-	must(t, err)
+	require.NoError(t, err)
 	if b, err := io.ReadAll(conn); err != nil || !strings.Contains(string(b), "limit") {
 		t.Errorf("an oversized frame is answered with %q, %v", b, err)
 	}
 	plain, err := net.DialTimeout("tcp", addr, 5*time.Second)
-	must(t, err)
+	require.NoError(t, err)
 	defer plain.Close()
 	_ = plain.SetDeadline(time.Now().Add(2 * time.Minute))
 	_, err = io.WriteString(plain, wire.PlainBlockMagic)
-	must(t, err)
-	must(t, wire.WriteBlockFrame(plain, &wire.BlockRequest{Op: &wire.BlockRequest_List{
+	require.NoError(t, err)
+	require.NoError(t, wire.WriteBlockFrame(plain, &wire.BlockRequest{Op: &wire.BlockRequest_List{
 		List: &wire.ListBlocks{Disk: library(t, c).Routes().Disks[0].Id},
 	}}))
 	var answer wire.BlockReply
-	must(t, wire.ReadBlockFrame(bufio.NewReader(plain), &answer))
+	require.NoError(t, wire.ReadBlockFrame(bufio.NewReader(plain), &answer))
 	if err := answer.Error.AsError(); eggs.KindOf(err) != eggs.Permission || len(answer.Blocks) > 0 {
-		t.Errorf("a list of blocks for one without a key: %v, %d blocks", err, len(answer.Blocks))
+		t.Errorf("listing blocks without a key: %v, %d blocks", err, len(answer.Blocks))
 	}
 	out, err := exec.CommandContext(ctx, filepath.Join(binaries, "eggs"),
 		"--cluster", addr, "--key-file", other, "status").CombinedOutput()
@@ -213,63 +214,63 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 	kept.write(t, mnt)
 	n := c.Node(0)
 	free, err := cluster.FreeAddr()
-	must(t, err)
-	must(t, n.Stop())
+	require.NoError(t, err)
+	require.NoError(t, n.Stop())
 	flags := []string{"--data", n.Data, "--listen", free, "--key-file", c.Key()}
 
 	t.Run("the log is gone", func(t *testing.T) {
-		must(t, os.Rename(n.Data+"/raft.log", n.Data+"/log.away"))
+		require.NoError(t, os.Rename(n.Data+"/raft.log", n.Data+"/log.away"))
 		refused(t, "raft.log", flags...)
-		must(t, os.Rename(n.Data+"/log.away", n.Data+"/raft.log"))
+		require.NoError(t, os.Rename(n.Data+"/log.away", n.Data+"/raft.log"))
 	})
 	t.Run("the log is damaged", func(t *testing.T) {
 		whole, err := os.ReadFile(n.Data + "/raft.log")
-		must(t, err)
+		require.NoError(t, err)
 		bad := bytes.Clone(whole)
 		for i := 0; i < len(bad); i += 512 {
 			bad[i] ^= 0x10
 		}
-		must(t, os.WriteFile(n.Data+"/raft.log", bad, 0o600))
+		require.NoError(t, os.WriteFile(n.Data+"/raft.log", bad, 0o600))
 		refused(t, "raft.log", flags...)
-		must(t, os.WriteFile(n.Data+"/raft.log", whole, 0o600))
+		require.NoError(t, os.WriteFile(n.Data+"/raft.log", whole, 0o600))
 	})
 	t.Run("node.json is damaged", func(t *testing.T) {
 		whole, err := os.ReadFile(n.Data + "/node.json")
-		must(t, err)
-		must(t, os.WriteFile(n.Data+"/node.json", whole[:len(whole)/2], 0o600))
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(n.Data+"/node.json", whole[:len(whole)/2], 0o600))
 		refused(t, "node.json", flags...)
-		must(t, os.WriteFile(n.Data+"/node.json", whole, 0o600))
+		require.NoError(t, os.WriteFile(n.Data+"/node.json", whole, 0o600))
 	})
 	t.Run("block folders are swapped, empty, unreadable or damaged", func(t *testing.T) {
 		blocks := n.Data + "/blocks/"
-		must(t, os.Rename(blocks+"00", blocks+"x"))
-		must(t, os.Rename(blocks+"01", blocks+"00"))
-		must(t, os.Rename(blocks+"x", blocks+"01"))
-		must(t, os.Rename(blocks+"02", blocks+"away"))
-		must(t, os.Mkdir(blocks+"02", 0o700))
-		must(t, os.Rename(blocks+"03", blocks+"away3"))
-		must(t, os.WriteFile(blocks+"03", []byte("a file"), 0o600))
+		require.NoError(t, os.Rename(blocks+"00", blocks+"x"))
+		require.NoError(t, os.Rename(blocks+"01", blocks+"00"))
+		require.NoError(t, os.Rename(blocks+"x", blocks+"01"))
+		require.NoError(t, os.Rename(blocks+"02", blocks+"away"))
+		require.NoError(t, os.Mkdir(blocks+"02", 0o700))
+		require.NoError(t, os.Rename(blocks+"03", blocks+"away3"))
+		require.NoError(t, os.WriteFile(blocks+"03", []byte("a file"), 0o600))
 		whole, err := os.ReadFile(blocks + "04/identity")
-		must(t, err)
-		must(t, os.WriteFile(blocks+"04/identity", whole[:len(whole)/2], 0o600))
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(blocks+"04/identity", whole[:len(whole)/2], 0o600))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 		out := run(t, c, "-o", "json", "status")
 		if strings.Count(out, `does not serve`) != 3 {
 			t.Fatalf("status must say that three disks do not serve, and the swapped ones do:\n%s", out)
 		}
-		must(t, n.Stop())
-		must(t, os.WriteFile(blocks+"04/identity", whole, 0o600))
-		must(t, os.Remove(blocks+"03"))
-		must(t, os.Rename(blocks+"away3", blocks+"03"))
-		must(t, os.Remove(blocks+"02"))
-		must(t, os.Rename(blocks+"away", blocks+"02"))
-		must(t, os.Rename(blocks+"00", blocks+"x"))
-		must(t, os.Rename(blocks+"01", blocks+"00"))
-		must(t, os.Rename(blocks+"x", blocks+"01"))
+		require.NoError(t, n.Stop())
+		require.NoError(t, os.WriteFile(blocks+"04/identity", whole, 0o600))
+		require.NoError(t, os.Remove(blocks+"03"))
+		require.NoError(t, os.Rename(blocks+"away3", blocks+"03"))
+		require.NoError(t, os.Remove(blocks+"02"))
+		require.NoError(t, os.Rename(blocks+"away", blocks+"02"))
+		require.NoError(t, os.Rename(blocks+"00", blocks+"x"))
+		require.NoError(t, os.Rename(blocks+"01", blocks+"00"))
+		require.NoError(t, os.Rename(blocks+"x", blocks+"01"))
 	})
-	must(t, n.Start())
-	must(t, n.WaitReady(t.Context()))
+	require.NoError(t, n.Start())
+	require.NoError(t, n.WaitReady(t.Context()))
 	kept.compare(t, c, "after all that")
 	nothingIsLeft(t, c, mnt)
 }
@@ -281,11 +282,11 @@ func TestFullDisk(t *testing.T) {
 	sh(t, "mount -t tmpfs -o size=200m none %s", dir)
 	t.Cleanup(func() { sh(t, "umount -l %s", dir) })
 	c, err := cluster.New(cluster.Config{Bin: binaries, Dir: dir, Nodes: 1, Args: []string{"--reserve", "64MiB"}})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	mnt := mount(t, c)
-	must(t, os.WriteFile(mnt+"/small", []byte("small"), 0o644))
+	require.NoError(t, os.WriteFile(mnt+"/small", []byte("small"), 0o644))
 	out := sh(t, "dd if=/dev/urandom of=%s/big bs=1M count=400 2>&1 || true", mnt)
 	if !strings.Contains(out, "No space left") {
 		t.Fatalf("a full disk says: %s", out)
@@ -296,7 +297,7 @@ func TestFullDisk(t *testing.T) {
 	if b, err := os.ReadFile(mnt + "/small"); err != nil || string(b) != "small" {
 		t.Fatalf("small reads %q, %v", b, err)
 	}
-	must(t, os.Mkdir(mnt+"/dir", 0o755))
+	require.NoError(t, os.Mkdir(mnt+"/dir", 0o755))
 	nothingIsLeft(t, c, mnt)
 	for limit := time.Now().Add(cluster.ReadyLimit); ; time.Sleep(200 * time.Millisecond) {
 		// Other nodes learn by gossip that a disk has space again.
@@ -305,7 +306,7 @@ func TestFullDisk(t *testing.T) {
 			break
 		}
 		if !strings.Contains(out, "No space left") || time.Now().After(limit) {
-			t.Fatalf("with room again: %s", out)
+			t.Fatalf("with free space again: %s", out)
 		}
 	}
 	nothingIsLeft(t, c, mnt)

@@ -11,13 +11,14 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
-// TestClockAnHourAhead: the leader's clock is the time of its group, which never goes back. A clock that is an hour ahead
-// would expire deleted and unfinished files. Within seconds a node with such a clock must lead no group, and report it.
-// Clients go on meanwhile. When its clock is right the node leads again.
+// TestClockAnHourAhead: the leader's clock sets the time of its group, which never goes back. A clock that is an hour
+// ahead would expire deleted and unfinished files. Within seconds such a node must lead no group, and report why, while
+// clients continue. Once its clock is correct, the node leads again.
 func TestClockAnHourAhead(t *testing.T) {
 	dir := t.TempDir()
 	shift := filepath.Join(dir, "clock")
@@ -27,12 +28,12 @@ func TestClockAnHourAhead(t *testing.T) {
 			return []string{"--unsafe-test-knobs", "--test-clock-file", fmt.Sprintf("%s-%d", shift, node)}
 		},
 	})
-	must(t, err)
+	require.NoError(t, err)
 	defer c.Close()
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	ctx := context.Background()
 	l, err := client.Open(ctx, client.Config{Addrs: []string{c.Node(1).Addr, c.Node(2).Addr}, KeyFile: c.Key()})
-	must(t, err)
+	require.NoError(t, err)
 	defer l.Close()
 	id := nodeAt(t, l, c.Node(0).Addr)
 	leads := func() int { return led(l, id) }
@@ -41,18 +42,18 @@ func TestClockAnHourAhead(t *testing.T) {
 		t.Helper()
 		wait.Until(t, what, func() bool {
 			files++
-			must(t, put(ctx, l, eggs.Root, fmt.Sprint(files))) // writes go on
+			require.NoError(t, put(ctx, l, eggs.Root, fmt.Sprint(files))) // writes continue
 			return ok()
 		})
 	}
 	until("it leads", func() bool { return leads() > 60 })
-	must(t, os.WriteFile(shift+"-0", []byte(fmt.Sprint(int64(time.Hour))), 0o644))
+	require.NoError(t, os.WriteFile(shift+"-0", []byte(fmt.Sprint(int64(time.Hour))), 0o644))
 	until("it leads nothing", func() bool { return leads() == 0 })
 	out, _ := c.Eggs(ctx, "status")
 	if !strings.Contains(string(out), "ahead of the others") {
-		t.Errorf("status says nothing of the clock:\n%s", out)
+		t.Errorf("status does not mention the clock:\n%s", out)
 	}
-	must(t, os.WriteFile(shift+"-0", []byte("0"), 0o644))
+	require.NoError(t, os.WriteFile(shift+"-0", []byte("0"), 0o644))
 	until("it leads again", func() bool { return leads() > 60 })
 	nothingIsLeft(t, c, mount(t, c))
 }

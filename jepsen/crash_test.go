@@ -5,11 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
-// TestKillAllUnderLoad: all nodes are killed at once, under load. No acknowledged file is lost, and all replicas come to
-// the same state.
+// TestKillAllUnderLoad: all nodes are killed at once, under load. No acknowledged file is lost, and all replicas
+// converge.
 func TestKillAllUnderLoad(t *testing.T) {
 	c := start(t, 3)
 	l := library(t, c)
@@ -22,7 +23,7 @@ func TestKillAllUnderLoad(t *testing.T) {
 			kills.Go(n.Kill)
 		}
 		kills.Wait()
-		must(t, c.Start(t.Context()))
+		require.NoError(t, c.Start(t.Context()))
 		stop()
 		files := x.verify(t, l)
 		t.Logf("round %d: %d files acknowledged and there, %d unknown, %d failed", round, files,
@@ -36,7 +37,7 @@ func TestKillAllUnderLoad(t *testing.T) {
 	nothingIsLeft(t, c, mount(t, c))
 }
 
-// TestFailover: one of three nodes is killed or paused. No operation fails, and operations go on after the failover.
+// TestFailover: one of three nodes is killed or paused. No operation fails, and operations resume after the failover.
 func TestFailover(t *testing.T) {
 	c := start(t, 3)
 	l := library(t, c)
@@ -56,8 +57,8 @@ func TestFailover(t *testing.T) {
 		wait.Until(t, "other nodes lead all shards", func() bool { return led(l, id) == 0 })
 		x.progress(t, 500)
 		if how == "SIGKILL" {
-			must(t, n.Start())
-			must(t, n.WaitReady(t.Context()))
+			require.NoError(t, n.Start())
+			require.NoError(t, n.WaitReady(t.Context()))
 		} else {
 			n.Resume()
 		}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
@@ -16,17 +17,17 @@ import (
 func freePort(t *testing.T) string {
 	t.Helper()
 	addr, err := cluster.FreeAddr()
-	must(t, err)
+	require.NoError(t, err)
 	_, port, err := net.SplitHostPort(addr)
-	must(t, err)
+	require.NoError(t, err)
 	return port
 }
 
-// startDev starts "eggs dev" with a mount, and returns a function that ends it like Ctrl-C.
+// startDev starts "eggs dev" with a mount, and returns a function that stops it like Ctrl-C.
 func startDev(t *testing.T, data, mnt, port string) (interrupt func()) {
 	t.Helper()
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
-	must(t, err)
+	require.NoError(t, err)
 	defer out.Close()
 	output := func() string {
 		text, _ := os.ReadFile(out.Name())
@@ -35,12 +36,12 @@ func startDev(t *testing.T, data, mnt, port string) (interrupt func()) {
 	dev := exec.Command(filepath.Join(binaries, "eggs"), "dev", "--nodes", "1", "--data", data, "--mount", mnt,
 		"--port", port, "--http-port", freePort(t))
 	dev.Stdout, dev.Stderr = out, out
-	must(t, dev.Start())
+	require.NoError(t, dev.Start())
 	interrupt = func() {
 		if dev.ProcessState != nil {
 			return
 		}
-		must(t, dev.Process.Signal(syscall.SIGINT))
+		require.NoError(t, dev.Process.Signal(syscall.SIGINT))
 		if err := dev.Wait(); err != nil {
 			t.Errorf("eggs dev: %v\n%s", err, output())
 		}
@@ -61,10 +62,10 @@ func TestDevSavesOpenFiles(t *testing.T) {
 	sh(t, "%[1]s mkdir /changeable; %[1]s policy set /changeable files=changeable", eggs)
 	for name, content := range map[string]string{"changeable/f": "published", "once": "unfinished", "empty": ""} {
 		f, err := os.OpenFile(filepath.Join(mnt, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-		must(t, err)
+		require.NoError(t, err)
 		defer f.Close()
 		_, err = f.WriteString(content)
-		must(t, err)
+		require.NoError(t, err)
 	}
 	interrupt()
 	startDev(t, data, mnt, port)

@@ -1,23 +1,23 @@
 // Package jepsen tests the real binaries from outside. It starts nodes and mounts, injects faults, and checks that
-// EggsFS still does what it promises. It uses the binaries and the client library, and nothing else of EggsFS.
+// EggsFS still does what it promises. It uses the binaries and the client library, and no other product code.
 //
-// Each test in this folder injects one kind of fault. The fault harness injects many at the same time, while clients
-// record what they are answered. The command eggsjepsen runs it. It is made of these packages:
+// Each test in this directory injects one kind of fault. The fault harness injects many at the same time, while clients
+// record their operations. The command eggsjepsen runs it. It consists of these packages:
 //
 //	cluster   nodes, mounts and the eggs command, as processes
 //	netns     a network for the nodes, with partitions and slow, lossy links
 //	lossy     a file system below the nodes' data, which fails and loses what was not synced
-//	nemesis   the faults, among them mistakes of an operator, and their schedule, which a seed decides
+//	nemesis   the faults, among them mistakes of an operator, and their seeded schedule
 //	workload  what clients do meanwhile
 //	history   the record of their operations
-//	check     checkers, which judge a history
+//	check     checkers, which verify a history
 //	harness   one run: set-up, faults, healing, verdicts
-//	promtool  which alerts fire for what the nodes say
+//	promtool  which alerts fire for the nodes' metrics
 //	report    its report, for people and programs
 //
 // Package bench measures speed with the same clusters.
 //
-// These faults of EggsFS, among others, were found by the harness. Each has a test that fails without its fix:
+// The harness found these bugs, among others. Each has a regression test:
 //
 //	a read returned an empty file without an error while nodes were starting    fuse       TestHangUpIsNoEnd
 //	a file was visible while its program still wrote it, after a signal         procfs     TestHoldsUnderSignals

@@ -10,11 +10,12 @@ import (
 	"syscall"
 	"testing"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
-// tree copies some thousand real files into a mount. `make e2e` copies larger trees, which takes minutes.
+// tree copies a few thousand real files into a mount. `make e2e` copies larger trees, which takes minutes.
 func tree(t *testing.T, mnt string) string {
 	t.Helper()
 	src := t.TempDir()
@@ -26,7 +27,7 @@ func tree(t *testing.T, mnt string) string {
 	return src
 }
 
-// same fails unless two trees are the same, byte by byte, with modes, owners, times and symlinks.
+// same fails unless two trees are identical, including modes, owners, times and symlinks.
 func same(t *testing.T, src, copied string) {
 	t.Helper()
 	list := `cd %s && find . -printf '%%P %%y %%m %%U:%%G %%l %%s %%T@\n' | sed -E 's/^(.* d .*) [0-9]+ [0-9.]+$/\1/' | sort`
@@ -54,14 +55,14 @@ func TestTreeSurvivesNodes(t *testing.T) {
 		n.Kill()
 		same(t, src, two+"/tree")
 		sh(t, "cp -a %s/encoding %s/during%d", src, one, i)
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 		same(t, src+"/encoding", fmt.Sprintf("%s/during%d", two, i))
 	}
 	for _, n := range c.Nodes() {
 		n.Kill()
 	}
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	same(t, src, two+"/tree")
 	for i := range c.Nodes() {
 		same(t, src+"/encoding", fmt.Sprintf("%s/during%d", two, i))
@@ -75,7 +76,7 @@ func waitUnfinished(t *testing.T, c *cluster.Cluster, name string) {
 	t.Helper()
 	wait.Until(t, "the mount keeps "+name+" of the killed writer as unfinished", func() bool {
 		var versions []struct{ Path, State string }
-		must(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "snapshots", "/")), &versions))
+		require.NoError(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "snapshots", "/")), &versions))
 		for _, f := range versions {
 			if f.Path == name && f.State == "unfinished" {
 				return true
@@ -91,7 +92,7 @@ func TestVisibility(t *testing.T) {
 	c := start(t, 3)
 	one, two := mount(t, c), mount(t, c)
 	f, err := os.Create(one + "/slow")
-	must(t, err)
+	require.NoError(t, err)
 	for range 5 {
 		if _, err := f.Write(make([]byte, 10<<20)); err != nil {
 			t.Fatal(err)
@@ -100,13 +101,13 @@ func TestVisibility(t *testing.T) {
 			t.Fatalf("the other mount sees a file that is being written: %v", err)
 		}
 	}
-	must(t, f.Close())
+	require.NoError(t, f.Close())
 	if st, err := os.Stat(two + "/slow"); err != nil || st.Size() != 50<<20 {
 		t.Fatalf("after close the other mount sees %v, %v", st, err)
 	}
 	for i := range 200 { // a file is visible through another mount as soon as close(2) returns
 		name := fmt.Sprintf("/f%d", i)
-		must(t, os.WriteFile(one+name, []byte(name), 0o644))
+		require.NoError(t, os.WriteFile(one+name, []byte(name), 0o644))
 		if b, err := os.ReadFile(two + name); err != nil || string(b) != name {
 			t.Fatalf("%s through the other mount: %q, %v", name, b, err)
 		}
@@ -114,12 +115,12 @@ func TestVisibility(t *testing.T) {
 	w := exec.Command("bash", "-c", "exec >"+one+"/killed; head -c 30000000 /dev/zero; echo written >&2; sleep 100")
 	w.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	said, err := w.StderrPipe()
-	must(t, err)
-	must(t, w.Start())
+	require.NoError(t, err)
+	require.NoError(t, w.Start())
 	if _, err := said.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	must(t, syscall.Kill(-w.Process.Pid, syscall.SIGKILL))
+	require.NoError(t, syscall.Kill(-w.Process.Pid, syscall.SIGKILL))
 	_ = w.Wait()
 	waitUnfinished(t, c, "/killed")
 	for _, m := range []string{one, two} {
@@ -129,7 +130,7 @@ func TestVisibility(t *testing.T) {
 	}
 	run(t, c, "undelete", "/killed")
 	if st, err := os.Stat(two + "/killed"); err != nil || st.Size() != 30000000 {
-		t.Fatalf("of what the killed program wrote came back %v, %v", st, err)
+		t.Fatalf("restoring the killed program's file: %v, %v", st, err)
 	}
 	nothingIsLeft(t, c, one)
 }
@@ -141,7 +142,7 @@ func TestQuota(t *testing.T) {
 	run(t, c, "mkdir", "-p", "/home/ann/a/b")
 	run(t, c, "policy", "set", "/home/ann", "quota=20MiB")
 	ann := mount(t, c) + "/home/ann"
-	must(t, os.WriteFile(ann+"/a/b/f", make([]byte, 15<<20), 0o644))
+	require.NoError(t, os.WriteFile(ann+"/a/b/f", make([]byte, 15<<20), 0o644))
 	waitOutput(t, c, `"bytes": 15728640`, "-o", "json", "du", "-s", "/home/ann")
 	for _, dir := range []string{ann, ann + "/a/b"} {
 		if err := os.WriteFile(dir+"/g", make([]byte, 6<<20), 0o644); !errors.Is(err, syscall.EDQUOT) {
@@ -151,7 +152,7 @@ func TestQuota(t *testing.T) {
 			t.Errorf("what was refused in %s is there: %v", dir, err)
 		}
 	}
-	must(t, os.WriteFile(ann+"/a/b/f", make([]byte, 14<<20), 0o644))
+	require.NoError(t, os.WriteFile(ann+"/a/b/f", make([]byte, 14<<20), 0o644))
 	if got := strings.Fields(sh(t, "df -B1M --output=size %s | tail -1", ann)); len(got) != 1 || got[0] != "20" {
 		t.Errorf("df says %q MiB", got)
 	}

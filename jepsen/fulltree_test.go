@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestFullTrees is TestTreeSurvivesNodes with large trees. In the end everything is removed, and nothing may be left. It
@@ -23,7 +25,7 @@ func TestFullTrees(t *testing.T) {
 	compare := func(what string, trees map[string]string) {
 		t.Helper()
 		two, err := c.Mount() // a new one: it has nothing cached
-		must(t, err)
+		require.NoError(t, err)
 		defer two.Close()
 		for name, src := range trees {
 			same(t, src, two.Dir+"/"+name)
@@ -43,14 +45,14 @@ func TestFullTrees(t *testing.T) {
 		late[name] = "/usr/lib/python3"
 		step("copied a tree with one node dead")
 		compare("that tree", map[string]string{name: late[name]})
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 		compare("after its return", trees)
 	}
 	for _, n := range c.Nodes() {
 		n.Kill()
 	}
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	step("killed and started all three")
 	compare("after all were killed at once", trees)
 	compare("what was written with a node dead", late)

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -20,7 +21,7 @@ func leaderOf(t *testing.T, c *cluster.Cluster, o *client.Client, group eggs.Gro
 	t.Helper()
 	for limit := time.Now().Add(cluster.ReadyLimit); time.Now().Before(limit); time.Sleep(50 * time.Millisecond) {
 		st, err := o.ClusterStatus(context.Background())
-		must(t, err)
+		require.NoError(t, err)
 		for _, s := range st.Nodes {
 			for _, g := range s.Groups {
 				if g.Group != uint32(group) || g.State != "leader" {
@@ -57,8 +58,8 @@ func waitVoters(t *testing.T, c *cluster.Cluster, nodes, replicas int) {
 	t.Fatalf("want %d replicas on each of %d nodes: %+v", replicas, nodes, last)
 }
 
-// TestGrowToFiveVoters: under a load, the groups of five nodes grow from three to five voters, and the node of the placer
-// is killed meanwhile. Then files can be made while any two nodes are dead. At last the groups shrink to three voters.
+// TestGrowToFiveVoters: under load, the groups of five nodes grow from three to five voters while the placer's node is
+// killed. Then files can be created while any two nodes are dead. Finally the groups shrink to three voters.
 func TestGrowToFiveVoters(t *testing.T) {
 	c := start(t, 3, "--reserve", "1 MiB")
 	l := startMountLoad(t, c)
@@ -71,8 +72,8 @@ func TestGrowToFiveVoters(t *testing.T) {
 	time.Sleep(500 * time.Millisecond)
 	placer := leaderOf(t, c, o, eggs.CDCGroup)
 	placer.Kill()
-	must(t, placer.Start())
-	must(t, placer.WaitReady(t.Context()))
+	require.NoError(t, placer.Start())
+	require.NoError(t, placer.WaitReady(t.Context()))
 	waitVoters(t, c, 5, eggs.Groups)
 	waitEven(t, c, 5)
 	t.Logf("five voters a group after %s, the placer's node killed in between",
@@ -90,7 +91,7 @@ func TestGrowToFiveVoters(t *testing.T) {
 		t.Errorf("with two of five nodes gone: %d files, %d failed, %d unknown", files, x.failed.Load(),
 			x.unknown.Load())
 	}
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 
 	began = time.Now()
 	run(t, c, "cluster", "set", "replicas=3")
@@ -112,7 +113,7 @@ func TestGrowKillInTurn(t *testing.T) {
 	data := make([]byte, 500_000)
 	for w := range 12 {
 		dir := filepath.Join(mnt, string(rune('a'+w)))
-		must(t, os.Mkdir(dir, 0o755))
+		require.NoError(t, os.Mkdir(dir, 0o755))
 		wg.Go(func() {
 			for i := 0; ; i++ {
 				select {
@@ -130,8 +131,8 @@ func TestGrowKillInTurn(t *testing.T) {
 	for _, n := range c.Nodes() {
 		time.Sleep(300 * time.Millisecond)
 		n.Kill()
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 	}
 	close(stop)
 	wg.Wait()

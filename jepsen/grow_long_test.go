@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
-// TestGrowAndShrink: a cluster goes through its whole life under a load. Three nodes become five, each is restarted in
-// turn, two are drained and removed, and one is lost and replaced by an empty one. After each step replicas and leaders
-// are spread evenly, and no acknowledged file is lost. In the end every file has its full redundancy, though nobody did
-// anything but join, drain and remove nodes.
+// TestGrowAndShrink: a cluster goes through its whole life cycle under load. Three nodes become five, each is restarted
+// in turn, two are drained and removed, and one is lost and replaced by an empty one. After each step replicas and
+// leaders are balanced, and no acknowledged file is lost. In the end every file has full redundancy, although the
+// operator only joined, drained and removed nodes.
 func TestGrowAndShrink(t *testing.T) {
 	c := start(t, 3, "--gc-interval", "2s", "--reserve", "1 MiB")
 	retireAfter(t, c, 10*time.Second)
@@ -29,9 +30,9 @@ func TestGrowAndShrink(t *testing.T) {
 	step("three nodes became five")
 
 	for _, n := range c.Nodes() {
-		must(t, n.Stop())
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, n.Stop())
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 		waitHealthy(t, c)
 	}
 	waitEven(t, c, 5)
@@ -52,26 +53,26 @@ func TestGrowAndShrink(t *testing.T) {
 	waitEven(t, c, 4)
 	fullAgain(t, c, 5*time.Minute)
 	five.Kill()
-	must(t, os.RemoveAll(five.Data))
+	require.NoError(t, os.RemoveAll(five.Data))
 	run(t, c, "node", "remove", "--lost", five.Addr)
 	waitEven(t, c, 3)
 	step("a node was lost for good")
-	must(t, five.Start()) // with an empty folder it is another node, at the same address
-	must(t, five.WaitReady(t.Context()))
+	require.NoError(t, five.Start()) // with an empty folder it is another node, at the same address
+	require.NoError(t, five.WaitReady(t.Context()))
 	waitEven(t, c, 4)
 	step("an empty node took its place")
 
 	// Every older node is killed during the next move, that of the placer among them.
 	seven, err := c.Add()
-	must(t, err)
-	must(t, seven.Start())
+	require.NoError(t, err)
+	require.NoError(t, seven.Start())
 	for _, n := range []*cluster.Node{c.Node(0), c.Node(2), five, six} {
 		time.Sleep(300 * time.Millisecond)
 		n.Kill()
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 	}
-	must(t, seven.WaitReady(t.Context()))
+	require.NoError(t, seven.WaitReady(t.Context()))
 	waitEven(t, c, 5)
 	step("a fifth joined while each of the others was killed once")
 	l.end()

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -18,7 +19,7 @@ import (
 func diskOf(t *testing.T, o *client.Client, disk eggs.DiskID) string {
 	t.Helper()
 	st, err := o.ClusterStatus(context.Background())
-	must(t, err)
+	require.NoError(t, err)
 	for _, s := range st.Nodes {
 		for _, d := range s.Disks {
 			if d.Id == uint64(disk) && d.Error == "" {
@@ -41,16 +42,16 @@ func TestGrowMoves(t *testing.T) {
 		known[n.ID] = true
 	}
 	four := c.Node(3)
-	must(t, four.Stop())
+	require.NoError(t, four.Stop())
 	addr, err := cluster.FreeAddr()
-	must(t, err)
+	require.NoError(t, err)
 	four.Addr = addr
-	must(t, four.Start())
-	must(t, four.WaitReady(t.Context()))
+	require.NoError(t, four.Start())
+	require.NoError(t, four.WaitReady(t.Context()))
 	waitHealthy(t, c)
 	for _, n := range listNodes(t, c) {
 		if !known[n.ID] {
-			t.Errorf("at another address a node is another: %+v", n)
+			t.Errorf("a node changed its identity with its address: %+v", n)
 		}
 	}
 
@@ -60,19 +61,19 @@ func TestGrowMoves(t *testing.T) {
 	if blocks == 0 {
 		t.Fatal("nothing is on the disk that is to move")
 	}
-	must(t, from.Stop())
+	require.NoError(t, from.Stop())
 	moved := filepath.Join(filepath.Dir(to.Data), "moved")
-	must(t, os.Rename(folder, moved))
-	must(t, from.Start())
-	must(t, from.WaitReady(t.Context()))
-	must(t, to.Stop())
+	require.NoError(t, os.Rename(folder, moved))
+	require.NoError(t, from.Start())
+	require.NoError(t, from.WaitReady(t.Context()))
+	require.NoError(t, to.Stop())
 	own, err := filepath.Glob(filepath.Join(to.Data, "blocks", "*"))
-	must(t, err)
+	require.NoError(t, err)
 	for _, path := range append(own, moved) {
 		to.Args = append(to.Args, "--disk", path)
 	}
-	must(t, to.Start())
-	must(t, to.WaitReady(t.Context()))
+	require.NoError(t, to.Start())
+	require.NoError(t, to.WaitReady(t.Context()))
 	for limit := time.Now().Add(cluster.ReadyLimit); diskOf(t, o, disk) != to.Addr; time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(limit) {
 			t.Fatalf("disk %s is served by %q, not by %s", disk, diskOf(t, o, disk), to.Addr)

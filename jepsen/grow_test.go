@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -17,9 +18,9 @@ import (
 func grow(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	t.Helper()
 	n, err := c.Add()
-	must(t, err)
-	must(t, n.Start())
-	must(t, n.WaitReady(t.Context()))
+	require.NoError(t, err)
+	require.NoError(t, n.Start())
+	require.NoError(t, n.WaitReady(t.Context()))
 	return n
 }
 
@@ -51,8 +52,8 @@ func TestGrowShort(t *testing.T) {
 	waitEven(t, c, 4)
 
 	four.Kill()
-	must(t, os.RemoveAll(four.Data))
-	must(t, four.Start()) // it has a new identity at the same address
+	require.NoError(t, os.RemoveAll(four.Data))
+	require.NoError(t, four.Start()) // it has a new identity at the same address
 	old := ""
 	limit := time.Now().Add(cluster.ReadyLimit)
 	for ; old == "" && time.Now().Before(limit); time.Sleep(200 * time.Millisecond) {
@@ -63,7 +64,7 @@ func TestGrowShort(t *testing.T) {
 		}
 	}
 	run(t, c, "node", "remove", "--lost", old)
-	must(t, four.WaitReady(t.Context()))
+	require.NoError(t, four.WaitReady(t.Context()))
 	waitEven(t, c, 4)
 	for _, n := range listNodes(t, c) {
 		if n.ID == old {
@@ -102,9 +103,9 @@ func listNodes(t *testing.T, c *cluster.Cluster) []listedNode {
 	ctx, cancel := context.WithTimeout(context.Background(), cluster.ReadyLimit)
 	defer cancel()
 	out, err := c.Eggs(ctx, "node", "list", "-o", "json")
-	must(t, err)
+	require.NoError(t, err)
 	var nodes []listedNode
-	must(t, json.Unmarshal(out, &nodes))
+	require.NoError(t, json.Unmarshal(out, &nodes))
 	return nodes
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
@@ -21,7 +22,8 @@ import (
 func blockFiles(t *testing.T, n *cluster.Node) int {
 	t.Helper()
 	count := 0
-	must(t, filepath.WalkDir(filepath.Join(n.Data, "blocks"), func(path string, d os.DirEntry, err error) error {
+	blocks := filepath.Join(n.Data, "blocks")
+	require.NoError(t, filepath.WalkDir(blocks, func(path string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() && isBlock(path) {
 			count++
 		}
@@ -33,7 +35,7 @@ func blockFiles(t *testing.T, n *cluster.Node) int {
 	return count
 }
 
-// isBlock reports whether a file holds a block: then its name is 16 hexadecimal digits.
+// isBlock reports whether a file is a block, whose name is 16 hexadecimal digits.
 func isBlock(path string) bool {
 	name := filepath.Base(path)
 	name = strings.TrimSuffix(name, filepath.Ext(name))
@@ -56,9 +58,9 @@ func expireScratchFiles(t *testing.T, c *cluster.Cluster, files []transientFile)
 			continue
 		}
 		key, err := auth.LoadKey(c.Key())
-		must(t, err)
+		require.NoError(t, err)
 		number, err := strconv.ParseUint(f.ID, 16, 64)
-		must(t, err)
+		require.NoError(t, err)
 		id := eggs.InodeID(number)
 		scrap := &wire.Scrap{File: number, Cookie: key.Cookie(id)}
 		// This fails if the repairer is alive and has finished meanwhile.
@@ -73,7 +75,7 @@ func nothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
 	t.Helper()
 	begin := time.Now()
 	run(t, c, "policy", "set", "/", "snapshot=0")
-	// Many at a time, and of many directories: a kernel removes one after the other in one directory.
+	// In parallel across directories: the kernel serializes removals within one directory.
 	sh(t, `cd %s; find . -type f -print0 | shuf -z | xargs -0 -r -P 16 -n 64 rm -f
 		rm -rf ./* ./.[!.]* 2>/dev/null; test -z "$(ls -A .)"`, mnt)
 	removed := time.Now()
@@ -81,7 +83,7 @@ func nothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
 	for {
 		run(t, c, "gc")
 		var left []transientFile
-		must(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "transient-files")), &left))
+		require.NoError(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "transient-files")), &left))
 		blocks := 0
 		for _, n := range c.Nodes() {
 			blocks += blockFiles(t, n)

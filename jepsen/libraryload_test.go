@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
@@ -21,12 +22,12 @@ func library(t *testing.T, c *cluster.Cluster) *client.Client {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	l, err := client.Open(ctx, client.Config{Addrs: c.Addrs(), KeyFile: c.Key()})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l
 }
 
-// put makes a small file whose content is its name.
+// put creates a small file whose content is its name.
 func put(ctx context.Context, l *client.Client, dir eggs.InodeID, name string) error {
 	w, err := l.Create(ctx, dir, name, client.CreateOptions{Mode: 0o644})
 	if err != nil {
@@ -40,7 +41,7 @@ func put(ctx context.Context, l *client.Client, dir eggs.InodeID, name string) e
 	return err
 }
 
-// libraryLoad makes small files in many directories through the client library, and remembers which were acknowledged.
+// libraryLoad creates small files in many directories through the client library, and records the acknowledged ones.
 type libraryLoad struct {
 	dirs    []eggs.InodeID
 	names   []string // their paths
@@ -59,7 +60,7 @@ func newLibraryLoad(t *testing.T, l *client.Client, name string, dirs int) *libr
 	for i := range dirs {
 		name := fmt.Sprintf("%s%d", name, i)
 		a, err := l.Mkdir(context.Background(), eggs.Root, name, client.CreateOptions{Mode: 0o755})
-		must(t, err)
+		require.NoError(t, err)
 		x.dirs = append(x.dirs, a.ID)
 		x.names = append(x.names, "/"+name)
 	}
@@ -119,14 +120,10 @@ func (x *libraryLoad) verify(t *testing.T, l *client.Client) (files int) {
 	ctx := context.Background()
 	for dir, names := range x.acked {
 		there := map[string]client.Entry{}
-		for after := uint64(0); ; {
-			entries, _, end, err := l.ReadDir(ctx, dir, after, 1000, true)
-			must(t, err)
-			for _, e := range entries {
-				there[e.Name], after = e, e.Cursor
-			}
-			if end {
-				break
+		for page, err := range client.EntryPages(ctx, l, dir, 1000, true) {
+			require.NoError(t, err)
+			for _, e := range page {
+				there[e.Name] = e
 			}
 		}
 		for i, name := range names {
@@ -141,7 +138,7 @@ func (x *libraryLoad) verify(t *testing.T, l *client.Client) (files int) {
 				continue
 			}
 			r, err := l.Open(ctx, e.Target)
-			must(t, err)
+			require.NoError(t, err)
 			b := make([]byte, len(name))
 			if _, err := r.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) || string(b) != name {
 				t.Fatalf("%s reads %q, %v", name, b, err)

@@ -18,6 +18,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
@@ -99,7 +100,7 @@ func (x *largeFiles) compare(t *testing.T, c *cluster.Cluster, what string) {
 	t.Helper()
 	begin := time.Now()
 	m, err := c.Mount()
-	must(t, err)
+	require.NoError(t, err)
 	defer m.Close()
 	x.each(t, 3, func(i int) error {
 		n, right, err := x.read(m.Dir, i)
@@ -119,16 +120,16 @@ func TestLostDisks(t *testing.T) {
 	x := newLargeFiles(25)
 	x.write(t, mnt)
 	spans := spansOf(t, c, x)
-	mend := flipOneBlockOfEach(t, c, spans)
+	undo := flipOneBlockOfEach(t, c, spans)
 	x.compare(t, c, "a bit flipped in a block of each span")
-	mend()
-	must(t, os.RemoveAll(c.Node(0).Data+"/blocks")) // under the running node
+	undo()
+	require.NoError(t, os.RemoveAll(c.Node(0).Data+"/blocks")) // under the running node
 	x.compare(t, c, "all block folders of one node gone")
 	c.Node(0).Kill()
-	must(t, c.Start(t.Context()))
-	must(t, os.RemoveAll(c.Node(1).Data+"/blocks"))
+	require.NoError(t, c.Start(t.Context()))
+	require.NoError(t, os.RemoveAll(c.Node(1).Data+"/blocks"))
 	m, err := c.Mount()
-	must(t, err)
+	require.NoError(t, err)
 	begin := time.Now()
 	x.each(t, x.count, func(i int) error {
 		n, right, err := x.read(m.Dir, i)
@@ -141,10 +142,10 @@ func TestLostDisks(t *testing.T) {
 	m.Close()
 	// As the runbook says: new disks in their place, and the lost ones are retired.
 	for _, n := range c.Nodes()[:2] {
-		must(t, n.Stop())
+		require.NoError(t, n.Stop())
 		sh(t, "mkdir -p %s/blocks/0{0..9}", n.Data)
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 	}
 	retireLost(t, c, 20)
 	nothingIsLeft(t, c, mnt)
@@ -154,7 +155,7 @@ func TestLostDisks(t *testing.T) {
 func retireLost(t *testing.T, c *cluster.Cluster, want int) {
 	t.Helper()
 	var disks []struct{ ID, State string }
-	must(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "disk", "list")), &disks))
+	require.NoError(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "disk", "list")), &disks))
 	lost := 0
 	for _, d := range disks {
 		if d.State == "not served" {
@@ -167,8 +168,7 @@ func retireLost(t *testing.T, c *cluster.Cluster, want int) {
 	}
 }
 
-// spansOf returns the blocks of each span of the files, and fails unless they are
-// spread so that a node's loss costs each a third.
+// spansOf returns the blocks of each span of the files, and fails unless each node has a third of every span.
 func spansOf(t *testing.T, c *cluster.Cluster, x *largeFiles) (spans [][]*wire.Block) {
 	t.Helper()
 	ctx := context.Background()
@@ -179,7 +179,7 @@ func spansOf(t *testing.T, c *cluster.Cluster, x *largeFiles) (spans [][]*wire.B
 	}
 	for i := range x.count {
 		a, err := l.Walk(ctx, fmt.Sprint("/f", i))
-		must(t, err)
+		require.NoError(t, err)
 		for _, blocks := range spansOfFile(t, l, a.ID) {
 			count := map[uint64]int{}
 			for _, b := range blocks {
@@ -205,7 +205,7 @@ func spansOfFile(t *testing.T, l *client.Client, id eggs.InodeID) (spans [][]*wi
 		Shard: uint32(id.Shard()),
 		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{File: uint64(id), Length: 1 << 40}},
 	})
-	must(t, err)
+	require.NoError(t, err)
 	for _, s := range ans.GetGetSpans().GetSpans() {
 		for _, at := range s.Locations {
 			spans = append(spans, at.Blocks)
@@ -214,13 +214,13 @@ func spansOfFile(t *testing.T, l *client.Client, id eggs.InodeID) (spans [][]*wi
 	return spans
 }
 
-// flipOneBlockOfEach flips a random bit in one random block of each span. mend flips the bits back.
-func flipOneBlockOfEach(t *testing.T, c *cluster.Cluster, spans [][]*wire.Block) (mend func()) {
+// flipOneBlockOfEach flips a random bit in one random block of each span. undo flips the bits back.
+func flipOneBlockOfEach(t *testing.T, c *cluster.Cluster, spans [][]*wire.Block) (undo func()) {
 	t.Helper()
 	rnd := seed.Rand(t, 0)
 	files := map[string]string{}
 	for _, n := range c.Nodes() {
-		must(t, filepath.WalkDir(n.Data+"/blocks", func(path string, d os.DirEntry, err error) error {
+		require.NoError(t, filepath.WalkDir(n.Data+"/blocks", func(path string, d os.DirEntry, err error) error {
 			if err == nil && d.Type().IsRegular() && isBlock(path) {
 				files[strings.TrimSuffix(d.Name(), filepath.Ext(path))] = path
 			}
@@ -237,15 +237,15 @@ func flipOneBlockOfEach(t *testing.T, c *cluster.Cluster, spans [][]*wire.Block)
 		b := blocks[rnd.IntN(len(blocks))]
 		path := files[eggs.BlockID(b.Id).String()]
 		st, err := os.Stat(path)
-		must(t, err)
+		require.NoError(t, err)
 		f := flipped{path, rnd.Int64N(st.Size()), byte(1) << rnd.IntN(8)}
-		must(t, flip(f.path, f.at, f.mask))
+		require.NoError(t, flip(f.path, f.at, f.mask))
 		all = append(all, f)
 	}
 	return func() {
 		for _, f := range all {
 			if err := flip(f.path, f.at, f.mask); !os.IsNotExist(err) { // else the block was rebuilt elsewhere
-				must(t, err)
+				require.NoError(t, err)
 			}
 		}
 	}

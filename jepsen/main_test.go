@@ -9,10 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
-// binaries is the folder that the tests' binaries are in.
+// binaries is the directory of the binaries under test.
 var binaries string
 
 // TestMain builds the binaries once for all tests.
@@ -46,9 +47,9 @@ func startOf(t *testing.T, bin string, n int, args ...string) *cluster.Cluster {
 		t.Skip("mounts need root here")
 	}
 	dir, err := os.MkdirTemp("", "eggs-e2e-")
-	must(t, err)
+	require.NoError(t, err)
 	c, err := cluster.New(cluster.Config{Bin: bin, Dir: dir, Nodes: n, Args: args})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() {
 		c.Close()
 		if t.Failed() {
@@ -58,22 +59,15 @@ func startOf(t *testing.T, bin string, n int, args ...string) *cluster.Cluster {
 		}
 		os.RemoveAll(dir)
 	})
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	return c
 }
 
 func mount(t *testing.T, c *cluster.Cluster) string {
 	t.Helper()
 	m, err := c.Mount()
-	must(t, err)
+	require.NoError(t, err)
 	return m.Dir
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // sh runs a shell script and fails the test with what it printed.
@@ -95,6 +89,6 @@ func run(t *testing.T, c *cluster.Cluster, args ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	out, err := c.Eggs(ctx, args...)
-	must(t, err)
+	require.NoError(t, err)
 	return string(out)
 }

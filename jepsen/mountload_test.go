@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
@@ -27,7 +28,7 @@ type mountLoad struct {
 	mu      sync.Mutex
 	files   map[string][32]byte
 	names   []string
-	longest time.Duration // that writing or reading one file took
+	longest time.Duration // the longest write or read of one file
 }
 
 func startMountLoad(t *testing.T, c *cluster.Cluster) *mountLoad {
@@ -37,7 +38,7 @@ func startMountLoad(t *testing.T, c *cluster.Cluster) *mountLoad {
 	}
 	t.Cleanup(l.quit) // before the mounts are closed
 	for w := range 2 {
-		must(t, os.Mkdir(filepath.Join(l.one, fmt.Sprint("w", w)), 0o755))
+		require.NoError(t, os.Mkdir(filepath.Join(l.one, fmt.Sprint("w", w)), 0o755))
 		l.wg.Go(func() { l.write(w) })
 		l.wg.Go(func() { l.read(w) })
 	}

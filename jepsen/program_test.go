@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -24,18 +25,18 @@ func TestReleasedProgram(t *testing.T) {
 func buildProgram(t *testing.T, tree string) string {
 	t.Helper()
 	tree, err := filepath.Abs(tree)
-	must(t, err)
+	require.NoError(t, err)
 	dir := t.TempDir()
-	must(t, os.CopyFS(dir, os.DirFS("testdata/program")))
+	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/program")))
 	mod, err := os.ReadFile(filepath.Join(tree, "go.mod"))
-	must(t, err)
+	require.NoError(t, err)
 	// It needs the versions of other modules that EggsFS needs.
 	head := "module program\n\nrequire eggsfs v0.0.0\n\nreplace eggsfs => " + tree + "\n"
 	text := strings.Replace(string(mod), "module eggsfs\n", head, 1)
-	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte(text), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte(text), 0o600))
 	sum, err := os.ReadFile(filepath.Join(tree, "go.sum"))
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, "go.sum"), sum, 0o600))
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.sum"), sum, 0o600))
 	cmd := exec.Command("go", "build", "-o", "program", ".")
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {

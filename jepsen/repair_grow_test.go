@@ -14,6 +14,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
@@ -25,8 +26,8 @@ func retireAfter(t *testing.T, c *cluster.Cluster, d time.Duration) {
 	}}})
 }
 
-// TestRepairResumes: nodes are killed in turn while they repair, slowly. Others go on with the work, until every file has
-// its full redundancy. Nothing that the killed nodes had begun is left over.
+// TestRepairResumes: nodes are killed in turn during a throttled repair. Others resume it until every file has full
+// redundancy. No partial work of the killed nodes is left over.
 func TestRepairResumes(t *testing.T) {
 	c := start(t, 3, "--gc-interval", "2s", "--repair-rate", "1MiB")
 	o := operator(t, c)
@@ -42,7 +43,7 @@ func TestRepairResumes(t *testing.T) {
 	}
 	left := func() (n uint64) {
 		all, err := repair.LeftOn(context.Background(), o, disks)
-		must(t, err)
+		require.NoError(t, err)
 		for _, x := range all {
 			n += x.Blocks
 		}
@@ -57,12 +58,12 @@ func TestRepairResumes(t *testing.T) {
 	for i := range 2 {
 		t.Logf("node %d is killed with %d of %d blocks left", i+1, left(), before)
 		if left() == 0 {
-			t.Error("repair was done before it could be disturbed")
+			t.Error("repair was done before it could be interrupted")
 		}
 		c.Node(i).Kill()
 		time.Sleep(time.Second)
-		must(t, c.Node(i).Start())
-		must(t, c.Node(i).WaitReady(t.Context()))
+		require.NoError(t, c.Node(i).Start())
+		require.NoError(t, c.Node(i).WaitReady(t.Context()))
 	}
 	fullAgain(t, c, 3*time.Minute)
 	sh(t, "diff -r %s %s", src, mnt)
@@ -71,7 +72,7 @@ func TestRepairResumes(t *testing.T) {
 	nothingIsLeft(t, c, mnt)
 }
 
-// readsFor reads a file again and again, past the kernel's cache, until stop. It returns MiB/s.
+// readsFor reads a file repeatedly, bypassing the page cache, until stop. It returns MiB/s.
 func readsFor(t *testing.T, path string, stop func() bool) (mib float64) {
 	t.Helper()
 	buf := make([]byte, 1<<20)
@@ -79,7 +80,7 @@ func readsFor(t *testing.T, path string, stop func() bool) (mib float64) {
 	n := 0
 	for !stop() {
 		f, err := os.Open(path)
-		must(t, err)
+		require.NoError(t, err)
 		for {
 			k, err := f.Read(buf)
 			n += k
@@ -87,15 +88,15 @@ func readsFor(t *testing.T, path string, stop func() bool) (mib float64) {
 				break
 			}
 		}
-		must(t, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED))
+		require.NoError(t, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED))
 		f.Close()
 	}
 	return float64(n) / (1 << 20) / time.Since(began).Seconds()
 }
 
-// TestRepairFigures prints how fast blocks are copied and rebuilt without a limit, how much slower a reader is meanwhile,
-// and how much slower it is at the default rate.
-func TestRepairFigures(t *testing.T) {
+// TestMeasureRepair prints the unthrottled rates of copying and rebuilding blocks, and how much a reader slows down,
+// both unthrottled and at the default rate.
+func TestMeasureRepair(t *testing.T) {
 	for _, x := range []struct {
 		rate string
 		wipe bool
@@ -113,7 +114,7 @@ func TestRepairFigures(t *testing.T) {
 		for _, name := range []string{"01", "02", "03", "04", "05", "06"} {
 			d, folder := aDisk(t, o, c.Node(2), name)
 			disks = append(disks, d)
-			must(t, filepath.Walk(folder, func(path string, st os.FileInfo, err error) error {
+			require.NoError(t, filepath.Walk(folder, func(path string, st os.FileInfo, err error) error {
 				if err == nil && st.Mode().IsRegular() && isBlock(path) {
 					size += st.Size()
 				}
@@ -145,7 +146,7 @@ func TestRepairFigures(t *testing.T) {
 		if took > 2*time.Minute {
 			t.Error("repair was not done in time")
 		}
-		t.Logf("rate %s, rebuilt %v: %d MiB made anew in %s: %.0f MiB/s; a reader has %.0f MiB/s alone, %.0f during it: %.2f",
+		t.Logf("rate %s, rebuilt %v: %d MiB repaired in %s: %.0f MiB/s; a reader has %.0f MiB/s alone, %.0f during it: %.2f",
 			x.rate, x.wipe, size>>20, took.Round(100*time.Millisecond), float64(size>>20)/took.Seconds(),
 			alone, during, during/alone)
 		nothingIsLeft(t, c, mnt)

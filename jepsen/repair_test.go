@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
@@ -23,7 +24,7 @@ func operator(t *testing.T, c *cluster.Cluster) *client.Client {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	o, err := client.Open(ctx, client.Config{Addrs: c.Addrs(), KeyFile: c.Key()})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { o.Close() })
 	return o
 }
@@ -32,7 +33,7 @@ func operator(t *testing.T, c *cluster.Cluster) *client.Client {
 func aDisk(t *testing.T, o *client.Client, n *cluster.Node, folder string) (eggs.DiskID, string) {
 	t.Helper()
 	st, err := o.ClusterStatus(context.Background())
-	must(t, err)
+	require.NoError(t, err)
 	for _, s := range st.Nodes {
 		for _, d := range s.Disks {
 			if d.Path == filepath.Join(n.Data, "blocks", folder) {
@@ -49,13 +50,13 @@ func fact(t *testing.T, o *client.Client, r *wire.CdcRequest) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_, err := o.CDC(ctx, r)
-	must(t, err)
+	require.NoError(t, err)
 }
 
 // blocksIn counts the blocks in a disk's folder.
 func blocksIn(t *testing.T, folder string) (n int, one string) {
 	t.Helper()
-	must(t, filepath.WalkDir(folder, func(path string, d os.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(folder, func(path string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() && isBlock(path) {
 			n++
 			one = path
@@ -65,8 +66,7 @@ func blocksIn(t *testing.T, folder string) (n int, one string) {
 	return n, one
 }
 
-// fullAgain waits until every file has its full redundancy, as explain says, and
-// returns how long that took.
+// fullAgain waits until `eggs explain` reports full redundancy for every file, and returns how long that took.
 func fullAgain(t *testing.T, c *cluster.Cluster, limit time.Duration) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -80,7 +80,7 @@ func fullAgain(t *testing.T, c *cluster.Cluster, limit time.Duration) time.Durat
 		}
 		bad := "explain: " + fmt.Sprint(err)
 		if err == nil {
-			must(t, json.Unmarshal([]byte(out), &all))
+			require.NoError(t, json.Unmarshal([]byte(out), &all))
 			bad = ""
 			for _, x := range all {
 				if !x.Full {
@@ -92,7 +92,7 @@ func fullAgain(t *testing.T, c *cluster.Cluster, limit time.Duration) time.Durat
 			return time.Since(began)
 		}
 		if time.Since(began) > limit {
-			t.Fatalf("after %s: %s has not its full redundancy (of %d files)", limit, bad, len(all))
+			t.Fatalf("after %s: %s lacks full redundancy (of %d files)", limit, bad, len(all))
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
@@ -126,13 +126,13 @@ func TestRepair(t *testing.T) {
 	rotten, folder := aDisk(t, o, c.Node(1), "05")
 	_, one := blocksIn(t, folder)
 	f, err := os.OpenFile(one, os.O_RDWR, 0)
-	must(t, err)
+	require.NoError(t, err)
 	_, err = f.WriteAt([]byte("rot"), 5000)
-	must(t, err)
-	must(t, f.Close())
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
 	if out := run(t, c, "-o", "json", "scrub"); !strings.Contains(out, `"bad": 1,`) ||
 		!strings.Contains(out, `"mended": 1,`) {
-		t.Errorf("one block on disk %s was made rotten; scrub says %s", rotten, out)
+		t.Errorf("one block on disk %s was corrupted; scrub says %s", rotten, out)
 	}
 	sh(t, "diff -r %s %s", src, mnt)
 
@@ -146,13 +146,13 @@ func TestRepair(t *testing.T) {
 	waitOutput(t, c, "is retired permanently", "events")
 	t.Logf("the disk was retired %s after it was emptied", time.Since(began).Round(time.Millisecond))
 	c.Node(1).Kill()
-	must(t, c.Node(1).Start())
-	must(t, c.Node(1).WaitReady(t.Context()))
+	require.NoError(t, c.Node(1).Start())
+	require.NoError(t, c.Node(1).WaitReady(t.Context()))
 	fullAgain(t, c, time.Minute)
 	t.Logf("full redundancy of %d lost blocks %s after the disk was emptied", n, time.Since(began).Round(time.Millisecond))
-	must(t, c.Node(2).Stop())
-	must(t, c.Node(2).Start())
-	must(t, c.Node(2).WaitReady(t.Context()))
+	require.NoError(t, c.Node(2).Stop())
+	require.NoError(t, c.Node(2).Start())
+	require.NoError(t, c.Node(2).WaitReady(t.Context()))
 	if d, _ := aDisk(t, o, c.Node(2), "07"); d == emptied {
 		t.Errorf("no new disk took the place of disk %s, which is retired and empty", emptied)
 	}
@@ -171,13 +171,13 @@ func TestSpreadAgain(t *testing.T) {
 	c.Node(2).Kill()
 	sh(t, `for i in $(seq 8); do head -c $((i * 500000)) /dev/urandom >%[1]s/f$i; done
 		head -c 20000 /dev/urandom >%[1]s/small; cp -a %[1]s/. %[2]s/`, src, mnt)
-	must(t, c.Node(2).Start())
-	must(t, c.Node(2).WaitReady(t.Context()))
+	require.NoError(t, c.Node(2).Start())
+	require.NoError(t, c.Node(2).WaitReady(t.Context()))
 	took := fullAgain(t, c, wait.Limit)
 	t.Logf("full redundancy %s after the node was back", took.Round(time.Millisecond))
 	waitOutput(t, c, "spans again over the", "events")
 	c.Node(1).Kill()
 	sh(t, "diff -r %s %s", src, mount(t, c)) // another mount: the first one has the files in memory
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	nothingIsLeft(t, c, mnt)
 }

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -24,18 +25,18 @@ func replicasEqual(t *testing.T, c *cluster.Cluster, l *client.Client) {
 		seen := map[uint64]map[int]string{} // by index and node
 		for begin := time.Now(); !replicasMeet(t, c, g, seen); time.Sleep(20 * time.Millisecond) {
 			if time.Since(begin) > time.Minute {
-				t.Fatalf("group %s: the replicas have not come to the same entry: %v", g, seen)
+				t.Fatalf("group %s: the replicas have not reached the same entry: %v", g, seen)
 			}
 			if g != eggs.CDCGroup { // the coordinator makes entries by itself
 				_, err := l.Shard(context.Background(), eggs.ShardID(g))
-				must(t, err)
+				require.NoError(t, err)
 			}
 		}
 	}
 }
 
-// replicasMeet adds the present state of each replica to seen, by index and node. It returns true when all replicas were
-// seen at the same index. Replicas that were seen at the same index must have the same state.
+// replicasMeet adds the current state of each replica to seen, by index and node. It returns true when all replicas
+// were seen at the same index. Replicas that were seen at the same index must have the same state.
 func replicasMeet(t *testing.T, c *cluster.Cluster, g eggs.GroupID, seen map[uint64]map[int]string) bool {
 	t.Helper()
 	for _, n := range c.Nodes() {
@@ -60,14 +61,14 @@ func replicasMeet(t *testing.T, c *cluster.Cluster, g eggs.GroupID, seen map[uin
 func stateOf(t *testing.T, n *cluster.Node, g eggs.GroupID) (hash string, index uint64) {
 	t.Helper()
 	resp, err := http.Get(fmt.Sprintf("http://%s/api/groups/%d", n.HTTP, g))
-	must(t, err)
+	require.NoError(t, err)
 	defer resp.Body.Close()
 	var v struct {
 		Hash  string `json:"state_hash"`
 		Index uint64 `json:"hash_index"`
 	}
 	b, err := io.ReadAll(resp.Body)
-	must(t, err)
+	require.NoError(t, err)
 	if err := json.Unmarshal(b, &v); err != nil || v.Hash == "" {
 		t.Fatalf("/api/groups/%d of node %d: %s", g, n.Index+1, b)
 	}

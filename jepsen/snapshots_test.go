@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
-// TestSnapshots brings back files that were changed and a tree that was removed, in each of the ways of
-// docs/guide/undelete.md. Other tests do so within one process; here times, names and bytes go through the kernel and the
-// binaries. Each way must give the same tree, byte by byte: the one of that time, and not a newer one.
+// TestSnapshots restores changed files and a removed tree with each method in docs/guide/undelete.md. Other tests do so
+// within one process; here times, names and bytes pass through the kernel and the binaries. Each method must restore
+// exactly the tree of that time, not a newer one.
 func TestSnapshots(t *testing.T) {
 	c := start(t, 1)
 	mnt, src := mount(t, c), t.TempDir()
@@ -28,11 +30,11 @@ func TestSnapshots(t *testing.T) {
 
 	same(t, src, mnt+"/.snapshot/"+at+"/tree")
 	then, err := c.Mount("--snapshot", at)
-	must(t, err)
+	require.NoError(t, err)
 	same(t, src, then.Dir+"/tree")
 	then.Close()
 
-	// --at takes the time that eggs snapshots prints as the begin of a version.
+	// --at accepts the start time of a version, as eggs snapshots prints it.
 	lines := strings.Split(run(t, c, "snapshots", "/tree/small"), "\n")
 	if len(lines) != 4 || !strings.HasPrefix(lines[1], "replaced") || !strings.HasPrefix(lines[2], "deleted") {
 		t.Fatalf("eggs snapshots says\n%s", strings.Join(lines, "\n"))

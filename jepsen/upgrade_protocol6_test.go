@@ -15,6 +15,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 )
 
 const (
@@ -51,20 +52,20 @@ func startProtocol6(u *upgrade) *protocol6 {
 	}
 	run(t, u.c, "key", "revoke", "revoked")
 	m, err := u.c.Mount("--write-behind", "--key-file", filepath.Join(p.keys, "mount"))
-	must(t, err)
+	require.NoError(t, err)
 	p.behind = m.Dir
 	dir, err := p.library.Walk(t.Context(), joinedDir)
-	must(t, err)
+	require.NoError(t, err)
 	p.joined = dir.ID
 
 	p.create(u.old, changeableDir+"/inline", 100)
 	p.create(u.old, changeableDir+"/blocks", 3<<20)
 	p.create(u.old, changeableDir+"/log", 10)
 	// A file that only released binaries have changed and removed; end restores it.
-	must(t, os.WriteFile(u.old+changeableDir+"/removed", []byte("first\n"), 0o644))
+	require.NoError(t, os.WriteFile(u.old+changeableDir+"/removed", []byte("first\n"), 0o644))
 	sh(t, "cd '%s'; echo second >>removed; rm removed", u.old+changeableDir)
 	p.log, err = os.OpenFile(u.old+changeableDir+"/log", os.O_WRONLY|os.O_APPEND, 0)
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(func() { p.log.Close() }) // before the mounts are closed
 	return p
 }
@@ -78,7 +79,7 @@ func (p *protocol6) bytes(size int) []byte {
 func (p *protocol6) create(mount, path string, size int) {
 	p.t.Helper()
 	p.files[path] = p.bytes(size)
-	must(p.t, os.WriteFile(mount+path, p.files[path], 0o644))
+	require.NoError(p.t, os.WriteFile(mount+path, p.files[path], 0o644))
 }
 
 // step uses each feature, and then reads all that was written so far through every mount.
@@ -91,8 +92,8 @@ func (p *protocol6) step(name string) {
 		p.change(mount, changeableDir+"/blocks")
 	}
 	_, err := p.log.WriteString(name)
-	must(t, err)
-	must(t, p.log.Sync())
+	require.NoError(t, err)
+	require.NoError(t, p.log.Sync())
 	p.files[changeableDir+"/log"] = append(p.files[changeableDir+"/log"], name...)
 
 	for i := range 20 {
@@ -116,14 +117,14 @@ func (p *protocol6) change(mount, path string) {
 	t := p.t
 	t.Helper()
 	f, err := os.OpenFile(mount+path, os.O_WRONLY, 0)
-	must(t, err)
+	require.NoError(t, err)
 	defer f.Close()
 	want, data := p.files[path], p.bytes(16)
 	for _, offset := range []int{len(want) / 2, len(want)} {
 		_, err := f.WriteAt(data, int64(offset))
-		must(t, err)
+		require.NoError(t, err)
 	}
-	must(t, f.Close())
+	require.NoError(t, f.Close())
 	copy(want[len(want)/2:], data)
 	p.files[path] = append(want, data...)
 }
@@ -136,22 +137,22 @@ func (p *protocol6) join(name string) {
 	var whole []byte
 	for i, size := range []int{5 << 20, 1000} {
 		part, data := fmt.Sprint("part", i), p.bytes(size)
-		must(t, os.WriteFile(filepath.Join(p.old, joinedDir, part), data, 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(p.old, joinedDir, part), data, 0o644))
 		e, err := p.library.Lookup(ctx, p.joined, part)
-		must(t, err)
+		require.NoError(t, err)
 		parts = append(parts, client.Part{Name: part, ID: e.Target, Size: int64(size)})
 		whole = append(whole, data...)
 	}
 	_, err := p.library.Join(ctx, p.joined, name, parts, client.JoinOptions{
 		CreateOptions: client.CreateOptions{Mode: 0o644},
 	})
-	must(t, err)
+	require.NoError(t, err)
 	p.files[joinedDir+"/"+name] = whole
 	p.names = append(p.names, name)
 	slices.Sort(p.names)
 
 	entries, _, err := p.library.ReadDirByName(ctx, p.joined, "", 100)
-	must(t, err)
+	require.NoError(t, err)
 	var got []string
 	for _, e := range entries {
 		got = append(got, e.Name)
@@ -189,7 +190,7 @@ func (p *protocol6) checkKeys() {
 func (p *protocol6) end() {
 	t := p.t
 	t.Helper()
-	must(t, p.log.Close())
+	require.NoError(t, p.log.Close())
 	run(t, p.c, "undelete", changeableDir+"/removed")
 	const want = "first\nsecond\n"
 	if got, err := os.ReadFile(p.now + changeableDir + "/removed"); err != nil || string(got) != want {

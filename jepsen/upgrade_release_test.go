@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
@@ -51,7 +52,7 @@ func upgradeFrom(t *testing.T, r release) {
 	waitProtocol(t, c, r.protocol)
 	l := startMountLoad(t, c)
 	m, err := c.MountOf(binaries)
-	must(t, err)
+	require.NoError(t, err)
 	u := &upgrade{t: t, c: c, old: mount(t, c), now: m.Dir, oldBin: old, trees: map[string]string{}}
 	if r.protocol >= 6 {
 		u.protocol6 = startProtocol6(u)
@@ -64,10 +65,10 @@ func upgradeFrom(t *testing.T, r release) {
 			t.Fatalf("the cluster speaks protocol %d, though node %d cannot", v, i+1)
 		}
 		n := c.Node(i)
-		must(t, n.Stop())
+		require.NoError(t, n.Stop())
 		n.Bin = binaries
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 		waitHealthy(t, c)
 		u.step(name)
 	}
@@ -75,7 +76,7 @@ func upgradeFrom(t *testing.T, r release) {
 	t.Logf("the cluster went from protocol %d to %d", r.protocol, wire.MaxVersion)
 	u.step("the protocol is new")
 	runProgram(t, c, oldProgram, "old program")
-	u.past()
+	u.snapshots()
 	if u.protocol6 != nil {
 		u.protocol6.end()
 	}
@@ -117,7 +118,7 @@ type upgrade struct {
 	c        *cluster.Cluster
 	old, now string            // a mount of the release, and one of this checkout
 	oldBin   string            // folder of the release's binaries
-	trees    map[string]string // folders that were written: what manifest said then
+	trees    map[string]string // the manifest of each directory when it was written
 
 	protocol6 *protocol6 // nil for an older release
 }
@@ -156,7 +157,7 @@ line'
 	setfattr -n user.note -v hello byte; chmod 640 byte; chown 12:34 byte; touch -d '2001-02-03 04:05:06.789' inline
 	echo old >replaced; echo new >other; mv other replaced; echo removed >removed; rm removed`
 
-// manifest is what there is in a folder: names, kinds, attributes and checksums.
+// manifest lists a directory's contents: names, kinds, attributes and checksums.
 func manifest(t *testing.T, dir string) string {
 	t.Helper()
 	return sh(t, `cd '%s'; find . -printf '%%y %%m %%U %%G %%s %%T@ %%p %%l\n' | sort; getfattr -Rhd . | sort
@@ -176,8 +177,8 @@ const commands = `export EGGS_CLUSTER=%[2]s EGGS_KEY_FILE=%[3]s; eggs=%[1]s/eggs
 	$eggs check; $eggs gc; $eggs scrub /commands; $eggs backup all.backup; $eggs restore --check all.backup
 	$eggs rm -r /commands`
 
-// past brings back what was removed, and reads what was replaced, before the upgrade.
-func (u *upgrade) past() {
+// snapshots restores what was removed, and reads what was replaced, before the upgrade.
+func (u *upgrade) snapshots() {
 	u.t.Helper()
 	folder := "/old mount, no node is new/"
 	run(u.t, u.c, "undelete", folder+"removed")
@@ -189,7 +190,7 @@ func (u *upgrade) past() {
 	}
 }
 
-// fields compares what old and new commands print for programs: whatever a script reads is still there.
+// fields compares the JSON output of old and new commands: no field may disappear.
 func (u *upgrade) fields() {
 	u.t.Helper()
 	file := "/old mount, no node is new/blocks"
@@ -214,9 +215,9 @@ func (u *upgrade) fields() {
 		var seen [2]map[string]bool
 		for i, bin := range []string{u.oldBin, binaries} {
 			out, err := u.c.EggsOf(u.t.Context(), bin, append([]string{"-o", "json"}, args...)...)
-			must(u.t, err)
+			require.NoError(u.t, err)
 			var answer any
-			must(u.t, json.Unmarshal(out, &answer))
+			require.NoError(u.t, json.Unmarshal(out, &answer))
 			seen[i] = map[string]bool{}
 			addFields(seen[i], "", answer)
 		}

@@ -10,15 +10,16 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
-// TestUpgrade: a cluster is upgraded node by node to binaries that speak one protocol more, while old clients write and
-// read. No operation fails, since a node hands its leaderships over before it stops. While one node is old, all nodes
-// write entries that it understands, or it would end. When the last node is new, the cluster's protocol rises by itself.
-// From then on old binaries are refused, with the reason: as a new node; by the data folder; and, if the folder does not
-// know the protocol, by an entry in the log or state. All replicas have the same state.
+// TestUpgrade: a cluster is upgraded node by node to binaries with the next protocol version, while old clients write
+// and read. No operation fails, since a node transfers leadership before it stops. While one node is old, all nodes
+// write only entries that it understands, or it would exit. After the last node, the cluster's protocol rises
+// automatically. From then on old binaries are refused, with the reason: as a new node; by the data folder; and, if the
+// folder has not recorded the protocol, by an entry in the log or state. All replicas have the same state.
 func TestUpgrade(t *testing.T) {
 	next, built := t.TempDir(), make(chan error, 1)
 	go func() {
@@ -30,17 +31,17 @@ func TestUpgrade(t *testing.T) {
 		built <- err
 	}()
 	c := start(t, 3, "--block-services", "3", "--reserve", "1 MiB")
-	must(t, <-built)
+	require.NoError(t, <-built)
 	l := startMountLoad(t, c)
 	old := protocol(t, c)
 	for _, n := range c.Nodes() {
 		if v := protocol(t, c); v != old {
 			t.Fatalf("version %d, though node %d is not upgraded", v, n.Index+1)
 		}
-		must(t, n.Stop())
+		require.NoError(t, n.Stop())
 		n.Bin = next
-		must(t, n.Start())
-		must(t, n.WaitReady(t.Context()))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
 		waitHealthy(t, c)
 		if strings.Contains(n.LogTail(), "not handed over") {
 			t.Errorf("node %d stopped while it led:\n%s", n.Index+1, n.LogTail())
@@ -50,31 +51,31 @@ func TestUpgrade(t *testing.T) {
 	t.Logf("upgraded; the longest write or read of a file took %s", l.slowest().Round(time.Millisecond))
 
 	last := c.Node(2)
-	must(t, last.Stop())
+	require.NoError(t, last.Stop())
 	refusedStart(t, last, "the cluster has come to version")
 	file := filepath.Join(last.Data, "node.json")
 	b, err := os.ReadFile(file)
-	must(t, err)
+	require.NoError(t, err)
 	known, forgot := fmt.Sprintf(`"protocol": %d`, old+1), fmt.Sprintf(`"protocol": %d`, old)
-	must(t, os.WriteFile(file, []byte(strings.Replace(string(b), known, forgot, 1)), 0o600))
+	require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(b), known, forgot, 1)), 0o600))
 	refusedStart(t, last, "written in version")
 	last.Bin = next
-	must(t, last.Start())
-	must(t, last.WaitReady(t.Context()))
+	require.NoError(t, last.Start())
+	require.NoError(t, last.WaitReady(t.Context()))
 
 	l.end()
 	replicasEqual(t, c, library(t, c))
 	stranger, err := c.Add()
-	must(t, err)
+	require.NoError(t, err)
 	refusedStart(t, stranger, "the cluster has come to version")
 	nothingIsLeft(t, c, l.one)
 }
 
-// refusedStart starts a node with the old binary, which must end with an error that contains words.
+// refusedStart starts a node with the old binary, which must exit with an error that contains words.
 func refusedStart(t *testing.T, n *cluster.Node, words string) {
 	t.Helper()
 	n.Bin = binaries
-	must(t, n.Start())
+	require.NoError(t, n.Start())
 	if err := n.WaitReady(t.Context()); err == nil || !strings.Contains(err.Error(), words) {
 		t.Fatalf("an old binary is started on node %d: %v, want a refusal that says %q", n.Index+1, err, words)
 	}
@@ -84,6 +85,6 @@ func refusedStart(t *testing.T, n *cluster.Node, words string) {
 func protocol(t *testing.T, c *cluster.Cluster) int {
 	t.Helper()
 	var st struct{ Protocol int }
-	must(t, json.Unmarshal([]byte(run(t, c, "status", "-o", "json")), &st))
+	require.NoError(t, json.Unmarshal([]byte(run(t, c, "status", "-o", "json")), &st))
 	return st.Protocol
 }

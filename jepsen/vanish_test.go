@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
@@ -17,7 +18,7 @@ func logged(t *testing.T, n *cluster.Node, word string) {
 	t.Helper()
 	wait.NoError(t, fmt.Sprintf("node %d logs %q", n.Index+1, word), func() error {
 		b, err := os.ReadFile(n.Data + ".log")
-		must(t, err)
+		require.NoError(t, err)
 		if !strings.Contains(string(b), word) {
 			return fmt.Errorf("its log ends:\n%s", n.LogTail())
 		}
@@ -25,9 +26,9 @@ func logged(t *testing.T, n *cluster.Node, word string) {
 	})
 }
 
-// TestStateVanishes: the state folder of a running node is removed. The node reports it and ends, at its next flush or at
-// SIGTERM, without an endless log. It does not start again without its state. The other nodes go on, and no acknowledged
-// file is lost. An empty node takes its place.
+// TestStateVanishes: the state folder of a running node is removed. The node reports it and exits, at its next flush or
+// at SIGTERM, without flooding its log. It does not restart without its state. The other nodes continue, and no
+// acknowledged file is lost. An empty node replaces it.
 func TestStateVanishes(t *testing.T) {
 	c := start(t, 3)
 	l := library(t, c)
@@ -35,54 +36,54 @@ func TestStateVanishes(t *testing.T) {
 	stop := x.start(t, l, 8)
 	x.progress(t, 300)
 	n := c.Node(2)
-	must(t, os.RemoveAll(n.Data+"/state"))
+	require.NoError(t, os.RemoveAll(n.Data+"/state"))
 	x.progress(t, 300)
 	begin := time.Now()
-	_ = n.Stop() // it fails, since the state cannot be written; or the node has ended already
+	_ = n.Stop() // fails, since the state cannot be written or the node has already exited
 	t.Logf("SIGTERM ended the node in %s", time.Since(begin).Round(100*time.Millisecond))
 	if n.Running() {
-		t.Fatal("the node runs on after SIGTERM")
+		t.Fatal("the node still runs after SIGTERM")
 	}
 	logged(t, n, "state store")
 	st, err := os.Stat(n.Data + ".log")
-	must(t, err)
+	require.NoError(t, err)
 	if st.Size() > 1<<20 {
 		t.Errorf("the node wrote a log of %d bytes about it", st.Size())
 	}
-	must(t, n.Start())
+	require.NoError(t, n.Start())
 	if err := n.WaitReady(t.Context()); err == nil {
-		t.Error("a node without its state calls itself ready")
+		t.Error("a node without its state reports ready")
 	}
 	n.Kill()
 	logged(t, n, "eggsnode: ")
 	if tail := n.LogTail(); !strings.Contains(tail, "state") || strings.Contains(tail, "goroutine ") {
-		t.Errorf("a node without its state ends with:\n%s", tail)
+		t.Errorf("a node without its state exits with:\n%s", tail)
 	}
 	stop()
 	if x.failed.Load() > 0 {
-		t.Fatalf("%d operations failed, though two nodes of three were well: %v", x.failed.Load(), *x.cause.Load())
+		t.Fatalf("%d operations failed, though two nodes of three were healthy: %v", x.failed.Load(), *x.cause.Load())
 	}
 	x.verify(t, l)
 	run(t, c, "node", "remove", "--lost", n.Addr)
-	must(t, os.RemoveAll(n.Data))
-	must(t, n.Start())
-	must(t, n.WaitReady(t.Context()))
+	require.NoError(t, os.RemoveAll(n.Data))
+	require.NoError(t, n.Start())
+	require.NoError(t, n.WaitReady(t.Context()))
 	x.remove(t, c)
 	nothingIsLeft(t, c, mount(t, c))
 }
 
 // TestFullToTheLastByte: other programs have filled the file system of one of three nodes, so that not even its log can
-// grow. The other nodes go on, and no acknowledged file is lost. When there is space again, the node comes back.
+// grow. The other nodes continue, and no acknowledged file is lost. When space is freed, the node recovers.
 func TestFullToTheLastByte(t *testing.T) {
 	dir := t.TempDir()
 	c, err := cluster.New(cluster.Config{Bin: binaries, Dir: dir, Nodes: 3, Args: []string{"--reserve", "16MiB"}})
-	must(t, err)
+	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	n := c.Node(2)
-	must(t, os.Mkdir(n.Data, 0o700))
-	must(t, syscall.Mount("none", n.Data, "tmpfs", 0, "size=256m"))
+	require.NoError(t, os.Mkdir(n.Data, 0o700))
+	require.NoError(t, syscall.Mount("none", n.Data, "tmpfs", 0, "size=256m"))
 	t.Cleanup(func() { _ = syscall.Unmount(n.Data, syscall.MNT_DETACH) })
-	must(t, c.Start(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	mnt := mount(t, c)
 	kept := newLargeFiles(4)
 	kept.write(t, mnt)
@@ -97,16 +98,16 @@ func TestFullToTheLastByte(t *testing.T) {
 	stop()
 	kept.compare(t, c, "with one node's disk full to the last byte")
 	more := newLargeFiles(1)
-	must(t, os.WriteFile(mnt+"/more", more.content(0), 0o644))
+	require.NoError(t, os.WriteFile(mnt+"/more", more.content(0), 0o644))
 	if x.failed.Load() > 0 {
-		t.Fatalf("%d operations failed, though two nodes of three were well: %v", x.failed.Load(), *x.cause.Load())
+		t.Fatalf("%d operations failed, though two nodes of three were healthy: %v", x.failed.Load(), *x.cause.Load())
 	}
 	if strings.Contains(n.LogTail(), "goroutine ") {
 		t.Fatalf("the full node crashed:\n%s", n.LogTail())
 	}
 	t.Logf("the full node runs: %v", n.Running())
-	must(t, os.Remove(n.Data+"/fill"))
-	must(t, c.Start(t.Context()))
+	require.NoError(t, os.Remove(n.Data+"/fill"))
+	require.NoError(t, c.Start(t.Context()))
 	x.verify(t, l)
 	kept.compare(t, c, "with free space again")
 	x.remove(t, c)

@@ -118,9 +118,9 @@ func (s *Shard) beginUnknown(ctx context.Context, q *wire.ShardQuery, before *le
 	return r, nil
 }
 
-// Settle returns when this shard has all changes that clients had answered before the call. Whoever reads the whole
-// state does it first.
-func (s *Shard) Settle(ctx context.Context) error {
+// FlushHolders returns when this shard has all changes that write-behind clients had acknowledged before the call. Call
+// it before reading the whole state.
+func (s *Shard) FlushHolders(ctx context.Context) error {
 	r, err := s.beginUnknown(ctx, &wire.ShardQuery{}, nil)
 	if r != nil {
 		r.End()

@@ -34,7 +34,7 @@ func readMembers(ctx context.Context, c *client.Client) (*members, error) {
 		return nil, err
 	}
 	m := &members{
-		facts: newestFacts(st), status: st, responding: map[uint64]*wire.NodeStatus{},
+		facts: st.NewestFacts(), status: st, responding: map[uint64]*wire.NodeStatus{},
 		disks: map[uint64]*wire.DiskStatus{}, failed: map[uint64]*wire.DiskStatus{},
 	}
 	// Without a majority the coordinator would be waited for.
@@ -61,17 +61,6 @@ func readMembers(ctx context.Context, c *client.Client) (*members, error) {
 		}
 	}
 	return m, nil
-}
-
-// newestFacts returns the newest facts that a node has.
-func newestFacts(st *client.ClusterStatus) *wire.Facts {
-	newest := &wire.Facts{}
-	for _, n := range st.Nodes {
-		if n.Facts.GetVersion() > newest.Version {
-			newest = n.Facts
-		}
-	}
-	return newest
 }
 
 // warnStale tells the user if the facts are not those of the coordinator.

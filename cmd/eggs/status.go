@@ -121,7 +121,7 @@ func statusJSON(st *client.ClusterStatus) statusReport {
 // protocolOf returns the cluster's version of the protocol by the newest facts, and how many members speak a newer one
 // already.
 func protocolOf(st *client.ClusterStatus) (version uint32, next int) {
-	newest := newestFacts(st)
+	newest := st.NewestFacts()
 	for _, n := range newest.Nodes {
 		if !n.Removed && !n.Lost && n.Protocol > newest.Protocol {
 			next++
@@ -206,7 +206,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 func addLeavingDisks(ctx context.Context, c *client.Client, st *client.ClusterStatus) {
 	ctx, cancel := context.WithTimeout(ctx, 2*firstAnswer) // for a few hundred queries of a millisecond or two
 	defer cancel()
-	all := slices.Sorted(maps.Keys(clusterfacts.LeavingDisks(newestFacts(st))))
+	all := slices.Sorted(maps.Keys(clusterfacts.LeavingDisks(st.NewestFacts())))
 	if len(all) == 0 {
 		return
 	}

@@ -44,7 +44,7 @@ func safetyOf(st *client.ClusterStatus) *safetyReport {
 // printSafety prints one line with the counts of all classes, and the notes.
 func printSafety(out io.Writer, st *client.ClusterStatus) {
 	switch r := safetyOf(st); {
-	case r == nil && newestFacts(st).Protocol == 0: // no node has the facts: a problem says why
+	case r == nil && st.NewestFacts().Protocol == 0: // no node has the facts: a problem says why
 	case r == nil:
 		fmt.Fprintf(out, "files: not counted until all nodes are upgraded to protocol %d\n", safety.Version)
 	case r.Complete:

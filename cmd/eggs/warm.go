@@ -143,9 +143,9 @@ func (w *warming) plan() error {
 			}
 			return f.size <= a.Tiny
 		})
-		if w.sizes > a.Room {
+		if w.sizes > a.Capacity {
 			return fmt.Errorf("%s are to be warmed, and the cache has %s: eggsfuse --cache-size sets that",
-				humanize.IBytes(uint64(w.sizes)), humanize.IBytes(uint64(a.Room)))
+				humanize.IBytes(uint64(w.sizes)), humanize.IBytes(uint64(a.Capacity)))
 		}
 		return nil
 	}

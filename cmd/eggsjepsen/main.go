@@ -1,4 +1,4 @@
-// Command eggsjepsen runs clusters of the real binaries, injects faults, and judges what the clients were answered.
+// Command eggsjepsen runs clusters of the real binaries, injects faults, and checks the clients' history.
 package main
 
 import (
@@ -12,14 +12,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Exit codes, as the help says them.
+// Exit codes, as documented in the help.
 const (
 	exitOK     = 0
 	exitFailed = 1
 	exitCould  = 2
 )
 
-// errFailed is the error of a run that was done and has failed. Its reasons are printed already.
+// errFailed means that a run completed and failed. The reasons are already printed.
 var errFailed = errors.New("failed")
 
 func main() {

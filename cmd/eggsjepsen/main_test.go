@@ -42,7 +42,7 @@ func TestList(t *testing.T) {
 			t.Errorf("%s is not explained", k.Name)
 		}
 	}
-	if strings.Count(out, "* ") != len(mixed)+1 { // and the word of explanation
+	if strings.Count(out, "* ") != len(mixed)+1 { // plus the legend
 		t.Errorf("mixed has %d faults, listed are:\n%s", len(mixed), out)
 	}
 }
@@ -90,8 +90,7 @@ func TestMountIO(t *testing.T) {
 	}
 }
 
-// TestMutantTests: each planted bug is looked for, by workloads and faults that exist, and an
-// ordinary build refuses to look.
+// TestMutantTests: each planted bug has a test with existing workloads and faults, and a normal build refuses them.
 func TestMutantTests(t *testing.T) {
 	tested := map[string]bool{}
 	for _, h := range mutantTests {
@@ -119,7 +118,7 @@ func TestMutantTests(t *testing.T) {
 	}
 	r := &report.Report{Verdicts: []check.Verdict{{Check: "worth"}, {Check: "fault"}, {Check: "bank", OK: true}}}
 	if by := firstFailure(r); by != "" {
-		t.Errorf("a run that is worth nothing finds a bug: %s", by)
+		t.Errorf("an inconclusive run finds a bug: %s", by)
 	}
 	r.Verdicts = append(r.Verdicts, check.Verdict{Check: "names", Text: "stale\nand more"})
 	if by := firstFailure(r); by != "names: stale" {
@@ -127,7 +126,7 @@ func TestMutantTests(t *testing.T) {
 	}
 }
 
-// TestJudge: a recorded history is judged again, and the exit code tells the verdict.
+// TestJudge: a recorded history is checked again, and the exit code is the verdict.
 func TestJudge(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	put := func(text string) {

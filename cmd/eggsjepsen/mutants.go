@@ -26,7 +26,7 @@ type mutantTest struct {
 	workloads []string
 	nemeses   []string
 	mounts    int
-	behind    bool // the mounts write behind
+	behind    bool // the mounts use write-behind
 }
 
 // mutantTests has a test for each planted bug. The first runs without any, under every fault that the others use, and
@@ -157,8 +157,8 @@ func (h mutantTest) find(
 	return "", time.Since(begin), nil
 }
 
-// firstFailure returns the first checker that found a fault of the cluster. It leaves out that a run was too short to
-// count, or that a fault met no operation.
+// firstFailure returns the first checker that found a fault in the cluster. It ignores runs that were too short, and
+// injected faults that affected no operation.
 func firstFailure(r *report.Report) string {
 	for _, v := range r.Failures() {
 		if v.Check != "worth" && v.Check != "fault" {

@@ -134,7 +134,7 @@ func mountCommand() *cobra.Command {
 
 const mountIO = "mount-io"
 
-// fill completes the options: it replaces words such as all by names, and finds the binaries.
+// fill completes the options: it expands aliases such as all, and finds the binaries.
 func (f *flags) fill(out io.Writer) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -258,7 +258,7 @@ func listCommand() *cobra.Command {
 	}
 }
 
-// judgeCommand judges a recorded history again, with the checkers as they are now.
+// judgeCommand checks a recorded history again, with the current checkers.
 func judgeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "judge HISTORY", Short: "check a recorded history.jsonl again", Args: cobra.ExactArgs(1),

@@ -44,12 +44,12 @@ Exit codes: 0 all passed, 1 one has failed, 2 it could not read them.`,
 
 // totals are the sums of many reports.
 type totals struct {
-	runs     int
-	torment  time.Duration
-	loads    map[string]*report.Load
-	faults   map[string]*fault
-	versions map[string]int
-	failed   []string
+	runs      int
+	faultTime time.Duration
+	loads     map[string]*report.Load
+	faults    map[string]*fault
+	versions  map[string]int
+	failed    []string
 }
 
 type fault struct {
@@ -77,7 +77,7 @@ func (t *totals) read(dir string) error {
 
 func (t *totals) add(path string, r *report.Report) {
 	t.runs++
-	t.torment += r.Time
+	t.faultTime += r.Time
 	t.versions[r.Version]++
 	if !r.Passed {
 		t.failed = append(t.failed, path)
@@ -114,7 +114,7 @@ func (t *totals) print(out io.Writer) {
 		fmt.Fprintf(out, "| %s | %d | %d |\n", kind, f.times, f.met)
 	}
 	fmt.Fprintf(out, "\n%d runs, %s of fault injection, %d faults, %d acknowledged operations; versions: %s\n",
-		t.runs, t.torment, faults, acked, slices.Sorted(maps.Keys(t.versions)))
+		t.runs, t.faultTime, faults, acked, slices.Sorted(maps.Keys(t.versions)))
 	for _, f := range t.failed {
 		fmt.Fprintln(out, "FAILED", f)
 	}

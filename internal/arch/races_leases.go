@@ -336,7 +336,7 @@ var leaseRaces = []Race{
 	},
 	{
 		"snapshot of all groups while changes were not sent yet", "client", "TestPendingChangesAreAwaited",
-		"Settle has them sent first",
+		"FlushHolders has them sent first",
 		cut("raftshard/exclusive.go", "r, err := s.beginUnknown(ctx, &wire.ShardQuery{}, nil)\n",
 			"if OFF {\n\t\treturn nil\n\t}\n\tr, err := s.beginUnknown(ctx, &wire.ShardQuery{}, nil)\n"),
 	},

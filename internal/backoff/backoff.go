@@ -1,6 +1,6 @@
-// Package backoff remembers what background work leaves alone for a while, such as a file whose disk does not answer.
-// Each failure doubles the pause. Nothing is persisted: a process that starts tries everything again.
-// Sleep and Every pace the loops of such work.
+// Package backoff tracks exponential backoff for items of background work, such as a file whose disk does not respond.
+// Each failure doubles the pause. Nothing is persisted: a restarted process retries everything. Sleep and Every pace
+// the loops of such work.
 package backoff
 
 import (
@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// Pause is the pause of one thing. The zero Pause is over.
+// Pause is the backoff of one item. The zero Pause is over.
 type Pause struct {
 	until time.Time
 	last  time.Duration
 }
 
-// Over reports whether the thing may be tried again.
+// Over reports whether the item may be retried.
 func (p Pause) Over(now time.Time) bool { return !now.Before(p.until) }
 
 // Double returns a pause that begins now and is twice as long as the last one, within bounds.
@@ -23,7 +23,7 @@ func (p Pause) Double(now time.Time, first, longest time.Duration) Pause {
 	return Pause{until: now.Add(last), last: last}
 }
 
-// List has a pause for each of many things. It is safe for concurrent use.
+// List has a pause for each of many items. It is safe for concurrent use.
 type List[K comparable] struct {
 	first, longest time.Duration
 	limit          int
@@ -32,25 +32,25 @@ type List[K comparable] struct {
 	pauses map[K]Pause
 }
 
-// NewList returns an empty list. Its pauses double from first to longest. A list that would have more than limit
-// entries forgets all of them first, which costs a try of each.
+// NewList returns an empty list. Its pauses double from first to longest. A list that would exceed limit entries is
+// cleared first, which costs one early retry of each.
 func NewList[K comparable](first, longest time.Duration, limit int) *List[K] {
 	return &List[K]{first: first, longest: longest, limit: limit, pauses: make(map[K]Pause)}
 }
 
-// Pauses reports whether a thing is to be left alone now.
+// Pauses reports whether an item is backing off.
 func (l *List[K]) Pauses(k K) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return !l.pauses[k].Over(time.Now())
 }
 
-// Failed has a thing left alone for twice as long as the last time.
+// Failed pauses an item for twice as long as the last time.
 func (l *List[K]) Failed(k K) {
 	l.set(k, func(p Pause) Pause { return p.Double(time.Now(), l.first, l.longest) })
 }
 
-// Wait has a thing left alone for d. It is no failure: the next one's pause is what it would have been.
+// Wait pauses an item for d. It does not count as a failure, so later pauses are unaffected.
 func (l *List[K]) Wait(k K, d time.Duration) {
 	l.set(k, func(p Pause) Pause { return Pause{until: time.Now().Add(d), last: p.last} })
 }
@@ -65,7 +65,7 @@ func (l *List[K]) set(k K, next func(Pause) Pause) {
 	l.pauses[k] = next(p)
 }
 
-// Forget ends the pause of a thing that is done or gone.
+// Forget ends the pause of an item that is done or gone.
 func (l *List[K]) Forget(k K) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -8,8 +8,7 @@ import (
 	"eggsfs/internal/backoff"
 )
 
-// TestList: the pause of a thing that fails doubles within bounds, others are not touched, and a wait that is no failure
-// changes nothing in that.
+// TestList: the pause of a failing item doubles within bounds, and neither other items nor Wait affect it.
 func TestList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := backoff.NewList[string](time.Second, 5*time.Second, 10)
@@ -36,7 +35,7 @@ func TestList(t *testing.T) {
 	})
 }
 
-// TestListIsBounded: a list that is full forgets what it has; what comes then is left alone.
+// TestListIsBounded: a full list is cleared, and the new item is still paused.
 func TestListIsBounded(t *testing.T) {
 	l := backoff.NewList[int](time.Hour, time.Hour, 3)
 	for i := range 3 {

@@ -1,6 +1,5 @@
-// Package clusterfacts reads the cluster's durable facts for work in the background: whether a disk keeps its blocks,
-// which protocol all nodes speak, whether a policy was set. The coordinator owns the facts (package cdc); this package
-// changes none.
+// Package clusterfacts gives background work read-only access to the cluster's durable facts: whether a disk keeps its
+// blocks, which protocol all nodes speak, whether a policy was set. The coordinator (package cdc) owns the facts.
 package clusterfacts
 
 import (
@@ -13,11 +12,11 @@ import (
 	"eggsfs/wire"
 )
 
-// maxAge is how long an answer of the coordinator is used. What is decided by it, that a disk is retired or draining,
-// holds a few seconds later, too.
+// maxAge is how long the coordinator's response is cached. What callers rely on, that a disk is retired or draining,
+// still holds a few seconds later.
 const maxAge = 5 * time.Second
 
-// Cache returns the facts as its node has them, or asks the coordinator now and then. It is safe for concurrent use.
+// Cache returns its node's copy of the facts, or fetches them from the coordinator. It is safe for concurrent use.
 type Cache struct {
 	c     client.Operator
 	local func() *wire.Facts
@@ -30,7 +29,7 @@ type Cache struct {
 // NewCache returns a cache that reads from local or, when that is nil, from the coordinator.
 func NewCache(c client.Operator, local func() *wire.Facts) *Cache { return &Cache{c: c, local: local} }
 
-// Get returns the facts, which are not to be changed.
+// Get returns the facts, which the caller must not modify.
 func (c *Cache) Get(ctx context.Context) (*wire.Facts, error) {
 	if c.local != nil {
 		return c.local(), nil
@@ -63,7 +62,7 @@ const (
 	Retired
 )
 
-// String names it in a word.
+// String returns the reason as one word.
 func (l Leaving) String() string { return [...]string{"in use", "draining", "retired"}[l] }
 
 // LeavingDisks returns the disks that blocks leave, and why. A disk of a draining node is draining.

@@ -21,12 +21,12 @@ const answerSize = 32
 // disk is full or fails; EBUSY, the file is being written.
 const Warm = 2<<30 | answerSize<<16 | 'E'<<8 | 1
 
-// Answer says how far a file is.
+// Answer reports how much of a file is cached.
 type Answer struct {
-	Have int64 // bytes in the cache
-	Size int64 // of the file
-	Room int64 // bytes that the cache may have
-	Tiny int64 // files of up to so many bytes are not kept
+	Have     int64 // bytes in the cache
+	Size     int64 // of the file
+	Capacity int64 // size limit of the cache
+	Tiny     int64 // files of up to this size are not cached
 }
 
 // Put writes an answer to a buffer, and reports false if that is too small.
@@ -34,7 +34,7 @@ func (a Answer) Put(buf []byte) bool {
 	if len(buf) < answerSize {
 		return false
 	}
-	for i, n := range []int64{a.Have, a.Size, a.Room, a.Tiny} {
+	for i, n := range []int64{a.Have, a.Size, a.Capacity, a.Tiny} {
 		binary.LittleEndian.PutUint64(buf[8*i:], uint64(n))
 	}
 	return true

@@ -73,7 +73,7 @@ func (n *Node) viewsOf(ctx context.Context, groups []uint32) map[eggs.GroupID]st
 		all.Go(func() {
 			if id < eggs.Shards {
 				s, err := n.shard(id)
-				if err != nil || s.Settle(ctx) != nil {
+				if err != nil || s.FlushHolders(ctx) != nil {
 					return
 				}
 			}

@@ -9,24 +9,24 @@ import (
 	"eggsfs/jepsen/history"
 )
 
-// lingers is how long a mount may go on trying to publish a change after close(2) has reported a failure.
+// lingers is how long a mount may keep trying to publish a change after close(2) has failed.
 const lingers = 30 * time.Second
 
-// Changes checks files that may change. Key is the file, and Other the mount that was used, from 1, or 0 for the
-// library. A file is either a log, which is only appended to, or is changed in place by one client at a time. Events:
+// Changes checks changeable files. Key is the file, and Other the mount that was used, from 1, or 0 for the library. A
+// file is either an append-only log, or is modified in place by one client at a time. Events:
 //
 //	append  Lines were appended, each by a write(2), and then published
 //	change  the file got this Sum and Size. Flag: it failed half-way, and nothing is known of the file from then on
 //	read    the Lines of a log, or the Sum and Size of another file. Damage: bytes that nobody has written
 //	final   as read, after all faults and operations
 //
-// An acknowledged line is there once, whole, from then on. One of unknown outcome is there once, or not. The lines of
-// a process are in its order. Versions of a log that were published are prefixes of the last one. Every other file is
-// what was acknowledged last, or is being published, or a change of unknown outcome, whole.
+// An acknowledged line appears exactly once, intact, from then on; one of unknown outcome at most once. The lines of a
+// process keep their order. Published versions of a log are prefixes of the last one. Every other file is exactly the
+// last acknowledged version, one that is being published, or one of unknown outcome.
 //
-// A mount shows its own programs what they have appended and not closed yet, and no other mount's newer versions
-// meanwhile. When these come first, what was not closed moves behind them, also below somebody who reads it there. So
-// such reads are not judged.
+// A mount shows its own programs their unpublished appends, and meanwhile no newer version from another mount. If such
+// a version is published first, the unpublished lines move behind it, even while they are being read. So these reads
+// are not checked.
 func Changes(check string, events []history.Event) []Verdict {
 	files := map[string][]history.Event{}
 	for _, e := range events {
@@ -61,11 +61,11 @@ func Changes(check string, events []history.Event) []Verdict {
 type changed struct {
 	events  []history.Event
 	appends []history.Event
-	lines   map[uint64]history.Event // by which each was appended
+	lines   map[uint64]history.Event // the event that appended each
 	changes []history.Event
-	reads   []history.Event // that are judged
+	reads   []history.Event // the reads to check
 	final   *history.Event  // the first final read
-	seen    []int64         // of each change, when other mounts or the library had read it
+	seen    []int64         // of each change, when another mount or the library had read it
 }
 
 func (f *changed) sort() {
@@ -104,7 +104,7 @@ func (f *changed) sort() {
 	}
 }
 
-// unreadable says what is wrong with a read that must have an answer.
+// unreadable describes the failure of a read that must succeed.
 func unreadable(r history.Event) string {
 	if r.Outcome == history.OK || r.Kind == "does not exist" {
 		return ""
@@ -112,7 +112,7 @@ func unreadable(r history.Event) string {
 	return "cannot be read when all is healed: " + r.Err
 }
 
-// log judges a read of a log. It returns what is wrong, and the events that show it.
+// log checks a read of a log. It returns the violation and the events that show it.
 func (f *changed) log(r history.Event) (string, []history.Event) {
 	if why := unreadable(r); why != "" {
 		return why, nil
@@ -158,7 +158,7 @@ func (f *changed) log(r history.Event) (string, []history.Event) {
 
 func isPrefix(a, b []uint64) bool { return len(a) <= len(b) && slices.Equal(a, b[:len(a)]) }
 
-// busy reports whether the mount by which r was read may have had a change of its own then that was not published.
+// busy reports whether the mount of the read r may have had an unpublished change at the time.
 func (f *changed) busy(r history.Event) bool {
 	return r.Other != 0 && slices.ContainsFunc(f.appends, func(a history.Event) bool {
 		end := a.End
@@ -169,7 +169,7 @@ func (f *changed) busy(r history.Event) bool {
 	})
 }
 
-// place judges a read of a file that is changed in place. It returns what is wrong, and the events that show it.
+// place checks a read of a file that is modified in place. It returns the violation and the events that show it.
 func (f *changed) place(r history.Event) (string, []history.Event) {
 	if why := unreadable(r); why != "" {
 		return why, nil

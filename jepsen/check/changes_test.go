@@ -7,8 +7,8 @@ import (
 	"eggsfs/jepsen/history"
 )
 
-// TestChanges: the checker must name each way in which files that change go wrong, and accept what a mount may do. A
-// line is its process in the upper half, and a number in the lower one.
+// TestChanges: the checker must report each anomaly of changeable files, and accept valid histories. The upper half of
+// a line's id is its process, the lower half a number.
 func TestChanges(t *testing.T) {
 	const a1, a2, b1 = 1<<32 | 1, 1<<32 | 2, 2<<32 | 1
 	op := func(op string, mount uint64, begin, end int64, more ...func(*history.Event)) history.Event {

@@ -73,7 +73,7 @@ var alertFaults = []alertFault{
 		},
 	},
 	{
-		"folders-full", "no data folder has room",
+		"folders-full", "no data folder has free space",
 		[]string{"EggsDataFolderFull", "EggsRequestsFail"},
 		func(ctx context.Context, c *brokenCluster) error {
 			for _, d := range c.data {

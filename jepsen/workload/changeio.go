@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// change serves a step of reading or changing a file that may change. Before the others, open opens the file q.Name of
-// the directory q.Path. If the directory is not there, nothing is mounted.
+// change serves one step of reading or modifying a changeable file. The first step, open, opens the file q.Name in the
+// directory q.Path. A missing directory means that nothing is mounted.
 func (q *request) change(file **os.File, a *answer) error {
 	f := *file
 	switch q.Op {
@@ -56,8 +56,8 @@ func (q *request) change(file **os.File, a *answer) error {
 	return f.Sync()
 }
 
-// read reads a whole file. A reader that takes several steps may get pieces of two versions, as on a local disk, and
-// finds that the time of change is another one.
+// read reads a whole file. As on a local disk, several reads may return parts of two versions, which the reader detects
+// by the changed timestamp.
 func (a *answer) read(f *os.File) ([]byte, error) {
 	before, err := f.Stat() // this makes the mount look for a newer version
 	if err != nil {
@@ -75,13 +75,12 @@ func (a *answer) read(f *os.File) ([]byte, error) {
 	return b, nil
 }
 
-// lineOf is a line of a log. Its id has the writer in the upper half, and the writer's count of lines in the lower one.
-// No other line has its bytes.
+// lineOf returns a unique line of a log. The upper half of id is the writer, the lower half its line count.
 func lineOf(id uint64) []byte {
 	return fmt.Appendf(nil, "%d %x\n", id, bytesOf(fmt.Sprint(id), int(id*37%300)))
 }
 
-// parseLines returns the lines of a log, and what is wrong with the first that nobody can have written.
+// parseLines returns the lines of a log, and describes the first invalid one.
 func parseLines(b []byte) (ids []uint64, damage string) {
 	for at := 0; at < len(b); {
 		var id uint64
@@ -96,7 +95,7 @@ func parseLines(b []byte) (ids []uint64, damage string) {
 	return ids, ""
 }
 
-// edit is one change of a file in place. It does the same to a file and to a plain copy.
+// edit is one in-place modification. It has the same effect on a file and on its in-memory copy.
 type edit struct {
 	op     string // write, truncate, zero, map
 	off, n int
@@ -108,7 +107,7 @@ const (
 	editMax  = 20_000
 )
 
-// editsOf makes some edits of a file of a size. The last one writes, so that no other version has the same content.
+// editsOf generates edits for a file of the given size. The last is a write, so the resulting content is unique.
 func editsOf(seed uint64, size int) (all []edit) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for left := rng.IntN(4); left >= 0; left-- {
@@ -133,7 +132,7 @@ func editsOf(seed uint64, size int) (all []edit) {
 	return all
 }
 
-// plain returns what the edit makes of b.
+// plain returns the result of applying the edit to b.
 func (e edit) plain(b []byte) []byte {
 	size := len(b)
 	switch e.op {
@@ -167,7 +166,7 @@ func (e edit) change(f *os.File) error {
 	return err
 }
 
-// store changes the file by a shared mapping. When the mount dies, its pages are gone, which is a signal.
+// store modifies the file through a shared mapping. If the mount dies, accessing its pages raises a signal.
 func (e edit) store(f *os.File) (err error) {
 	p, err := unix.Mmap(int(f.Fd()), 0, e.off+e.n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {

@@ -25,15 +25,15 @@ import (
 const (
 	changeWorkers = 2 // processes on each mount
 	changeDirs    = 3
-	changeLogs    = 2   // that are appended to at one time
-	changePlaces  = 3   // files that are changed in place at one time
-	logQuota      = 120 // lines, before the next log is begun
-	placeQuota    = 40  // versions
+	changeLogs    = 2   // logs in use at a time
+	changePlaces  = 3   // files modified in place at a time
+	logQuota      = 120 // lines per log
+	placeQuota    = 40  // versions per file
 	maxRounds     = 3   // changes between open(2) and close(2)
 )
 
-// changes is the workload for files that may change. All mounts append lines to logs, at once. They change other files
-// in place, one mount at a time, and compare them with a plain copy.
+// changes is the workload for changeable files. All mounts append lines to logs concurrently. They modify other files
+// in place, one mount at a time, and compare them with an in-memory copy.
 type changes struct {
 	dirs []eggs.InodeID
 
@@ -51,10 +51,10 @@ type changingLog struct {
 // place is a file that is changed in place.
 type place struct {
 	key  string
-	turn sync.Mutex   // held by who changes it
-	on   []sync.Mutex // by mount: held by who reads or changes it there, since others there see what is not done yet
+	turn sync.Mutex   // held by whoever modifies it
+	on   []sync.Mutex // by mount: held to read or modify it there, since a mount shows unpublished changes
 
-	left  atomic.Int64      // versions, before it is left as it is
+	left  atomic.Int64      // versions left until it is no longer modified
 	plain map[uint64][]byte // the content of each version, by its checksum; turn guards it
 }
 
@@ -143,7 +143,7 @@ type session struct {
 	p     int // the process
 	mount int
 	rng   *rand.Rand
-	begun int64 // when a file was opened that nobody has read yet
+	begun int64 // when the file was opened, until its first read
 }
 
 // event begins the record of an operation on a file. Other is the number of the mount, from 1.
@@ -205,7 +205,7 @@ func (s *session) append(written *uint64) {
 		}
 		last := i == rounds-1
 		err := s.e.record(ev, func(_ context.Context, ev *history.Event) error {
-			if i == 0 { // a log that the open has made is this mount's own from then on, and empty
+			if i == 0 { // if the open created the log, it is empty and local to this mount from then on
 				ev.Begin = s.begun
 			}
 			if _, err := s.ask(request{Op: "append", Lines: ev.Lines}); err != nil {
@@ -220,7 +220,7 @@ func (s *session) append(written *uint64) {
 	}
 }
 
-// refused records that a file could not be opened to be changed.
+// refused records that a file could not be opened for writing.
 func (s *session) refused(key string, err error) {
 	_ = s.e.record(s.event("open", key), func(context.Context, *history.Event) error { return err })
 }
@@ -267,7 +267,7 @@ func (s *session) edit(f *place) {
 		})
 		if err != nil {
 			s.close()
-			f.left.Store(0) // this change may come later, and would take the place of others
+			f.left.Store(0) // this change may still be published, and would overwrite later ones
 			return
 		}
 		f.plain[ev.Sum] = plain
@@ -284,7 +284,7 @@ func mountDied(err error) bool {
 func (s *session) read(key, op string, times int) {
 	if err := s.open(key, os.O_RDONLY); err != nil {
 		_ = s.e.record(s.event(op, key), func(_ context.Context, ev *history.Event) error {
-			ev.Begin = s.begun // the file may have been created while the answer was on its way
+			ev.Begin = s.begun // the file may have been created while the response was in flight
 			return err
 		})
 		return
@@ -304,7 +304,7 @@ func (s *session) readOpen(key, op string) (sum uint64, err error) {
 		q.Op = "lines"
 	}
 	err = s.e.record(s.event(op, key), func(_ context.Context, ev *history.Event) error {
-		if s.begun > 0 { // the kernel may show the size that it was told when it looked the name up
+		if s.begun > 0 { // the kernel may report the size that it cached at lookup
 			ev.Begin, s.begun = s.begun, 0
 		}
 		a, err := s.ask(q)
@@ -317,7 +317,7 @@ func (s *session) readOpen(key, op string) (sum uint64, err error) {
 	return sum, err
 }
 
-// read reads a file through the library, which knows published versions only.
+// read reads a file through the library, which sees only published versions.
 func (w *changes) read(e *Env, c *client.Client, p int, op, key string) {
 	_ = e.record(history.Event{Workload: w.Name(), Process: p, Op: op, Key: key},
 		func(ctx context.Context, ev *history.Event) error {

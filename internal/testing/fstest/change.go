@@ -7,7 +7,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// Mkdir makes a directory.
+// Mkdir creates a directory.
 func (m *Memory) Mkdir(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (client.Attr, error) {
@@ -22,7 +22,7 @@ func (m *Memory) Mkdir(
 	return n.copyAttr(), nil
 }
 
-// Symlink makes a symlink.
+// Symlink creates a symlink.
 func (m *Memory) Symlink(
 	ctx context.Context, dir eggs.InodeID, name, target string, o client.CreateOptions,
 ) (client.Attr, error) {
@@ -61,7 +61,7 @@ func (m *Memory) make(
 		if err != nil {
 			return nil, err
 		}
-		// The coordinator makes directories. It refuses any reserved name, whoever reserved it.
+		// The coordinator creates directories. It refuses any reserved name, whoever reserved it.
 		if d.find(name) != nil || d.taken(name, m, kind != eggs.KindDirectory) {
 			return nil, fail(op, dir, name, eggs.Exist)
 		}
@@ -232,7 +232,7 @@ func (m *Memory) Exchange(ctx context.Context, dir eggs.InodeID, a, b string) er
 	return nil
 }
 
-// below reports whether a directory is other, or lies in it.
+// below reports whether a directory is other or one of its descendants.
 func (s *store) below(dir, other eggs.InodeID) bool {
 	for up := dir; up != 0 && other.IsDir(); up = s.inodes[up].attr.Owner {
 		if up == other {

@@ -20,7 +20,7 @@ type writer struct {
 	mtime bool // the user has set it
 	next  client.Succession
 	data  []byte
-	kept  int // so many bytes are saved: see Save
+	kept  int // number of bytes saved: see Save
 	err   error
 	done  bool
 }
@@ -74,11 +74,11 @@ func (w *writer) Write(p []byte) (int, error) {
 		return 0, fail("Write", w.attr.ID, "", eggs.ReadOnly)
 	case w.err != nil:
 		return 0, w.err
-	case int64(len(p)) > w.m.s.room:
+	case int64(len(p)) > w.m.s.free:
 		w.err = fail("Write", w.attr.ID, "", eggs.NoSpace)
 		return 0, w.err
 	}
-	w.m.s.room -= int64(len(p))
+	w.m.s.free -= int64(len(p))
 	w.data = append(w.data, p...)
 	w.attr.Size = int64(len(w.data))
 	return len(p), nil
@@ -131,7 +131,7 @@ func (w *writer) Attr() client.Attr {
 
 var _ client.Successor = (*writer)(nil)
 
-// Succeed says of what the file is the next version.
+// Succeed sets the version that the file succeeds.
 func (w *writer) Succeed(s client.Succession) {
 	w.m.s.mu.Lock()
 	defer w.m.s.mu.Unlock()
@@ -218,7 +218,7 @@ func (w *writer) Abort() {
 		return
 	}
 	w.done = true
-	w.m.s.room += int64(len(w.data))
+	w.m.s.free += int64(len(w.data))
 	w.data = nil
 	w.leaveReservation()
 }

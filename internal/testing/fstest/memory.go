@@ -19,7 +19,7 @@ type Call struct {
 	Name  string
 }
 
-// Version is a past content of a name.
+// Version is a snapshot edge of a name.
 type Version struct {
 	Target eggs.InodeID // 0: the name did not exist
 	Time   eggs.Time
@@ -46,9 +46,9 @@ type store struct {
 	inodes map[eggs.InodeID]*inode
 	next   uint64
 	last   eggs.Time
-	room   int64 // bytes left
+	free   int64 // bytes
 	hook   func(Call) error
-	saved  map[string]*writer // by the name that each file was to get
+	saved  map[string]*writer // by each file's intended name
 }
 
 // Memory is one user of a file system in memory. Its methods are those of client.API.
@@ -61,7 +61,7 @@ const Capacity = 1 << 40
 
 // NewMemory returns an empty file system whose root has mode 0755 and belongs to uid 0.
 func NewMemory() *Memory {
-	s := &store{inodes: map[eggs.InodeID]*inode{}, next: 1, room: Capacity}
+	s := &store{inodes: map[eggs.InodeID]*inode{}, next: 1, free: Capacity}
 	now := s.now()
 	s.inodes[eggs.Root] = &inode{
 		attr:     client.Attr{ID: eggs.Root, Mode: 0o755, Mtime: now, Atime: now, Ctime: now},
@@ -82,11 +82,11 @@ func (m *Memory) SetHook(f func(Call) error) {
 	m.s.hook = f
 }
 
-// SetRoom sets how many bytes are free. A write beyond them fails with Kind NoSpace.
-func (m *Memory) SetRoom(bytes int64) {
+// SetFreeSpace sets how many bytes are free. A write beyond them fails with Kind NoSpace.
+func (m *Memory) SetFreeSpace(bytes int64) {
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()
-	m.s.room = bytes
+	m.s.free = bytes
 }
 
 // Versions returns what a name pointed to earlier, oldest first.
@@ -199,7 +199,7 @@ func (n *inode) copyAttr() client.Attr {
 	return a
 }
 
-// Policies returns the defaults, which Memory does not follow, and whether files may change.
+// Policies returns the defaults, which Memory ignores, and whether files are changeable.
 func (m *Memory) Policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	if err := m.begin(ctx, "Policies", dir, ""); err != nil {
 		return eggs.Policies{}, err
@@ -268,10 +268,10 @@ func (m *Memory) StatFS(ctx context.Context) (client.StatFS, error) {
 		return client.StatFS{}, err
 	}
 	defer m.s.mu.Unlock()
-	return client.StatFS{Capacity: Capacity * 3 / 2, Free: m.s.room * 3 / 2, Expansion: 1.5}, nil
+	return client.StatFS{Capacity: Capacity * 3 / 2, Free: m.s.free * 3 / 2, Expansion: 1.5}, nil
 }
 
-// Close does nothing, since other users of the tree go on.
+// Close does nothing, since other users still share the tree.
 func (m *Memory) Close() error { return nil }
 
 // Sync does nothing: a Memory has no write-behind.

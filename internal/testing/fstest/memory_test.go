@@ -9,7 +9,7 @@ import (
 	"eggsfs/internal/testing/require"
 )
 
-// TestMemory runs the contract on Memory: what other tests show with it is worth nothing otherwise.
+// TestMemory runs the contract on Memory, on which other tests rely.
 func TestMemory(t *testing.T) {
 	m := NewMemory()
 	Suite(t, m, m.Client())
@@ -40,7 +40,7 @@ func TestHook(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.SetHook(nil)
-	m.SetRoom(3)
+	m.SetFreeSpace(3)
 	w, _ = m.Create(ctx, eggs.Root, "g", client.CreateOptions{})
 	if _, err := w.Write([]byte("four")); !errors.Is(err, eggs.NoSpace) {
 		t.Fatal(err)

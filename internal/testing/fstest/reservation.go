@@ -72,7 +72,7 @@ func (w *writer) release() {
 	w.res = nil
 }
 
-// leaveReservation ends the share of a writer that is given up. The last one releases the name.
+// leaveReservation ends the share of an aborted writer. The last one releases the name.
 func (w *writer) leaveReservation() {
 	if r := w.res; r != nil && r.writers > 1 {
 		r.writers--

@@ -34,7 +34,7 @@ func (w *writer) Leave() {
 	w.leaveReservation()
 }
 
-// Archive makes what was written a snapshot version of the name. After an error it is where Leave leaves it.
+// Archive stores what was written as a snapshot version of the name. On error it acts like Leave.
 func (w *writer) Archive(ctx context.Context) error {
 	if w.Size() == 0 {
 		w.Abort()
@@ -76,7 +76,7 @@ func (w *writer) archive() error {
 	return nil
 }
 
-// Unfinished returns what was saved last of a file that never got its name.
+// Unfinished returns the last saved content of a file that was never linked.
 func (m *Memory) Unfinished(name string) string {
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// At returns the tree of a time, as a file system that refuses changes.
+// At returns a read-only view of the tree at a time.
 func (m *Memory) At(t eggs.Time) client.API {
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()

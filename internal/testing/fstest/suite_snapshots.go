@@ -10,7 +10,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// moment returns the present time. Nothing else happens in the same instant.
+// moment returns the current time. Nothing else happens in the same instant.
 func moment() eggs.Time {
 	time.Sleep(2 * time.Millisecond)
 	defer time.Sleep(2 * time.Millisecond)

@@ -88,7 +88,7 @@ func (m *Memory) ResurrectDir(ctx context.Context, target, dir eggs.InodeID, nam
 
 var _ client.Tracker = (*Memory)(nil)
 
-// Moved reports whether a file has left a name for another one.
+// Moved reports whether a file was renamed away from a name.
 func (m *Memory) Moved(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (bool, error) {
 	if err := m.begin(ctx, "Moved", dir, name); err != nil {
 		return false, err

@@ -101,8 +101,8 @@ func (c *actor) change(dir eggs.InodeID, verbs ...*wire.Verb) error {
 	return err
 }
 
-// end closes the client. If the cluster takes nothing for long, that loses changes which were answered, and says so.
-// Then no order explains what others see.
+// end closes the client. If the cluster is unavailable for long, Close loses acknowledged changes and reports that. The
+// history is then not linearizable.
 func (c *actor) end() {
 	if c.Close() != nil {
 		c.w.mu.Lock()
@@ -111,7 +111,7 @@ func (c *actor) end() {
 	}
 }
 
-// create makes a small file, in one request.
+// create creates a small file in one request.
 func (c *actor) create(dir eggs.InodeID, name string, token uint64, absent bool) (replaced uint64, err error) {
 	verbs := c.creation(dir, name, token)
 	verbs[2].GetLinkFile().IfAbsent = absent
@@ -122,7 +122,7 @@ func (c *actor) create(dir eggs.InodeID, name string, token uint64, absent bool)
 	return reply.Results[2].GetLinked().GetReplaced(), nil
 }
 
-// creation returns what makes a small file. The last verb links it.
+// creation returns the verbs that create a small file. The last one links it.
 func (c *actor) creation(dir eggs.InodeID, name string, token uint64) []*wire.Verb {
 	data := contentOf(token)
 	return []*wire.Verb{
@@ -134,8 +134,8 @@ func (c *actor) creation(dir eggs.InodeID, name string, token uint64) []*wire.Ve
 	}
 }
 
-// lease returns an id for a new file that the shard has given to this client, or 0 if the shard is to choose one. Ids
-// are taken a few at a time. They are valid as long as the session in which they were given.
+// lease returns a file id that is leased to this client, or 0 for the shard to choose one. Ids are leased a few at a
+// time, and are valid as long as their session.
 func (c *actor) lease(shard eggs.ShardID) (id uint64) {
 	if c.to(3) > 0 {
 		return 0
@@ -156,7 +156,7 @@ func (c *actor) newPlace() place {
 	return place{c.anyDir(), fmt.Sprintf("%d-%d", c.id, c.token()&0xffff)}
 }
 
-// anyDir returns a directory that exists or did. It prefers recent ones, so that clients meet.
+// anyDir returns a directory that exists or did. It prefers recent ones, so that clients contend.
 func (c *actor) anyDir() eggs.InodeID {
 	c.w.mu.Lock()
 	defer c.w.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"eggsfs/wire"
 )
 
-// dirsClient makes directories, moves them into each other, removes them and brings them back, under names that others
-// use too. The invariants judge the tree.
+// dirsClient creates directories, moves them into each other, removes and restores them, under names that others use
+// too. The invariants check the tree.
 func (c *actor) dirsClient(changes int) {
 	ctx := c.w.ctx
 	for range changes {
@@ -65,9 +65,8 @@ func (c *actor) dirIn(dir eggs.InodeID, name string) string {
 	return pick(c.stream, dirs)
 }
 
-// setSomePolicy changes how long a directory keeps snapshots, unless the run keeps all of it, or how files are cut,
-// which nobody here asks. It never changes the root's snapshot policy: without one, the default holds, which keeps
-// everything for a day.
+// setSomePolicy changes a directory's snapshot retention, unless the run retains everything, or its span policy, which
+// the simulation ignores. It never changes the root's snapshot policy, whose default retains everything for a day.
 func (c *actor) setSomePolicy(dir eggs.InodeID) error {
 	p := pick(c.stream, []*wire.Policies{
 		{Inline: &wire.InlinePolicy{MaxSize: uint32(c.to(eggs.MaxInline))}},

@@ -23,7 +23,7 @@ func (w *World) empty() {
 		if !sleep(w.ctx, time.Hour) {
 			return
 		}
-		for _, g := range w.all() { // a group's time goes on with its entries only
+		for _, g := range w.all() { // a group's time advances only with entries
 			if g.id != eggs.CDCGroup {
 				_, err := c.Shard(w.ctx, eggs.ShardID(g.id))
 				c.checkError("nothing", err)
@@ -67,7 +67,7 @@ func clearOf(dir eggs.InodeID) uint32 {
 	return 1
 }
 
-// left lists what still exists, but for the root.
+// left lists what still exists, except the root.
 func (w *World) left() (all []string) {
 	for _, g := range w.all() {
 		tables := "despftrhlvwgbun"

@@ -167,8 +167,8 @@ func (w *writer) initiation(s writtenSpan, avoid []uint64, replace bool) *wire.V
 	}}}
 }
 
-// initiate has disks chosen for a span. Sometimes it repeats the request, with only the disks to avoid changed. The
-// answer must name the same blocks, or the first ones would belong to no span.
+// initiate requests disks for a span. Sometimes it repeats the request with only the blacklist changed. The response
+// must name the same blocks, or the first ones would leak.
 func (w *writer) initiate(s writtenSpan, avoid []uint64, replace bool) ([]*wire.Certificate, bool) {
 	c := w.c
 	verbs := w.withCertify(w.initiation(s, avoid, replace))

@@ -22,7 +22,7 @@ type file struct {
 	was    place         // its last place, if it may have been deleted
 	spans  []writtenSpan // its content
 
-	changed  bool // a change that began from it has replaced it
+	changed  bool // replaced by a change that was based on it
 	restored bool // it may have been undeleted since, or before
 }
 
@@ -145,7 +145,7 @@ func (c *actor) exchange(f *file, others []*file) {
 	}
 }
 
-// changeFile replaces a file by a version that began from it, as mounts do, and returns that; nil: there is none.
+// changeFile replaces a file with a new version based on it, as mounts do, and returns that version or nil.
 func (c *actor) changeFile(f *file) *file {
 	if f.id == 0 {
 		return nil

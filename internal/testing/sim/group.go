@@ -25,7 +25,7 @@ type group struct {
 	log      []*proposal
 	inflight []*proposal // of the leader, not committed yet, in order
 	last     time.Time   // when the last of them commits
-	events   uint64      // so many names were given by nextEvent
+	events   uint64      // counter of nextEvent
 	leader   *leadership // nil: there is none
 	term     uint64
 	replicas [nodes]*replica
@@ -48,7 +48,7 @@ func (p *proposal) end(result any, err error) {
 	}
 }
 
-// leadership is one replica's time as the leader, from its election until the replica knows that it is over.
+// leadership is one replica's term as the leader, from its election until it learns that it was deposed.
 type leadership struct {
 	r       *replica
 	term    uint64
@@ -142,7 +142,7 @@ func (g *group) endLeadership(ignorance, gap time.Duration) {
 	time.AfterFunc(gap, g.elect)
 }
 
-// elect makes one of the replicas the leader that are up and do not believe to lead.
+// elect elects one of the replicas that are up and do not consider themselves the leader.
 func (g *group) elect() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"eggsfs/wire"
 )
 
-// holder returns a client that leases directories, and then answers queries from its cache. Its process is stopped
-// occasionally, some answers come late, and so do recalls, if they are not lost.
+// holder returns a client that leases directories and serves queries from its cache. Its process is occasionally
+// paused, some responses are delayed, and recalls are delayed or lost.
 func (w *World) holder(name uint64) *actor {
 	c := w.newActor(name, w.holderOptions(name))
 	c.holds = true
@@ -66,9 +66,9 @@ func (w *World) holderOptions(name uint64) client.Options {
 	}
 }
 
-// writesBehind reports whether a holder's changes return before they are sent. What it has answered is lost when it
-// dies, and others may pass it when it is stopped or cut off for long. So it is only stopped when all is sent, and its
-// network is steady.
+// writesBehind reports whether a holder uses write-behind. Its acknowledged changes are lost if it dies, and others may
+// overtake them if it is paused or partitioned for long. So it is paused only when all are sent, and its network is
+// reliable.
 func writesBehind(name uint64) bool { return name%2 == 0 }
 
 // stop stops the process of a holder until resume is called.
@@ -106,7 +106,7 @@ func (w *World) awake(name, event uint64) {
 	}
 }
 
-// watchRecalls brings a holder its recalls, until the connection breaks.
+// watchRecalls delivers a holder's recalls until the connection breaks.
 func (w *World) watchRecalls(
 	ctx context.Context, name uint64, q *wire.WatchRecalls, send func(wire.Message) error,
 ) error {
@@ -147,7 +147,7 @@ func byGroup(a, b *wire.Recall) int {
 	return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Number, b.Number))
 }
 
-// keepLeases brings a holder's message to all leaders. Each answers for its group.
+// keepLeases delivers a holder's message to all leaders. Each responds for its group.
 func (w *World) keepLeases(ctx context.Context, from uint64, q *wire.KeepLeases) (wire.Message, error) {
 	name := w.seed.of(from, 'H', sumOf(q), uint64(w.now()))
 	return deliver(ctx, w, name, func() (wire.Message, error) {

@@ -87,7 +87,7 @@ func (x *leaseTest) leases(r *replica, holder uint64) {
 	}
 }
 
-// keeps reports whether a replica says that a holder's leases stand.
+// keeps reports whether a replica confirms a holder's leases.
 func (x *leaseTest) keeps(r *replica, holder uint64) bool {
 	q := &wire.KeepLeases{Holder: holder}
 	kept := raftshard.KeepLeases(context.Background(), q, func(id eggs.ShardID) *raftshard.Shard {
@@ -126,8 +126,8 @@ func TestNewLeaderWaitsForHolders(t *testing.T) {
 	})
 }
 
-// TestQueryBeforeNewLeaderHasApplied: a new leader is asked before it has applied the entry that records leases. The
-// answer waits for whoever may have changed the directory and not sent that.
+// TestQueryBeforeNewLeaderHasApplied: a new leader is queried before it has applied the entry that records leases. The
+// response waits for any holder that may have unsent changes to the directory.
 func TestQueryBeforeNewLeaderHasApplied(t *testing.T) {
 	testLeases(t, func(x *leaseTest) {
 		old := x.leader()
@@ -220,8 +220,8 @@ func TestLeaseOfEarlierTerm(t *testing.T) {
 	})
 }
 
-// TestLeaseAfterUnknownOutcome: the caller of a change gives up, and the change happens a moment later. A lease that is
-// given in between must tell of it, since nobody will recall it.
+// TestLeaseAfterUnknownOutcome: the caller of a change gives up, and the change is applied a moment later. A lease that
+// is granted in between must include it, since nobody will recall that lease.
 func TestLeaseAfterUnknownOutcome(t *testing.T) {
 	testLeases(t, func(x *leaseTest) {
 		x.leases(x.leader(), 1)
@@ -342,7 +342,7 @@ func TestStepsBesideStoppedHolder(t *testing.T) {
 	})
 }
 
-// TestNoLeasesBeforeAllKnowThem: a node of the version before may be elected next, and would not wait for holders.
+// TestNoLeasesBeforeAllKnowThem: a node of the previous version may be elected next, and would not wait for holders.
 func TestNoLeasesBeforeAllKnowThem(t *testing.T) {
 	testLeases(t, func(x *leaseTest) {
 		r := x.leader()

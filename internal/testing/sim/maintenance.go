@@ -68,8 +68,8 @@ func (n *node) stopMaintenance() {
 	}
 }
 
-// inTurn sends one change at a time to each group. What runs at the same time sends at different instants, which
-// depend on the request. So the seed decides who comes first.
+// inTurn sends one change at a time to each group. Concurrent requests are sent at different instants, which depend on
+// the request, so the seed decides their order.
 func (k *maintenance) inTurn(ctx context.Context, g eggs.GroupID, what wire.Message, do func()) error {
 	if !sleep(ctx, k.w.seed.between(1, 5*time.Millisecond, 'k', uint64(g), sumOf(what))) {
 		return &eggs.Error{Op: "sim.Shard", Kind: eggs.Canceled, Err: ctx.Err()}

@@ -19,8 +19,8 @@ var (
 	plantFlag = flag.String("plant", "", "plant only bugs whose names match this")
 )
 
-// TestMutants runs seeds with one known bug at a time, until an invariant breaks. A simulation that does not find
-// these bugs proves nothing when it finds no other. It prints a table.
+// TestMutants runs seeds with one known bug at a time until an invariant breaks, to show that the simulation can detect
+// such bugs. It prints a table.
 func TestMutants(t *testing.T) {
 	if !mutants.Built {
 		t.Fatal("this build has no planted bugs; make sim-mutants makes one that has")

@@ -10,9 +10,8 @@ import (
 	"eggsfs/wire"
 )
 
-// namesClient works on few names of one directory, as others do too, and records every answer. Report.CheckHistory then
-// looks for an order of all operations that explains the answers. A lost answer, a change done twice or a name that
-// comes back leaves no such order.
+// namesClient contends with others for a few names in one directory, and records every response. Report.CheckHistory
+// then checks linearizability, which a lost response, a change applied twice or a reappearing name violates.
 func (c *actor) namesClient(dir eggs.InodeID, changes int) {
 	for range changes {
 		if !c.think() {
@@ -40,7 +39,7 @@ func (c *actor) operation(dir eggs.InodeID, do func(eggs.InodeID, *history.Event
 	err := do(dir, &e)
 	c.noteCreate(token, err)
 	if e.Op == "" {
-		return // nothing was done that can be judged
+		return // nothing was done that can be checked
 	}
 	c.checkError(e.Op, err)
 	e.End = int64(c.w.now())

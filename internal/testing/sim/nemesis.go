@@ -8,7 +8,7 @@ import (
 	"eggsfs/eggs"
 )
 
-// nemesis deposes leaders, crashes nodes and sets clocks wrong, until ctx ends.
+// nemesis deposes leaders, crashes nodes and skews clocks until ctx ends.
 func (w *World) nemesis(ctx context.Context) {
 	s := &stream{seed: w.seed, id: w.seed.of('n')}
 	var repairs sync.WaitGroup
@@ -29,7 +29,7 @@ func (w *World) nemesis(ctx context.Context) {
 				ignorance = w.seed.between(time.Microsecond, 400*time.Millisecond, 'i', s.next())
 			}
 			gap := w.seed.between(time.Microsecond, 300*time.Millisecond, 'e', s.next())
-			if s.to(3) == 0 { // as when a node hands its leaderships over
+			if s.to(3) == 0 { // as in a leadership transfer
 				gap /= 50
 			}
 			if s.to(100) == 0 { // longer than a client waits
@@ -55,8 +55,8 @@ func (w *World) nemesis(ctx context.Context) {
 	}
 }
 
-// wrongClock sets a node's clock up to 10 s off, which a leader's may be. In some runs a clock is hours ahead for a
-// moment, until the node notices.
+// wrongClock skews a node's clock by up to 10 s, the limit for a leader. In some runs a clock is briefly hours ahead,
+// until the node notices.
 func (w *World) wrongClock(s *stream) {
 	n := w.nodes[s.to(nodes)]
 	skew := int64(s.next()%20e9) - 10e9

@@ -13,8 +13,8 @@ import (
 type delivery struct {
 	outward, backward time.Duration // how long the request and its answer travel
 	lost              bool          // the request never arrives
-	repeatAfter       time.Duration // the request arrives once more after so long; 0: it does not
-	timeout           time.Duration // the sender waits so long for nothing; 0: it gets the answer
+	repeatAfter       time.Duration // delay until a duplicate arrives; 0: none
+	timeout           time.Duration // the sender times out after this long; 0: it gets the response
 	refused           bool          // the connection is refused
 }
 
@@ -49,7 +49,7 @@ func (w *World) delivery(name uint64) (f delivery) {
 // steady marks the context of a sender whose network neither loses nor delays anything.
 type steady struct{}
 
-// deliver brings a request to where do runs, and brings the answer back, unless one of them is lost.
+// deliver carries a request to do, and the response back, unless one of them is lost.
 func deliver[T any](ctx context.Context, w *World, name uint64, do func() (T, error)) (T, error) {
 	var none T
 	if ctx.Err() != nil { // a caller that gave up sends nothing
@@ -107,12 +107,12 @@ const serverTimeout = 20 * time.Second
 // first one.
 type arrival struct{}
 
-// send brings a request to a group, and its answer back. Its errors are those of wire.Conn.Call.
+// send carries a request to a group, and its response back. Its errors are those of wire.Conn.Call.
 func (w *World) send(ctx context.Context, l message) (wire.Message, error) {
 	if w.over() {
 		return nil, eggs.E("sim.Send", eggs.Permission, "the run has ended")
 	}
-	// No sender says the same twice at one instant.
+	// No sender sends the same request twice at one instant.
 	name := w.seed.of(l.from, uint64(l.to), sumOf(l.body), uint64(w.now()))
 	return deliver(ctx, w, name, func() (wire.Message, error) {
 		began := w.now()

@@ -73,10 +73,10 @@ func (w *World) count(span []eggs.DiskID, seen *wire.Routes) {
 
 // crowded reports whether a failure domain has more blocks of a span than necessary, as far as a cluster map shows.
 func (w *World) crowded(span []eggs.DiskID, seen *wire.Routes, without []eggs.DiskID) bool {
-	room, has, most := map[string]int{}, map[string]int{}, 0
+	disks, has, most := map[string]int{}, map[string]int{}, 0
 	for _, d := range seen.Disks {
 		if d.Writable && seen.Nodes[d.Node-2].Alive && !slices.Contains(without, eggs.DiskID(d.Id)) {
-			room[d.Domain]++
+			disks[d.Domain]++
 		}
 	}
 	for _, d := range span {
@@ -84,7 +84,7 @@ func (w *World) crowded(span []eggs.DiskID, seen *wire.Routes, without []eggs.Di
 		has[domain]++
 		most = max(most, has[domain])
 	}
-	return most > repair.FewestPerDomain(room, len(span))
+	return most > repair.FewestPerDomain(disks, len(span))
 }
 
 // Retired implements raftshard.Blocks.

@@ -2,8 +2,8 @@ package sim
 
 import "time"
 
-// Seed decides all random choices. Each decision follows from the name of the thing alone, never from
-// earlier decisions. So the order does not matter in which goroutines ask that run at one instant.
+// Seed decides all random choices. Each decision depends only on the name of its subject, never on earlier decisions.
+// So the order of goroutines that run at the same instant does not matter.
 type Seed uint64
 
 // of returns a number for a thing, which is named by its parts.

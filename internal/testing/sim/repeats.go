@@ -23,7 +23,7 @@ func (w *World) checkRepeat(l message, m wire.Message) {
 	switch q := l.body.(type) {
 	case *wire.ShardRequest:
 		reply := m.(*wire.ShardReply)
-		reply = &wire.ShardReply{ // what it says of leases is of that moment
+		reply = &wire.ShardReply{ // its lease may differ between responses
 			Error: reply.Error, Results: reply.Results, Time: reply.Time, Steps: reply.Steps,
 		}
 		if len(q.Steps) > 0 {

@@ -13,11 +13,11 @@ import (
 	"eggsfs/wire"
 )
 
-// clientCounts says how many clients of each kind are in a run. They are ten in all, enough to meet.
+// clientCounts is the number of clients of each kind in a run: ten in all, enough for contention.
 type clientCounts struct{ names, files, dirs int }
 
-// firstReplay is the first seed of TestReplay. In its runs nobody changes several names behind: these changes are sent
-// together, in no order.
+// firstReplay is the first seed of TestReplay. In its runs no client has write-behind changes to several names, which
+// would be sent concurrently in a nondeterministic order.
 const firstReplay Seed = 1_000_000
 
 // operationsEach is how many operations each client does.
@@ -37,7 +37,7 @@ type Report struct {
 	Events  int      // the number of messages
 	Took    time.Duration
 	Lookups int // lookups of clients that hold leases
-	Known   int // of them, those that a client answered by itself
+	Known   int // of them, cache hits
 	trace   *trace
 	history []history.Event
 }
@@ -66,8 +66,8 @@ func Run(seed Seed) *Report {
 	return r
 }
 
-// CheckHistory looks for an order that explains the answers to the clients of names. It must be called outside of the
-// bubble, since it has a time limit.
+// CheckHistory checks that the history of the namesClient actors is linearizable. It must be called outside the bubble,
+// since it has a time limit.
 func (r *Report) CheckHistory() {
 	if len(r.Faults) > 0 {
 		return
@@ -147,7 +147,7 @@ func (w *World) runClients(by clientCounts) {
 	others.Wait()
 }
 
-// quiesce ends all faults, lets everything in flight arrive, and then judges the result.
+// quiesce ends all faults, lets everything in flight arrive, and then checks the result.
 func (w *World) quiesce() {
 	w.faultsOff.Store(true)
 	for _, n := range w.nodes {

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// runSeed runs a seed in a bubble and judges it.
+// runSeed runs a seed in a bubble and checks the result.
 func runSeed(t *testing.T, seed Seed) (r *Report) {
 	synctest.Test(t, func(*testing.T) { r = Run(seed) })
 	r.CheckHistory()

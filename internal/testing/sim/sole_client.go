@@ -10,7 +10,7 @@ import (
 	"eggsfs/jepsen/check"
 )
 
-// soleClient works in a directory that it has alone, so that its changes are sent later. Another client looks at it
+// soleClient is the only writer of a directory, so its changes use write-behind. Another client reads the directory
 // occasionally, and must see all of them.
 func (c *actor) soleClient(other *actor, turns int) {
 	token := c.token()

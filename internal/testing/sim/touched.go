@@ -8,8 +8,8 @@ import (
 	"eggsfs/wire"
 )
 
-// checkTouched checks that an entry has changed no names and attributes but those for which the holders of leases were
-// asked (35). It must be called before the store keeps what the entry did.
+// checkTouched checks that an entry has changed only names and attributes whose leases were recalled (35). It must be
+// called before the store commits the entry.
 func (r *replica) checkTouched(data []byte) {
 	request := record[wire.ShardEntry](data).Request
 	asked := map[lease.Touch]bool{}
@@ -33,7 +33,7 @@ func (r *replica) checkTouched(data []byte) {
 	}
 }
 
-// touchOf returns what a record is about that holders of leases may know, and whether that has changed.
+// touchOf returns the leasable subject of a record, and whether it has changed.
 func touchOf(key, was, now []byte) (t lease.Touch, changed bool) {
 	switch key[0] {
 	case 'e', 'd', 'f':

@@ -24,7 +24,7 @@ type World struct {
 	seed        Seed
 	keepsAll    bool   // the policy keeps everything that is deleted, until the end
 	clockLeaps  bool   // a clock may be hours ahead for a moment
-	faultPeriod uint64 // 20 of so many messages are lost, late or repeated
+	faultPeriod uint64 // 20 in this many messages are lost, delayed or duplicated
 	start       time.Time
 	key         *auth.Key
 	ctx         context.Context // ends with the first fault
@@ -38,10 +38,10 @@ type World struct {
 
 	recalls lease.Streams            // of holders of leases
 	servers []*wire.Server           // of their connections
-	stopped map[uint64]chan struct{} // processes that stand still
+	stopped map[uint64]chan struct{} // paused processes
 
 	mu        sync.Mutex
-	groups    map[eggs.GroupID]*group // made when first asked
+	groups    map[eggs.GroupID]*group // created on first use
 	answers   map[answerKey]answer    // the first answer to each request
 	idle      map[eggs.DiskID]int     // how many spans in a row have left a disk out
 	dirs      []eggs.InodeID          // made by dirsClient, for all to work in
@@ -49,9 +49,9 @@ type World struct {
 	files     []*file                 // the files of filesClient
 	mayExist  map[uint64]bool         // tokens of inodes whose creation was not refused
 	history   []history.Event         // of the operations of namesClient
-	lost      bool                    // some that were answered are lost, as a client has said
+	lost      bool                    // a client has reported losing acknowledged changes
 	lookups   int                     // of them, lookups of holders of leases
-	known     int                     // of those, the ones that took no time: the client knew the answer
+	known     int                     // of those, cache hits, which took no time
 	faults    []string
 }
 
@@ -89,10 +89,10 @@ func newWorld(seed Seed) *World {
 // now returns the time since the run began.
 func (w *World) now() time.Duration { return time.Since(w.start) }
 
-// faultsOn reports whether faults are made.
+// faultsOn reports whether faults are being injected.
 func (w *World) faultsOn() bool { return !w.faultsOff.Load() }
 
-// over reports whether a broken invariant was found. Then nothing else means anything.
+// over reports whether an invariant is broken, after which other results are meaningless.
 func (w *World) over() bool { return w.ctx.Err() != nil }
 
 // fault records a broken invariant by its number, and ends the run.

@@ -159,9 +159,9 @@ func cluster(ctx context.Context, c client.Operator) {
 	st, err := c.ClusterStatus(ctx)
 	check(err)
 	want(len(st.Nodes) > 0 && st.Routes.GetCluster() != 0, "status: %+v", st)
-	room, err := c.StatFS(ctx)
+	space, err := c.StatFS(ctx)
 	check(err)
-	want(room.Free > 0 && room.Expansion >= 1, "room: %+v", room)
+	want(space.Free > 0 && space.Expansion >= 1, "space: %+v", space)
 }
 
 func check(err error) {

@@ -17,6 +17,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -28,7 +29,7 @@ func setting(t *testing.T, name string, otherwise int) int {
 		return otherwise
 	}
 	n, err := strconv.Atoi(s)
-	must(t, err)
+	require.NoError(t, err)
 	return n
 }
 
@@ -37,10 +38,10 @@ func blockBytes(t *testing.T, c *cluster.Cluster) (disks []int64) {
 	t.Helper()
 	for _, n := range c.Nodes() {
 		folders, err := os.ReadDir(filepath.Join(n.Data, "blocks"))
-		must(t, err)
+		require.NoError(t, err)
 		for _, f := range folders {
 			size := int64(0)
-			must(t, filepath.WalkDir(filepath.Join(n.Data, "blocks", f.Name()),
+			require.NoError(t, filepath.WalkDir(filepath.Join(n.Data, "blocks", f.Name()),
 				func(path string, d fs.DirEntry, err error) error {
 					if err != nil || !d.Type().IsRegular() || !isBlock(path) {
 						return err
@@ -57,10 +58,10 @@ func blockBytes(t *testing.T, c *cluster.Cluster) (disks []int64) {
 	return disks
 }
 
-// TestFiguresFill writes FILL_MIB (20 GiB) in four streams through the library to three nodes with ten disks each. No
+// TestMeasureFill writes FILL_MIB (20 GiB) in four streams through the library to three nodes with ten disks each. No
 // disk may be more than 10 % away from the mean.
-func TestFiguresFill(t *testing.T) {
-	const streams, file = 4, 256 // MiB a file
+func TestMeasureFill(t *testing.T) {
+	const streams, file = 4, 256 // MiB per file
 	const block = 8.1 * (1 << 20)
 	total := setting(t, "FILL_MIB", 20<<10)
 	c := start(t, 3, "--reserve", "1 MiB")
@@ -111,9 +112,9 @@ func TestFiguresFill(t *testing.T) {
 	nothingIsLeft(t, c, mount(t, c))
 }
 
-// TestFiguresMove measures how long it takes to move all replicas off one of four nodes, and back. It does so in an empty
-// cluster and with FILES (1,000,000) files of 100 bytes.
-func TestFiguresMove(t *testing.T) {
+// TestMeasureMove measures how long it takes to move all replicas off one of four nodes and back, in an empty cluster
+// and with FILES (1,000,000) files of 100 bytes.
+func TestMeasureMove(t *testing.T) {
 	files := setting(t, "FILES", 1_000_000)
 	c := start(t, 3, "--reserve", "1 MiB")
 	four := grow(t, c)
@@ -133,7 +134,7 @@ func TestFiguresMove(t *testing.T) {
 		began = time.Now()
 		run(t, c, "node", "drain", "--undo", four.Addr)
 		waitEven(t, c, 4)
-		t.Logf("%s: %d replicas left a node in %s, and others came to it in %s", what, replicas,
+		t.Logf("%s: %d replicas left a node in %s, and others moved to it in %s", what, replicas,
 			left.Round(100*time.Millisecond), time.Since(began).Round(100*time.Millisecond))
 	}
 	move("no files")
@@ -142,7 +143,7 @@ func TestFiguresMove(t *testing.T) {
 	var dirs []eggs.InodeID
 	for i := range 1024 { // several in each of the shards
 		a, err := l.Mkdir(context.Background(), eggs.Root, fmt.Sprint("d", i), client.CreateOptions{Mode: 0o755})
-		must(t, err)
+		require.NoError(t, err)
 		dirs = append(dirs, a.ID)
 	}
 	var next atomic.Int64

@@ -18,6 +18,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -26,14 +27,14 @@ type holder struct {
 	*client.Client
 	leader string
 	dials  atomic.Int32
-	sent   atomic.Int64 // messages, without those of the connection by which it follows the cluster map
-	knows  atomic.Int64 // it has answered by itself after so many changes
+	sent   atomic.Int64 // messages, except those on the connection that watches the cluster map
+	knows  atomic.Int64 // the number of changes at its last cache hit
 }
 
 // Dial implements wire.Network.
 func (h *holder) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	if h.dials.Add(1) == 1 || err != nil || addr != h.leader { // the first one follows the cluster map
+	if h.dials.Add(1) == 1 || err != nil || addr != h.leader { // the first one watches the cluster map
 		return conn, err
 	}
 	return countedConn{conn, &h.sent}, nil
@@ -52,7 +53,7 @@ func (c countedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// holders are clients that all ask for one name of one directory, which somebody else makes and removes.
+// holders are clients that all look up one name in one directory, which another client creates and removes.
 type holders struct {
 	t      *testing.T
 	all    []*holder
@@ -68,7 +69,7 @@ type holders struct {
 
 const sharedName = "name"
 
-// there reports whether the name exists at an even count of holders.changes. The first change makes it.
+// there reports whether the name exists at an even count of holders.changes. The first change creates it.
 func there(changes int64) bool { return changes%4 == 2 }
 
 // look looks the name up, and fails the test if the client still sees the state before a change that had returned.
@@ -83,14 +84,14 @@ func (x *holders) look(h *holder) {
 		return // either state is right
 	}
 	if there(before) != (err == nil) {
-		x.t.Errorf("after change %d a client is told %v", before/2, err)
+		x.t.Errorf("after change %d a client sees %v", before/2, err)
 	}
 	if h.sent.Load() == sent {
 		h.knows.Store(before)
 	}
 }
 
-// each calls f for all clients, for some at a time.
+// each calls f for all clients, with limited concurrency.
 func (x *holders) each(f func(h *holder)) {
 	x.t.Helper()
 	var wg sync.WaitGroup
@@ -108,7 +109,7 @@ func (x *holders) each(f func(h *holder)) {
 	}
 }
 
-// waitLeased waits until every client that asks has answered by itself since the last change.
+// waitLeased waits until every active client has had a cache hit since the last change.
 func (x *holders) waitLeased() {
 	x.t.Helper()
 	now, missing := x.changes.Load(), 0
@@ -126,7 +127,7 @@ func (x *holders) waitLeased() {
 	x.t.Fatalf("%d clients have no lease", missing)
 }
 
-// change makes or removes the name, and returns how long that took.
+// change creates or removes the name, and returns the latency.
 func (x *holders) change() time.Duration {
 	x.t.Helper()
 	time.Sleep(300 * time.Millisecond) // idle clients don't trust their leases any longer
@@ -138,12 +139,12 @@ func (x *holders) change() time.Duration {
 		err = x.other.Unlink(context.Background(), x.dir, sharedName, 0)
 	}
 	took := time.Since(begun)
-	must(x.t, err)
+	require.NoError(x.t, err)
 	x.changes.Add(1)
 	return took
 }
 
-// ask has every client look 10 times a second until the function that it returns is called.
+// ask makes every client look the name up 10 times per second until the returned function is called.
 func (x *holders) ask() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -161,18 +162,18 @@ func (x *holders) ask() (stop func()) {
 	return stop
 }
 
-// measure returns what the nodes do in a second for the clients, and the leader's memory.
+// measure returns the load per second that the clients put on the nodes, and the leader's memory use.
 func (x *holders) measure() string {
 	const seconds = 5
-	var messages, leader, others []float64 // messages a second; shares of a core
+	var messages, leader, others []float64 // messages per second; shares of a core
 	now := func() (m, l, o float64) {
 		for _, h := range x.all {
 			m += float64(h.sent.Load())
 		}
 		for _, n := range x.nodes {
-			o += processorSeconds(x.t, n)
+			o += cpuSeconds(x.t, n)
 		}
-		l = processorSeconds(x.t, x.leader)
+		l = cpuSeconds(x.t, x.leader)
 		return m, l, o - l
 	}
 	for range seconds {
@@ -192,17 +193,17 @@ func median[T float64 | time.Duration](all []T) T {
 	return all[len(all)/2]
 }
 
-// processorSeconds is what a node has used so far.
-func processorSeconds(t *testing.T, n *cluster.Node) float64 {
+// cpuSeconds returns the CPU time that a node has used.
+func cpuSeconds(t *testing.T, n *cluster.Node) float64 {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
-	must(t, err)
+	require.NoError(t, err)
 	_, rest, _ := strings.Cut(string(b), ") ")
 	fields := strings.Fields(rest)
 	ticks := 0
 	for _, f := range fields[11:13] { // user and system, in hundredths of a second
 		v, err := strconv.Atoi(f)
-		must(t, err)
+		require.NoError(t, err)
 		ticks += v
 	}
 	return float64(ticks) / 100
@@ -211,26 +212,25 @@ func processorSeconds(t *testing.T, n *cluster.Node) float64 {
 func residentMiB(t *testing.T, n *cluster.Node) int {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
-	must(t, err)
+	require.NoError(t, err)
 	_, rest, _ := strings.Cut(string(b), "VmRSS:")
 	kib, err := strconv.Atoi(strings.Fields(rest)[0])
-	must(t, err)
+	require.NoError(t, err)
 	return kib >> 10
 }
 
-// TestFiguresHolders measures what it costs that HOLDERS (1,000) clients hold a lease on one directory. It fails when one
-// of them does not see a change as soon as that has returned. The clients are in this process and share the machine with
-// the nodes, so 1,000 need one that has little else to do. Otherwise connections time out, and making new ones costs more
-// than all the rest.
-func TestFiguresHolders(t *testing.T) {
+// TestMeasureHolders measures the cost of HOLDERS (1,000) clients with a lease on one directory. It fails if one of
+// them misses a change that has returned. The clients run in this process, beside the nodes, so 1,000 need an otherwise
+// idle machine. On a busy one, connections time out and reconnecting dominates the cost.
+func TestMeasureHolders(t *testing.T) {
 	c := start(t, 3)
 	x := &holders{t: t, nodes: c.Nodes(), other: library(t, c)}
 	a, err := x.other.Mkdir(t.Context(), eggs.Root, "shared", client.CreateOptions{Mode: 0o755})
-	must(t, err)
-	must(t, put(t.Context(), x.other, a.ID, "file"))
+	require.NoError(t, err)
+	require.NoError(t, put(t.Context(), x.other, a.ID, "file"))
 	file, err := x.other.Lookup(t.Context(), a.ID, "file")
-	must(t, err)
-	x.dir, x.leader = a.ID, settledLeader(t, c, x.other, a.ID.Shard().Group())
+	require.NoError(t, err)
+	x.dir, x.leader = a.ID, stableLeader(t, c, x.other, a.ID.Shard().Group())
 	t.Logf("no clients:       %s", x.measure())
 
 	for range setting(t, "HOLDERS", 1000) {
@@ -260,8 +260,8 @@ func TestFiguresHolders(t *testing.T) {
 	x.changeOften()
 }
 
-// settledLeader is leaderOf when the nodes have shared the leaderships.
-func settledLeader(t *testing.T, c *cluster.Cluster, l *client.Client, g eggs.GroupID) *cluster.Node {
+// stableLeader is leaderOf after the leaders have been balanced.
+func stableLeader(t *testing.T, c *cluster.Cluster, l *client.Client, g eggs.GroupID) *cluster.Node {
 	t.Helper()
 	const long = 5 * time.Second
 	n, since := leaderOf(t, c, l, g), time.Now()
@@ -274,7 +274,7 @@ func settledLeader(t *testing.T, c *cluster.Cluster, l *client.Client, g eggs.Gr
 	return n
 }
 
-// changeOften measures changes: when all clients ask, when all have asked before, and when none has since the last one.
+// changeOften measures changes while all clients poll, while all hold idle leases, and while none holds a lease.
 func (x *holders) changeOften() {
 	var asking, idle, free [2][]time.Duration // creates, unlinks
 	for range 5 {
