@@ -23,7 +23,7 @@ func TestIOMutex(t *testing.T) {
 				lock()
 				defer unlock()
 				got[i] = time.Since(start)
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 			})
 			synctest.Wait()
 		}
