@@ -40,6 +40,22 @@ func (f *file) mergeAttr(theirs *client.Attr) {
 	base.Xattrs = maps.Clone(theirs.Xattrs)
 }
 
+// chooseAttrBase prepares mergeAttr for a file that another mount has created at the same time. Their mode and owner
+// must not disclose this mount's content. Only appends, which join their content, take their owner. io is held.
+func (f *file) chooseAttrBase(theirs *client.Attr) {
+	f.base = f.currentAttr()
+	f.base.Xattrs = nil
+	switch {
+	case !grantsMore(theirs, &f.base):
+	case f.onlyAppended:
+		f.meta.Lock()
+		defer f.meta.Unlock()
+		f.attr.Mode, f.base.Mode = f.attr.Mode&theirs.Mode, theirs.Mode
+	default:
+		f.base.Mode, f.base.UID, f.base.GID = theirs.Mode, theirs.UID, theirs.GID
+	}
+}
+
 // visibleVersion returns the version that other mounts see of a file with unpublished changes, or 0, and merges its
 // attributes. io is held.
 func (f *file) visibleVersion() (eggs.InodeID, error) {

@@ -60,9 +60,8 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 	case newest == nil || newest.ID.Kind() != eggs.KindFile:
 		mustBeNew := newest == nil && f.onlyAppended && !f.displaces && !f.body.Streaming()
 		return &client.Succession{First: f.node, New: mustBeNew}, nil
-	case f.id == 0 && f.base.ID == 0: // two mounts have created it at once
-		f.base = f.currentAttr()
-		f.base.Xattrs = nil
+	case f.id == 0 && f.base.ID == 0:
+		f.chooseAttrBase(newest)
 	}
 	if newest.ID != f.id && f.onlyAppended {
 		if err := f.rebaseAppend(newest); err != nil {
