@@ -716,7 +716,6 @@ func TestPermissions(t *testing.T) {
 		return string(out), err
 	}
 	r.ok(os.Chmod(filepath.Dir(r.dir), 0o755))
-	r.ok(os.Chmod(filepath.Dir(filepath.Dir(r.dir)), 0o755))
 	if out, err := run("cat $D/mine"); err == nil || !strings.Contains(out, "Permission denied") {
 		t.Fatalf("%v %s", err, out)
 	}
