@@ -1,8 +1,12 @@
 package memcluster
 
 import (
+	"crypto/tls"
+	"fmt"
 	"net"
+	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -32,7 +36,7 @@ func (n *Node) start() {
 	if err != nil {
 		n.w.TB.Fatal(err)
 	}
-	l, err := wire.Listen(n.w.Network, n.Addr, cfg, true, nil)
+	l, err := n.openPort(cfg)
 	if err != nil {
 		n.w.TB.Fatal(err)
 	}
@@ -50,6 +54,24 @@ func (n *Node) start() {
 	n.w.wg.Go(func() { s.Serve(rpc) })
 	n.w.wg.Go(func() { n.serveBlocks(blocks) })
 }
+
+// openPort listens at the node's address. It never takes an ephemeral port of the machine, which the kernel may give
+// to another socket while the node is stopped. The range is below that of the fault harness.
+func (n *Node) openPort(cfg *tls.Config) (l *wire.Listener, err error) {
+	const first, ports = 6100, 2800
+	if n.w.Network != wire.Machine || n.Addr != "127.0.0.1:0" {
+		return wire.Listen(n.w.Network, n.Addr, cfg, true, nil)
+	}
+	for range ports {
+		addr := fmt.Sprint("127.0.0.1:", first+(int64(os.Getpid())*1009+portsTried.Add(1))%ports)
+		if l, err = wire.Listen(wire.Machine, addr, cfg, true, nil); eggs.KindOf(err) != eggs.InUse {
+			break
+		}
+	}
+	return l, err
+}
+
+var portsTried atomic.Int64
 
 func (n *Node) up() bool {
 	n.mu.Lock()
