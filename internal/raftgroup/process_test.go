@@ -253,26 +253,18 @@ type processes struct {
 
 func newProcesses(t *testing.T, n, groups int) *processes {
 	t.Helper()
-	port := 6000 + os.Getpid()%300*10 // below those that the kernel gives to others while a child is down
-	free := func() string {
-		for ; ; port++ {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-			if err == nil {
-				port++
-				l.Close()
-				return l.Addr().String()
-			}
-		}
-	}
+	// On 127.0.0.1 another test may take the port of a child that is down.
+	host := fmt.Sprintf("127.%d.%d.3", byte(os.Getpid()>>8), byte(os.Getpid()))
+	const raftPorts, ctlPorts = 5900, 5950 // below those that the kernel assigns
 	var addrs []string
-	for range n {
-		addrs = append(addrs, free())
+	for i := range n {
+		addrs = append(addrs, fmt.Sprint(host, ":", raftPorts+i))
 	}
 	ps := &processes{t: t}
 	dir := t.TempDir()
 	for i := range n {
 		c := childConfig{
-			ID: eggs.NodeID(i + 1), Raft: addrs, Ctl: free(), Groups: groups,
+			ID: eggs.NodeID(i + 1), Raft: addrs, Ctl: fmt.Sprint(host, ":", ctlPorts+i), Groups: groups,
 			Dir: filepath.Join(dir, strconv.Itoa(i+1)),
 		}
 		require.NoError(t, os.Mkdir(c.Dir, 0o700))
