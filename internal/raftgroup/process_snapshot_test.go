@@ -52,10 +52,7 @@ func TestKilledWhileInstallingSnapshot(t *testing.T) {
 // behind writes until what the node that is down lacks is truncated, and returns the number of keys.
 func (ps *processes) behind(from int) int {
 	ps.t.Helper()
-	truncated := func() uint64 {
-		return min(ps.nodes[0].stat(false).Stats.Truncated, ps.nodes[1].stat(false).Stats.Truncated)
-	}
-	before, to := truncated(), from+200
+	to := from + 200
 	value := strings.Repeat("x", 2000)
 	for g := range 2 {
 		var all sync.WaitGroup
@@ -71,7 +68,13 @@ func (ps *processes) behind(from int) int {
 		}
 		all.Wait()
 	}
-	wait.Until(ps.t, "the log is truncated", func() bool { return truncated() > before })
+	for _, c := range ps.nodes {
+		// A log that is smaller than what one group has got lacks the first of these entries in both groups.
+		wait.Until(ps.t, "the log is truncated", func() bool {
+			size := c.stat(false).Log.Bytes
+			return size > 0 && size < int64((to-from)*len(value))
+		})
+	}
 	return to
 }
 
