@@ -43,7 +43,7 @@ func TestNoInodes(t *testing.T) {
 	for block := eggs.BlockID(1); err == nil; block += eggs.Shards {
 		err = r.dial().put(r.disk(0).id, block, pattern(1, pageSize))
 	}
-	if st := r.status(0); !errors.Is(err, eggs.NoSpace) || st.Free != 0 || !st.NoInodes || st.Error != "" {
+	if st := r.measured()[0]; !errors.Is(err, eggs.NoSpace) || st.Free != 0 || !st.NoInodes || st.Error != "" {
 		t.Fatal(err, st)
 	}
 }

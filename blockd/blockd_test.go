@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -190,7 +191,7 @@ func TestGarbage(t *testing.T) {
 		"\x05\x00\x00\x00\xff\xff\xff\xff\xff", "\xff\xff\xff\xffGET / HTTP/1.1\r\n\r\n",
 	} {
 		p := r.dial()
-		p.nc.SetDeadline(time.Now().Add(10 * time.Second))
+		p.nc.SetDeadline(time.Now().Add(wait.Limit))
 		if _, err := p.nc.Write([]byte(garbage)); err != nil {
 			t.Fatal(err)
 		}
@@ -254,7 +255,7 @@ func TestBitFlips(t *testing.T) {
 		flip(at)
 		err := p.check(d, 5, size, 0)
 		wantKind(t, err, eggs.Corrupt)
-		if off := at / pageSize * pageSize; !strings.Contains(err.Error(), "offset "+itoa(off)) {
+		if off := at / pageSize * pageSize; !strings.Contains(err.Error(), "offset "+strconv.Itoa(off)) {
 			t.Fatalf("byte %d: %v", at, err)
 		}
 		if _, _, err := p.get(d, 5, size, uint32(at), 1); eggs.KindOf(err) != eggs.Corrupt {
@@ -280,15 +281,6 @@ func TestBitFlips(t *testing.T) {
 	wantKind(t, p.check(d, 5+256, size, 0), eggs.Corrupt)
 	require.NoError(t, p.put(d, 5+256, pattern(5+256, 3*pageSize))) // rewriting repairs it
 	require.NoError(t, p.check(d, 5+256, size, 0))
-}
-
-func itoa(n int) string { return string(appendInt(nil, n)) }
-
-func appendInt(b []byte, n int) []byte {
-	if n >= 10 {
-		b = appendInt(b, n/10)
-	}
-	return append(b, byte('0'+n%10))
 }
 
 // Listing must give every block once, in pages of any size, while shards differ.

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -220,70 +221,60 @@ func hangs(blocked *atomic.Bool, hang <-chan struct{}) func(op, name string) err
 // A disk that hangs, neither working nor failing, must be shown, must not hang the others or
 // callers, and must not keep the node from stopping.
 func TestDiskHangs(t *testing.T) {
-	hang, blocked := make(chan struct{}), atomic.Bool{}
-	r := newRig(t, 2, func(c *Config) {
-		// The stall is long enough for both writes to arrive before the disk is given up.
-		c.MaxRequests, c.Stall, c.ProbeInterval = 4, time.Second, 10*time.Millisecond
-		c.Disks[0].fault = hangs(&blocked, hang)
-	})
-	defer close(hang)
-	bad, good := r.disk(0).id, r.disk(1).id
-	data := pattern(1, pageSize)
-	require.NoError(t, r.dial().put(bad, 1, data))
-	// A request replies before it releases its slot, which must not be counted as one of the two below.
-	wait.Until(t, "the first put is over", func() bool { return r.server.Stats()[0].Busy == 0 })
-	blocked.Store(true)
-	for range 2 { // half of the slots
+	bubble.Run(t, func(t *testing.T) {
+		hang, blocked := make(chan struct{}), atomic.Bool{}
+		r := newBubbleRig(t, 2, func(c *Config) {
+			c.MaxRequests, c.Stall, c.ProbeInterval = 4, time.Second, 10*time.Millisecond
+			c.Disks[0].fault = hangs(&blocked, hang)
+		})
+		defer close(hang)
+		bad, good := r.disk(0).id, r.disk(1).id
+		data := pattern(1, pageSize)
+		require.NoError(t, r.dial().put(bad, 1, data))
+		blocked.Store(true)
+		for range 2 { // half of the slots
+			p := r.dial()
+			c := certFor(bad, 2, data)
+			require.NoError(t, p.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data), data))
+		}
+		wait.Until(t, "both hang", func() bool { return r.server.Stats()[0].Busy == 2 })
 		p := r.dial()
-		c := certFor(bad, 2, data)
-		require.NoError(t, p.send(putRequest(onWire(c, r.keys.WriteMAC(c))), sumsOf(data), data))
-	}
-	wait.Until(t, "both hang", func() bool { return r.server.Stats()[0].Busy == 2 })
-	p := r.dial()
-	if err := p.put(bad, 3, data); !errors.Is(err, eggs.Busy) && !errors.Is(err, eggs.Unavailable) {
-		t.Fatalf("a third put: %v", err) // TestHungDiskIsNotBusy checks which of the two
-	}
-	require.NoError(t, p.put(good, 3, data))
-	wait.Until(t, "shown", func() bool {
-		st := r.status(0)
-		return !st.Writable && strings.Contains(st.Error, "not answered")
+		if err := p.put(bad, 3, data); !errors.Is(err, eggs.Busy) && !errors.Is(err, eggs.Unavailable) {
+			t.Fatalf("a third put: %v", err) // TestHungDiskIsNotBusy checks which of the two
+		}
+		require.NoError(t, p.put(good, 3, data))
+		wait.Until(t, "shown", func() bool {
+			st := r.status(0)
+			return !st.Writable && strings.Contains(st.Error, "not answered")
+		})
+		if st := r.status(1); !st.Writable {
+			t.Fatal(st)
+		}
+		st := r.server.Stats()[1]
+		if st.Puts != 1 || st.BytesIn != pageSize || st.Busy != 0 {
+			t.Fatalf("%+v", st)
+		}
+		r.server.Close() // the bubble fails if this waits for the writes that hang
 	})
-	if st := r.status(1); !st.Writable {
-		t.Fatal(st)
-	}
-	st := r.server.Stats()[1]
-	if st.Puts != 1 || st.BytesIn != pageSize || st.Busy != 0 {
-		t.Fatalf("%+v", st)
-	}
-	closed := make(chan struct{})
-	go func() {
-		r.server.Close()
-		close(closed)
-	}()
-	select {
-	case <-closed:
-	case <-time.After(time.Minute):
-		t.Fatal("it waits for writes that hang forever")
-	}
 }
 
 // A disk that hangs is given no blocks after seconds, long before it counts as failed, which takes half a minute.
 func TestSilentDiskIsNotWritten(t *testing.T) {
-	hang, blocked := make(chan struct{}), atomic.Bool{}
-	r := newRig(t, 1, func(c *Config) {
-		c.Disks[0].fault, c.Stall = hangs(&blocked, hang), time.Hour
+	bubble.Run(t, func(t *testing.T) {
+		hang, blocked := make(chan struct{}), atomic.Bool{}
+		r := newBubbleRig(t, 1, func(c *Config) { c.Disks[0].fault, c.Stall = hangs(&blocked, hang), time.Hour })
+		defer close(hang)
+		data := pattern(1, pageSize)
+		require.NoError(t, r.dial().put(r.disk(0).id, 1, data))
+		if st := r.status(0); !st.Writable {
+			t.Fatal(st)
+		}
+		blocked.Store(true)
+		wait.Until(t, "not writable", func() bool { return !r.status(0).Writable })
+		if st := r.status(0); st.Error != "" {
+			t.Fatal(st)
+		}
 	})
-	defer close(hang)
-	data := pattern(1, pageSize)
-	require.NoError(t, r.dial().put(r.disk(0).id, 1, data))
-	if st := r.status(0); !st.Writable {
-		t.Fatal(st)
-	}
-	blocked.Store(true)
-	wait.Until(t, "not writable", func() bool { return !r.status(0).Writable })
-	if st := r.status(0); st.Error != "" {
-		t.Fatal(st)
-	}
 }
 
 // Two directories with one identity: one is a copy, and serving both would lose blocks of either.
@@ -347,7 +338,7 @@ func TestDiskFull(t *testing.T) {
 		_, err = hog.Write(make([]byte, pageSize))
 	}
 	hog.Close()
-	for _, st := range r.server.Disks() {
+	for _, st := range r.measured() {
 		if !st.Writable || st.Error != "" || st.Free != 0 {
 			t.Fatal(st)
 		}
@@ -393,7 +384,7 @@ func TestSharedSpace(t *testing.T) {
 		}
 	})
 	sum := func(from, to int) (capacity, free uint64) {
-		for _, st := range r.server.Disks()[from:to] {
+		for _, st := range r.measured()[from:to] {
 			capacity, free = capacity+st.Capacity, free+st.Free
 		}
 		return

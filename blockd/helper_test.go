@@ -18,7 +18,9 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -27,6 +29,7 @@ type rig struct {
 	t      testing.TB
 	config Config
 	server *Server
+	net    wire.Network
 	listen net.Listener
 	keys   *auth.Blocks
 }
@@ -46,7 +49,19 @@ var testKey = sync.OnceValue(func() *auth.Key {
 
 func newRig(t testing.TB, disks int, change ...func(*Config)) *rig {
 	t.Helper()
+	return newRigOn(t, wire.Machine, disks, change...)
+}
+
+// newBubbleRig is newRig for a synctest bubble. Unlike a pipe, its connections have buffers.
+func newBubbleRig(t testing.TB, disks int, change ...func(*Config)) *rig {
+	t.Helper()
+	return newRigOn(t, memnet.New(1).Host("127.0.0.1"), disks, change...)
+}
+
+func newRigOn(t testing.TB, network wire.Network, disks int, change ...func(*Config)) *rig {
+	t.Helper()
 	r := configureRig(t, disks, change)
+	r.net = network
 	r.start()
 	t.Cleanup(r.stop)
 	return r
@@ -80,7 +95,7 @@ func (r *rig) start() {
 	r.t.Helper()
 	s, err := Open(r.config)
 	require.NoError(r.t, err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := r.net.Listen("127.0.0.1:0")
 	require.NoError(r.t, err)
 	r.server, r.listen = s, l
 	go func() {
@@ -118,6 +133,17 @@ func (r *rig) file(i int, id eggs.BlockID) string {
 
 func (r *rig) status(i int) *wire.DiskStatus { return r.server.Disks()[i] }
 
+// measured returns the status of all disks with their present space. Disks alone reports the last known space of a disk
+// that takes longer than probeTimeout.
+func (r *rig) measured() []*wire.DiskStatus {
+	for _, d := range r.server.services {
+		for range 2 { // the first call may join a probe that began earlier
+			d.probeDisk(wait.Limit)
+		}
+	}
+	return r.server.Disks()
+}
+
 // peer is a client's connection.
 type peer struct {
 	t    testing.TB
@@ -127,7 +153,7 @@ type peer struct {
 
 func (r *rig) dial() *peer {
 	r.t.Helper()
-	nc, err := net.Dial("tcp", r.listen.Addr().String())
+	nc, err := r.net.Dial(r.t.Context(), r.listen.Addr().String())
 	require.NoError(r.t, err)
 	r.t.Cleanup(func() { nc.Close() })
 	return &peer{r.t, nc, r.keys}
