@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
@@ -15,11 +14,14 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
+// smallSegment holds the whole journal of smallLog. Each start reads whole segments, so the default is slow.
+const smallSegment = 1 << 20
+
 // smallLog makes a log with records of all kinds, pages that overflow and pages that are free, and
 // returns what each group should hold, and the bytes of the file that are in use.
 func smallLog(t *testing.T, path string) ([]*modelGroup, []byte) {
 	t.Helper()
-	l := openTestLog(t, path, Options{NoSync: true})
+	l := openTestLog(t, path, Options{NoSync: true, segment: smallSegment})
 	r := seed.Rand(t, 0)
 	ms := make([]*modelGroup, 4)
 	for i := range ms {
@@ -43,13 +45,7 @@ func smallLog(t *testing.T, path string) ([]*modelGroup, []byte) {
 	ms[0].last, ms[0].data[big.Index] = big.Index, string(big.Data)
 	l.moveEverything()
 	l.Close()
-	b, err := os.ReadFile(path)
-	require.NoError(t, err)
-	used := 0
-	for _, meta := range []int{0, os.Getpagesize()} {
-		used = max(used, int(binary.LittleEndian.Uint64(b[meta+16+40:]))*os.Getpagesize())
-	}
-	return ms, b[:used]
+	return ms, usedPages(t, path)
 }
 
 // Why: bbolt has no checksums but on two pages. Whatever byte of the file is damaged, a start
@@ -70,7 +66,7 @@ func TestLogAnyByteDamaged(t *testing.T) {
 		}
 		bad[at] ^= byte(1 + r.IntN(255))
 		require.NoError(t, os.WriteFile(path, bad, 0o600))
-		l, err := Open(path, Options{NoSync: true, Fatal: func(err error) { t.Error(err) }})
+		l, err := Open(path, Options{NoSync: true, segment: smallSegment, Fatal: func(err error) { t.Error(err) }})
 		if err != nil {
 			found++
 			if !errors.Is(err, eggs.Corrupt) && !errors.Is(err, eggs.Unsupported) ||
@@ -152,12 +148,6 @@ func TestLogPowerFailsDuringMove(t *testing.T) {
 	dir := t.TempDir()
 	path, torn := filepath.Join(dir, "raft.log"), filepath.Join(dir, "torn.log")
 	page := os.Getpagesize()
-	read := func() []byte {
-		b, err := os.ReadFile(path)
-		require.NoError(t, err)
-		used := int(max(binary.LittleEndian.Uint64(b[16+40:]), binary.LittleEndian.Uint64(b[page+16+40:])))
-		return b[:used*page]
-	}
 	copyJournal := func(from, to string) {
 		if err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from))); err != nil {
 			t.Error(err)
@@ -166,9 +156,9 @@ func TestLogPowerFailsDuringMove(t *testing.T) {
 	var before, after []byte
 	l := openTestLog(t, path, Options{NoSync: true, segment: 64 << 10, move: func(f func() error) error {
 		copyJournal(path+".journal", torn+".kept")
-		before = read()
+		before = usedPages(t, path)
 		err := f()
-		after = read()
+		after = usedPages(t, path)
 		return err
 	}})
 	defer l.Close()
@@ -189,7 +179,7 @@ func TestLogPowerFailsDuringMove(t *testing.T) {
 		for _, b := range [][]byte{whole, after} {
 			require.NoError(t, os.WriteFile(torn, b, 0o600))
 			copyJournal(torn+".kept", torn+".journal")
-			c := openTestLog(t, torn, Options{NoSync: true})
+			c := openTestLog(t, torn, Options{NoSync: true, segment: 64 << 10})
 			m.check(t, c.Group(2), 1)
 			c.Close()
 		}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +20,12 @@ import (
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 )
+
+// TestMain spends less time on garbage collection: each start of a log reads whole segments.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	m.Run()
+}
 
 func openTestLog(t testing.TB, path string, o Options) *Log {
 	t.Helper()
