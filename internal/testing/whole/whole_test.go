@@ -2,6 +2,7 @@ package whole
 
 import (
 	"os"
+	"runtime/debug"
 	"strconv"
 	"testing"
 	"time"
@@ -32,6 +33,12 @@ const (
 	hangAfter = 30 * time.Second
 	leastWork = 50 * time.Millisecond
 )
+
+// TestMain spends less time on garbage collection: a cluster allocates a lot and keeps little.
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400)
+	m.Run()
+}
 
 // TestWhole runs clusters with faults. What clients see must be right at any time, and nothing may be left in the end.
 // Each run has a process of its own, so that one that hangs or panics shows where.
