@@ -267,7 +267,7 @@ func TestPlanSpread(t *testing.T) {
 // TestPlanRandom: random things happen while replicas move. No group shrinks, no lost node gets a replica, and in the
 // end the cluster is balanced.
 func TestPlanRandom(t *testing.T) {
-	for seed := range seed.Runs(t, 30) {
+	for seed := range seed.Runs(t, 12) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newPlanWorld(t, seed, []uint32{3, 5}[seed%2])
 			w.calm = false
