@@ -265,6 +265,8 @@ func (sc scenario) run(t *testing.T, w *testCluster, f fault, step int) (dump st
 	return numbered(w.contents().dump(), w.made), w.steps(before)
 }
 
+var directoryID = regexp.MustCompile("2[0-9a-f]{15}")
+
 // numbered replaces the directory ids of a dump with 1, 2, 3, those of made first and in that order, and sorts its
 // lines. Ids and their order differ between runs: they depend on how often a request was begun, and on whether a
 // preallocated id was ready.
@@ -279,7 +281,7 @@ func numbered(dump string, made []uint64) string {
 	for _, id := range append([]uint64{root}, made...) {
 		number(strconv.FormatUint(id, 16))
 	}
-	lines := slices.Collect(strings.Lines(regexp.MustCompile("2[0-9a-f]{15}").ReplaceAllStringFunc(dump, number)))
+	lines := slices.Collect(strings.Lines(directoryID.ReplaceAllStringFunc(dump, number)))
 	slices.Sort(lines)
 	return strings.Join(lines, "")
 }
