@@ -56,15 +56,17 @@ func TestSizes(t *testing.T) {
 
 // TestRequests: a small file is one request, and one of n spans n + 1.
 func TestRequests(t *testing.T) {
-	w, c := smallSpans(t, memcluster.Config{})
-	put(t, c, eggs.Root, "warm", nil)
-	for n, want := range map[int]int{0: 1, 64: 1, 5000: 2, 4 * 256 << 10: 5, 4*256<<10 + 10: 5} {
-		before := w.Count(wire.MethodShard)
-		put(t, c, eggs.Root, fmt.Sprint(n), content(n))
-		if got := w.Count(wire.MethodShard) - before; got != want {
-			t.Errorf("%d bytes: %d requests, want %d", n, got, want)
+	bubble.Run(t, func(t *testing.T) {
+		w, c := smallSpans(t, memcluster.Config{Network: inMemory(t)})
+		put(t, c, eggs.Root, "warm", nil)
+		for n, want := range map[int]int{0: 1, 64: 1, 5000: 2, 4 * 256 << 10: 5, 4*256<<10 + 10: 5} {
+			before := w.Count(wire.MethodShard)
+			put(t, c, eggs.Root, fmt.Sprint(n), content(n))
+			if got := w.Count(wire.MethodShard) - before; got != want {
+				t.Errorf("%d bytes: %d requests, want %d", n, got, want)
+			}
 		}
-	}
+	})
 }
 
 // TestInvisible: a name shows only whole files, and an aborted file leaves none. The writer can read back what it wrote
@@ -162,14 +164,16 @@ func TestDiskFails(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, c := smallSpans(t, memcluster.Config{Disks: 4})
-			fail(w)
-			want := content(1_000_000)
-			id := put(t, c, eggs.Root, "f", want)
-			wantContent(t, c, id, want)
-			if n := c.Counters().Replaced; n == 0 || n > 2 {
-				t.Fatalf("%d spans were relocated", n)
-			}
+			bubble.Run(t, func(t *testing.T) {
+				w, c := smallSpans(t, memcluster.Config{Disks: 4, Network: inMemory(t)})
+				fail(w)
+				want := content(1_000_000)
+				id := put(t, c, eggs.Root, "f", want)
+				wantContent(t, c, id, want)
+				if n := c.Counters().Replaced; n == 0 || n > 2 {
+					t.Fatalf("%d spans were relocated", n)
+				}
+			})
 		})
 	}
 }
@@ -177,15 +181,17 @@ func TestDiskFails(t *testing.T) {
 // TestNodeStarts: for a second or two after its start, a node's port is open and its disks are not. That costs the
 // spans in flight one more attempt, however many disks the node has.
 func TestNodeStarts(t *testing.T) {
-	w, c := smallSpans(t, memcluster.Config{Disks: 10})
-	w.Nodes[1].Starting(true)
-	want := content(300_000)
-	id := put(t, c, eggs.Root, "f", want)
-	if n := c.Counters().Replaced; n == 0 || n > 2 {
-		t.Errorf("%d spans were relocated", n)
-	}
-	w.Nodes[1].Starting(false)
-	wantContent(t, c, id, want)
+	bubble.Run(t, func(t *testing.T) {
+		w, c := smallSpans(t, memcluster.Config{Disks: 10, Network: inMemory(t)})
+		w.Nodes[1].Starting(true)
+		want := content(300_000)
+		id := put(t, c, eggs.Root, "f", want)
+		if n := c.Counters().Replaced; n == 0 || n > 2 {
+			t.Errorf("%d spans were relocated", n)
+		}
+		w.Nodes[1].Starting(false)
+		wantContent(t, c, id, want)
+	})
 }
 
 // TestAnyBlocks: any P blocks may be missing, corrupt or unreachable. With any P+1 a read fails, and never returns a
@@ -240,17 +246,19 @@ func TestAnyBlocks(t *testing.T) {
 // TestWrongBlock: a block whose pages are good, but which is not the one that was written, is found when the whole span
 // is read, and the span is rebuilt without it.
 func TestWrongBlock(t *testing.T) {
-	w, c := smallSpans(t, memcluster.Config{})
-	want := content(200_000)
-	id := put(t, c, eggs.Root, "f", want)
-	w.Disks()[0].Corrupt(true)
-	w.Disks()[3].Corrupt(true)
-	if got, err := contentOf(c, id); err != nil || !bytes.Equal(got, want) {
-		t.Fatal(err)
-	}
-	if c.Counters().BadBlocks == 0 {
-		t.Fatal("nothing was reported")
-	}
+	bubble.Run(t, func(t *testing.T) {
+		w, c := smallSpans(t, memcluster.Config{Network: inMemory(t)})
+		want := content(200_000)
+		id := put(t, c, eggs.Root, "f", want)
+		w.Disks()[0].Corrupt(true)
+		w.Disks()[3].Corrupt(true)
+		if got, err := contentOf(c, id); err != nil || !bytes.Equal(got, want) {
+			t.Fatal(err)
+		}
+		if c.Counters().BadBlocks == 0 {
+			t.Fatal("nothing was reported")
+		}
+	})
 }
 
 // TestReadWithoutNode: reads continue when a node is down, without waiting for it, and its disks are not asked again
@@ -311,39 +319,41 @@ func TestParallelReaders(t *testing.T) {
 // TestReadOnce: a program that reads a file from end to end has each byte fetched once, however large the pieces.
 // Random reads fetch only what they touch.
 func TestReadOnce(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	const size = 24 << 20
-	want := content(size)
-	id := put(t, w.Client(), eggs.Root, "f", want)
-	for _, piece := range []int{4 << 10, 128 << 10, 1 << 20, 1<<20 + 4096, 5 << 20, size} {
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		const size = 24 << 20
+		want := content(size)
+		id := put(t, w.Client(), eggs.Root, "f", want)
+		for _, piece := range []int{4 << 10, 128 << 10, 1 << 20, 1<<20 + 4096, 5 << 20, size} {
+			c := w.Client()
+			r, err := c.Open(bg, id)
+			must(t, err)
+			p := make([]byte, piece)
+			for off := 0; off < size; off += piece {
+				n, err := r.ReadAt(p, int64(off))
+				if err != nil && err != io.EOF || !bytes.Equal(p[:n], want[off:off+n]) {
+					t.Fatal(piece, off, n, err)
+				}
+			}
+			r.Close()
+			if got := c.Counters().BytesGot; got < size || got > size+size/8 {
+				t.Errorf("in pieces of %d: %d bytes fetched for %d", piece, got, size)
+			}
+		}
 		c := w.Client()
 		r, err := c.Open(bg, id)
 		must(t, err)
-		p := make([]byte, piece)
-		for off := 0; off < size; off += piece {
-			n, err := r.ReadAt(p, int64(off))
-			if err != nil && err != io.EOF || !bytes.Equal(p[:n], want[off:off+n]) {
-				t.Fatal(piece, off, n, err)
+		defer r.Close()
+		p := make([]byte, 4096)
+		for i := range 100 {
+			if _, err := r.ReadAt(p, int64(i*7919%(size>>12)<<12)); err != nil {
+				t.Fatal(err)
 			}
 		}
-		r.Close()
-		if got := c.Counters().BytesGot; got < size || got > size+size/8 {
-			t.Errorf("in pieces of %d: %d bytes fetched for %d", piece, got, size)
+		if got := c.Counters().BytesGot; got > 100*2*4096 {
+			t.Errorf("random reads: %d bytes fetched for %d", got, 100*4096)
 		}
-	}
-	c := w.Client()
-	r, err := c.Open(bg, id)
-	must(t, err)
-	defer r.Close()
-	p := make([]byte, 4096)
-	for i := range 100 {
-		if _, err := r.ReadAt(p, int64(i*7919%(size>>12)<<12)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := c.Counters().BytesGot; got > 100*2*4096 {
-		t.Errorf("random reads: %d bytes fetched for %d", got, 100*4096)
-	}
+	})
 }
 
 // TestMemory: a stream of many spans holds what doc.go says, not the file.

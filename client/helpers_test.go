@@ -83,8 +83,8 @@ func smallSpans(t testing.TB, cfg memcluster.Config) (*memcluster.World, *client
 	return w, c
 }
 
-// inMemory returns the network of a test in a bubble. Tests of leases and write-behind run in one: on the real clock a
-// busy machine lets leases lapse, and the client then takes other paths than those under test.
+// inMemory returns the network of a test in a bubble. Tests of leases, of write-behind and of request counts run in
+// one: on the real clock a busy machine lets leases lapse, and makes the client hedge and retry.
 func inMemory(t *testing.T) wire.Network { return memnet.New(seed.Get(t)).Host("127.0.0.1") }
 
 // must fails the test if err is not nil. t may be a *rapid.T.

@@ -67,76 +67,83 @@ func leasing(t *testing.T) (w *memcluster.World, a, b *client.Client, dir eggs.I
 
 // TestSecondWalk: a walk over a tree costs a request for each directory, and the next one none.
 func TestSecondWalk(t *testing.T) {
-	w, a, b, dir := leasing(t)
-	const dirs, files = 20, 10
-	for i := range dirs {
-		sub := memcluster.Mkdir(t, a, dir, fmt.Sprint("sub", i))
-		for j := range files {
-			memcluster.Put(t, a, sub, fmt.Sprint(j), 1)
-		}
-	}
-	var walk func(eggs.InodeID) int
-	walk = func(id eggs.InodeID) (n int) {
-		entries, _, end, err := b.ReadDir(bg, id, 0, 1000, false)
-		if err != nil || !end {
-			t.Fatal(end, err)
-		}
-		var dirs []eggs.InodeID
-		for _, e := range entries {
-			if e.Target.IsDir() {
-				dirs = append(dirs, e.Target)
+	bubble.Run(t, func(t *testing.T) {
+		w, a, b, dir := leasing(t)
+		const dirs, files = 20, 10
+		for i := range dirs {
+			sub := memcluster.Mkdir(t, a, dir, fmt.Sprint("sub", i))
+			for j := range files {
+				memcluster.Put(t, a, sub, fmt.Sprint(j), 1)
 			}
 		}
-		if all, err := b.StatMany(bg, dirs); err != nil || len(all) != len(dirs) || len(all) > 0 && all[0].ID != dirs[0] {
-			t.Fatal(all, err)
-		}
-		for _, e := range entries {
-			found, err := b.Lookup(bg, id, e.Name)
-			must(t, err)
-			if at, err := b.Stat(bg, found.Target); err != nil || at.ID != e.Target {
-				t.Fatal(at, err)
+		var walk func(eggs.InodeID) int
+		walk = func(id eggs.InodeID) (n int) {
+			entries, _, end, err := b.ReadDir(bg, id, 0, 1000, false)
+			if err != nil || !end {
+				t.Fatal(end, err)
 			}
-			if n++; e.Target.IsDir() {
-				n += walk(e.Target)
+			var dirs []eggs.InodeID
+			for _, e := range entries {
+				if e.Target.IsDir() {
+					dirs = append(dirs, e.Target)
+				}
+			}
+			all, err := b.StatMany(bg, dirs)
+			if err != nil || len(all) != len(dirs) || len(all) > 0 && all[0].ID != dirs[0] {
+				t.Fatal(all, err)
+			}
+			for _, e := range entries {
+				found, err := b.Lookup(bg, id, e.Name)
+				must(t, err)
+				if at, err := b.Stat(bg, found.Target); err != nil || at.ID != e.Target {
+					t.Fatal(at, err)
+				}
+				if n++; e.Target.IsDir() {
+					n += walk(e.Target)
+				}
+			}
+			return n
+		}
+		for i, want := range []int{dirs + 1, 0} {
+			before := w.Count(wire.MethodShardQuery)
+			if n := walk(dir); n != dirs*(files+1) {
+				t.Fatalf("found %d names", n)
+			}
+			if n := w.Count(wire.MethodShardQuery) - before; n != want {
+				t.Errorf("walk %d took %d requests, want %d", i+1, n, want)
 			}
 		}
-		return n
-	}
-	for i, want := range []int{dirs + 1, 0} {
-		before := w.Count(wire.MethodShardQuery)
-		if n := walk(dir); n != dirs*(files+1) {
-			t.Fatalf("found %d names", n)
-		}
-		if n := w.Count(wire.MethodShardQuery) - before; n != want {
-			t.Errorf("walk %d took %d requests, want %d", i+1, n, want)
-		}
-	}
+	})
 }
 
 // TestSubdirectoryPrefetch: after a few subdirectories of a listing are looked up one by one, the others are
 // prefetched.
 func TestSubdirectoryPrefetch(t *testing.T) {
-	w, a, b, dir := leasing(t)
-	const dirs, looks = 40, 10
-	for i := range dirs {
-		memcluster.Mkdir(t, a, dir, fmt.Sprint(i))
-	}
-	before := w.Count(wire.MethodShardQuery)
-	entries, _, _, err := b.ReadDir(bg, dir, 0, 1000, false)
-	if err != nil || len(entries) != dirs {
-		t.Fatal(len(entries), err)
-	}
-	for i, e := range entries {
-		if i == looks {
-			wait.Until(t, "all directories are fetched", func() bool { return w.Count(wire.MethodShardQuery) >= before+1+dirs })
+	bubble.Run(t, func(t *testing.T) {
+		w, a, b, dir := leasing(t)
+		const dirs, looks = 40, 10
+		for i := range dirs {
+			memcluster.Mkdir(t, a, dir, fmt.Sprint(i))
 		}
-		if found, err := b.Lookup(bg, dir, e.Name); err != nil || found.Attr == nil || found.Attr.ID != e.Target {
-			t.Fatal(found, err)
+		before := w.Count(wire.MethodShardQuery)
+		entries, _, _, err := b.ReadDir(bg, dir, 0, 1000, false)
+		if err != nil || len(entries) != dirs {
+			t.Fatal(len(entries), err)
 		}
-	}
-	if n := w.Count(wire.MethodShardQuery) - before; n > 1+dirs+looks {
-		t.Errorf("%d requests for %d subdirectories", n, dirs)
-	}
+		for i, e := range entries {
+			if i == looks {
+				wait.Until(t, "all directories are fetched", func() bool {
+					return w.Count(wire.MethodShardQuery) >= before+1+dirs
+				})
+			}
+			if found, err := b.Lookup(bg, dir, e.Name); err != nil || found.Attr == nil || found.Attr.ID != e.Target {
+				t.Fatal(found, err)
+			}
+		}
+		if n := w.Count(wire.MethodShardQuery) - before; n > 1+dirs+looks {
+			t.Errorf("%d requests for %d subdirectories", n, dirs)
+		}
+	})
 }
 
 // TestListingPrefetch: after a few misses in a large directory, the listing is prefetched.

@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -193,7 +194,7 @@ func (m *twins) both(t *rapid.T, what string, d operation) bool {
 		return m.look(t, what, d, k, m.quiesced(t, d.in) != before)
 	}
 	want, wantErr := d.do(m.model)
-	for end := time.Now().Add(10 * time.Second); errors.Is(err, eggs.Exist) && wantErr == nil && m.free(d); {
+	for end := time.Now().Add(wait.Limit); errors.Is(err, eggs.Exist) && wantErr == nil && m.free(d); {
 		if time.Now().After(end) {
 			t.Fatalf("%s: a name that was given up is still reserved", what)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/usage"
 	"eggsfs/wire"
@@ -247,25 +248,16 @@ func TestQuotas(t *testing.T) {
 
 // TestNoQuotaCostsNothing: without a quota, a file is written without a query for quotas.
 func TestNoQuotaCostsNothing(t *testing.T) {
-	w, c := smallSpans(t, memcluster.Config{})
-	d := mkdir(t, c, eggs.Root, "d")
-	for range 20 {
-		if err := c.SetPolicy(bg, d, &wire.Policies{}, 0); err != nil { // it has the client ask for all policies again
-			t.Fatal(err)
-		}
+	bubble.Run(t, func(t *testing.T) {
+		w, c := smallSpans(t, memcluster.Config{Network: inMemory(t)})
+		d := mkdir(t, c, eggs.Root, "d")
 		put(t, c, d, "warm", content(100))
-		begin, before := time.Now(), w.Count(wire.MethodShardQuery)
+		before := w.Count(wire.MethodShardQuery)
 		for i := range 5 {
 			put(t, c, d, fmt.Sprint(i), content(300_000))
 		}
-		asked := w.Count(wire.MethodShardQuery) - before
-		if time.Since(begin) > 3*time.Second {
-			continue // policies are asked for every few seconds
-		}
-		if asked != 0 {
+		if asked := w.Count(wire.MethodShardQuery) - before; asked != 0 {
 			t.Errorf("%d queries", asked)
 		}
-		return
-	}
-	t.Error("this machine is too slow to tell")
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -42,45 +43,28 @@ func TestRemoveAll(t *testing.T) {
 // TestRemoveAllMovedAway: a directory that is moved out of a tree while the tree is being removed does not belong to it
 // any more, and keeps what it has.
 func TestRemoveAllMovedAway(t *testing.T) {
-	for range 20 {
-		if rescue(t) {
-			return
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		a, b := w.Client(), w.Client()
+		top := mkdir(t, a, eggs.Root, "top")
+		for i := range 400 {
+			put(t, b, mkdir(t, b, top, fmt.Sprint("d", i)), "f", []byte("x"))
 		}
-	}
-	t.Error("each time the directory was empty before it was moved")
-}
-
-// rescue reports whether a directory was moved out of a tree under removal while it still had its file.
-func rescue(t *testing.T) bool {
-	ctx, cancel := context.WithTimeout(bg, time.Minute)
-	defer cancel()
-	w := memcluster.New(t, memcluster.Config{})
-	a, b := w.Client(), w.Client()
-	top := mkdir(t, a, eggs.Root, "top")
-	for i := range 400 {
-		put(t, a, mkdir(t, a, top, fmt.Sprint("d", i)), "f", []byte("x"))
-	}
-	all, _, _, err := a.ReadDir(ctx, top, 0, 1000, false)
-	must(t, err)
-	last := all[len(all)-1]
-	done := make(chan error, 1)
-	go func() { done <- a.RemoveAll(ctx, top) }()
-	for left := all; len(left) == len(all) && err == nil; { // until the removal has begun
-		left, _, _, err = b.ReadDir(ctx, top, 0, 1000, false)
-	}
-	must(t, err)
-	moved := b.Rename(ctx, top, last.Name, eggs.Root, "rescued", false)
-	_, there := b.Lookup(ctx, last.Target, "f")
-	if err := <-done; err != nil {
-		t.Error("RemoveAll:", err)
-	}
-	if moved != nil || there != nil {
-		return false
-	}
-	if got := tree(t, b, eggs.Root, ""); got != "rescued/\nrescued/f=x\ntop/" {
-		t.Errorf("got\n%s", got)
-	}
-	return true
+		all, _, _, err := a.ReadDir(bg, top, 0, 1000, false)
+		must(t, err)
+		last := all[len(all)-1]
+		done := make(chan error, 1)
+		go func() { done <- a.RemoveAll(bg, top) }()
+		for left := all; len(left) == len(all) && err == nil; { // until the removal has begun
+			left, _, _, err = b.ReadDir(bg, top, 0, 1000, false)
+		}
+		must(t, err)
+		must(t, b.Rename(bg, top, last.Name, eggs.Root, "rescued", false))
+		must(t, <-done)
+		if got := tree(t, b, eggs.Root, ""); got != "rescued/\nrescued/f=x\ntop/" {
+			t.Errorf("got\n%s", got)
+		}
+	})
 }
 
 // TestRmdirPlain: a directory with an extended attribute, a policy or a quota is kept, and a plain one is removed.

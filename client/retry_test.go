@@ -30,26 +30,28 @@ func TestLostReplies(t *testing.T) {
 		"with the connection": func(w *memcluster.World, m wire.Method) { w.Cut(m, 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := memcluster.New(t, memcluster.Config{})
-			c := w.Client()
-			mkdir(t, c, eggs.Root, "first") // sessions are open
-			put(t, c, eggs.Root, "a", []byte("1"))
-			lose(w, wire.MethodShard)
-			must(t, c.Rename(bg, eggs.Root, "a", eggs.Root, "b", true))
-			lose(w, wire.MethodShard)
-			must(t, c.Unlink(bg, eggs.Root, "b", 0))
-			lose(w, wire.MethodCdc)
-			mkdir(t, c, eggs.Root, "d")
-			lose(w, wire.MethodCdc)
-			must(t, c.Rmdir(bg, eggs.Root, "d"))
-			lose(w, wire.MethodShardQuery)
-			if _, err := c.Stat(bg, eggs.Root); err != nil {
-				t.Fatal(err)
-			}
-			wr, err := c.Create(bg, eggs.Root, "ex", client.CreateOptions{Exclusive: true})
-			must(t, err)
-			lose(w, wire.MethodShard)
-			mustClose(t, wr)
+			bubble.Run(t, func(t *testing.T) {
+				w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+				c := w.Client()
+				mkdir(t, c, eggs.Root, "first") // sessions are open
+				put(t, c, eggs.Root, "a", []byte("1"))
+				lose(w, wire.MethodShard)
+				must(t, c.Rename(bg, eggs.Root, "a", eggs.Root, "b", true))
+				lose(w, wire.MethodShard)
+				must(t, c.Unlink(bg, eggs.Root, "b", 0))
+				lose(w, wire.MethodCdc)
+				mkdir(t, c, eggs.Root, "d")
+				lose(w, wire.MethodCdc)
+				must(t, c.Rmdir(bg, eggs.Root, "d"))
+				lose(w, wire.MethodShardQuery)
+				if _, err := c.Stat(bg, eggs.Root); err != nil {
+					t.Fatal(err)
+				}
+				wr, err := c.Create(bg, eggs.Root, "ex", client.CreateOptions{Exclusive: true})
+				must(t, err)
+				lose(w, wire.MethodShard)
+				mustClose(t, wr)
+			})
 		})
 	}
 }
@@ -57,25 +59,27 @@ func TestLostReplies(t *testing.T) {
 // TestLeaderChange: a wrong leader names the right one, whether the cluster map has changed yet or not. A request for a
 // group without a leader waits.
 func TestLeaderChange(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
-	g := eggs.Root.Shard().Group()
-	put(t, c, eggs.Root, "a", nil)
-	w.Lead(g, (w.Leader(g)+1)%3) // not published
-	put(t, c, eggs.Root, "b", nil)
-	before := w.Count(wire.MethodShard)
-	put(t, c, eggs.Root, "c", nil)
-	if n := w.Count(wire.MethodShard) - before; n != 1 {
-		t.Fatalf("%d requests: the hint was not remembered", n)
-	}
-	dead := w.Leader(g)
-	w.Nodes[dead].Stop()
-	done := make(chan error, 1)
-	go func() { done <- c.Unlink(bg, eggs.Root, "a", 0) }()
-	time.Sleep(50 * time.Millisecond) // the length of the outage
-	w.Lead(g, (dead+1)%3)
-	w.Publish()
-	must(t, <-done)
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c := w.Client()
+		g := eggs.Root.Shard().Group()
+		put(t, c, eggs.Root, "a", nil)
+		w.Lead(g, (w.Leader(g)+1)%3) // not published
+		put(t, c, eggs.Root, "b", nil)
+		before := w.Count(wire.MethodShard)
+		put(t, c, eggs.Root, "c", nil)
+		if n := w.Count(wire.MethodShard) - before; n != 1 {
+			t.Fatalf("%d requests: the hint was not remembered", n)
+		}
+		dead := w.Leader(g)
+		w.Nodes[dead].Stop()
+		done := make(chan error, 1)
+		go func() { done <- c.Unlink(bg, eggs.Root, "a", 0) }()
+		time.Sleep(50 * time.Millisecond) // the length of the outage
+		w.Lead(g, (dead+1)%3)
+		w.Publish()
+		must(t, <-done)
+	})
 }
 
 // TestTimeout: a call that certainly had no effect fails with Timeout, one that may have had one with Indeterminate,
@@ -116,25 +120,27 @@ func TestTimeout(t *testing.T) {
 // TestSessionEnds: when a group has forgotten a session, a request that was never sent gets a new one. When the request
 // may have been done, the caller gets Indeterminate. Guard of that: "if sent" in deliver.
 func TestSessionEnds(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
-	put(t, c, eggs.Root, "a", nil)
-	wr, err := c.Create(bg, eggs.Root, "late", client.CreateOptions{})
-	must(t, err)
-	w.Advance(3 * time.Hour)
-	must(t, c.Unlink(bg, eggs.Root, "a", 0))
-	if _, err := wr.Close(bg); err != nil {
-		t.Fatal("a file with an id of the old session: ", err)
-	}
-	if e, err := c.Lookup(bg, eggs.Root, "late"); err != nil || e.Target != wr.ID() {
-		t.Fatal(e, err)
-	}
-	w.Advance(3 * time.Hour)
-	w.Lose(wire.MethodShard, 1)
-	wantKind(t, c.Unlink(bg, eggs.Root, "late", 0), eggs.Indeterminate)
-	if err := c.Unlink(bg, eggs.Root, "late", 0); err != nil {
-		t.Fatal("the client did not open a new session: ", err)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c := w.Client()
+		put(t, c, eggs.Root, "a", nil)
+		wr, err := c.Create(bg, eggs.Root, "late", client.CreateOptions{})
+		must(t, err)
+		w.Advance(3 * time.Hour)
+		must(t, c.Unlink(bg, eggs.Root, "a", 0))
+		if _, err := wr.Close(bg); err != nil {
+			t.Fatal("a file with an id of the old session: ", err)
+		}
+		if e, err := c.Lookup(bg, eggs.Root, "late"); err != nil || e.Target != wr.ID() {
+			t.Fatal(e, err)
+		}
+		w.Advance(3 * time.Hour)
+		w.Lose(wire.MethodShard, 1)
+		wantKind(t, c.Unlink(bg, eggs.Root, "late", 0), eggs.Indeterminate)
+		if err := c.Unlink(bg, eggs.Root, "late", 0); err != nil {
+			t.Fatal("the client did not open a new session: ", err)
+		}
+	})
 }
 
 // TestManyCallers: one session serves many callers at once, with replies lost now and then; every file is there once.
@@ -171,51 +177,51 @@ func TestManyCallers(t *testing.T) {
 // TestOpenByAddress: a mount knows an address and a key. It finds the rest, follows the cluster map when its node goes,
 // and gets a reason when it is refused.
 func TestOpenByAddress(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	dir := t.TempDir()
-	path := filepath.Join(dir, "key")
-	must(t, os.WriteFile(path, w.Key.Text(), 0o600))
-	cfg := client.Config{Addrs: []string{w.Nodes[0].Addr}, KeyFile: path, Timeout: 3 * time.Second}
-	c, err := client.Open(bg, cfg)
-	must(t, err)
-	defer c.Close()
-	put(t, c, eggs.Root, "a", nil)
-	w.Nodes[0].Stop()
-	for g := range eggs.Groups {
-		if w.Leader(eggs.GroupID(g)) == 0 {
-			w.Lead(eggs.GroupID(g), 1+g%2)
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		dir := t.TempDir()
+		path := filepath.Join(dir, "key")
+		must(t, os.WriteFile(path, w.Key.Text(), 0o600))
+		cfg := client.Config{Addrs: []string{w.Nodes[0].Addr}, KeyFile: path, Network: w.Network}
+		c, err := client.Open(bg, cfg)
+		must(t, err)
+		defer c.Close()
+		put(t, c, eggs.Root, "a", nil)
+		w.Nodes[0].Stop()
+		for g := range eggs.Groups {
+			if w.Leader(eggs.GroupID(g)) == 0 {
+				w.Lead(eggs.GroupID(g), 1+g%2)
+			}
 		}
-	}
-	w.Publish()
-	put(t, c, eggs.Root, "b", nil)
-	mkdir(t, c, eggs.Root, "d")
-	s, err := c.ClusterStatus(bg)
-	if err != nil || s.Health != client.Degraded || len(s.Silent) != 1 || len(s.Problems) == 0 {
-		t.Fatalf("%+v %v", s, err)
-	}
-	w.Nodes[0].Start()
-	w.Publish()
-	wait.NoError(t, "a healthy cluster", func() error {
+		w.Publish()
+		put(t, c, eggs.Root, "b", nil)
+		mkdir(t, c, eggs.Root, "d")
 		s, err := c.ClusterStatus(bg)
-		if err == nil && s.Health != client.Healthy {
-			return fmt.Errorf("%+v", s)
+		if err != nil || s.Health != client.Degraded || len(s.Silent) != 1 || len(s.Problems) == 0 {
+			t.Fatalf("%+v %v", s, err)
 		}
-		return err
-	})
+		w.Nodes[0].Start()
+		w.Publish()
+		wait.NoError(t, "a healthy cluster", func() error {
+			s, err := c.ClusterStatus(bg)
+			if err == nil && s.Health != client.Healthy {
+				return fmt.Errorf("%+v", s)
+			}
+			return err
+		})
 
-	other, err := auth.NewKey()
-	must(t, err)
-	must(t, os.WriteFile(path, other.Text(), 0o600))
-	cfg.Timeout = time.Hour // a refusal is not waited for
-	_, err = client.Open(bg, cfg)
-	wantKind(t, err, eggs.Permission)
-	_, err = client.Open(bg, client.Config{
-		Addrs: []string{"127.0.0.1:1"}, KeyFile: path,
-		Timeout: 300 * time.Millisecond,
+		other, err := auth.NewKey()
+		must(t, err)
+		must(t, os.WriteFile(path, other.Text(), 0o600))
+		cfg.Timeout = time.Hour // a refusal is not waited for
+		_, err = client.Open(bg, cfg)
+		wantKind(t, err, eggs.Permission)
+		cfg.Addrs, cfg.Timeout = []string{"127.0.0.1:1"}, 300*time.Millisecond
+		_, err = client.Open(bg, cfg)
+		if k := eggs.KindOf(err); k != eggs.Unavailable && k != eggs.Timeout {
+			t.Fatal(err)
+		}
 	})
-	if k := eggs.KindOf(err); k != eggs.Unavailable && k != eggs.Timeout {
-		t.Fatal(err)
-	}
 }
 
 // TestHungLeaderIsLeft: a leader that hangs keeps its connections. A request that waits for it learns from the cluster
@@ -287,10 +293,12 @@ func clientTLS(t *testing.T, w *memcluster.World, alpn string) *tls.Config {
 
 // TestStatusWhileLeadersMove: a leadership that moves while the nodes are asked is no outage.
 func TestStatusWhileLeadersMove(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
-	w.Moving(7)
-	if s, err := c.ClusterStatus(bg); err != nil || s.Health != client.Healthy {
-		t.Fatalf("%+v %v", s, err)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c := w.Client()
+		w.Moving(7)
+		if s, err := c.ClusterStatus(bg); err != nil || s.Health != client.Healthy {
+			t.Fatalf("%+v %v", s, err)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -53,17 +54,19 @@ func TestRestoreThroughSymlink(t *testing.T) {
 
 // A path costs one request for each name, and none for the root.
 func TestWalkAsksOncePerName(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
-	put(t, c, eggs.Root, "f", []byte("x"))
-	before := w.Count(wire.MethodShardQuery)
-	if _, err := c.Walk(bg, "/f"); err != nil {
-		t.Fatal(err)
-	}
-	if n := w.Count(wire.MethodShardQuery) - before; n != 1 {
-		t.Errorf("%d queries, want 1", n)
-	}
-	if a, err := c.Walk(bg, "/"); err != nil || a.ID != eggs.Root || a.Mode == 0 {
-		t.Errorf("the root is %v, %v", a, err)
-	}
+	bubble.Run(t, func(t *testing.T) {
+		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
+		c := w.Client()
+		put(t, c, eggs.Root, "f", []byte("x"))
+		before := w.Count(wire.MethodShardQuery)
+		if _, err := c.Walk(bg, "/f"); err != nil {
+			t.Fatal(err)
+		}
+		if n := w.Count(wire.MethodShardQuery) - before; n != 1 {
+			t.Errorf("%d queries, want 1", n)
+		}
+		if a, err := c.Walk(bg, "/"); err != nil || a.ID != eggs.Root || a.Mode == 0 {
+			t.Errorf("the root is %v, %v", a, err)
+		}
+	})
 }
