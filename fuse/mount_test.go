@@ -361,8 +361,10 @@ func TestOrphanedWriter(t *testing.T) {
 // A descriptor for reading does not delay a publish, in the same process or in another.
 func TestReadersDoNotHold(t *testing.T) {
 	r := newTestMount(t)
-	// The child has 3 as well until it closes it, so it gets a moment for that.
-	r.sh("exec 3> f; exec 4< f; sleep 5 3>&- & sleep 0.3; echo a >&3; exec 3>&-; [ $(cat $O/f) = a ]; kill $!")
+	// The child has 3 as well until it starts its program.
+	r.sh(`exec 3> f 4< f; sleep 600 3>&- & trap 'kill $!' EXIT
+		while read program < /proc/$!/comm; [ $program != sleep ]; do sleep 0.01; done
+		echo a >&3; exec 3>&-; [ $(cat $O/f) = a ]`)
 }
 
 // Any way of writing works for the handle that creates the file, as editors, linkers and databases do it, in files
@@ -646,10 +648,7 @@ func TestReaddirWhileNamesComeAndGo(t *testing.T) {
 // The page after the one that is read is fetched ahead. A listing that rewinddir(3) restarts must not use it.
 func TestListedAheadIsNotKept(t *testing.T) {
 	r := newTestMount(t)
-	r.ok(os.Mkdir(r.path("d"), 0o755))
-	for i := range 3 * vfs.FirstPage {
-		r.ok(os.WriteFile(r.path(fmt.Sprintf("d/%d", i)), nil, 0o644))
-	}
+	r.mkdirWithFiles("d", 3*vfs.FirstPage)
 	fd, err := unix.Open(r.path("d"), unix.O_RDONLY|unix.O_DIRECTORY, 0)
 	r.ok(err)
 	defer unix.Close(fd)

@@ -179,6 +179,19 @@ func (r *testMount) version(name string) eggs.InodeID {
 	return e.Target
 }
 
+// mkdirWithFiles makes a directory of n empty files. It bypasses the kernel, which is much faster.
+func (r *testMount) mkdirWithFiles(name string, n int) {
+	r.Helper()
+	dir, err := r.api.Mkdir(r.Context(), r.root, name, createMode(0o755))
+	r.ok(err)
+	for i := range n {
+		w, err := r.api.Create(r.Context(), dir.ID, fmt.Sprint(i), createMode(0o644))
+		r.ok(err)
+		_, err = w.Close(r.Context())
+		r.ok(err)
+	}
+}
+
 // enter has a command run in the first mount. A shell goes there: until a new process runs its program, it holds up the
 // garbage collector of this one, and with it the mount that it waits for.
 func (r *testMount) enter(c *exec.Cmd) {

@@ -180,10 +180,7 @@ func TestOwnChangesAreSeen(t *testing.T) {
 // A listing shows a file that was being made when the listing began, and got its name before its end.
 func TestListedWhilePublished(t *testing.T) {
 	r := newTestMount(t)
-	r.ok(os.Mkdir(r.path("d"), 0o755))
-	for i := range 3 * vfs.FirstPage {
-		r.ok(os.WriteFile(r.path(fmt.Sprintf("d/%d", i)), nil, 0o644))
-	}
+	r.mkdirWithFiles("d", 3*vfs.FirstPage)
 	var files []*os.File
 	for i := range 50 {
 		files = append(files, r.create(fmt.Sprintf("d/made-%d", i)))
