@@ -39,10 +39,10 @@ func TestMetricsAddress(t *testing.T) {
 // A mount answers Prometheus, and eggs top, as long as it is there.
 func TestMetricsServed(t *testing.T) {
 	needRoot(t)
-	free, err := net.Listen("tcp", "127.0.0.1:0")
+	held, err := net.Listen("tcp", "127.0.0.1:0") // keeps the kernel from giving the port to another socket
 	require.NoError(t, err)
-	addr := free.Addr().String()
-	free.Close()
+	defer held.Close()
+	addr := strings.Replace(held.Addr().String(), "127.0.0.1", "127.0.0.2", 1)
 	dir := t.TempDir()
 	if code, out := eggsfuse(t, "memory", "eggsfuse", "--metrics", addr, "host", dir); code != exitOK {
 		t.Fatalf("%d: %s", code, out)
