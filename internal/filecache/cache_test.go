@@ -21,6 +21,8 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
+func init() { scanWait = wait.Limit } // tests expect a new cache to know its copies
+
 // originals are files in memory.
 type originals struct {
 	*testing.T
@@ -277,7 +279,13 @@ func TestDamageWhileRunning(t *testing.T) {
 	c := o.cache(100 * mib)
 	o.make(1, mib)
 	o.warm(c, 1)
-	require.NoError(t, os.WriteFile(c.cacheDir.name(1), make([]byte, mib), 0o600))
+	filled, err := os.Stat(c.cacheDir.name(1))
+	require.NoError(t, err)
+	wait.Until(t, "a write falls in a later tick of the file system's clock", func() bool {
+		require.NoError(t, os.WriteFile(c.cacheDir.name(1), make([]byte, mib), 0o600))
+		damaged, err := os.Stat(c.cacheDir.name(1))
+		return err == nil && !damaged.ModTime().Equal(filled.ModTime())
+	})
 	f := c.Open(1)
 	if f.Trusted() != nil {
 		t.Error("a damaged copy is trusted")

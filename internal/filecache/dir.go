@@ -23,9 +23,10 @@ import (
 const (
 	newSuffix  = ".new"
 	sumsSuffix = ".sums"
-	// scanWait is how long New waits until all copies are known. Those of a large cache are found in the background.
-	scanWait = time.Second
 )
+
+// scanWait is how long New waits until all copies are known. Those of a large cache are found in the background.
+var scanWait = time.Second
 
 // cacheDir is where one cluster's copies lie.
 type cacheDir struct {
