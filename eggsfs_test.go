@@ -41,11 +41,11 @@ func must(t *testing.T, errs ...error) {
 // fill makes one of each: an empty file, an inline one, one of several spans, directories and symlinks to both.
 func fill(t *testing.T, fsys *eggsfs.FS, c *client.Client) []string {
 	t.Helper()
-	short := &wire.Policies{Span: &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: 32 << 10, D: 2, P: 1}}}}
+	short := &wire.Policies{Span: &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: 8 << 10, D: 2, P: 1}}}}
 	must(t,
 		fsys.MkdirAll("a/b/c", 0o750), fsys.Mkdir("empty", 0o755), c.SetPolicy(t.Context(), eggs.Root, short, 0),
 		fsys.WriteFile("nothing", nil, 0o600), fsys.WriteFile("a/few", []byte("some bytes"), 0o4755),
-		fsys.WriteFile("a/b/many", bytes.Repeat([]byte("0123456789"), 10_000), 0o644),
+		fsys.WriteFile("a/b/many", bytes.Repeat([]byte("0123456789"), 2_500), 0o644),
 		fsys.Symlink("../few", "a/b/up"), fsys.Symlink("/a/b", "down"),
 	)
 	return []string{"nothing", "empty", "a/few", "a/b/many", "a/b/c", "a/b/up", "down"}

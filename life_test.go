@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs"
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
@@ -104,7 +105,7 @@ func TestClosed(t *testing.T) {
 	if fsys.Mkdir("d", 0o755) == nil || second(fsys.Stat(".")) == nil || w.Close() == nil {
 		t.Error("a closed file system works")
 	}
-	if d := time.Since(begin); d > 10*time.Second {
+	if d := time.Since(begin); d >= client.DefaultTimeout {
 		t.Errorf("it took %v to say so", d)
 	}
 }
