@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -287,10 +288,14 @@ func TestCollectorOfBusyName(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
 	c := w.Client()
 	keepAnHour(t, c)
-	put(t, c, eggs.Root, "s", []byte("1"))
-	put(t, c, eggs.Root, "s", []byte("2"))
-	removeAll(t, c, eggs.Root, "s") // three snapshot edges
-	cycles(t, c, "s", 0, 4998)      // two each
+	replace := []*wire.Verb{
+		{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}},
+		{Verb: &wire.Verb_LinkFile{LinkFile: &wire.LinkFile{Dir: uint64(eggs.Root), Name: "s"}}},
+	}
+	for range 33 { // 9,999 versions
+		_, err := c.Shard(bg, eggs.Root.Shard(), slices.Repeat(replace, 303)...)
+		must(t, err)
+	}
 	put(t, c, eggs.Root, "s", []byte("precious"))
 	w.Advance(2 * time.Hour)
 	removeAll(t, w.Client(), eggs.Root, "s")
