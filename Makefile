@@ -22,7 +22,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 .PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
 .PHONY: jepsen jepsen-short jepsen-operator soak
 .PHONY: alerts release install uninstall deb deb-test image module
-.PHONY: programs measure-leases sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
+.PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
 .PHONY: bench bench-large bench-peers bench-s3 mutants proto needs clean
 
 help: ## list the targets
@@ -106,6 +106,12 @@ sim: ## simulate the metadata layer with SEEDS (2000) seeds; SEED=n replays one 
 
 sim-mutants: ## plant known bugs in the metadata, one by one, and check that the simulation finds each (a minute)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/sim -run TestMutants -count=1 -timeout 7200s -v -args $(SIM)
+
+models: needs ## run the model tests of the client, leases, spool files and FUSE with more seeds than make test (minutes)
+	$(GO) test ./client -run TestModel -count=1 -timeout 2h -rapid.checks=200
+	$(GO) test ./internal/lease -run TestModel -count=1 -timeout 2h -seeds 500
+	$(GO) test ./internal/spool -run Model -count=1 -timeout 2h -runs 100
+	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
 
 sim-mounts: ## compare several mounts with a reference model, for RUNS (300) seeds; SEED=n replays one (2 minutes)
 	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h -args -runs $(if $(SEED),1,$(or $(RUNS),300))

@@ -331,7 +331,11 @@ func testModel(t *testing.T, o client.Options) {
 		m.compare(t)
 	})
 	if o.WriteBehind {
-		deferred, lost := users[0].(*client.Client).Deferred()
+		var deferred, lost uint64
+		for _, u := range users {
+			d, l := u.(*client.Client).Deferred()
+			deferred, lost = deferred+d, lost+l
+		}
 		if deferred == 0 || lost > 0 {
 			t.Errorf("%d changes were acknowledged before they were sent, and %d of them lost", deferred, lost)
 		}
@@ -341,8 +345,8 @@ func testModel(t *testing.T, o client.Options) {
 		count.unknown, count.done)
 }
 
-// modelRuns is how many sequences of operations a model test tries. -rapid.checks=5000 runs for minutes.
-const modelRuns = 40
+// modelRuns is how many sequences of operations a model test tries. `make models` tries more.
+const modelRuns = 20
 
 // limitChecks sets the number of rapid's checks for one test, unless the command line has changed it.
 func limitChecks(t *testing.T, n int) {

@@ -18,7 +18,10 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
-var randomRuns = flag.Int("runs", 20, "seeds of TestRandomFiles")
+var (
+	randomRuns = flag.Int("runs", 10, "seeds of TestRandomFiles")
+	changeRuns = flag.Int("change-runs", 1, "seeds of TestRandomChanges")
+)
 
 var randomNames = []string{"a", "b", "c", "d/a"}
 

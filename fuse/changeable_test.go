@@ -373,7 +373,7 @@ func helpFill(args []string) error {
 // TestRandomChanges changes a file at random through two mounts in turns, while both have it open, and compares it with
 // a plain copy. It finds bytes that nobody wrote, such as pages of another version.
 func TestRandomChanges(t *testing.T) {
-	for seed := range seed.Runs(t, 3) {
+	for seed := range seed.Runs(t, *changeRuns) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newChangeable(t, func(c *Config) { c.FileMemory = spool.MinMemory })
 			c := &changer{testMount: r, rand: rand.New(rand.NewPCG(seed, 0))}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -13,11 +14,12 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/patch"
 	"eggsfs/internal/testing/seed"
 )
 
 var (
-	seeds = flag.Int("seeds", 150, "how many random runs TestModel does")
+	seeds = flag.Int("seeds", 50, "how many random runs TestModel does")
 	only  = flag.Uint64("seed", 0, "the one run that it does")
 )
 
@@ -479,7 +481,11 @@ func (m *model) run() {
 
 // TestModel runs random histories. Reads from the cache must be as consistent as reads from the leader.
 func TestModel(t *testing.T) {
-	runs := slices.Collect(seed.Runs(t, *seeds))
+	n := *seeds
+	if os.Getenv(patch.Variable) != "" { // a guard is removed, and the first failure ends the test
+		n *= 3
+	}
+	runs := slices.Collect(seed.Runs(t, n))
 	if *only != 0 {
 		runs = []uint64{*only}
 	}

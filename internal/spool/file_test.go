@@ -2,6 +2,7 @@ package spool
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -13,6 +14,8 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
+var runs = flag.Int("runs", 12, "seeds of TestFileMatchesModel")
+
 func testLimits(t *testing.T, file int64) *Limits {
 	return &Limits{FileMemory: file, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30}
 }
@@ -21,7 +24,7 @@ func testLimits(t *testing.T, file int64) *Limits {
 // enough to cause every transition between memory, stream and overlay.
 func TestFileMatchesModel(t *testing.T) {
 	m := fstest.NewMemory()
-	for seed := range seed.Runs(t, 24) {
+	for seed := range seed.Runs(t, *runs) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
 			lim := testLimits(t, 16<<10)

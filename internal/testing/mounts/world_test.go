@@ -38,7 +38,7 @@ const (
 	settleTime    = 3 * time.Second // for leases to expire, and for late requests to take effect
 )
 
-var runs = flag.Int("runs", 16, "how many seeds to run")
+var runs = flag.Int("runs", 8, "how many seeds to run")
 
 // TestModel compares mounts with the reference model.
 func TestModel(t *testing.T) {
