@@ -62,8 +62,11 @@ type disks struct {
 	leaving    int            // blocks on retired disks
 	migrator   *repair.Migrator
 	missing    *Fault
-	asked      bool // the migrator got work
+	repairing  map[eggs.ShardID][]place // the missing blocks that the migrator was given
 }
+
+// place is a block on a disk.
+type place struct{ disk, id uint64 }
 
 // disk lists the blocks of one disk in the order of shards.
 type disk struct {
@@ -80,7 +83,8 @@ type disk struct {
 func (k *check) openDisks() *disks {
 	d := &disks{
 		k: k, by: map[uint64]*disk{}, domains: map[uint64]string{}, diskCounts: map[string]int{}, fewest: map[int]int{},
-		migrator: repair.NewMigrator(repair.MigratorConfig{Client: k.c, Rate: -1}),
+		migrator:  repair.NewMigrator(repair.MigratorConfig{Client: k.c, Rate: -1}),
+		repairing: map[eggs.ShardID][]place{},
 	}
 	for _, f := range k.facts.GetDisks() {
 		d.by[f.Id] = &disk{id: f.Id, retired: f.Retired}
@@ -216,17 +220,11 @@ func match(want []block, have []*wire.BlockInfo, h *shardBlocks) (lost []block, 
 	return slices.DeleteFunc(lost, func(b block) bool { return h.spans[b.span].unfinished }), extra
 }
 
-// reportMissing reports blocks that are not on their disks, if their spans still have them. The others were moved or
-// erased during the check.
-func (d *disks) reportMissing(ctx context.Context, s eggs.ShardID, h *shardBlocks, missing []block) error {
-	if len(missing) == 0 {
-		return nil
-	}
-	type place struct{ disk, id uint64 }
-	var now map[place]bool
+// inUse returns the blocks that the finished spans of a shard have now, which is later than the snapshot.
+func (d *disks) inUse(ctx context.Context, s eggs.ShardID) (now map[place]bool, err error) {
 	again := func() { now = map[place]bool{} }
 	q := &wire.SurveyGroup{Group: uint32(s), Parts: partBlocks}
-	err := d.k.c.SurveyNow(ctx, q, again, func(w *wire.Survey) error {
+	err = d.k.c.SurveyNow(ctx, q, again, func(w *wire.Survey) error {
 		for _, span := range w.Spans {
 			for i, b := range span.Blocks {
 				now[place{span.Disks[i], b}] = !span.Unfinished
@@ -234,6 +232,16 @@ func (d *disks) reportMissing(ctx context.Context, s eggs.ShardID, h *shardBlock
 		}
 		return nil
 	})
+	return now, err
+}
+
+// reportMissing reports blocks that are not on their disks, if their spans still have them. The others were moved or
+// erased during the check.
+func (d *disks) reportMissing(ctx context.Context, s eggs.ShardID, h *shardBlocks, missing []block) error {
+	if len(missing) == 0 {
+		return nil
+	}
+	now, err := d.inUse(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -264,7 +272,8 @@ func (d *disks) reportMissing(ctx context.Context, s eggs.ShardID, h *shardBlock
 // would, so that the cluster's status agrees with the report.
 func (d *disks) reportBad(ctx context.Context, b *wire.BadBlock) {
 	if d.k.cfg.Repair {
-		d.asked = true
+		s := eggs.BlockID(b.Block).Shard()
+		d.repairing[s] = append(d.repairing[s], place{b.Disk, b.Block})
 		d.migrator.Report(b)
 	} else if err := client.ReportBad(ctx, d.k.c, b); err != nil {
 		d.k.unchecked("a missing block could not be reported to its shard: %v", err)
@@ -323,14 +332,28 @@ func (d *disks) countUnbalanced(h *shardBlocks) {
 	}
 }
 
+// rebuild repairs the missing blocks. A block counts as repaired once no span has it: the nodes rebuild blocks too, and
+// may be first.
+func (d *disks) rebuild(ctx context.Context) {
+	_, failed := d.migrator.Once(ctx, []eggs.DiskID{})
+	for s, missing := range d.repairing {
+		now, err := d.inUse(ctx, s)
+		failed = cmp.Or(failed, err)
+		for _, b := range missing {
+			if err == nil && !now[b] {
+				d.missing.Repaired++
+			}
+		}
+	}
+	if failed != nil && d.missing.Repaired < d.missing.Count {
+		d.k.unchecked("not all missing blocks could be rebuilt: %v", failed)
+	}
+}
+
 // finish repairs the missing blocks, and notes which disks could not be checked.
 func (d *disks) finish(ctx context.Context) {
-	if d.asked {
-		st, err := d.migrator.Once(ctx, []eggs.DiskID{})
-		d.missing.Repaired = min(int(st.Blocks), d.missing.Count)
-		if err != nil {
-			d.k.unchecked("not all missing blocks could be rebuilt: %v", err)
-		}
+	if len(d.repairing) > 0 {
+		d.rebuild(ctx)
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.by)) {
 		disk := d.by[id]

@@ -22,6 +22,7 @@ import (
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -312,8 +313,9 @@ func TestBlocks(t *testing.T) {
 			t.Errorf("a missing block without the path of its file: %s", e)
 		}
 	}
-	if r := w.check(true); r.Repaired() != 3 || len(r.Unchecked) > 0 {
-		t.Fatalf("repair: %+v %+v %+v", r, r.Faults[0], r.Faults[1])
+	// The check has reported the missing blocks, so the node may have rebuilt them by now. The leak is left to repair.
+	if r := w.check(true); r.Repaired() != r.Found() || !slices.Contains(faults(r), want[1]) || len(r.Unchecked) > 0 {
+		t.Fatalf("repair: %d of %v, unchecked: %q", r.Repaired(), faults(r), r.Unchecked)
 	}
 	w.collect() // the blocks that were replaced
 	if r := w.check(false); r.Found() > 0 {
@@ -328,6 +330,28 @@ func TestBlocks(t *testing.T) {
 	r = w.check(false)
 	if got := faults(r); len(got) != 2 || !strings.HasSuffix(got[1], "content lost") {
 		t.Errorf("all blocks gone: %v", got)
+	}
+}
+
+// TestRebuild: a missing block counts as repaired whether fsck or a node rebuilds it.
+func TestRebuild(t *testing.T) {
+	w := start(t)
+	dir := w.mkdir(eggs.Root, "d")
+	for _, nodeFirst := range []bool{false, true} {
+		before := w.blockFiles()
+		w.file(dir, fmt.Sprint(nodeFirst), 60_000)
+		blocks := slices.DeleteFunc(w.blockFiles(), func(f string) bool { return slices.Contains(before, f) })
+		w.must(os.Remove(blocks[0]))
+		r, err := fsck.Run(w.ctx, fsck.Config{Client: w.c, Repair: true, Progress: func(done float64) {
+			if nodeFirst && done >= 0.98 { // all shards are checked, and fsck has rebuilt nothing yet
+				nodeFirst = false
+				wait.Until(t, "the node rebuilds the block", func() bool { return w.check(false).Found() == 0 })
+			}
+		}})
+		w.must(err)
+		if r.Found() != 1 || r.Repaired() != 1 || len(r.Unchecked) > 0 || nodeFirst {
+			t.Errorf("repaired %d of %v, unchecked: %q", r.Repaired(), faults(r), r.Unchecked)
+		}
 	}
 }
 
