@@ -42,11 +42,11 @@ cluster: ## start three nodes on loopback under run/, mount at run/mnt, stop on 
 	@tools/needs.sh fusermount3
 	@$(BIN)/eggs dev --nodes 3 --data run --mount run/mnt
 
-test: needs vet ## run every test that gates a change, and jepsen-short; a skipped test fails when root
+test: needs vet build ## run every test that gates a change, and jepsen-short; a skipped test fails when root
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@# Many tests wait, so others and the linter run beside them. PKG=… asks for the main module's only.
-	@$(MAKE) --no-print-directory -j3 test-main staticcheck $(if $(filter file,$(origin PKG)),test-s3)
-	@$(MAKE) --no-print-directory jepsen-short
+	@EGGS_TEST_BIN=$(abspath $(BIN)) $(MAKE) --no-print-directory -j3 test-main staticcheck $(if $(filter file,$(origin PKG)),test-s3)
+	@$(MAKE) --no-print-directory -o build jepsen-short
 
 explore: ## run the tests ROUNDS (10) times, each with a new seed and in a new order, until one fails (an hour)
 	@for round in $$(seq $(or $(ROUNDS),10)); do \

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
 )
@@ -18,19 +19,15 @@ var binaries string
 
 // TestMain builds the binaries once for all tests.
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "eggs-bin-")
+	dir, release, err := programs.Build("../cmd")
 	if err != nil {
-		panic(err)
-	}
-	cmd := exec.Command("go", "build", "-o", dir+"/", "eggsfs/cmd/...")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "building the binaries: %v\n%s", err, out)
+		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	binaries = dir
 	os.Setenv("EGGS_SETTINGS", os.DevNull) // not the settings of the user who runs the tests
 	code := m.Run()
-	os.RemoveAll(dir)
+	release()
 	os.Exit(code)
 }
 

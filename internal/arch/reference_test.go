@@ -10,29 +10,11 @@ import (
 	"testing"
 
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/reference.md")
-
-// programs are those that users start, by the folder of their Go module.
-var programs = map[string][]string{
-	".": {"./cmd/eggsnode", "./cmd/eggsfuse", "./cmd/eggs"}, "cmd/eggss3": {"."},
-}
-
-// build makes the programs as they are now.
-func build(t *testing.T) (bin string) {
-	t.Helper()
-	bin = t.TempDir()
-	for module, packages := range programs {
-		c := exec.Command("go", append([]string{"build", "-o", bin + "/"}, packages...)...)
-		c.Dir = filepath.Join(root(t), module)
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-	}
-	return bin
-}
 
 // output is what a program says, whoever asks: nothing in it comes from this machine.
 func output(t *testing.T, bin, program string, args ...string) string {
@@ -266,7 +248,9 @@ func measures(p *page) {
 // TestReferenceHelp: docs/reference.md lists every flag, variable and verb as the programs have them now, and every
 // command in the docs is one that the programs, or make, understand.
 func TestReferenceHelp(t *testing.T) {
-	bin := build(t)
+	bin, release, err := programs.Build(filepath.Join(root(t), "cmd"), filepath.Join(root(t), "cmd/eggss3"))
+	require.NoError(t, err)
+	defer release()
 	file := filepath.Join(root(t), "docs/reference.md")
 	names, help := manual(t, bin, "eggs")
 	want := reference(t, bin, names, help)

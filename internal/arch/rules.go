@@ -23,6 +23,7 @@ var Rules = []Rule{
 	{"internal/testing/wait", nil, "polling for the tests of every package"},
 	{"internal/testing/require", nil, "one assertion for the tests of every package"},
 	{"internal/testing/bubble", nil, "a fake clock for the tests of every package"},
+	{"internal/testing/programs", nil, "builds the executables for tests"},
 	{"internal/testing/memnet", nil, "a network in memory; it knows no protocol"},
 	{"internal/testing/mutants/...", []string{"internal/testing/mutants", "internal/testing/patch"}, "planted bugs"},
 	{"internal/testing/whole", []string{"*"}, "a whole cluster on a fake clock, for tests"},

@@ -17,6 +17,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"eggsfs/internal/procs"
+	"eggsfs/internal/testing/programs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/jepsen/cluster"
@@ -48,20 +49,8 @@ type gate struct {
 
 func (g *gate) url() string { return "http://" + g.addr }
 
-// build makes the programs once for all systems. Its folder goes with the last test.
-var build = sync.OnceValues(func() (dir string, err error) {
-	if dir, err = os.MkdirTemp("", "eggs-s3-bin-"); err != nil {
-		return "", err
-	}
-	for folder, what := range map[string][]string{"../../..": {"./cmd/eggsnode", "./cmd/eggsfuse"}, "..": {"."}} {
-		cmd := exec.Command("go", append([]string{"build", "-ldflags=-s -w", "-o", dir + "/"}, what...)...)
-		cmd.Dir = folder
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return dir, fmt.Errorf("building %s: %w\n%s", what, err, out)
-		}
-	}
-	return dir, nil
-})
+// binaries is the directory of the programs under test.
+var binaries string
 
 // shared is the system that most tests use side by side; nil: none of them has run.
 var shared *system
@@ -72,6 +61,12 @@ var startShared = sync.OnceValue(func() (err error) {
 })
 
 func TestMain(m *testing.M) {
+	dir, release, err := programs.Build("../..", "..")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	binaries = dir
 	code := m.Run()
 	if shared != nil {
 		if left, err := shared.left(); code == 0 && (err != nil || len(left) > 0) {
@@ -80,9 +75,7 @@ func TestMain(m *testing.M) {
 		}
 		shared.close()
 	}
-	if dir, _ := build(); dir != "" {
-		os.RemoveAll(dir)
-	}
+	release()
 	os.Exit(code)
 }
 
@@ -111,10 +104,7 @@ func (s *system) left() (names []string, err error) {
 }
 
 func start() (_ *system, err error) {
-	s := &system{}
-	if s.bin, err = build(); err != nil {
-		return nil, err
-	}
+	s := &system{bin: binaries}
 	if s.dir, err = os.MkdirTemp("", "eggs-s3-"); err != nil {
 		return nil, err
 	}
