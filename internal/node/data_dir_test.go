@@ -235,3 +235,18 @@ func TestRootOnAnotherUsersDataDir(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// TestAnyPortIsFreeForUDP: with port 0 a start failed when the port that it got for TCP was in use for UDP.
+func TestAnyPortIsFreeForUDP(t *testing.T) {
+	const first, second = "127.0.0.1:40001", "127.0.0.1:40002" // as memnet assigns them
+	n, err := openDataDir(t, Config{Data: t.TempDir(), Listen: "127.0.0.1:0", BlockServices: -1})
+	require.NoError(t, err)
+	taken, err := n.cfg.Network.ListenPacket(first)
+	require.NoError(t, err)
+	defer taken.Close()
+	require.NoError(t, n.listen())
+	defer n.listener.Close()
+	if n.Addr() != second || n.udp.LocalAddr().String() != second {
+		t.Errorf("TCP at %s and UDP at %s, want both at %s", n.Addr(), n.udp.LocalAddr(), second)
+	}
+}

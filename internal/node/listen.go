@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"eggsfs/eggs"
@@ -16,6 +18,9 @@ import (
 // dialTimeout is how long a dial may take. A peer that needs longer counts as unreachable.
 const dialTimeout = 2 * time.Second
 
+// portTries is how many ports a node tries for port 0. The kernel checks only that the port is free for TCP.
+const portTries = 10
+
 func (n *Node) self() auth.Identity { return auth.Identity{Node: n.id} }
 
 // listen takes the node's one address, TCP and UDP.
@@ -24,18 +29,25 @@ func (n *Node) listen() error {
 	if err != nil {
 		return err
 	}
-	n.listener, err = wire.Listen(n.cfg.Network, n.identity.Listen, conf, n.identity.BlockTLS != "on", n.log)
-	if err != nil {
-		return err
+	_, port, _ := net.SplitHostPort(n.identity.Listen)
+	for tries := 1; ; tries++ {
+		n.listener, err = wire.Listen(n.cfg.Network, n.identity.Listen, conf, n.identity.BlockTLS != "on", n.log)
+		if err != nil {
+			return err
+		}
+		addr := n.listener.Addr().String()
+		if n.udp, err = n.cfg.Network.ListenPacket(addr); err == nil {
+			break
+		}
+		n.listener.Close()
+		if port != "0" || !errors.Is(err, syscall.EADDRINUSE) || tries == portTries {
+			return &eggs.Error{Op: "node.Listen", Name: addr, Kind: eggs.IO, Err: err}
+		}
 	}
 	n.onClose(func() { n.listener.Close() })
-	addr := n.listener.Addr().String()
-	if n.udp, err = n.cfg.Network.ListenPacket(addr); err != nil {
-		return &eggs.Error{Op: "node.Listen", Name: addr, Kind: eggs.IO, Err: err}
-	}
 	n.onClose(func() { n.udp.Close() })
-	if _, port, _ := net.SplitHostPort(n.identity.Listen); port == "0" {
-		n.identity.Listen = addr
+	if port == "0" {
+		n.identity.Listen = n.listener.Addr().String()
 		return n.identity.save(n.cfg.Data)
 	}
 	return nil
