@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -147,7 +148,7 @@ func askForbidden(t *testing.T, n *Node, k *auth.Key) {
 	defer conn.Close()
 	ask := func(m wire.Method, what string, req wire.Message) {
 		asked++
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), wait.Limit)
 		defer cancel()
 		refusedInWords(t, who, what, conn.Call(ctx, m, req, &wire.Empty{}))
 	}
@@ -197,7 +198,7 @@ func askForbiddenBlocks(t *testing.T, n *Node, k *auth.Key) {
 func open(t *testing.T, n *Node, path string) *client.Client {
 	t.Helper()
 	c, err := client.Open(t.Context(), client.Config{
-		Addrs: []string{n.Addr()}, KeyFile: path, BlockTLS: "on", Timeout: 20 * time.Second, WriteBehind: true,
+		Addrs: []string{n.Addr()}, KeyFile: path, BlockTLS: "on", Timeout: wait.Limit, WriteBehind: true,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
@@ -244,11 +245,14 @@ func workWithRoles(t *testing.T, n *Node) {
 		must("list", err)
 		_, err = x.StatFS(ctx)
 		must("df", err)
-		st, err := x.ClusterStatus(ctx)
-		must("status", err)
-		if len(st.Silent) > 0 {
-			t.Errorf("status: %v", st.Problems)
-		}
+		wait.NoError(t, "the node reports its status", func() error { // it counts as silent if it takes seconds
+			st, err := x.ClusterStatus(ctx)
+			must("status", err)
+			if len(st.Silent) > 0 {
+				return fmt.Errorf("%v", st.Problems)
+			}
+			return nil
+		})
 	}
 	_, err = r.Mkdir(ctx, eggs.Root, "x", client.CreateOptions{})
 	refusedInWords(t, auth.Identity{Role: auth.Reader}, "Cdc", err)
@@ -274,7 +278,7 @@ func revokeInUse(t *testing.T, n *Node, r *client.Client, file string) {
 	if !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), says) {
 		t.Errorf("an open connection: %v", err)
 	}
-	_, err = client.Open(t.Context(), client.Config{Addrs: []string{n.Addr()}, KeyFile: file, Timeout: 20 * time.Second})
+	_, err = client.Open(t.Context(), client.Config{Addrs: []string{n.Addr()}, KeyFile: file, Timeout: wait.Limit})
 	if !errors.Is(err, eggs.Permission) || !strings.Contains(err.Error(), says) {
 		t.Errorf("a new connection: %v", err)
 	}

@@ -26,11 +26,13 @@ func checkClientList(t *testing.T, n *Node) {
 		t.Fatal(err)
 	}
 	operator := open(t, n, n.identity.KeyFile)
-	listed := func() []client.ConnectedClient {
-		all, unanswered, err := operator.ConnectedClients(t.Context())
-		if err != nil || len(unanswered) > 0 {
-			t.Fatal(unanswered, err)
-		}
+	listed := func() (all []client.ConnectedClient) {
+		wait.NoError(t, "the node lists its clients", func() error { // it is left out if it takes seconds
+			found, unanswered, err := operator.ConnectedClients(t.Context())
+			require.NoError(t, err)
+			all = found
+			return unanswered[n.id]
+		})
 		return slices.DeleteFunc(all, func(c client.ConnectedClient) bool { return c.KeyName != "listed" })
 	}
 	all := listed()
