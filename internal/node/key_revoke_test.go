@@ -29,15 +29,26 @@ func (l *refusalLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// TestRevokeUnderLoad: while others work, a key is made and revoked. Every node takes it at once, the one without a
-// replica of the coordinator's group too, and refuses it seconds after it was revoked. Nothing that others do fails.
-func TestRevokeUnderLoad(t *testing.T) {
-	const nodes = 4 // a group has three replicas
+const (
+	nodes = 4 // a group has three replicas
+	// loadPause is the time between two files of a writer, which would otherwise use all CPU time that there is.
+	loadPause = 20 * time.Millisecond
+)
+
+// TestKeysUnderLoad has two parts on one cluster, whose start costs more than either.
+func TestKeysUnderLoad(t *testing.T) {
 	dir := t.TempDir()
 	c, err := whole.NewCluster(nodes, 1, dir, t.TempDir(), t.Logf)
 	require.NoError(t, err)
 	defer c.Close()
 	require.NoError(t, c.Begin())
+	t.Run("revoke", func(t *testing.T) { revokeUnderLoad(t, c, dir) })
+	t.Run("rotate", func(t *testing.T) { rotateUnderLoad(t, c, dir) })
+}
+
+// revokeUnderLoad: while others work, a key is made and revoked. Every node takes it at once, the one without a
+// replica of the coordinator's group too, and refuses it seconds after it was revoked. Nothing that others do fails.
+func revokeUnderLoad(t *testing.T, c *whole.Cluster, dir string) {
 	var logged refusalLog
 	open := func(key string, node int) (*client.Client, error) {
 		return client.Open(t.Context(), client.Config{
@@ -70,13 +81,7 @@ func TestRevokeUnderLoad(t *testing.T) {
 	load.Go(func() {
 		for ; stop.Err() == nil; done.Add(1) {
 			name := fmt.Sprint("f", done.Load())
-			w, err := mount.Create(t.Context(), eggs.Root, name, client.CreateOptions{Mode: 0o644})
-			if err == nil {
-				_, err = w.Write([]byte(name))
-			}
-			if err == nil {
-				_, err = w.Close(t.Context())
-			}
+			err := putFile(t.Context(), mount, name, []byte(name))
 			if err == nil {
 				err = mount.Unlink(t.Context(), eggs.Root, name, 0)
 			}
@@ -84,6 +89,7 @@ func TestRevokeUnderLoad(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 				return
 			}
+			time.Sleep(loadPause)
 		}
 	})
 	require.NoError(t, operator.RevokeKey(t.Context(), "ci"))

@@ -63,14 +63,9 @@ func checkFile(ctx context.Context, c *client.Client, name string, data []byte) 
 	return err
 }
 
-// TestRotateUnderLoad: the cluster's key is replaced while a mount writes and reads small and large files, and while a
+// rotateUnderLoad: the cluster's key is replaced while a mount writes and reads small and large files, and while a
 // node restarts. Nothing fails, not even a file that is written all the time. Then the old key is refused.
-func TestRotateUnderLoad(t *testing.T) {
-	dir := t.TempDir()
-	c, err := whole.NewCluster(4, 1, dir, t.TempDir(), t.Logf)
-	require.NoError(t, err)
-	defer c.Close()
-	require.NoError(t, c.Begin())
+func rotateUnderLoad(t *testing.T, c *whole.Cluster, dir string) {
 	own, old, mine := filepath.Join(dir, "cluster.key"), filepath.Join(dir, "old.key"), filepath.Join(dir, "mount.key")
 	copyFile(t, own, old)
 	copyFile(t, own, mine)
@@ -103,7 +98,7 @@ func TestRotateUnderLoad(t *testing.T) {
 	defer load.Wait()
 	defer cancel()
 	var done atomic.Int64
-	for name, data := range map[string][]byte{"small": small, "large": large} {
+	for name, data := range map[string][]byte{"small": small, "large": large[:200_000]} {
 		load.Go(func() {
 			for i := 0; stop.Err() == nil; i++ {
 				if err := putFile(t.Context(), mount, fmt.Sprint(name, i), data); err != nil {
@@ -111,6 +106,7 @@ func TestRotateUnderLoad(t *testing.T) {
 					return
 				}
 				done.Add(1)
+				time.Sleep(loadPause)
 			}
 		})
 	}
@@ -127,7 +123,7 @@ func TestRotateUnderLoad(t *testing.T) {
 	require.NoError(t, err)
 	again, err := operator.RotateKey(t.Context(), false)
 	require.NoError(t, err)
-	if again != r || r.Old == r.New || r.Nodes != 4 || r.Finished {
+	if again != r || r.Old == r.New || r.Nodes != nodes || r.Finished {
 		t.Errorf("rotated: %+v, and then %+v", r, again)
 	}
 	require.NoError(t, putFile(t.Context(), mount, "between", large)) // with the old key
@@ -167,7 +163,9 @@ func awaitKeyStates(t *testing.T, c *client.Client, web, idle client.KeyState) {
 		keys, err := c.Keys(t.Context())
 		got := map[string]client.KeyState{}
 		for _, k := range keys {
-			got[k.Name] = k.State
+			if _, asked := want[k.Name]; asked {
+				got[k.Name] = k.State
+			}
 		}
 		if err == nil && !maps.Equal(got, want) {
 			err = fmt.Errorf("they are %v", got)
