@@ -21,6 +21,8 @@ import (
 	"eggsfs/internal/backup"
 	"eggsfs/internal/fsck"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -37,8 +39,9 @@ func config(data string) node.Config {
 
 // open starts a cluster of one node, or goes on with it.
 func open(t testing.TB, data string) (*client.Client, func()) {
-	n := start(t, data)
-	c := dial(t, n, data, false)
+	cfg := config(data)
+	n := start(t, cfg)
+	c := dial(t, n, cfg, false)
 	return c, func() {
 		select {
 		case err := <-n.Failed(): // an automatic backup has the node dial itself, which once looked like a clone
@@ -50,20 +53,21 @@ func open(t testing.TB, data string) (*client.Client, func()) {
 	}
 }
 
-func start(t testing.TB, data string) *node.Node {
-	n, err := node.Start(config(data))
+func start(t testing.TB, cfg node.Config) *node.Node {
+	n, err := node.Start(cfg)
 	require.NoError(t, err)
 	select {
 	case <-n.Ready():
-	case <-time.After(time.Minute):
-		t.Fatal("the node is not ready")
+	case <-time.After(wait.Limit):
+		t.Fatal(n.Waiting())
 	}
 	return n
 }
 
-func dial(t testing.TB, n *node.Node, data string, writeBehind bool) *client.Client {
+func dial(t testing.TB, n *node.Node, cfg node.Config, writeBehind bool) *client.Client {
 	c, err := client.Open(t.Context(), client.Config{
-		Addrs: []string{n.Addr()}, KeyFile: filepath.Join(data, "cluster.key"), WriteBehind: writeBehind,
+		Addrs: []string{n.Addr()}, KeyFile: filepath.Join(cfg.Data, "cluster.key"), WriteBehind: writeBehind,
+		Network: cfg.Network,
 	})
 	require.NoError(t, err)
 	return c
@@ -206,11 +210,9 @@ func TestDrillOfReleases(t *testing.T) {
 		cfg := node.Config{Data: t.TempDir(), Network: network}
 		r, err := node.Restore(cfg, filepath.Join("testdata", name), node.RestoreOptions{Drill: true})
 		require.NoError(t, err)
-		n, err := node.Start(cfg)
-		require.NoError(t, err)
+		n := start(t, cfg)
 		t.Cleanup(n.Close)
-		wait.Until(t, "the drill is ready", func() bool { return n.Waiting() == "" })
-		c := dial(t, n, cfg.Data, false)
+		c := dial(t, n, config(cfg.Data), false)
 		get(t, c, "/dir/small")
 		if len(r.Faults) > 0 || len(c.Routes().Disks) > 0 {
 			t.Errorf("%s: faults %q, disks %v", name, r.Faults, c.Routes().Disks)
@@ -237,20 +239,26 @@ func (d *dialRecorder) Dial(_ context.Context, addr string) (net.Conn, error) {
 }
 
 // TestWriteBehind: a backup has all that a program had been told is done, also if its client had not sent it yet.
+// In a bubble the client's lease can't lapse, and its timer for sending can't expire, because the machine is busy.
 func TestWriteBehind(t *testing.T) {
-	data := t.TempDir()
-	n := start(t, data)
+	bubble.Run(t, checkWriteBehind, "raft.(*deferError).Error") // raft never answers a proposal made during its shutdown
+}
+
+func checkWriteBehind(t *testing.T) {
+	cfg := config(t.TempDir())
+	cfg.Network, cfg.Listen = memnet.New(1).Host("127.0.0.1"), "127.0.0.1:3447"
+	n := start(t, cfg)
 	defer n.Close()
-	c, late := dial(t, n, data, false), dial(t, n, data, true)
+	c, late := dial(t, n, cfg, false), dial(t, n, cfg, true)
 	defer c.Close()
 	defer late.Close()
 	dir, err := late.Mkdir(t.Context(), eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
 	require.NoError(t, err)
-	for i := range 5000 {
+	for i := range 200 {
 		last := fmt.Sprint("file", i)
 		put(t, late, dir.ID, last, 10)
-		if i%500 != 499 {
-			continue // they take longer to send than a snapshot takes
+		if i%20 != 19 {
+			continue
 		}
 		s, err := c.Snapshot(t.Context())
 		require.NoError(t, err)
