@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -54,35 +55,44 @@ type Scenario struct {
 	Alerts []string
 }
 
-// test is a scenario as the tool reads it; JSON is YAML, too. It has no series that the rules don't name, since those
-// take nearly all the time.
-func (s Scenario) test(rules string) map[string]any {
-	series, fire := []any{}, []any{}
+var jobLabel = regexp.MustCompile(`\bjob="[^"]*`)
+
+// input returns the scenario's series as the tool reads them, with its name appended to their jobs. It has no series
+// that the rules don't name, since those take nearly all the time.
+func (s Scenario) input(rules string) (series []any) {
+	rename := func(job string) string { return job + "/" + s.Name }
 	for _, name := range slices.Sorted(maps.Keys(s.Series)) {
 		if metric, _, _ := strings.Cut(name, "{"); strings.Contains(rules, metric) {
-			series = append(series, map[string]any{"series": name, "values": s.Series[name]})
+			renamed := jobLabel.ReplaceAllStringFunc(name, rename)
+			series = append(series, map[string]any{"series": renamed, "values": s.Series[name]})
 		}
 	}
+	return series
+}
+
+// test returns the tool's test of the alerts that have one of the scenario's jobs, or no job.
+func (s Scenario) test() map[string]any {
+	fire, jobs := []any{}, "|.*/"+regexp.QuoteMeta(s.Name)
 	for _, a := range s.Alerts {
 		fire = append(fire, map[string]any{"labels": fmt.Sprintf("{alertname=%q}", a), "value": 1})
 	}
 	return map[string]any{
-		"name": s.Name, "interval": "1m", "input_series": series,
-		"promql_expr_test": []any{map[string]any{
-			"expr":      `count by (alertname) (ALERTS{alertstate="firing"}) > bool 0`,
-			"eval_time": ending, "exp_samples": fire,
-		}},
+		"expr":      fmt.Sprintf(`count by (alertname) (ALERTS{alertstate="firing", job=~%q}) > bool 0`, jobs),
+		"eval_time": ending, "exp_samples": fire,
 	}
 }
 
-// Check fails when rules raise other alerts than those that a scenario names.
+// Check fails when rules raise other alerts than those that a scenario names. The scenarios are clusters of one
+// Prometheus, which evaluates the rules once for all of them. So their names must differ, and a scenario in which
+// Prometheus has no node at all needs a call of its own.
 func Check(rules string, scenarios ...Scenario) error {
-	var tests []any
+	var series, tests []any
 	for _, s := range scenarios {
-		tests = append(tests, s.test(rules))
+		series, tests = append(series, s.input(rules)...), append(tests, s.test())
 	}
-	b, err := json.Marshal(map[string]any{
-		"rule_files": []string{"rules.yml"}, "evaluation_interval": "5m", "tests": tests,
+	b, err := json.Marshal(map[string]any{ // JSON is YAML, too
+		"rule_files": []string{"rules.yml"}, "evaluation_interval": "5m",
+		"tests": []any{map[string]any{"interval": "1m", "input_series": series, "promql_expr_test": tests}},
 	})
 	if err != nil {
 		return err

@@ -196,7 +196,6 @@ func TestAlertsFire(t *testing.T) {
 				with(at(metrics.GroupsLed, "a"), "0"+steady, at(metrics.Leaderless, "a"), "257"+steady),
 			[]string{"EggsNoMajority", "EggsNodeDown"},
 		},
-		{"no node answers", world{}, []string{"EggsNoMajority"}},
 		{"a disk fails", healthy().with(at(metrics.DiskFailed, "a", "a1"), "1"+steady), []string{"EggsDiskFailed"}},
 		{
 			"a disk is slow", healthy().with(at(metrics.DiskSeconds, "a", "a1", "hdd", "write"), each(300)),
@@ -228,6 +227,9 @@ func TestAlertsFire(t *testing.T) {
 	}
 	scenarios = append(scenarios, lastingScenarios()...)
 	if err := checkAlerts(scenarios...); err != nil {
+		t.Error(err)
+	}
+	if err := checkAlerts(scenario{"no node answers", world{}, []string{"EggsNoMajority"}}); err != nil {
 		t.Error(err)
 	}
 	for _, wrong := range []scenario{
