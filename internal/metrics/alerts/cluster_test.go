@@ -1,6 +1,7 @@
 package alerts
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -35,7 +36,7 @@ func startCluster(t *testing.T) *cluster {
 		t.Cleanup(n.Close)
 		select {
 		case <-n.Ready():
-		case <-time.After(time.Minute):
+		case <-time.After(wait.Limit):
 			t.Fatalf("node %s is not ready: %s", name, n.Waiting())
 		}
 		c.nodes[name] = n
@@ -44,85 +45,88 @@ func startCluster(t *testing.T) *cluster {
 	return c
 }
 
+// stop ends a node without notice.
+func (c *cluster) stop(name string) {
+	c.nodes[name].Close()
+	delete(c.nodes, name)
+}
+
 // scrape returns what Prometheus gets of all nodes. How full this machine is does not matter here.
-func (c *cluster) scrape() promtool.Scrape {
-	c.Helper()
+func (c *cluster) scrape() (promtool.Scrape, error) {
 	nodes := map[string]string{}
 	for name, n := range c.nodes {
 		nodes[name] = n.WebAddr()
 	}
 	now, err := promtool.Get(nodes)
-	if err != nil {
-		c.Fatal(err)
-	}
 	maps.DeleteFunc(now.Values, func(series string, _ float64) bool {
 		metric, _, _ := strings.Cut(series, "{")
 		return metric == metrics.DiskFree.Name || metric == metrics.DiskCapacity.Name || metric == metrics.DataShort.Name
 	})
-	return now
+	return now, err
 }
 
-// await scrapes until a metric, added up over all nodes, has a value, or more.
-func (c *cluster) await(m *metrics.Metric, least float64) {
+// sums are values of metrics, each added up over all nodes.
+type sums map[*metrics.Metric]float64
+
+// stays is the cluster if it continues for some hours as it does now. It first waits until the metrics have these
+// values: nodes notice a change one after the other, and refresh their readiness and health seconds later. While there
+// are leaders it also waits until no request fails.
+func (c *cluster) stays(want sums) (w world) {
 	c.Helper()
-	wait.NoError(c, fmt.Sprint(m, " reaches ", least), func() error {
-		if got := c.scrape().Sum(m.Name); got < least {
-			return fmt.Errorf("it is %v", got)
+	var before promtool.Scrape
+	wait.NoError(c, "the metrics settle", func() error {
+		after, err := c.scrape()
+		if err != nil {
+			return err
 		}
+		for m, v := range want {
+			if got := after.Sum(m.Name); got != v {
+				err = errors.Join(err, fmt.Errorf("%s is %v, want %v", m, got, v))
+			}
+		}
+		if after.Sum(metrics.GroupsLed.Name)+after.Sum(metrics.Leaderless.Name) == 0 {
+			err = errors.Join(err, errors.New("no group is reported as leaderless"))
+		}
+		failed := after.Sum(metrics.RequestFailures.Name) - before.Sum(metrics.RequestFailures.Name)
+		if before.Values == nil || failed > 0 && want[metrics.GroupsLed] > 0 {
+			err = errors.Join(err, fmt.Errorf("no interval without failed requests yet; %v failed", failed))
+		}
+		if err != nil {
+			before = after
+			time.Sleep(time.Second) // the scrape interval
+			return err
+		}
+		w = world(promtool.Lasting(before, after))
 		return nil
 	})
+	return w
 }
 
-// second returns what the nodes say before and after a second.
-func (c *cluster) second() (before, after promtool.Scrape) {
-	c.Helper()
-	before = c.scrape()
-	time.Sleep(time.Second) // the scrape interval
-	return before, c.scrape()
-}
-
-// stays is the cluster if it continues for some hours as it does now. It waits until leaderships have moved, and no
-// request fails for that any more.
-func (c *cluster) stays() world {
-	c.Helper()
-	for end := time.Now().Add(time.Minute); ; {
-		before, after := c.second()
-		failed := after.Sum(metrics.RequestFailures.Name) - before.Sum(metrics.RequestFailures.Name)
-		if leaderless := after.Sum(metrics.Leaderless.Name); failed == 0 && leaderless == 0 {
-			return world(promtool.Lasting(before, after))
-		} else if time.Now().After(end) {
-			c.Fatalf("%v groups have no leader, and %v requests failed in a second", leaderless, failed)
-		}
-	}
-}
-
-// What real nodes say while all is well makes no alert fire. What they say when a disk is gone, then a node, too, and then
-// another one, makes the alerts about that fire, and no others.
+// What real nodes say while all is well makes no alert fire. What they say when a disk is gone, then a node, too, and
+// then another one, makes the alerts about that fire, and no others.
 func TestRealNodes(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := startCluster(t)
-	c.await(metrics.GroupsLed, eggs.Groups)
-	scenarios := []scenario{{"all is well", c.stays(), nil}}
+	want := sums{
+		metrics.GroupsLed: eggs.Groups, metrics.Leaderless: 0, metrics.NodeReady: 3, metrics.NodesDown: 0,
+		metrics.Health: 0,
+	}
+	scenarios := []scenario{{"all is well", c.stays(want), nil}}
 
 	disk := filepath.Join(c.data, "blocks", "00")
 	require.NoError(t, os.Rename(disk, disk+".gone"))
-	c.await(metrics.DiskFailed, 1)
-	scenarios = append(scenarios, scenario{"a disk is gone", c.stays(), []string{"EggsDiskFailed"}})
+	want[metrics.DiskFailed], want[metrics.Health] = 1, 3 // degraded, as each of three says
+	scenarios = append(scenarios, scenario{"a disk is gone", c.stays(want), []string{"EggsDiskFailed"}})
 
-	c.nodes["c"].Close()
-	delete(c.nodes, "c")
-	c.await(metrics.NodesDown, 2) // one, as each of two says
-	c.await(metrics.GroupsLed, eggs.Groups)
-	scenarios = append(scenarios, scenario{"a node, too", c.stays(), []string{"EggsDiskFailed", "EggsNodeDown"}})
+	c.stop("c")
+	want[metrics.NodeReady], want[metrics.NodesDown], want[metrics.Health] = 2, 2, 2
+	scenarios = append(scenarios, scenario{"a node, too", c.stays(want), []string{"EggsDiskFailed", "EggsNodeDown"}})
 
-	c.nodes["b"].Close()
-	delete(c.nodes, "b")
-	c.await(metrics.NodesDown, 2)
-	c.await(metrics.Leaderless, 1)
+	c.stop("b")
+	want = sums{metrics.GroupsLed: 0, metrics.NodesDown: 2}
 	scenarios = append(scenarios, scenario{
-		"most nodes, too", world(promtool.Lasting(c.second())), []string{"EggsDiskFailed", "EggsNodeDown", "EggsNoMajority"},
+		"most nodes, too", c.stays(want), []string{"EggsDiskFailed", "EggsNodeDown", "EggsNoMajority"},
 	})
-	if err := checkAlerts(scenarios...); err != nil {
-		t.Error(err)
-	}
+	c.stop("a")
+	require.NoError(t, checkAlerts(scenarios...))
 }
