@@ -295,7 +295,7 @@ func (b *bench) measure(ctx context.Context, a action) (benchResult, error) {
 	var wg sync.WaitGroup
 	for range a.callers {
 		wg.Go(func() {
-			for failed.Load() == nil && ctx.Err() == nil && (b.limit == 0 || time.Since(begin) < b.limit) {
+			for failed.Load() == nil && ctx.Err() == nil {
 				i := int(next.Add(1)) - 1
 				if i >= a.count {
 					return
@@ -308,6 +308,9 @@ func (b *bench) measure(ctx context.Context, a action) (benchResult, error) {
 				}
 				times[i] = time.Since(t)
 				units.Add(int64(n))
+				if b.limit > 0 && time.Since(begin) >= b.limit {
+					return
+				}
 			}
 		})
 	}

@@ -63,9 +63,11 @@ func TestBenchReuse(t *testing.T) {
 	if err != nil || len(got) != 3 || got["stat"].Count != 20 || got["list"].Count != 20 || got["read"].Count != 1 {
 		t.Fatalf("%+v, %v", got, err)
 	}
-	got, err = runBench(t, "--dir", dir, "--only", "create,unlink", "--count", "10000000", "--limit", "20ms")
-	if err != nil || got["create"].Count < 1 || got["create"].Count != got["unlink"].Count && got["unlink"].Count < 1 {
-		t.Fatalf("%+v, %v", got, err)
+	for _, limit := range []string{"1ns", "20ms"} { // the first has passed before any caller runs
+		got, err = runBench(t, "--dir", dir, "--only", "create,unlink", "--count", "1000000", "--limit", limit)
+		if err != nil || got["create"].Count < 1 || got["unlink"].Count < 1 {
+			t.Fatalf("--limit %s: %+v, %v", limit, got, err)
+		}
 	}
 	require.NoError(t, os.Truncate(filepath.Join(dir, "x", "large0"), 5))
 	if _, err = runBench(t, "--dir", dir, "--reuse", "x", "--only", "read", "--stream", "1"); err == nil {
