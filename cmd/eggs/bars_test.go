@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 )
 
 // TestBars: at a terminal people see how far work is, and the command ends when the work does, also when its bar is not
@@ -52,7 +53,7 @@ func TestBars(t *testing.T) {
 			go func() { stop(); close(ended) }()
 			select {
 			case <-ended:
-			case <-time.After(20 * time.Second):
+			case <-time.After(wait.Limit):
 				t.Fatal("the work is over, and its bar does not end")
 			}
 		})
@@ -74,7 +75,7 @@ func terminal(t *testing.T) (screen, tty *os.File) {
 		err = unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 25, Col: 100})
 	}
 	if err == nil {
-		err = screen.SetReadDeadline(time.Now().Add(30 * time.Second))
+		err = screen.SetReadDeadline(time.Now().Add(wait.Limit))
 	}
 	if err == nil {
 		tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0)

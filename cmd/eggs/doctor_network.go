@@ -16,8 +16,8 @@ import (
 	"eggsfs/internal/display"
 )
 
-// stepTimeout limits each step of connecting to a node. A healthy node takes milliseconds.
-const stepTimeout = 3 * time.Second
+// stepTimeout limits each step of connecting to a node. A healthy node takes milliseconds. Tests raise it.
+var stepTimeout = 3 * time.Second
 
 // checkKey says whether the key file can be used.
 func (o *options) checkKey() (all findings, usable bool) {

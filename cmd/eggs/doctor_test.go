@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -38,21 +39,27 @@ func TestDoctorConnection(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer silent.Close()
+	// Nothing listens at the local end of a connection, and no other test can get its port.
+	held, err := net.Dial("tcp", silent.Addr().String())
+	require.NoError(t, err)
+	defer held.Close()
+	closed := held.LocalAddr().String()
+	patience, giveUp := context.WithCancel(t.Context())
 	go func() {
-		for c, err := silent.Accept(); err == nil; c, err = silent.Accept() {
-			c.Close()
+		defer giveUp()
+		for range 4 { // held, the test of TCP, the client and its second attempt
+			if c, err := silent.Accept(); err == nil {
+				c.Close()
+			}
 		}
 	}()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	free.Close()
 	reader, err := other.Key.Issue(auth.Reader, "ci")
 	require.NoError(t, err)
 	good, node := write("good", 0o600, w.Key.Text()), w.Nodes[0].Addr
 	for _, x := range []struct{ cluster, key, want string }{
 		{node, good, "ok " + node + " answers: TCP, key and protocol fit"},
 		{"nobody", good, `fail "nobody" is not the address of a node`},
-		{free.Addr().String(), good, "fail nothing listens at " + free.Addr().String() + ": connection refused"},
+		{closed, good, "fail nothing listens at " + closed + ": connection refused"},
 		{silent.Addr().String(), good, "fail something listens at " + silent.Addr().String() + ", but does not answer"},
 		{node, write("other", 0o600, other.Key.Text()), "fail the node at " + node + " has another key"},
 		{node, write("reader", 0o600, reader.Text()), "fail the node at " + node + " refuses the reader key ci"},
@@ -63,7 +70,11 @@ func TestDoctorConnection(t *testing.T) {
 	} {
 		o := &options{cluster: x.cluster, keyFile: x.key}
 		all, usable := o.checkKey()
-		way, c := o.checkConnection(t.Context(), x.cluster, usable)
+		ctx := t.Context()
+		if x.cluster == silent.Addr().String() {
+			ctx = patience
+		}
+		way, c := o.checkConnection(ctx, x.cluster, usable)
 		if c != nil {
 			c.Close()
 		}
@@ -79,7 +90,7 @@ func TestDoctorConnection(t *testing.T) {
 			}
 		}
 	}
-	code, out := runVerb(t, []string{"doctor", "--json", "--cluster", free.Addr().String(), "--key-file", good})
+	code, out := runVerb(t, []string{"doctor", "--json", "--cluster", closed, "--key-file", good})
 	var found findings
 	if err := json.Unmarshal([]byte(out), &found); err != nil || code != exitFailure || len(found) < 2 {
 		t.Errorf("exit code %d, %v:\n%s", code, err, out)

@@ -60,8 +60,8 @@ func (f *outputFlag) Set(text string) error {
 
 func (o *options) json() bool { return o.output == "json" }
 
-// firstAnswer is how long a user waits in silence for the first answer.
-const firstAnswer = 5 * time.Second
+// firstAnswer is how long a user waits in silence for the first answer. Tests raise it.
+var firstAnswer = 5 * time.Second
 
 // openFailFast is open for verbs that report on the cluster. It fails soon if nothing runs at the addresses, but waits
 // for nodes that are slow to answer.

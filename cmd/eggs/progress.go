@@ -50,7 +50,7 @@ func (p *progress) Write(b []byte) (int, error) {
 	p.done += int64(len(b))
 	if p.bar != nil {
 		p.bar.IncrBy(len(b))
-	} else if now := time.Now(); now.Sub(p.last) >= 10*time.Second {
+	} else if now := time.Now(); now.Sub(p.last) >= progressEvery {
 		p.last = now
 		p.say("%s: %d MiB", p.name, p.done>>20)
 	}
@@ -70,8 +70,8 @@ func speed(bytes int64, took time.Duration) string {
 	return humanize.IBytes(uint64(float64(bytes)/max(took.Seconds(), 1))) + "/s"
 }
 
-// progressEvery is how often long work says how far it is, where there is no bar.
-const progressEvery = 10 * time.Second
+// progressEvery is how often long work says how far it is, where there is no bar. Tests raise it.
+var progressEvery = 10 * time.Second
 
 // logProgress prints a line of progress every 10 s until stop is called.
 func logProgress(ctx context.Context, o *options, line func(took time.Duration) string) (stop func()) {

@@ -8,7 +8,14 @@ import (
 
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 )
+
+// TestMain keeps a stall of the machine from failing a step of doctor, or adding a line to the output of a verb.
+func TestMain(m *testing.M) {
+	stepTimeout, firstAnswer, progressEvery = wait.Limit, wait.Limit, wait.Limit
+	m.Run()
+}
 
 // TestVerbs: what a script sees of the verbs for files, which are the output, the error and the exit code. LOCAL is a
 // file of this machine.
