@@ -3,6 +3,7 @@ package repair_test
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -134,24 +135,20 @@ func TestSpreadByTwo(t *testing.T) {
 // unbalanced in the shards that it leads, and says so.
 func TestRunSpreads(t *testing.T) {
 	w, c, files := newUnbalancedWorld(t, 3)
-	var mu sync.Mutex
-	var events []string
+	var reported atomic.Bool
 	m := repair.NewMigrator(repair.MigratorConfig{
 		Client: c, Rate: -1, Interval: 20 * time.Millisecond, GrowthDelay: 100 * time.Millisecond,
 		Event: func(_, text string) {
-			mu.Lock()
-			defer mu.Unlock()
-			events = append(events, text)
+			if strings.Contains(text, "spread ") {
+				reported.Store(true)
+			}
 		},
 	})
 	background(t, m.Run)
-	reported := func() string {
-		mu.Lock()
-		defer mu.Unlock()
-		return strings.Join(events, "\n")
-	}
 	openNodes(w, c, 3)
-	wait.Until(t, "an event says that spans were spread", func() bool { return strings.Contains(reported(), "spread ") })
+	wait.Until(t, "an event says that spans were spread", reported.Load)
+	// The disks return one by one, so the first event may be of a pass that had only some of them.
+	wait.Until(t, "no span is unbalanced", func() bool { return unbalanced(t, w, c, files.ids) == 0 })
 	spread(t, w, c, files.ids)
 	files.verify(t, c)
 }
