@@ -9,6 +9,7 @@ import (
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -68,8 +69,10 @@ func TestRemainingOn(t *testing.T) {
 	writer, err := c.Create(bg, eggs.Root, "g", client.CreateOptions{Mode: 0o644})
 	require.NoError(t, err)
 	defer writer.Abort()
-	_, err = writer.Write(make([]byte, 4*64<<10)) // it returns when the first spans have arrived
+	_, err = writer.Write(make([]byte, 4*64<<10))
 	require.NoError(t, err)
+	// A span that begins later would end the scratch file of an earlier one while the files are counted.
+	wait.Until(t, "the file's span and the writer's four are stored", func() bool { return w.Blocks() >= 5*6 })
 	for _, p := range []uint32{3, 2} {
 		setParity(t, c, eggs.Root, 6-p, p)
 		rewrite(t, repair.RewriteConfig{Client: c}, "/f")
