@@ -49,11 +49,11 @@ func TestReaderReports(t *testing.T) {
 	spans := spansOf(t, c, id)
 	b := spans[0].Blocks[0]
 	w.Disk(eggs.DiskID(b.Disk)).Corrupt(false)
-	reads(t, c, id, data)
 	m := repair.NewMigrator(repair.MigratorConfig{
 		Client: c, Rate: -1, Bad: func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(s).TakeBad() },
 	})
 	wait.Until(t, "the block is repaired", func() bool {
+		reads(t, c, id, data) // a hedged read may end before it has seen the block
 		_, err := m.Once(bg, []eggs.DiskID{})
 		require.NoError(t, err)
 		return m.Stats().Blocks > 0
