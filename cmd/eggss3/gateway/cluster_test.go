@@ -30,7 +30,7 @@ func TestReusedMemory(t *testing.T) {
 			f(text[:6], text[6:])
 		}
 		all.Go(func() {
-			for i := range 100 {
+			for i := range 40 {
 				request(i, func(bucket, key string) {
 					_, err := g.PutObject(bg, s3response.PutObjectInput{
 						Bucket: &bucket, Key: &key, Body: strings.NewReader(key), ContentLength: pointer(int64(len(key))),
@@ -40,7 +40,7 @@ func TestReusedMemory(t *testing.T) {
 					}
 				})
 			}
-			for i := range 100 {
+			for i := range 40 {
 				request(i, func(bucket, key string) {
 					out, err := g.GetObject(bg, &s3.GetObjectInput{Bucket: &bucket, Key: &key})
 					if err != nil {

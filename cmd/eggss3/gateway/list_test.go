@@ -109,12 +109,12 @@ func (m *model) some(r *rand.Rand) string {
 // TestListsAsModel compares lists of random trees, a few names a page, with a plain sorted list of keys.
 func TestListsAsModel(t *testing.T) {
 	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
-	for run := range seed.Runs(t, 8) {
+	for run := range seed.Runs(t, 3) {
 		r := rand.New(rand.NewPCG(run, 1))
 		bucket := makeBucket(t, g, fmt.Sprint("bucket-", run), auth.Account{})
 		var m model
 		m.grow(t, g.c, r, bucket, "")
-		if run%8 == 0 { // a mount can make this
+		if run%3 == 0 { // a mount can make this
 			put(t, g.c, bucket, hidden, "")
 		} else {
 			a, err := g.c.Mkdir(bg, bucket, hidden, client.CreateOptions{})

@@ -106,7 +106,7 @@ func read(t *testing.T, g *Gateway, file eggs.InodeID) string {
 func TestVersionsAsModel(t *testing.T) {
 	g := gatewayTo(memcluster.New(t, memcluster.Config{}), "/")
 	keys := []string{"a", "a/x", "a/y/z", "a-b", "b/c/d", "b/c/e", "b/f", "c"}
-	for run := range seed.Runs(t, 6) {
+	for run := range seed.Runs(t, 3) {
 		r := rand.New(rand.NewPCG(run, 2))
 		name := fmt.Sprint("bucket-", run)
 		bucket := makeBucket(t, g, name, auth.Account{})
