@@ -81,5 +81,5 @@ func TestRestic(t *testing.T) {
 	restic(s.gates[1], "restore", "latest", "--target", to)
 	s.same(t, from, filepath.Join(to, from))
 	require.NoError(t, os.RemoveAll(filepath.Join(s.mnt, "of-restic", "backup")))
-	s.run(t, nil, "aws", "--endpoint-url", s.gates[0].url(), "s3", "rb", "s3://of-restic")
+	s.drop(t, "of-restic")
 }

@@ -226,7 +226,7 @@ func tree(t *testing.T) string {
 	dir := t.TempDir()
 	random := randomBytes(t, 7)
 	for name, size := range map[string]int{
-		"empty": 0, "a/b/c/small": 100, "a/b c/ä ö+%20&=.txt": 5000, "a/b.large": 17 << 20, "a/b0": 1, "z/(1)~'!*": 70_000,
+		"empty": 0, "a/b/c/small": 100, "a/b c/ä ö+%20&=.txt": 5000, "a/b.large": 11 << 20, "a/b0": 1, "z/(1)~'!*": 70_000,
 	} {
 		data := make([]byte, size)
 		_, _ = random.Read(data)
