@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -175,42 +174,39 @@ func TestKeepVersions(t *testing.T) {
 // TestDirectoryIsPostponed: a directory in which nothing is due costs a collector nothing, also one that has just
 // begun, until something more is deleted there or a policy changes.
 func TestDirectoryIsPostponed(t *testing.T) {
-	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 2))
-	for range 2 {
+	inBubble(t, memcluster.Policy(0, 2), func(t *testing.T, _ *memcluster.World, c *client.Client) {
+		for range 2 {
+			memcluster.Put(t, c, eggs.Root, "f", 500)
+		}
+		rounds, looks := atomic.Int32{}, atomic.Int32{}
+		o := &watcher{Operator: c, saw: func(q *wire.ShardQuery) {
+			if q.GetListDirs().GetLeftBefore() != 0 {
+				rounds.Add(1)
+			}
+			if q.GetListSnapshots() != nil {
+				looks.Add(1)
+			}
+		}}
+		background(t, o, func(s eggs.ShardID) bool { return s == eggs.Root.Shard() })
+		few := func(most int32) {
+			t.Helper()
+			began, had := rounds.Load(), looks.Load()
+			wait.Until(t, "ten rounds are over", func() bool { return rounds.Load() > began+10 })
+			if n := looks.Load() - had; n > most {
+				t.Errorf("looked at %d times in ten rounds", n)
+			}
+		}
+		past := func(n int) func() bool {
+			return func() bool { p, _ := versions(t, c, eggs.Root); return p == n }
+		}
+		wait.Until(t, "it is looked at", func() bool { return looks.Load() > 0 })
+		few(1)
 		memcluster.Put(t, c, eggs.Root, "f", 500)
-	}
-	rounds, looks := atomic.Int32{}, atomic.Int32{}
-	o := &watcher{Operator: c, saw: func(q *wire.ShardQuery) {
-		if q.GetListDirs().GetLeftBefore() != 0 && q.Shard == uint32(eggs.Root.Shard()) {
-			rounds.Add(1)
-		}
-		if q.GetListSnapshots() != nil {
-			looks.Add(1)
-		}
-	}}
-	ctx, cancel := context.WithCancel(bg)
-	var run sync.WaitGroup
-	run.Go(func() { gc.NewCollector(gc.Config{Client: o, Interval: 10 * time.Millisecond}).Run(ctx) })
-	defer run.Wait()
-	defer cancel()
-	few := func(most int32) {
-		t.Helper()
-		began, had := rounds.Load(), looks.Load()
-		wait.Until(t, "ten rounds are over", func() bool { return rounds.Load() > began+10 })
-		if n := looks.Load() - had; n > most {
-			t.Errorf("looked at %d times in ten rounds", n)
-		}
-	}
-	past := func(n int) func() bool {
-		return func() bool { p, _ := versions(t, c, eggs.Root); return p == n }
-	}
-	wait.Until(t, "it is looked at", func() bool { return looks.Load() > 0 })
-	few(1)
-	memcluster.Put(t, c, eggs.Root, "f", 500)
-	wait.Until(t, "the version that is one too many goes", past(1))
-	few(1)
-	require.NoError(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0))
-	wait.Until(t, "nothing is kept", past(0))
+		wait.Until(t, "the version that is one too many goes", past(1))
+		few(1)
+		require.NoError(t, c.SetPolicy(bg, eggs.Root, memcluster.Policy(0, 0), 0))
+		wait.Until(t, "nothing is kept", past(0))
+	})
 }
 
 // watcher sees what a collector asks.
@@ -268,33 +264,23 @@ func TestDiskDown(t *testing.T) {
 
 // TestRun: the nodes' collectors divide the shards by leadership, and one that has lost a leadership does no harm.
 func TestRun(t *testing.T) {
-	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
-	d := memcluster.Mkdir(t, c, eggs.Root, "d")
-	for i := range 20 {
-		memcluster.Put(t, c, d, fmt.Sprint(i), 500*i)
-		memcluster.Put(t, c, eggs.Root, fmt.Sprint(i), 5000*i)
-	}
-	memcluster.Empty(t, c, eggs.Root)
-	ctx, cancel := context.WithCancel(bg)
-	done := make(chan struct{}, 2)
-	for half := range 2 {
-		g := gc.NewCollector(gc.Config{
-			Client: w.Client(), Interval: 20 * time.Millisecond,
-			Leads: func(s eggs.ShardID) bool { return int(s)%2 == half },
+	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
+		d := memcluster.Mkdir(t, c, eggs.Root, "d")
+		for i := range 20 {
+			memcluster.Put(t, c, d, fmt.Sprint(i), 500*i)
+			memcluster.Put(t, c, eggs.Root, fmt.Sprint(i), 5000*i)
+		}
+		memcluster.Empty(t, c, eggs.Root)
+		for half := range 2 {
+			background(t, w.Client(), func(s eggs.ShardID) bool { return int(s)%2 == half })
+		}
+		wait.Until(t, "the blocks are erased", func() bool { return w.Blocks() == 0 })
+		wait.Until(t, "everything is collected", func() bool {
+			h := memcluster.Count(t, c)
+			return h.Directories == 1 && h.Files+h.Transient+h.SnapshotEdges == 0
 		})
-		go func() {
-			g.Run(ctx)
-			done <- struct{}{}
-		}()
-	}
-	wait.Until(t, "everything is collected", func() bool {
-		h := memcluster.Count(t, c)
-		return h.Directories == 1 && h.Transient == 0 && w.Blocks() == 0
+		w.NothingLeft(c)
 	})
-	cancel()
-	<-done
-	<-done
-	w.NothingLeft(c)
 }
 
 // TestCollectTransient: one file by its id, if it is past its deadline.
@@ -353,8 +339,10 @@ func TestDestroyIsCheap(t *testing.T) {
 func TestPages(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
-		for i := range eggs.Shards + 10 { // some lie in one shard
+		var in [eggs.Shards]int
+		for i := 0; slices.Max(in[:]) < 10; i++ { // until one shard has ten pages
 			d := memcluster.Mkdir(t, c, eggs.Root, fmt.Sprint(i))
+			in[d.Shard()]++
 			memcluster.Put(t, c, d, "f", 10)
 			require.NoError(t, c.Unlink(bg, d, "f", 0))
 		}

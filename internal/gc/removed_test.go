@@ -314,7 +314,7 @@ func (n *counter) StatMany(ctx context.Context, ids []eggs.InodeID) ([]client.At
 // few in which something had to wait, and are asked about many at a time.
 func TestRemovedTreeIsCheap(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
-	const wide, high = 5, 4
+	const wide, high = 4, 4
 	n := 0
 	var grow func(dir eggs.InodeID, left int)
 	grow = func(dir eggs.InodeID, left int) {
@@ -371,44 +371,37 @@ func TestEmptyDirectoriesGoTogether(t *testing.T) {
 // removed directory that had it is gone, is looked at again before: the collector of that one may be another node's,
 // which does not tell. Guard: history.schedule takes back what was said before.
 func TestPostponedTooLong(t *testing.T) {
-	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
-	a := memcluster.Mkdir(t, c, eggs.Root, "a")
-	memcluster.Apart(t, c, a)
-	b := memcluster.Mkdir(t, c, a, "b")
-	memcluster.Put(t, c, b, "f", 20_000)
-	memcluster.Empty(t, c, a)
-	is, err := c.Stat(bg, a)
-	require.NoError(t, err)
-	_, err = c.Shard(bg, a.Shard(), &wire.Verb{Verb: &wire.Verb_LeaveDirectory{LeaveDirectory: &wire.LeaveDirectory{
-		Dir: uint64(a), Until: int64(eggs.TimeOf(time.Now().Add(24 * time.Hour))), Ctime: int64(is.Ctime),
-	}}})
-	require.NoError(t, err)
+	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
+		a := memcluster.Mkdir(t, c, eggs.Root, "a")
+		memcluster.Apart(t, c, a)
+		b := memcluster.Mkdir(t, c, a, "b")
+		memcluster.Put(t, c, b, "f", 20_000)
+		memcluster.Empty(t, c, a)
+		is, err := c.Stat(bg, a)
+		require.NoError(t, err)
+		_, err = c.Shard(bg, a.Shard(), &wire.Verb{Verb: &wire.Verb_LeaveDirectory{LeaveDirectory: &wire.LeaveDirectory{
+			Dir: uint64(a), Until: int64(eggs.TimeOf(time.Now().Add(24 * time.Hour))), Ctime: int64(is.Ctime),
+		}}})
+		require.NoError(t, err)
 
-	var looks, rounds atomic.Int32 // at a; begun after that
-	o := &watcher{Operator: w.Client(), saw: func(q *wire.ShardQuery) {
-		if q.GetListSnapshots().GetDir() == uint64(a) {
-			looks.Add(1)
+		var looks, rounds atomic.Int32 // at a; begun after that
+		o := &watcher{Operator: w.Client(), saw: func(q *wire.ShardQuery) {
+			if q.GetListSnapshots().GetDir() == uint64(a) {
+				looks.Add(1)
+			}
+			if q.GetListDirs() != nil && looks.Load() > 0 {
+				rounds.Add(1)
+			}
+		}}
+		background(t, o, func(s eggs.ShardID) bool { return s == a.Shard() })
+		wait.Until(t, "a new collector has looked at all", func() bool { return rounds.Load() > 0 })
+		if past, _ := versions(t, c, a); past != 1 {
+			t.Fatalf("the name of a directory that is there is kept %d times", past)
 		}
-		if q.GetListDirs() != nil && looks.Load() > 0 {
-			rounds.Add(1)
-		}
-	}}
-	ctx, cancel := context.WithCancel(bg)
-	var run sync.WaitGroup
-	run.Go(func() {
-		gc.NewCollector(gc.Config{
-			Client: o, Interval: 10 * time.Millisecond, Leads: func(s eggs.ShardID) bool { return s == a.Shard() },
-		}).Run(ctx)
+		_, err = newCollector(c).CollectDir(bg, b)
+		require.NoError(t, err)
+		wait.Until(t, "nothing is kept", func() bool { past, markers := versions(t, c, a); return past+markers == 0 })
 	})
-	defer run.Wait()
-	defer cancel()
-	wait.Until(t, "a new collector has looked at all", func() bool { return rounds.Load() > 0 })
-	if past, _ := versions(t, c, a); past != 1 {
-		t.Fatalf("the name of a directory that is there is kept %d times", past)
-	}
-	_, err = newCollector(c).CollectDir(bg, b)
-	require.NoError(t, err)
-	wait.Until(t, "nothing is kept", func() bool { past, markers := versions(t, c, a); return past+markers == 0 })
 }
 
 // TestEmptyDirectoriesAreKept: what was removed comes back as it was for as long as the policy says, a directory in

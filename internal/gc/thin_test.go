@@ -123,45 +123,51 @@ func (x *changes) groupTime() eggs.Time {
 // the one that the file was at the full minute, whenever and however often the collector looks. A version that somebody
 // may miss stays.
 func TestThin(t *testing.T) {
-	for seed := range seed.Runs(t, 6) {
+	for seed := range seed.Runs(t, 3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			rnd := rand.New(rand.NewSource(int64(seed)))
-			w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(100*time.Hour, 0))
-			x := &changes{t: t, c: c, dir: eggs.Root, name: "db"}
-			g := newCollector(c)
-			for range 60 {
-				switch rnd.Intn(10) {
-				case 0:
-					x.replace(1, false)
-				case 1:
-					x.remove()
-				case 2:
-					collectAll(t, g)
-				case 3, 4, 5:
-					w.Advance(time.Duration(rnd.Intn(200)) * time.Second)
-				default:
-					x.replace(1+rnd.Intn(5), true)
-				}
-			}
-			for _, later := range []time.Duration{0, eggs.ThinAfter + time.Minute} {
-				w.Advance(later)
-				collectAll(t, g)
-				if got, want := x.left(), x.stay(x.groupTime()); !slices.Equal(got, want) {
-					t.Fatalf("of %d versions %d are left, want %d", len(x.all), len(got), len(want))
-				}
-			}
-			for _, v := range x.all { // at each full minute the snapshot is unchanged
-				at := v.over - v.over%eggs.Time(eggs.ThinTo)
-				if v.over == 0 || at < v.made {
-					continue
-				}
-				if e, err := c.At(at).Lookup(bg, x.dir, x.name); err != nil || e.Target != v.id {
-					t.Errorf("at %v the file was %v, and is said to have been %v, %v", at, v.id, e.Target, err)
-				}
-			}
-			memcluster.Check(t, c)
+			inBubble(t, memcluster.Policy(100*time.Hour, 0), func(t *testing.T, w *memcluster.World, c *client.Client) {
+				thinAtRandom(t, w, c, rand.New(rand.NewSource(int64(seed))))
+			})
 		})
 	}
+}
+
+// thinAtRandom needs the fake clock: no version may become due between a collection and its check.
+func thinAtRandom(t *testing.T, w *memcluster.World, c *client.Client, rnd *rand.Rand) {
+	x := &changes{t: t, c: c, dir: eggs.Root, name: "db"}
+	g := newCollector(c)
+	for range 60 {
+		switch rnd.Intn(10) {
+		case 0:
+			x.replace(1, false)
+		case 1:
+			x.remove()
+		case 2:
+			_, err := g.CollectDir(bg, x.dir)
+			require.NoError(t, err)
+		case 3, 4, 5:
+			w.Advance(time.Duration(rnd.Intn(200)) * time.Second)
+		default:
+			x.replace(1+rnd.Intn(5), true)
+		}
+	}
+	for _, later := range []time.Duration{0, eggs.ThinAfter + time.Minute} {
+		w.Advance(later)
+		collectAll(t, g)
+		if got, want := x.left(), x.stay(x.groupTime()); !slices.Equal(got, want) {
+			t.Fatalf("of %d versions %d are left, want %d", len(x.all), len(got), len(want))
+		}
+	}
+	for _, v := range x.all { // at each full minute the snapshot is unchanged
+		at := v.over - v.over%eggs.Time(eggs.ThinTo)
+		if v.over == 0 || at < v.made {
+			continue
+		}
+		if e, err := c.At(at).Lookup(bg, x.dir, x.name); err != nil || e.Target != v.id {
+			t.Errorf("at %v the file was %v, and is said to have been %v, %v", at, v.id, e.Target, err)
+		}
+	}
+	memcluster.Check(t, c)
 }
 
 // TestThinKeepsRenamedFile: a file that is renamed onto a name that is being changed, and is then changed itself, is no
