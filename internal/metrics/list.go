@@ -60,7 +60,7 @@ var (
 	GroupsLed  = ofNode.gauge("node_groups_led", "groups that this node leads")
 	GroupsHeld = ofNode.gauge("node_groups_held", "groups that this node holds a replica of")
 	Leaderless = ofNode.gauge("node_groups_leaderless",
-		"groups with a replica on this node and no known leader")
+		"groups with a replica on this node whose leader is unknown or down")
 	Memory     = ofNode.gauge("node_resident_bytes", "resident memory")
 	ClockWrong = ofNode.gauge("node_clock_wrong", "1 when the node's clock is or may be skewed")
 	DataFree   = ofNode.gauge("node_data_free_bytes", "free space in the data folder, for the Raft log and metadata")

@@ -57,12 +57,17 @@ func measureStatus(to metrics.Sink, st *wire.NodeStatus) {
 	to.Value(metrics.NarrowSpans, float64(st.NarrowSpans))
 	to.Value(metrics.NodesLost, float64(lostNodes(st.Facts)))
 	measureSafety(to, st.Safety)
+	// Without a majority nobody replaces a dead leader, and its followers still name it.
+	up := map[uint64]bool{st.Id: true}
+	for _, m := range st.Members {
+		up[m.Id] = up[m.Id] || m.State == "alive"
+	}
 	leads, leaderless := 0, 0
 	for _, g := range st.Groups {
 		if g.State == "leader" {
 			leads++
 		}
-		if g.Leader == 0 {
+		if g.Leader == 0 || !up[g.Leader] {
 			leaderless++
 		}
 		name := eggs.GroupID(g.Group).String()

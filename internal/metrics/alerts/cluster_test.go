@@ -84,9 +84,6 @@ func (c *cluster) stays(want sums) (w world) {
 				err = errors.Join(err, fmt.Errorf("%s is %v, want %v", m, got, v))
 			}
 		}
-		if after.Sum(metrics.GroupsLed.Name)+after.Sum(metrics.Leaderless.Name) == 0 {
-			err = errors.Join(err, errors.New("no group is reported as leaderless"))
-		}
 		failed := after.Sum(metrics.RequestFailures.Name) - before.Sum(metrics.RequestFailures.Name)
 		if before.Values == nil || failed > 0 && want[metrics.GroupsLed] > 0 {
 			err = errors.Join(err, fmt.Errorf("no interval without failed requests yet; %v failed", failed))
@@ -123,7 +120,7 @@ func TestRealNodes(t *testing.T) {
 	scenarios = append(scenarios, scenario{"a node, too", c.stays(want), []string{"EggsDiskFailed", "EggsNodeDown"}})
 
 	c.stop("b")
-	want = sums{metrics.GroupsLed: 0, metrics.NodesDown: 2}
+	want = sums{metrics.GroupsLed: 0, metrics.Leaderless: eggs.Groups, metrics.NodesDown: 2}
 	scenarios = append(scenarios, scenario{
 		"most nodes, too", c.stays(want), []string{"EggsDiskFailed", "EggsNodeDown", "EggsNoMajority"},
 	})
