@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -13,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/wire"
 )
 
 func scrubCommand(o *options) *cobra.Command {
@@ -40,8 +42,10 @@ Exit codes: 0 all blocks are good or repaired, 6 some could not be checked or re
 
 // scrub checks the blocks of all files, or of those below a path, and rebuilds the bad ones.
 func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit int64) error {
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
-	s := repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: limit, Bad: m.Report})
+	var bad []*wire.BadBlock
+	s := repair.NewScrubber(repair.ScrubberConfig{
+		Client: c, Rate: limit, Bad: func(b *wire.BadBlock) { bad = append(bad, b) },
+	})
 	stop := logProgress(ctx, o, func(time.Duration) string {
 		st := s.Stats()
 		return fmt.Sprintf("%d files, %s checked, %d blocks bad", st.Files, humanize.IBytes(st.Bytes), st.Bad)
@@ -54,10 +58,33 @@ func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit 
 	}
 	var repaired repair.MigratorStats
 	if err == nil {
-		repaired, err = m.Once(ctx, []eggs.DiskID{})
+		repaired, err = repairBad(ctx, c, bad)
 	}
 	stop()
 	return scrubbed(o, s.Stats(), repaired, err)
+}
+
+// repairBad rebuilds bad blocks. The nodes learn of them meanwhile and may be faster: blocks that they have replaced
+// count as repaired, too.
+func repairBad(ctx context.Context, c client.Operator, bad []*wire.BadBlock) (repair.MigratorStats, error) {
+	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+	for _, b := range bad {
+		m.Report(b)
+	}
+	st, err := m.Once(ctx, []eggs.DiskID{})
+	if err != nil || st.Blocks >= uint64(len(bad)) {
+		return st, err
+	}
+	replaced := uint64(0)
+	for _, b := range bad {
+		spans, _, err := c.BlockSpans(ctx, eggs.InodeID(b.File), int64(b.Offset))
+		if err == nil && len(spans) > 0 &&
+			!slices.ContainsFunc(spans[0].Blocks, func(x *wire.Certificate) bool { return x.Block == b.Block }) {
+			replaced++
+		}
+	}
+	st.Blocks = max(st.Blocks, replaced)
+	return st, nil
 }
 
 // scrubbed prints what a scrub found, and returns the error that stands for it.
