@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/history"
 )
 
@@ -110,7 +110,7 @@ func TestLinearizable(t *testing.T) {
 			ev(1, 2, "create", "a", 1), ev(3, 4, "create", "a", 2),
 		}},
 	} {
-		v := Linearizable("names", c.events, 5*time.Second, "")
+		v := Linearizable("names", c.events, wait.Limit, "")
 		if Passed(v) != c.ok {
 			t.Errorf("%s: %+v", c.name, v)
 		}
@@ -124,7 +124,7 @@ func TestLinearizableAtSize(t *testing.T) {
 	rng := seed.Rand(t, 0)
 	for round := range 4 {
 		events := simulate(rng, 400, 6)
-		if v := Linearizable("names", events, 10*time.Second, ""); !Passed(v) {
+		if v := Linearizable("names", events, wait.Limit, ""); !Passed(v) {
 			t.Fatalf("round %d: a true history: %+v", round, v)
 		}
 		for i := range slices.Backward(events) {
@@ -134,7 +134,7 @@ func TestLinearizableAtSize(t *testing.T) {
 			}
 		}
 		dir := t.TempDir()
-		v := Linearizable("names", events, 10*time.Second, dir)
+		v := Linearizable("names", events, wait.Limit, dir)
 		if Passed(v) || len(v[0].Excerpt) == 0 || v[0].Visual == "" {
 			t.Fatalf("round %d: a false history: %+v", round, v)
 		}

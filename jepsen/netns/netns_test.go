@@ -55,9 +55,9 @@ func echo(t *testing.T, n *Network, node int) {
 	}()
 }
 
-// ask sends count packets from one to the other, Host included, and returns how
-// many answers came and how long the first took.
-func ask(t *testing.T, n *Network, from, to, count int) (answers int, first time.Duration) {
+// ask sends count packets from one to the other, Host included, and returns how many answers came and how long the
+// first took. It waits for the first want answers, however late they are, and for more until there is a pause.
+func ask(t *testing.T, n *Network, from, to, count, want int) (answers int, first time.Duration) {
 	t.Helper()
 	dial := func() (c net.Conn, err error) {
 		if from == Host {
@@ -78,7 +78,11 @@ func ask(t *testing.T, n *Network, from, to, count int) (answers int, first time
 	}
 	b := make([]byte, 100)
 	for {
-		_ = c.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
+		patience := 300 * time.Millisecond
+		if answers < want {
+			patience = wait.Limit
+		}
+		_ = c.SetReadDeadline(time.Now().Add(patience))
 		if _, err := c.Read(b); err != nil {
 			return answers, first
 		}
@@ -96,19 +100,20 @@ func TestCuts(t *testing.T) {
 	for i := range 3 {
 		echo(t, n, i)
 	}
-	talk := func(from, to int) bool { a, _ := ask(t, n, from, to, 2); return a > 0 }
+	talk := func(from, to int) bool { a, _ := ask(t, n, from, to, 2, 1); return a > 0 }
+	leaks := func(from, to int) bool { a, _ := ask(t, n, from, to, 2, 0); return a > 0 }
 	if !talk(0, 1) || !talk(Host, 2) {
 		t.Fatal("nodes do not hear each other before any cut")
 	}
 	require.NoError(t, n.Cut([]Pair{{0, 1}}))
-	if talk(0, 1) || talk(1, 0) {
+	if leaks(0, 1) || leaks(1, 0) {
 		t.Fatal("questions and answers pass a one-way cut")
 	}
 	if !talk(0, 2) || !talk(Host, 1) {
 		t.Fatal("the cut takes more than its direction")
 	}
 	require.NoError(t, n.Cut([]Pair{{Host, 2}}))
-	if talk(Host, 2) {
+	if leaks(Host, 2) {
 		t.Fatal("a client is heard through a cut")
 	}
 	if n.Dropped() < 4 {
@@ -116,11 +121,11 @@ func TestCuts(t *testing.T) {
 	}
 	c, err := n.AddClient()
 	require.NoError(t, err)
-	if talk(c, 2) || !talk(c, 1) {
+	if leaks(c, 2) || !talk(c, 1) {
 		t.Fatal("a cut between all clients and a node is not one for this client")
 	}
 	require.NoError(t, n.Cut(Between([]int{c}, []int{1})))
-	if talk(c, 1) || !talk(Host, 1) {
+	if leaks(c, 1) || !talk(Host, 1) {
 		t.Fatal("one client is cut off, and another one is")
 	}
 	require.NoError(t, n.HealAll())
@@ -128,7 +133,7 @@ func TestCuts(t *testing.T) {
 		t.Fatal("a healed network does not carry")
 	}
 	require.NoError(t, n.BlockUDP(0, true))
-	if talk(1, 0) || !talk(1, 2) {
+	if leaks(1, 0) || !talk(1, 2) {
 		t.Fatal("UDP gets to a node that it is blocked to, or not to another one")
 	}
 	stream(t, n, 1<<10)
@@ -148,7 +153,7 @@ func TestCable(t *testing.T) {
 	echo(t, n, 0)
 	c, err := n.Impair(0, Impairment{Delay: 30 * time.Millisecond}, 1)
 	require.NoError(t, err)
-	if a, first := ask(t, n, 1, 0, 5); a != 5 || first < 60*time.Millisecond {
+	if a, first := ask(t, n, 1, 0, 5, 5); a != 5 || first < 60*time.Millisecond {
 		t.Fatalf("%d answers, the first after %v", a, first)
 	}
 	if c.Met() < 10 {
@@ -156,13 +161,13 @@ func TestCable(t *testing.T) {
 	}
 	c.Close()
 	met := c.Met()
-	if a, _ := ask(t, n, 1, 0, 5); a != 5 || c.Met() != met {
+	if a, _ := ask(t, n, 1, 0, 5, 5); a != 5 || c.Met() != met {
 		t.Fatalf("after the cable: %d answers, %d frames met it", a, c.Met()-met)
 	}
 	if c, err = n.Impair(0, Impairment{Loss: 0.5}, 2); err != nil {
 		t.Fatal(err)
 	}
-	if a, _ := ask(t, n, 1, 0, 100); a < 5 || a > 60 {
+	if a, _ := ask(t, n, 1, 0, 100, 5); a < 5 || a > 60 {
 		t.Fatalf("%d of 100 answers over a cable that loses half, each way", a)
 	}
 	c.Close()
@@ -170,7 +175,7 @@ func TestCable(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if a, _ := ask(t, n, 1, 0, 100); a < 120 {
+	if a, _ := ask(t, n, 1, 0, 100, 120); a < 120 {
 		t.Fatalf("%d answers over a cable that doubles", a)
 	}
 	stream(t, n, 4<<20)
@@ -212,7 +217,7 @@ func stream(t *testing.T, n *Network, size int64) {
 		if k != size {
 			t.Fatalf("%d of %d bytes came", k, size)
 		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(wait.Limit):
 		t.Fatal("the stream did not end")
 	}
 }
@@ -221,8 +226,13 @@ func stream(t *testing.T, n *Network, size int64) {
 // living one has is not.
 func TestSweep(t *testing.T) {
 	n := network(t, 1)
-	old := exec.Command("true")
-	require.NoError(t, old.Run())
+	// The owner lives until its leftovers are complete, since tests of other packages sweep, too.
+	owner := t.TempDir() + "/owner.test"
+	require.NoError(t, os.Symlink("/bin/sh", owner))
+	old := exec.Command(owner)
+	input, err := old.StdinPipe()
+	require.NoError(t, err)
+	require.NoError(t, old.Start())
 	ns := fmt.Sprintf("ej%da-0", old.Process.Pid)
 	if _, err := run("", "ip", "netns", "add", ns); err != nil {
 		t.Fatal(err)
@@ -235,6 +245,7 @@ func TestSweep(t *testing.T) {
 		out, _ := run("", "ip", "netns", "pids", ns)
 		return out != ""
 	})
+	require.NoError(t, errors.Join(input.Close(), old.Wait()))
 	require.NoError(t, Sweep())
 	if err := left.Wait(); err == nil || !strings.Contains(err.Error(), "killed") {
 		t.Fatalf("the left process: %v", err)
