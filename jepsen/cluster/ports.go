@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
+	"syscall"
 )
 
 // Ports of nodes. They are below those that Linux gives to outgoing connections (32768 and up): one of those
@@ -19,10 +20,26 @@ var nextPort = func() *atomic.Int32 {
 	return &n
 }()
 
-// FreeAddr finds a loopback port that is free for TCP and UDP.
+// reserve reports whether no other process has reserved an address, and reserves it until this one exits. A port is
+// unbound before its node starts and while it is down, and tests of several packages run at once.
+func reserve(addr string) bool {
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	if err = syscall.Bind(fd, &syscall.SockaddrUnix{Name: "@eggsfs-test-" + addr}); err != nil {
+		syscall.Close(fd)
+	}
+	return err == nil
+}
+
+// FreeAddr finds a loopback port that is free for TCP and UDP, and that it gives to no other process.
 func FreeAddr() (string, error) {
-	for range 50 {
+	for range lastPort - firstPort {
 		addr := fmt.Sprintf("127.0.0.1:%d", firstPort+nextPort.Add(1)%(lastPort-firstPort))
+		if !reserve(addr) {
+			continue
+		}
 		l, err := net.Listen("tcp", addr)
 		if err != nil {
 			continue

@@ -20,8 +20,8 @@ func TestFreeAddr(t *testing.T) {
 		if n, err := strconv.Atoi(port); err != nil || n < 1024 || n >= 32_768 {
 			t.Errorf("%s is where outgoing connections are", addr)
 		}
-		if seen[addr] {
-			t.Errorf("%s was given twice", addr)
+		if seen[addr] || reserve(addr) {
+			t.Errorf("%s was given twice, or another process can get it", addr)
 		}
 		seen[addr] = true
 	}
