@@ -14,6 +14,7 @@ import (
 // written. Every file that was complete at the backup is read back, byte by byte, from the blocks on the disks. Then two
 // nodes start with the old metadata. They must remain a separate cluster.
 func TestBackup(t *testing.T) {
+	inMemory(t)
 	c := start(t, 3, "--block-services", "4")
 	src, safe := t.TempDir(), filepath.Join(t.TempDir(), "eggs.backup")
 	m, err := c.Mount()
@@ -31,7 +32,7 @@ func TestBackup(t *testing.T) {
 	old := make([]string, 3)
 	for i, n := range c.Nodes() {
 		require.NoError(t, n.Stop())
-		old[i] = filepath.Join(t.TempDir(), "old")
+		old[i] = n.Data + ".old"
 		sh(t, "mkdir %[2]s && cd %[1]s && mv node.json raft.log raft.log.journal state %[2]s/", n.Data, old[i])
 	}
 	first := c.Node(0)

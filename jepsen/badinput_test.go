@@ -17,6 +17,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
@@ -63,8 +64,8 @@ func TestBadInput(t *testing.T) {
 	t.Run("joining without the key", func(t *testing.T) {
 		refused(t, "the cluster's key is not there", "--data", other+"/nokey", "--listen", free(), "--join", n.Addr)
 	})
+	second := start(t, 1)
 	t.Run("joining with another cluster's key", func(t *testing.T) {
-		second := secondCluster(t)
 		refused(t, "not the key of this cluster", "--data", other+"/wrongkey", "--listen", free(), "--join", n.Addr,
 			"--key-file", second.Key())
 	})
@@ -74,27 +75,20 @@ func TestBadInput(t *testing.T) {
 		refused(t, "bad.key", "--data", other+"/badkey", "--listen", free(), "--join", n.Addr, "--key-file", bad)
 	})
 	t.Run("another cluster's data folder", func(t *testing.T) {
-		second := secondCluster(t)
 		require.NoError(t, second.Node(0).Stop())
 		refused(t, "belongs to cluster", "--data", second.Node(0).Data, "--listen", free(), "--join", n.Addr,
 			"--key-file", c.Key())
 		require.NoError(t, second.Start(t.Context())) // its identity is unchanged
 	})
+	second.Close()
 	t.Run("garbage on the port", func(t *testing.T) { garbage(t, n.Addr) })
 	t.Run("strangers", func(t *testing.T) { strangers(t, c, n.Addr) })
 
 	if n.PID() != pid {
 		t.Fatal("the node ended meanwhile")
 	}
-	if out := run(t, c, "status"); !strings.Contains(out, "healthy") {
-		t.Fatalf("the cluster is not healthy afterwards:\n%s", out)
-	}
+	waitHealthy(t, c)
 	nothingIsLeft(t, c, mount(t, c))
-}
-
-func secondCluster(t *testing.T) *cluster.Cluster {
-	t.Helper()
-	return start(t, 1)
 }
 
 // garbage sends bytes of other protocols to a node's port. The node reports the reason or closes the connection, and
@@ -113,10 +107,13 @@ func garbage(t *testing.T, addr string) {
 	} {
 		said := ""
 		for range 20 {
-			conn, err := net.DialTimeout("tcp", addr, 5*time.Second)
+			conn, err := net.Dial("tcp", addr)
 			require.NoError(t, err)
-			_ = conn.SetDeadline(time.Now().Add(500 * time.Millisecond))
+			_ = conn.SetDeadline(time.Now().Add(wait.Limit))
 			_, _ = io.WriteString(conn, x.bytes)
+			if x.words == "" { // no answer is awaited
+				_ = conn.(*net.TCPConn).CloseWrite()
+			}
 			b, _ := io.ReadAll(conn)
 			said += string(b)
 			conn.Close()
@@ -255,10 +252,9 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 		require.NoError(t, os.WriteFile(blocks+"04/identity", whole[:len(whole)/2], 0o600))
 		require.NoError(t, n.Start())
 		require.NoError(t, n.WaitReady(t.Context()))
-		out := run(t, c, "-o", "json", "status")
-		if strings.Count(out, `does not serve`) != 3 {
-			t.Fatalf("status must say that three disks do not serve, and the swapped ones do:\n%s", out)
-		}
+		waitEggs(t, c, "three disks do not serve, and the swapped ones do", func(out string) bool {
+			return strings.Count(out, "does not serve") == 3
+		}, "-o", "json", "status")
 		require.NoError(t, n.Stop())
 		require.NoError(t, os.WriteFile(blocks+"04/identity", whole, 0o600))
 		require.NoError(t, os.Remove(blocks+"03"))

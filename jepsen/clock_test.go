@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -49,10 +48,7 @@ func TestClockAnHourAhead(t *testing.T) {
 	until("it leads", func() bool { return leads() > 60 })
 	require.NoError(t, os.WriteFile(shift+"-0", []byte(fmt.Sprint(int64(time.Hour))), 0o644))
 	until("it leads nothing", func() bool { return leads() == 0 })
-	out, _ := c.Eggs(ctx, "status")
-	if !strings.Contains(string(out), "ahead of the others") {
-		t.Errorf("status does not mention the clock:\n%s", out)
-	}
+	waitOutput(t, c, "ahead of the others", "status")
 	require.NoError(t, os.WriteFile(shift+"-0", []byte("0"), 0o644))
 	until("it leads again", func() bool { return leads() > 60 })
 	nothingIsLeft(t, c, mount(t, c))

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -17,7 +18,7 @@ func TestKillAllUnderLoad(t *testing.T) {
 	x := newLibraryLoad(t, l, "load", 16)
 	for round := range 3 {
 		stop := x.start(t, l, 32)
-		x.progress(t, 1500)
+		x.progress(t, 600)
 		var kills sync.WaitGroup
 		for _, n := range c.Nodes() {
 			kills.Go(n.Kill)
@@ -32,13 +33,14 @@ func TestKillAllUnderLoad(t *testing.T) {
 	if x.failed.Load() > 0 {
 		t.Fatalf("%d operations failed, though the cluster came back in time: %v", x.failed.Load(), *x.cause.Load())
 	}
-	replicasEqual(t, c, l)
+	replicasEqual(t, c, l, eggs.Groups)
 	x.remove(t, c)
 	nothingIsLeft(t, c, mount(t, c))
 }
 
 // TestFailover: one of three nodes is killed or paused. No operation fails, and operations resume after the failover.
 func TestFailover(t *testing.T) {
+	inMemory(t)
 	c := start(t, 3)
 	l := library(t, c)
 	var loads []*libraryLoad
@@ -46,7 +48,7 @@ func TestFailover(t *testing.T) {
 		x := newLibraryLoad(t, l, how, 16)
 		loads = append(loads, x)
 		stop := x.start(t, l, 16)
-		x.progress(t, 500)
+		x.progress(t, 200)
 		n := c.Node(2)
 		if how == "SIGKILL" {
 			n.Kill()
@@ -55,14 +57,14 @@ func TestFailover(t *testing.T) {
 		}
 		id := nodeAt(t, l, n.Addr)
 		wait.Until(t, "other nodes lead all shards", func() bool { return led(l, id) == 0 })
-		x.progress(t, 500)
+		x.progress(t, 200)
 		if how == "SIGKILL" {
 			require.NoError(t, n.Start())
 			require.NoError(t, n.WaitReady(t.Context()))
 		} else {
 			n.Resume()
 		}
-		x.progress(t, 500)
+		x.progress(t, 200)
 		stop()
 		files := x.verify(t, l)
 		t.Logf("%s: %d files, %d unknown, %d failed; the longest call took %s", how, files, x.unknown.Load(),

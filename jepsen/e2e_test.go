@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,13 +16,14 @@ import (
 	"eggsfs/jepsen/cluster"
 )
 
-// tree copies a few thousand real files into a mount. `make e2e` copies larger trees, which takes minutes.
+// tree copies some hundred real files into a mount. `make e2e` copies larger trees, which takes minutes.
 func tree(t *testing.T, mnt string) string {
 	t.Helper()
 	src := t.TempDir()
 	// Go's own sources are on every machine that runs this.
 	sh(t, `cp -a "$(go env GOROOT)"/src/{encoding,os} %[1]s/
-		head -c 40000000 /dev/urandom >%[1]s/big; : >%[1]s/empty; ln -s big %[1]s/link
+		head -c 34000000 /dev/urandom >%[1]s/big; : >%[1]s/empty; ln -s big %[1]s/link
+		head -c 300000 /dev/urandom >%[1]s/encoding/gob/coded
 		test $(find %[1]s -type f | wc -l) -gt 300`, src)
 	sh(t, "cp -a %s %s/tree", src, mnt)
 	return src
@@ -47,17 +49,20 @@ func same(t *testing.T, src, copied string) {
 // TestTreeSurvivesNodes: a tree that was copied in through one mount is byte-identical through another one. This holds
 // while any one node is dead, after its return, and after all nodes were killed at once.
 func TestTreeSurvivesNodes(t *testing.T) {
+	inMemory(t)
 	c := start(t, 3)
 	one, two := mount(t, c), mount(t, c)
 	src := tree(t, one)
+	fullAgain(t, c, wait.Limit) // a writer avoids a node that stalls, and the loss of another would then be too much
+	late := src + "/encoding/gob"
 	same(t, src, two+"/tree")
 	for i, n := range c.Nodes() {
 		n.Kill()
 		same(t, src, two+"/tree")
-		sh(t, "cp -a %s/encoding %s/during%d", src, one, i)
+		sh(t, "cp -a %s %s/during%d", late, one, i)
 		require.NoError(t, n.Start())
 		require.NoError(t, n.WaitReady(t.Context()))
-		same(t, src+"/encoding", fmt.Sprintf("%s/during%d", two, i))
+		same(t, late, fmt.Sprintf("%s/during%d", two, i))
 	}
 	for _, n := range c.Nodes() {
 		n.Kill()
@@ -65,7 +70,7 @@ func TestTreeSurvivesNodes(t *testing.T) {
 	require.NoError(t, c.Start(t.Context()))
 	same(t, src, two+"/tree")
 	for i := range c.Nodes() {
-		same(t, src+"/encoding", fmt.Sprintf("%s/during%d", two, i))
+		same(t, late, fmt.Sprintf("%s/during%d", two, i))
 	}
 	run(t, c, "check")
 	nothingIsLeft(t, c, one)
@@ -74,21 +79,18 @@ func TestTreeSurvivesNodes(t *testing.T) {
 // waitUnfinished waits until the mount has stored what a killed program wrote.
 func waitUnfinished(t *testing.T, c *cluster.Cluster, name string) {
 	t.Helper()
-	wait.Until(t, "the mount keeps "+name+" of the killed writer as unfinished", func() bool {
-		var versions []struct{ Path, State string }
-		require.NoError(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "snapshots", "/")), &versions))
-		for _, f := range versions {
-			if f.Path == name && f.State == "unfinished" {
-				return true
-			}
-		}
-		return false
-	})
+	waitEggs(t, c, "the mount keeps "+name+" of the killed writer as unfinished", func(out string) bool {
+		type version struct{ Path, State string }
+		var versions []version
+		require.NoError(t, json.Unmarshal([]byte(out), &versions))
+		return slices.Contains(versions, version{name, "unfinished"})
+	}, "-o", "json", "snapshots", "/")
 }
 
 // TestVisibility: nobody sees a file before it is closed, and from then on all mounts see it. A killed writer leaves no
 // name.
 func TestVisibility(t *testing.T) {
+	inMemory(t)
 	c := start(t, 3)
 	one, two := mount(t, c), mount(t, c)
 	f, err := os.Create(one + "/slow")

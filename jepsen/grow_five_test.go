@@ -62,11 +62,11 @@ func waitVoters(t *testing.T, c *cluster.Cluster, nodes, replicas int) {
 // killed. Then files can be created while any two nodes are dead. Finally the groups shrink to three voters.
 func TestGrowToFiveVoters(t *testing.T) {
 	c := start(t, 3, "--reserve", "1 MiB")
-	l := startMountLoad(t, c)
+	l := startMountLoad(t, c, 20*time.Millisecond)
 	grow(t, c)
 	grow(t, c)
 	waitEven(t, c, 5)
-	o := operator(t, c)
+	o := library(t, c)
 	began := time.Now()
 	run(t, c, "cluster", "set", "replicas=5")
 	time.Sleep(500 * time.Millisecond)

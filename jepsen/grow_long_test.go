@@ -18,7 +18,7 @@ import (
 func TestGrowAndShrink(t *testing.T) {
 	c := start(t, 3, "--gc-interval", "2s", "--reserve", "1 MiB")
 	retireAfter(t, c, 10*time.Second)
-	l := startMountLoad(t, c)
+	l := startMountLoad(t, c, 20*time.Millisecond)
 	begun := time.Now()
 	step := func(what string) {
 		t.Logf("%s: %s; the longest write or read so far %s", what, time.Since(begun).Round(100*time.Millisecond),
@@ -40,7 +40,7 @@ func TestGrowAndShrink(t *testing.T) {
 
 	for _, n := range []*cluster.Node{c.Node(1), four} {
 		run(t, c, "node", "drain", n.Addr)
-		if n := blockFiles(t, n); n > 0 {
+		if n := len(blocksBelow(t, n.Data+"/blocks")); n > 0 {
 			t.Fatalf("a drained node has %d blocks", n)
 		}
 		run(t, c, "node", "remove", n.Addr)

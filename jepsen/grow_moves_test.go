@@ -34,8 +34,8 @@ func diskOf(t *testing.T, o *client.Client, disk eggs.DiskID) string {
 // no block is rebuilt for that. Then a disk loses its content, and its blocks are rebuilt.
 func TestGrowMoves(t *testing.T) {
 	c := start(t, 4, "--gc-interval", "2s", "--reserve", "1 MiB")
-	o := operator(t, c)
-	l := startMountLoad(t, c)
+	o := library(t, c)
+	l := startMountLoad(t, c, 20*time.Millisecond)
 	time.Sleep(5 * time.Second)
 	known := map[string]bool{}
 	for _, n := range listNodes(t, c) {
@@ -57,7 +57,7 @@ func TestGrowMoves(t *testing.T) {
 
 	from, to := c.Node(1), c.Node(2)
 	disk, folder := aDisk(t, o, from, "03")
-	blocks, _ := blocksIn(t, folder)
+	blocks := len(blocksBelow(t, folder))
 	if blocks == 0 {
 		t.Fatal("nothing is on the disk that is to move")
 	}
@@ -80,7 +80,7 @@ func TestGrowMoves(t *testing.T) {
 		}
 	}
 	fullAgain(t, c, time.Minute)
-	if left, _ := blocksIn(t, moved); left == 0 {
+	if len(blocksBelow(t, moved)) == 0 {
 		t.Errorf("none of the %d blocks of a disk that moved is used any more", blocks)
 	}
 

@@ -40,7 +40,7 @@ func refusedBy(t *testing.T, c *cluster.Cluster, words string, args ...string) {
 func TestGrowShort(t *testing.T) {
 	c := start(t, 3, "--block-services", "3", "--reserve", "1 MiB")
 	refusedBy(t, c, "each group has 3 voters and only 2", "node", "drain", c.Node(2).Addr)
-	l := startMountLoad(t, c)
+	l := startMountLoad(t, c, 20*time.Millisecond)
 	four := grow(t, c)
 	waitEven(t, c, 4)
 

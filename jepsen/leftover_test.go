@@ -18,21 +18,19 @@ import (
 	"eggsfs/wire"
 )
 
-// blockFiles counts the files under a node's block folders that hold blocks.
-func blockFiles(t *testing.T, n *cluster.Node) int {
+// blocksBelow returns the files of blocks below a folder.
+func blocksBelow(t *testing.T, folder string) (paths []string) {
 	t.Helper()
-	count := 0
-	blocks := filepath.Join(n.Data, "blocks")
-	require.NoError(t, filepath.WalkDir(blocks, func(path string, d os.DirEntry, err error) error {
+	require.NoError(t, filepath.WalkDir(folder, func(path string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() && isBlock(path) {
-			count++
+			paths = append(paths, path)
 		}
 		if errors.Is(err, fs.ErrNotExist) { // the collector was faster, or the node was refused and has no disks
 			return nil
 		}
 		return err
 	}))
-	return count
+	return paths
 }
 
 // isBlock reports whether a file is a block, whose name is 16 hexadecimal digits.
@@ -81,26 +79,28 @@ func nothingIsLeft(t *testing.T, c *cluster.Cluster, mnt string) {
 	removed := time.Now()
 	deadline := time.Now().Add(7 * time.Minute) // `make e2e` leaves whole trees to collect
 	for {
-		run(t, c, "gc")
+		_, gcErr := c.Eggs(t.Context(), "gc") // fails while gossip has not announced the disks of a restarted node
 		var left []transientFile
 		require.NoError(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "transient-files")), &left))
 		blocks := 0
 		for _, n := range c.Nodes() {
-			blocks += blockFiles(t, n)
+			blocks += len(blocksBelow(t, n.Data+"/blocks"))
 		}
-		if len(left) == 0 && blocks == 0 {
+		inShards := "not counted"
+		if gcErr == nil && len(left) == 0 && blocks == 0 { // a node's collector may still be at the last directories
+			inShards = strings.TrimSpace(run(t, c, "check", "--count"))
+		}
+		if inShards == "1 directories, 0 files, 0 edges, 0 blocks" {
 			break
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("left after everything was removed and collected: %d blocks, transient files %+v", blocks, left)
+			t.Fatalf("left after removal and collection: %d blocks, transient files %+v, in shards: %s; gc: %v",
+				blocks, left, inShards, gcErr)
 		}
 		expireScratchFiles(t, c, left)
 		time.Sleep(time.Second)
 	}
 	run(t, c, "check")
-	if left := run(t, c, "check", "--count"); strings.TrimSpace(left) != "1 directories, 0 files, 0 edges, 0 blocks" {
-		t.Fatalf("left in the shards: %s", left)
-	}
 	t.Logf("nothing is left: removed in %s, collected in %s", removed.Sub(begin).Round(time.Millisecond),
 		time.Since(removed).Round(time.Millisecond))
 }

@@ -17,11 +17,10 @@ import (
 	"eggsfs/jepsen/cluster"
 )
 
+// library opens a client whose calls outlast a restart of the cluster, also on a busy machine.
 func library(t *testing.T, c *cluster.Cluster) *client.Client {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	l, err := client.Open(ctx, client.Config{Addrs: c.Addrs(), KeyFile: c.Key()})
+	l, err := client.Open(t.Context(), client.Config{Addrs: c.Addrs(), KeyFile: c.Key(), Timeout: wait.Limit})
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	return l
@@ -47,6 +46,7 @@ type libraryLoad struct {
 	names   []string // their paths
 	mu      sync.Mutex
 	acked   map[eggs.InodeID][]string
+	begun   atomic.Int64 // numbers the files: one that is lost must not be replaced by a later one
 	made    atomic.Int64 // acknowledged files
 	worst   atomic.Int64 // longest call, ns
 	unknown atomic.Int64
@@ -76,7 +76,7 @@ func (x *libraryLoad) remove(t *testing.T, c *cluster.Cluster) {
 
 func (x *libraryLoad) write(ctx context.Context, l *client.Client, writer int) {
 	for i := 0; ctx.Err() == nil; i++ {
-		dir, name := x.dirs[(writer+i)%len(x.dirs)], fmt.Sprintf("w%d-%d", writer, i)
+		dir, name := x.dirs[(writer+i)%len(x.dirs)], fmt.Sprintf("w%d-%d", writer, x.begun.Add(1))
 		begin := time.Now()
 		err := put(context.Background(), l, dir, name)
 		x.worst.Store(max(x.worst.Load(), int64(time.Since(begin))))

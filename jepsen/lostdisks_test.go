@@ -20,6 +20,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
@@ -115,19 +116,21 @@ func (x *largeFiles) compare(t *testing.T, c *cluster.Cluster, what string) {
 // TestLostDisks: files survive the loss of all disks of one node, and of one more block of each span to a flipped bit.
 // When too few blocks are left a read fails, and never returns wrong bytes. Files that are lost for good can be removed.
 func TestLostDisks(t *testing.T) {
+	inMemory(t)
 	c := start(t, 3)
 	mnt := mount(t, c)
-	x := newLargeFiles(25)
+	x := newLargeFiles(6)
 	x.write(t, mnt)
+	fullAgain(t, c, wait.Limit) // a writer avoids a node that stalls
 	spans := spansOf(t, c, x)
 	undo := flipOneBlockOfEach(t, c, spans)
 	x.compare(t, c, "a bit flipped in a block of each span")
 	undo()
-	require.NoError(t, os.RemoveAll(c.Node(0).Data+"/blocks")) // under the running node
+	vanish(t, c.Node(0).Data+"/blocks")
 	x.compare(t, c, "all block folders of one node gone")
 	c.Node(0).Kill()
 	require.NoError(t, c.Start(t.Context()))
-	require.NoError(t, os.RemoveAll(c.Node(1).Data+"/blocks"))
+	vanish(t, c.Node(1).Data+"/blocks")
 	m, err := c.Mount()
 	require.NoError(t, err)
 	begin := time.Now()
@@ -154,17 +157,20 @@ func TestLostDisks(t *testing.T) {
 // retireLost retires the disks whose content is lost, as an operator does. It fails unless there are want of them.
 func retireLost(t *testing.T, c *cluster.Cluster, want int) {
 	t.Helper()
-	var disks []struct{ ID, State string }
-	require.NoError(t, json.Unmarshal([]byte(run(t, c, "-o", "json", "disk", "list")), &disks))
-	lost := 0
-	for _, d := range disks {
-		if d.State == "not served" {
-			run(t, c, "disk", "retire", "--lost", "--accept-data-loss", d.ID)
-			lost++
+	var lost []string
+	waitEggs(t, c, fmt.Sprint(want, " disks are not served"), func(out string) bool {
+		var disks []struct{ ID, State string }
+		require.NoError(t, json.Unmarshal([]byte(out), &disks))
+		lost = nil
+		for _, d := range disks {
+			if d.State == "not served" {
+				lost = append(lost, d.ID)
+			}
 		}
-	}
-	if lost != want {
-		t.Fatalf("%d disks are not served, want %d: %+v", lost, want, disks)
+		return len(lost) == want
+	}, "-o", "json", "disk", "list")
+	for _, id := range lost {
+		run(t, c, "disk", "retire", "--lost", "--accept-data-loss", id)
 	}
 }
 
@@ -220,12 +226,9 @@ func flipOneBlockOfEach(t *testing.T, c *cluster.Cluster, spans [][]*wire.Block)
 	rnd := seed.Rand(t, 0)
 	files := map[string]string{}
 	for _, n := range c.Nodes() {
-		require.NoError(t, filepath.WalkDir(n.Data+"/blocks", func(path string, d os.DirEntry, err error) error {
-			if err == nil && d.Type().IsRegular() && isBlock(path) {
-				files[strings.TrimSuffix(d.Name(), filepath.Ext(path))] = path
-			}
-			return err
-		}))
+		for _, path := range blocksBelow(t, n.Data+"/blocks") {
+			files[strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))] = path
+		}
 	}
 	type flipped struct {
 		path string

@@ -3,6 +3,7 @@ package jepsen
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -22,6 +23,7 @@ import (
 type mountLoad struct {
 	t        *testing.T
 	one, two string
+	pause    time.Duration // of a writer between files; a reader's is half of it
 	stop     chan struct{}
 	wg       sync.WaitGroup
 
@@ -31,10 +33,11 @@ type mountLoad struct {
 	longest time.Duration // the longest write or read of one file
 }
 
-func startMountLoad(t *testing.T, c *cluster.Cluster) *mountLoad {
+func startMountLoad(t *testing.T, c *cluster.Cluster, pause time.Duration) *mountLoad {
 	t.Helper()
 	l := &mountLoad{
-		t: t, one: mount(t, c), two: mount(t, c), stop: make(chan struct{}), files: map[string][32]byte{},
+		t: t, one: mount(t, c), two: mount(t, c), pause: pause,
+		stop: make(chan struct{}), files: map[string][32]byte{},
 	}
 	t.Cleanup(l.quit) // before the mounts are closed
 	for w := range 2 {
@@ -90,7 +93,7 @@ func (l *mountLoad) write(w int) {
 		l.files[name] = sha256.Sum256(b)
 		l.names = append(l.names, name)
 		l.mu.Unlock()
-		time.Sleep(20 * time.Millisecond)
+		time.Sleep(l.pause)
 	}
 }
 
@@ -111,7 +114,7 @@ func (l *mountLoad) read(w int) {
 			}
 			l.took(begun)
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(l.pause / 2)
 	}
 }
 
@@ -144,25 +147,32 @@ func (l *mountLoad) end() {
 	}
 }
 
+// waitEggs runs eggs with args until it succeeds and its output is ok.
+func waitEggs(t *testing.T, c *cluster.Cluster, what string, ok func(out string) bool, args ...string) {
+	t.Helper()
+	wait.NoError(t, what, func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), wait.Limit)
+		defer cancel()
+		out, err := c.Eggs(ctx, args...)
+		if err == nil && ok(string(out)) {
+			return nil
+		}
+		time.Sleep(pollPause)
+		return errors.Join(err, fmt.Errorf("it prints\n%s", out))
+	})
+}
+
+// pollPause follows a poll that starts a process, or polling would take a core from the nodes.
+const pollPause = 300 * time.Millisecond
+
 func waitHealthy(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	wait.NoError(t, "a healthy cluster", func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), cluster.ReadyLimit)
-		defer cancel()
-		if out, err := c.Eggs(ctx, "status", "--exit-code"); err != nil {
-			return fmt.Errorf("%w\n%s", err, out)
-		}
-		return nil
-	})
+	waitEggs(t, c, "a healthy cluster", func(string) bool { return true }, "status", "--exit-code")
 }
 
 // waitOutput runs eggs with args until its output contains want.
 func waitOutput(t *testing.T, c *cluster.Cluster, want string, args ...string) {
 	t.Helper()
-	wait.NoError(t, fmt.Sprintf("eggs %s prints %q", strings.Join(args, " "), want), func() error {
-		if out := run(t, c, args...); !strings.Contains(out, want) {
-			return fmt.Errorf("it prints\n%s", out)
-		}
-		return nil
-	})
+	what := fmt.Sprintf("eggs %s prints %q", strings.Join(args, " "), want)
+	waitEggs(t, c, what, func(out string) bool { return strings.Contains(out, want) }, args...)
 }

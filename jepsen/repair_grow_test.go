@@ -21,7 +21,7 @@ import (
 
 func retireAfter(t *testing.T, c *cluster.Cluster, d time.Duration) {
 	t.Helper()
-	fact(t, operator(t, c), &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{
+	fact(t, library(t, c), &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{
 		RetireAfterNs: int64(d),
 	}}})
 }
@@ -30,7 +30,7 @@ func retireAfter(t *testing.T, c *cluster.Cluster, d time.Duration) {
 // redundancy. No partial work of the killed nodes is left over.
 func TestRepairResumes(t *testing.T) {
 	c := start(t, 3, "--gc-interval", "2s", "--repair-rate", "1MiB")
-	o := operator(t, c)
+	o := library(t, c)
 	mnt := mount(t, c)
 	src := t.TempDir()
 	sh(t, `for i in $(seq 60); do head -c 4000000 /dev/urandom >%[1]s/f$i; done; cp -a %[1]s/. %[2]s/`, src, mnt)
@@ -102,7 +102,7 @@ func TestMeasureRepair(t *testing.T) {
 		wipe bool
 	}{{"0", false}, {"0", true}, {"64MiB", true}} {
 		c := start(t, 3, "--gc-interval", "10m", "--repair-rate", x.rate)
-		o := operator(t, c)
+		o := library(t, c)
 		mnt := mount(t, c)
 		sh(t, `for i in $(seq 20); do head -c 50000000 /dev/urandom >%[1]s/f$i; done
 			head -c 200000000 /dev/urandom >%[1]s/read`, mnt)

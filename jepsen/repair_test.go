@@ -4,8 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,17 +17,6 @@ import (
 	"eggsfs/jepsen/cluster"
 	"eggsfs/wire"
 )
-
-// operator is a client of the cluster under test.
-func operator(t *testing.T, c *cluster.Cluster) *client.Client {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	o, err := client.Open(ctx, client.Config{Addrs: c.Addrs(), KeyFile: c.Key()})
-	require.NoError(t, err)
-	t.Cleanup(func() { o.Close() })
-	return o
-}
 
 // aDisk returns the id and the folder of one of a node's disks.
 func aDisk(t *testing.T, o *client.Client, n *cluster.Node, folder string) (eggs.DiskID, string) {
@@ -53,17 +42,14 @@ func fact(t *testing.T, o *client.Client, r *wire.CdcRequest) {
 	require.NoError(t, err)
 }
 
-// blocksIn counts the blocks in a disk's folder.
-func blocksIn(t *testing.T, folder string) (n int, one string) {
+// fullestDisk returns the name of the node's block folder with the most blocks. Any given one may have none.
+func fullestDisk(t *testing.T, n *cluster.Node) string {
 	t.Helper()
-	require.NoError(t, filepath.WalkDir(folder, func(path string, d os.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() && isBlock(path) {
-			n++
-			one = path
-		}
-		return nil
+	folders, err := filepath.Glob(n.Data + "/blocks/*")
+	require.NoError(t, err)
+	return filepath.Base(slices.MaxFunc(folders, func(a, b string) int {
+		return len(blocksBelow(t, a)) - len(blocksBelow(t, b))
 	}))
-	return n, one
 }
 
 // fullAgain waits until `eggs explain` reports full redundancy for every file, and returns how long that took.
@@ -102,16 +88,18 @@ func fullAgain(t *testing.T, c *cluster.Cluster, limit time.Duration) time.Durat
 // disk whose folder was emptied is retired after the set time, and its blocks are rebuilt, though a node that repairs is
 // killed meanwhile. Then `eggs explain` says that every file has its full redundancy, and no block is left over.
 func TestRepair(t *testing.T) {
-	c := start(t, 3, "--gc-interval", "2s", "--repair-rate", "20MiB")
-	o := operator(t, c)
+	inMemory(t)
+	// At this rate the nodes' own scrub never reaches a block of more than 1 MiB.
+	c := start(t, 3, "--gc-interval", "2s", "--repair-rate", "4MiB", "--scrub-rate", "1")
+	o := library(t, c)
 	mnt := mount(t, c)
 	src := t.TempDir()
-	sh(t, `for i in $(seq 40); do head -c $((i * 60000)) /dev/urandom >%[1]s/f$i; done
-		head -c 30000000 /dev/urandom >%[1]s/big; cp -a %[1]s/. %[2]s/`, src, mnt)
+	sh(t, `for i in $(seq 40); do head -c $((i * 15000)) /dev/urandom >%[1]s/f$i; done
+		head -c 6000000 /dev/urandom >%[1]s/big; cp -a %[1]s/. %[2]s/`, src, mnt)
 	fullAgain(t, c, wait.Limit)
 
-	drained, folder := aDisk(t, o, c.Node(0), "03")
-	n, _ := blocksIn(t, folder)
+	drained, folder := aDisk(t, o, c.Node(0), fullestDisk(t, c.Node(0)))
+	n := len(blocksBelow(t, folder))
 	if n == 0 {
 		t.Fatal("nothing is on the disk that is to be drained")
 	}
@@ -119,41 +107,40 @@ func TestRepair(t *testing.T) {
 	fact(t, o, &wire.CdcRequest{Op: &wire.CdcRequest_PutDisk{PutDisk: &wire.PutDisk{
 		Disk: &wire.DiskFact{Id: uint64(drained), Draining: true}, Mask: 2,
 	}}})
-	wait.Until(t, "the drained disk is empty", func() bool { left, _ := blocksIn(t, folder); return left == 0 })
+	wait.Until(t, "the drained disk is empty", func() bool { return len(blocksBelow(t, folder)) == 0 })
 	t.Logf("%d blocks drained in %s", n, time.Since(began).Round(time.Millisecond))
 	run(t, c, "migrate")
 
-	rotten, folder := aDisk(t, o, c.Node(1), "05")
-	_, one := blocksIn(t, folder)
-	f, err := os.OpenFile(one, os.O_RDWR, 0)
+	big, err := o.Walk(t.Context(), "/big")
 	require.NoError(t, err)
-	_, err = f.WriteAt([]byte("rot"), 5000)
-	require.NoError(t, err)
-	require.NoError(t, f.Close())
+	flipOneBlockOfEach(t, c, spansOfFile(t, o, big.ID))
 	if out := run(t, c, "-o", "json", "scrub"); !strings.Contains(out, `"bad": 1,`) ||
 		!strings.Contains(out, `"mended": 1,`) {
-		t.Errorf("one block on disk %s was corrupted; scrub says %s", rotten, out)
+		t.Errorf("one block was corrupted; scrub says %s", out)
 	}
 	sh(t, "diff -r %s %s", src, mnt)
 
-	fact(t, o, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{
-		RetireAfterNs: int64(5 * time.Second),
-	}}})
-	emptied, folder := aDisk(t, o, c.Node(2), "07")
-	n, _ = blocksIn(t, folder)
+	retireAfter := func(d time.Duration) {
+		setting := &wire.PutCluster{RetireAfterNs: int64(d)}
+		fact(t, o, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: setting}})
+	}
+	retireAfter(5 * time.Second)
+	name := fullestDisk(t, c.Node(2))
+	emptied, folder := aDisk(t, o, c.Node(2), name)
+	n = len(blocksBelow(t, folder))
 	began = time.Now()
 	sh(t, "find %s -mindepth 1 -delete", folder)
 	waitOutput(t, c, "is retired permanently", "events")
 	t.Logf("the disk was retired %s after it was emptied", time.Since(began).Round(time.Millisecond))
+	retireAfter(time.Hour) // or a slow restart retires the node's disks
 	c.Node(1).Kill()
-	require.NoError(t, c.Node(1).Start())
-	require.NoError(t, c.Node(1).WaitReady(t.Context()))
-	fullAgain(t, c, time.Minute)
+	require.NoError(t, c.Start(t.Context()))
+	fullAgain(t, c, wait.Limit)
 	t.Logf("full redundancy of %d lost blocks %s after the disk was emptied", n, time.Since(began).Round(time.Millisecond))
+	waitFile(t, c.Node(2).Data+"/node.json", `"retired": true`) // a starting node knows it from there only
 	require.NoError(t, c.Node(2).Stop())
-	require.NoError(t, c.Node(2).Start())
-	require.NoError(t, c.Node(2).WaitReady(t.Context()))
-	if d, _ := aDisk(t, o, c.Node(2), "07"); d == emptied {
+	require.NoError(t, c.Start(t.Context()))
+	if d, _ := aDisk(t, o, c.Node(2), name); d == emptied {
 		t.Errorf("no new disk took the place of disk %s, which is retired and empty", emptied)
 	}
 	sh(t, "diff -r %s %s", src, mnt)
@@ -165,14 +152,14 @@ func TestRepair(t *testing.T) {
 // the node is back, `eggs explain` reports less than full redundancy until the blocks are spread over all three nodes.
 // Then any one node may be lost.
 func TestSpreadAgain(t *testing.T) {
+	inMemory(t)
 	c := start(t, 3, "--gc-interval", "2s")
 	mnt := mount(t, c)
 	src := t.TempDir()
 	c.Node(2).Kill()
-	sh(t, `for i in $(seq 8); do head -c $((i * 500000)) /dev/urandom >%[1]s/f$i; done
+	sh(t, `for i in $(seq 8); do head -c $((i * 200000)) /dev/urandom >%[1]s/f$i; done
 		head -c 20000 /dev/urandom >%[1]s/small; cp -a %[1]s/. %[2]s/`, src, mnt)
-	require.NoError(t, c.Node(2).Start())
-	require.NoError(t, c.Node(2).WaitReady(t.Context()))
+	require.NoError(t, c.Start(t.Context()))
 	took := fullAgain(t, c, wait.Limit)
 	t.Logf("full redundancy %s after the node was back", took.Round(time.Millisecond))
 	waitOutput(t, c, "spans again over the", "events")

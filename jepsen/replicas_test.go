@@ -1,38 +1,43 @@
 package jepsen
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"testing"
-	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
-// replicasEqual compares the state hashes of all replicas at the same index (invariant 32). A follower applies an entry
-// when it hears of the next one, and an idle leader sends nothing for up to 40 s. So replicasEqual makes more entries,
-// until all replicas were seen at the same one. Clients must be idle: under load, samples of three nodes may never
-// hit the same entry.
-func replicasEqual(t *testing.T, c *cluster.Cluster, l *client.Client) {
+// replicasEqual compares the state hashes of all replicas of the first n groups at the same index (invariant 32). A
+// follower applies an entry when it hears of the next one, and an idle leader sends nothing for up to 40 s. So
+// replicasEqual makes more entries, until all replicas were seen at the same one. Clients must leave the groups idle:
+// under load, samples of three nodes may never hit the same entry.
+func replicasEqual(t *testing.T, c *cluster.Cluster, l *client.Client, n eggs.GroupID) {
 	t.Helper()
-	for g := range eggs.GroupID(eggs.Groups) {
-		seen := map[uint64]map[int]string{} // by index and node
-		for begin := time.Now(); !replicasMeet(t, c, g, seen); time.Sleep(20 * time.Millisecond) {
-			if time.Since(begin) > time.Minute {
-				t.Fatalf("group %s: the replicas have not reached the same entry: %v", g, seen)
+	pending := map[eggs.GroupID]map[uint64]map[int]string{} // by group, index and node
+	for g := range n {
+		pending[g] = map[uint64]map[int]string{}
+	}
+	wait.NoError(t, "all replicas reach the same entry", func() (err error) {
+		for g, seen := range pending {
+			if replicasMeet(t, c, g, seen) {
+				delete(pending, g)
+				continue
 			}
+			err = fmt.Errorf("group %s: %v", g, seen)
 			if g != eggs.CDCGroup { // the coordinator makes entries by itself
-				_, err := l.Shard(context.Background(), eggs.ShardID(g))
+				_, err := l.Shard(t.Context(), eggs.ShardID(g))
 				require.NoError(t, err)
 			}
 		}
-	}
+		return err
+	})
 }
 
 // replicasMeet adds the current state of each replica to seen, by index and node. It returns true when all replicas

@@ -50,7 +50,7 @@ func upgradeFrom(t *testing.T, r release) {
 	oldProgram, newProgram := buildProgram(t, source), buildProgram(t, "..")
 	c := startOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
-	l := startMountLoad(t, c)
+	l := startMountLoad(t, c, 20*time.Millisecond)
 	m, err := c.MountOf(binaries)
 	require.NoError(t, err)
 	u := &upgrade{t: t, c: c, old: mount(t, c), now: m.Dir, oldBin: old, trees: map[string]string{}}

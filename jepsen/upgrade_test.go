@@ -4,14 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
-	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
@@ -21,18 +20,11 @@ import (
 // automatically. From then on old binaries are refused, with the reason: as a new node; by the data folder; and, if the
 // folder has not recorded the protocol, by an entry in the log or state. All replicas have the same state.
 func TestUpgrade(t *testing.T) {
-	next, built := t.TempDir(), make(chan error, 1)
-	go func() {
-		out, err := exec.Command("go", "build", "-ldflags", "-s -w -X eggsfs/wire.ahead=+", "-o", next+"/",
-			"eggsfs/cmd/eggsnode").CombinedOutput()
-		if err != nil {
-			err = fmt.Errorf("building the next version: %w\n%s", err, out)
-		}
-		built <- err
-	}()
+	next := t.TempDir()
+	sh(t, "go build -ldflags '-s -w -X eggsfs/wire.ahead=+' -o %s/ eggsfs/cmd/eggsnode", next)
+	inMemory(t)
 	c := start(t, 3, "--block-services", "3", "--reserve", "1 MiB")
-	require.NoError(t, <-built)
-	l := startMountLoad(t, c)
+	l := startMountLoad(t, c, 150*time.Millisecond)
 	old := protocol(t, c)
 	for _, n := range c.Nodes() {
 		if v := protocol(t, c); v != old {
@@ -47,16 +39,24 @@ func TestUpgrade(t *testing.T) {
 			t.Errorf("node %d stopped while it led:\n%s", n.Index+1, n.LogTail())
 		}
 	}
-	wait.Until(t, "the upgraded cluster uses the new protocol", func() bool { return protocol(t, c) == old+1 })
+	known, forgot := fmt.Sprintf(`"protocol": %d`, old+1), fmt.Sprintf(`"protocol": %d`, old)
+	waitOutput(t, c, known, "status", "-o", "json")
 	t.Logf("upgraded; the longest write or read of a file took %s", l.slowest().Round(time.Millisecond))
 
+	// The refusals need the protocol in the node's folder, and an entry in it in the node's state.
+	for _, n := range c.Nodes() {
+		waitFile(t, n.Log(), fmt.Sprintf("the cluster speaks protocol %d now", old+1))
+	}
+	lib := library(t, c)
+	_, err := lib.Shard(t.Context(), 0)
+	require.NoError(t, err)
+	replicasEqual(t, c, lib, 1)
 	last := c.Node(2)
 	require.NoError(t, last.Stop())
 	refusedStart(t, last, "the cluster has come to version")
 	file := filepath.Join(last.Data, "node.json")
 	b, err := os.ReadFile(file)
 	require.NoError(t, err)
-	known, forgot := fmt.Sprintf(`"protocol": %d`, old+1), fmt.Sprintf(`"protocol": %d`, old)
 	require.NoError(t, os.WriteFile(file, []byte(strings.Replace(string(b), known, forgot, 1)), 0o600))
 	refusedStart(t, last, "written in version")
 	last.Bin = next
@@ -64,7 +64,7 @@ func TestUpgrade(t *testing.T) {
 	require.NoError(t, last.WaitReady(t.Context()))
 
 	l.end()
-	replicasEqual(t, c, library(t, c))
+	replicasEqual(t, c, lib, eggs.Groups)
 	stranger, err := c.Add()
 	require.NoError(t, err)
 	refusedStart(t, stranger, "the cluster has come to version")

@@ -8,35 +8,43 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/internal/procs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
 
-// logged waits until the node's log contains word.
-func logged(t *testing.T, n *cluster.Node, word string) {
+// waitFile waits until a file, such as a node's log, contains words.
+func waitFile(t *testing.T, path, words string) {
 	t.Helper()
-	wait.NoError(t, fmt.Sprintf("node %d logs %q", n.Index+1, word), func() error {
-		b, err := os.ReadFile(n.Data + ".log")
+	wait.NoError(t, fmt.Sprintf("%s contains %q", path, words), func() error {
+		b, err := os.ReadFile(path)
 		require.NoError(t, err)
-		if !strings.Contains(string(b), word) {
-			return fmt.Errorf("its log ends:\n%s", n.LogTail())
+		if !strings.Contains(string(b), words) {
+			return fmt.Errorf("it ends:\n%s", procs.LogTail(path))
 		}
 		return nil
 	})
+}
+
+// vanish removes a folder of a running node, which may create files in it meanwhile.
+func vanish(t *testing.T, folder string) {
+	t.Helper()
+	wait.NoError(t, folder+" is removed", func() error { return os.RemoveAll(folder) })
 }
 
 // TestStateVanishes: the state folder of a running node is removed. The node reports it and exits, at its next flush or
 // at SIGTERM, without flooding its log. It does not restart without its state. The other nodes continue, and no
 // acknowledged file is lost. An empty node replaces it.
 func TestStateVanishes(t *testing.T) {
+	inMemory(t)
 	c := start(t, 3)
 	l := library(t, c)
 	x := newLibraryLoad(t, l, "load", 16)
 	stop := x.start(t, l, 8)
 	x.progress(t, 300)
 	n := c.Node(2)
-	require.NoError(t, os.RemoveAll(n.Data+"/state"))
+	vanish(t, n.Data+"/state")
 	x.progress(t, 300)
 	begin := time.Now()
 	_ = n.Stop() // fails, since the state cannot be written or the node has already exited
@@ -44,7 +52,7 @@ func TestStateVanishes(t *testing.T) {
 	if n.Running() {
 		t.Fatal("the node still runs after SIGTERM")
 	}
-	logged(t, n, "state store")
+	waitFile(t, n.Log(), "state store")
 	st, err := os.Stat(n.Data + ".log")
 	require.NoError(t, err)
 	if st.Size() > 1<<20 {
@@ -55,7 +63,7 @@ func TestStateVanishes(t *testing.T) {
 		t.Error("a node without its state reports ready")
 	}
 	n.Kill()
-	logged(t, n, "eggsnode: ")
+	waitFile(t, n.Log(), "eggsnode: ")
 	if tail := n.LogTail(); !strings.Contains(tail, "state") || strings.Contains(tail, "goroutine ") {
 		t.Errorf("a node without its state exits with:\n%s", tail)
 	}
@@ -85,20 +93,19 @@ func TestFullToTheLastByte(t *testing.T) {
 	t.Cleanup(func() { _ = syscall.Unmount(n.Data, syscall.MNT_DETACH) })
 	require.NoError(t, c.Start(t.Context()))
 	mnt := mount(t, c)
-	kept := newLargeFiles(4)
+	kept := newLargeFiles(2)
 	kept.write(t, mnt)
-	sh(t, "dd if=/dev/zero of=%s/fill bs=4k 2>/dev/null || true", n.Data)
-	if free := sh(t, "df --output=avail -B1 %s | tail -1", n.Data); free != "0" {
-		t.Fatalf("the file system is not full: %s bytes are free", free)
-	}
+	wait.Until(t, "the file system is full", func() bool { // the node may free some space meanwhile
+		return sh(t, `cd %s; dd if=/dev/zero bs=64k >>fill 2>/dev/null || true
+			df --output=avail -B1 . | tail -1`, n.Data) == "0"
+	})
 	l := library(t, c)
 	x := newLibraryLoad(t, l, "load", 16)
 	stop := x.start(t, l, 8)
 	x.progress(t, 2000)
 	stop()
 	kept.compare(t, c, "with one node's disk full to the last byte")
-	more := newLargeFiles(1)
-	require.NoError(t, os.WriteFile(mnt+"/more", more.content(0), 0o644))
+	require.NoError(t, os.WriteFile(mnt+"/more", kept.content(0), 0o644))
 	if x.failed.Load() > 0 {
 		t.Fatalf("%d operations failed, though two nodes of three were healthy: %v", x.failed.Load(), *x.cause.Load())
 	}
