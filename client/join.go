@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -42,7 +43,8 @@ const (
 // removed. It replaces nothing: Kind Exist if a different file has the name.
 //
 // After a failure or a crash, any client can resume it within two hours by repeating the call with the same parts. Up
-// to 300 parts and 4 GiB are joined atomically. Concurrent identical calls all return the same file.
+// to 300 parts and 4 GiB are joined atomically. Concurrent identical calls all return the same file. A
+// directory has one larger join at a time: another fails with Kind Conflict until the first is done or has expired.
 //
 // Between the requests of a larger join, no snapshot policy protects the parts. With a key of the role client it
 // therefore fails with Kind Permission, before it changes any part, unless dir's own snapshot policy keeps nothing.
@@ -92,15 +94,20 @@ func (c *Client) joined(ctx context.Context, dir eggs.InodeID, name string, part
 		return Attr{}, false, err
 	}
 	if len(parts) > 0 {
-		first, err := c.direct.lookupName(ctx, dir, parts[0].Name)
-		if err == nil && first.Target == parts[0].ID {
-			return Attr{}, false, eggs.Exist
-		}
-		if err != nil && !errors.Is(err, eggs.NotExist) {
-			return Attr{}, false, err
+		if there, err := c.hasPart(ctx, dir, parts[0]); there || err != nil {
+			return Attr{}, false, cmp.Or(err, error(eggs.Exist))
 		}
 	}
 	return *e.Attr, true, nil
+}
+
+// hasPart reports whether a part is still in its directory.
+func (c *Client) hasPart(ctx context.Context, dir eggs.InodeID, p Part) (bool, error) {
+	e, err := c.direct.lookupName(ctx, dir, p.Name)
+	if errors.Is(err, eggs.NotExist) {
+		return false, nil
+	}
+	return err == nil && e.Target == p.ID, err
 }
 
 // joinTarget is the file under construction to which the parts are appended.
@@ -118,8 +125,7 @@ type joinTarget struct {
 // beginJoin constructs the file, or finds the one that an earlier call has begun.
 func (c *Client) beginJoin(ctx context.Context, dir eggs.InodeID, name string, parts []Part) (*joinTarget, error) {
 	j := &joinTarget{c: c, dir: dir, name: name, parts: parts}
-	once := len(j.next()) == len(parts)
-	if !once {
+	if len(j.next()) < len(parts) {
 		d, err := c.direct.stat(ctx, dir)
 		if err != nil {
 			return nil, err
@@ -151,18 +157,6 @@ func (c *Client) beginJoin(ctx context.Context, dir eggs.InodeID, name string, p
 		return nil, err
 	}
 	j.id, j.cookie = eggs.InodeID(r.Constructed.Id), r.Constructed.Cookie
-	if once {
-		return j, nil
-	}
-	v := binary.LittleEndian.AppendUint64([]byte{joinVersion1}, uint64(j.id))
-	err = j.c.apply(ctx, j.dir, xattrVerb(&wire.SetXattr{
-		Id: uint64(dir), Name: joinXattr, Value: append(v, j.cookie...), Create: true,
-	}))
-	if err != nil {
-		j.scrap(ctx)
-		return nil, err
-	}
-	j.recorded = true
 	return j, nil
 }
 
@@ -189,6 +183,12 @@ func (j *joinTarget) next() []Part {
 func (j *joinTarget) run(ctx context.Context, o JoinOptions) error {
 	at := int64(0)
 	for at < j.size && len(j.parts) > 0 {
+		// The sizes alone may agree with those of other parts. A part that the file has is gone from the directory.
+		if there, err := j.c.hasPart(ctx, j.dir, j.parts[0]); err != nil {
+			return err
+		} else if there {
+			break
+		}
 		at += j.parts[0].Size
 		j.parts = j.parts[1:]
 	}
@@ -208,6 +208,8 @@ func (j *joinTarget) run(ctx context.Context, o JoinOptions) error {
 		j.parts = j.parts[len(some):]
 		if len(j.parts) == 0 {
 			verbs = append(verbs, j.linkVerbs(o)...)
+		} else if !j.recorded {
+			verbs = append(verbs, j.recordVerb())
 		}
 		err := j.c.apply(ctx, j.dir, verbs...)
 		if err != nil && !j.recorded && eggs.KindOf(err) != eggs.Indeterminate {
@@ -216,8 +218,14 @@ func (j *joinTarget) run(ctx context.Context, o JoinOptions) error {
 		if err != nil || len(j.parts) == 0 {
 			return err
 		}
-		j.size = at
+		j.size, j.recorded = at, true
 	}
+}
+
+// recordVerb sets joinXattr. It goes with the first parts, so a call that finds them gone leaves no record.
+func (j *joinTarget) recordVerb() *wire.Verb {
+	v := binary.LittleEndian.AppendUint64([]byte{joinVersion1}, uint64(j.id))
+	return xattrVerb(&wire.SetXattr{Id: uint64(j.dir), Name: joinXattr, Value: append(v, j.cookie...), Create: true})
 }
 
 // linkVerbs give the file its attributes and its name.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 
@@ -70,6 +71,41 @@ func TestJoin(t *testing.T) {
 		t.Errorf("the other part: %v", err)
 	}
 	memcluster.Check(t, c)
+}
+
+// TestLargeJoinTooLate: a call that finds its first parts gone, as one does that a concurrent call has overtaken,
+// leaves no record in the directory.
+func TestLargeJoinTooLate(t *testing.T) {
+	c := memcluster.New(t, memcluster.Config{}).Client()
+	dir := memcluster.Mkdir(t, c, eggs.Root, "d")
+	all, _ := parts(t, c, dir, slices.Repeat([]int{1}, 301)...)
+	must(t, c.Unlink(bg, dir, all[0].Name, 0))
+	if _, err := c.Join(bg, dir, "whole", all, client.JoinOptions{}); eggs.KindOf(err) != eggs.NotExist {
+		t.Errorf("a part that is gone: %v", err)
+	}
+	if a, err := c.Stat(bg, dir); err != nil || len(a.Xattrs) > 0 {
+		t.Errorf("the directory remembers %v, %v", a.Xattrs, err)
+	}
+}
+
+// TestJoinResumesOnlyItsOwn: a join must not continue the file of an interrupted join of other parts, even if the sizes
+// agree.
+func TestJoinResumesOnlyItsOwn(t *testing.T) {
+	c := memcluster.New(t, memcluster.Config{}).Client()
+	dir := memcluster.Mkdir(t, c, eggs.Root, "d")
+	all, want := parts(t, c, dir, slices.Repeat([]int{4}, 302)...)
+	missing := client.Part{Name: "missing", ID: all[0].ID, Size: 4}
+	if _, err := c.Join(bg, dir, "a", append(all[:300:300], missing), client.JoinOptions{}); err == nil {
+		t.Fatal("a missing part was joined")
+	}
+	other := slices.Clone(all[:301])
+	other[150] = all[301]
+	if _, err := c.Join(bg, dir, "b", other, client.JoinOptions{}); eggs.KindOf(err) != eggs.Conflict {
+		t.Fatalf("other parts of the same sizes: %v", err)
+	}
+	a, err := c.Join(bg, dir, "a", all, client.JoinOptions{})
+	must(t, err)
+	wantContent(t, c, a.ID, want)
 }
 
 // TestJoinInterrupted: more parts than one request joins. Some callers are canceled midway, and then three resume
