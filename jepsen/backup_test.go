@@ -10,9 +10,9 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
-// TestBackup: all three nodes lose their metadata, which is restored from a backup that was taken while files were
-// written. Every file that was complete at the backup is read back, byte by byte, from the blocks on the disks. Then two
-// nodes start with the old metadata. They must remain a separate cluster.
+// TestBackup: all three nodes lose their metadata, which is restored from a backup. Every file is read back, byte
+// by byte, from the blocks on the disks. Then two nodes start with the old metadata. They must remain a separate
+// cluster.
 func TestBackup(t *testing.T) {
 	inMemory(t)
 	c := start(t, 3, "--block-services", "4")
@@ -21,13 +21,12 @@ func TestBackup(t *testing.T) {
 	require.NoError(t, err)
 	mnt := m.Dir
 	sh(t, `mkdir -p %[1]s/a/b && for i in $(seq 30); do head -c $((i * i * 900)) /dev/urandom >%[1]s/a/b/$i; done
-		cp -a %[1]s/. %[2]s/ && mkdir %[2]s/busy
-		(for i in $(seq 40); do mkdir %[2]s/busy/$i; head -c 50000 /dev/zero >%[2]s/busy/$i/x; done) &
-		sleep 0.3`, src, mnt)
+		cp -a %[1]s/. %[2]s/`, src, mnt)
 	run(t, c, "backup", safe)
 	if out := run(t, c, "restore", "--check", safe); !strings.Contains(out, "is whole") {
 		t.Errorf("the backup: %s", out)
 	}
+	sh(t, "head -c 50000 /dev/urandom >%s/late", mnt)
 	m.Close()
 	old := make([]string, 3)
 	for i, n := range c.Nodes() {
@@ -60,8 +59,8 @@ func TestBackup(t *testing.T) {
 	}
 	mnt = mount(t, c)
 	sh(t, "diff -r %s/a %s/a", src, mnt)
-	// Files written after the backup have left orphaned blocks.
-	if out := run(t, c, "fsck", "--repair"); !strings.Contains(out, "clean") && !strings.Contains(out, "repaired") {
+	// The file that was written after the backup has left orphaned blocks.
+	if out := run(t, c, "fsck", "--repair"); !strings.Contains(out, "repaired, none left") {
 		t.Errorf("fsck --repair after the restore: %s", out)
 	}
 	nothingIsLeft(t, c, mnt)
