@@ -29,8 +29,7 @@ type Machine struct {
 	steps  stepMemory
 	begun  begun
 
-	version uint32 // the latest of the entries that made the state
-
+	version    atomic.Uint32            // the latest of the entries that made the state
 	unreported atomic.Uint64            // as state.unreported, for other goroutines
 	narrow     atomic.Uint64            // as state.narrow
 	hasBlocks  atomic.Bool              // state.blocks is not 0
@@ -84,17 +83,19 @@ func NewMachine(shard eggs.ShardID, key *auth.Key) *Machine {
 
 // Restored resets the caches.
 func (m *Machine) Restored(r statestore.Reader) {
-	m.cached, m.due, m.version, m.steps = nil, 0, 0, nil
+	m.cached, m.due, m.steps = nil, 0, nil
 	st := readState(r)
 	m.unreported.Store(st.unreported)
 	m.narrow.Store(st.narrow)
 	m.time.Store(int64(st.time))
 	m.hasBlocks.Store(st.blocks > 0)
+	version := uint32(0)
 	if v, ok := r.Get([]byte{tableVersion}); ok {
-		m.version = binary.BigEndian.Uint32(v)
+		version = binary.BigEndian.Uint32(v)
 	}
+	m.version.Store(version)
 	m.readLeases(r)
-	if err := wire.CheckEntry(m.version); err != nil {
+	if err := wire.CheckEntry(version); err != nil {
 		panic(err)
 	}
 	m.begun.reset()
@@ -193,7 +194,7 @@ func (a *apply) start() {
 	} else {
 		a.state = *a.m.cached
 	}
-	if v := a.version(); v > a.m.version {
+	if v := a.version(); v > a.m.version.Load() {
 		a.tx.Set([]byte{tableVersion}, binary.BigEndian.AppendUint32(nil, v))
 	}
 	a.first = max(eggs.Time(a.entry.Clock), a.state.time+1)
@@ -203,7 +204,7 @@ func (a *apply) start() {
 }
 
 // version returns the state's version after this entry.
-func (a *apply) version() uint32 { return max(a.m.version, a.entry.Version, 1) }
+func (a *apply) version() uint32 { return max(a.m.version.Load(), a.entry.Version, 1) }
 
 // genesis is done by the first entry of the shard that has the root.
 func (a *apply) genesis() {
@@ -229,7 +230,8 @@ func (a *apply) finish() {
 	a.tx.Set([]byte{tableState}, a.state.encode())
 	a.noteLeases()
 	cached := a.state
-	a.m.cached, a.m.due, a.m.version = &cached, a.due, a.version()
+	a.m.cached, a.m.due = &cached, a.due
+	a.m.version.Store(a.version())
 	a.m.steps.forget(a.purged)
 	a.m.unreported.Store(a.state.unreported)
 	a.m.narrow.Store(a.state.narrow)

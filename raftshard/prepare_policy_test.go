@@ -22,3 +22,18 @@ func TestFilesPolicyNeedsItsVersion(t *testing.T) {
 		t.Fatalf("after the upgrade: %v, %v", r, err)
 	}
 }
+
+// TestLeaderBehindItsState: a leader that did not know the cluster's version yet wrote entries of the oldest one, which
+// ignore LinkFile.replaces. Of two concurrent appends to a file both succeeded, and one was lost.
+func TestLeaderBehindItsState(t *testing.T) {
+	b := newBench(t)
+	behind := b.s.version
+	b.s.version = func() uint32 { return wire.MaxVersion }
+	b.do(t, b.create(t, "log", []byte("x"))...)
+	b.s.version = behind
+	verbs := b.create(t, "log", []byte("y"))
+	verbs[len(verbs)-1].GetLinkFile().Replaces = uint64(eggs.Root)
+	if r, err := b.s.Do(t.Context(), b.request(verbs...)); err != nil || eggs.Kind(r.Error.GetKind()) != eggs.Conflict {
+		t.Errorf("a link that names another version than the current one: %v, %v", r, err)
+	}
+}

@@ -105,7 +105,7 @@ type Shard struct {
 func New(c Config) *Shard {
 	s := &Shard{
 		id: c.Shard, group: c.Group, machine: c.Machine, key: c.Key, blocks: c.Blocks,
-		clock: c.Clock, logger: c.Logger, version: c.Version, holders: c.Holders, topology: c.Topology,
+		clock: c.Clock, logger: c.Logger, holders: c.Holders, topology: c.Topology,
 	}
 	if s.topology == nil {
 		s.topology = func() safety.Topology { return safety.Topology{} }
@@ -113,9 +113,11 @@ func New(c Config) *Shard {
 	if s.holders == nil {
 		s.holders = noHolders{}
 	}
-	if s.version == nil {
-		s.version = func() uint32 { return wire.Writes(0) }
+	if c.Version == nil {
+		c.Version = func() uint32 { return wire.Writes(0) }
 	}
+	// The state shows that the cluster has reached its version, even if this node has not heard of it.
+	s.version = func() uint32 { return max(c.Version(), c.Machine.version.Load()) }
 	if s.key == nil {
 		s.key = c.Machine.key
 	}

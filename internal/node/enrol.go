@@ -95,6 +95,10 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 		n.fail(err)
 		return err
 	}
+	// A member may lead a shard at once, and entries of an earlier version ignore conditions that clients rely on.
+	if _, err := n.adoptVersion(facts.Protocol); err != nil {
+		return err
+	}
 	if err := forEach(n.blocks.Disks(), func(d *wire.DiskStatus) error {
 		return n.enrolDisk(ctx, facts, d)
 	}); err != nil {

@@ -27,26 +27,34 @@ func announces(cluster uint32) uint32 {
 	return min(wire.MaxVersion, cluster+1)
 }
 
-// followVersion takes the cluster's version from the facts and writes it into node.json, so that an older binary
-// refuses the data directory before it changes anything. Then it names the next version, if it speaks that.
+// followVersion adopts the cluster's version. Then the node names the next version, if it speaks that.
 func (n *Node) followVersion(facts *wire.Facts) error {
-	v := facts.Protocol
+	rose, err := n.adoptVersion(facts.Protocol)
+	if rose && (facts.Protocol < wire.MaxVersion || n.lacksHostName(facts)) {
+		n.background(n.enrol)
+	}
+	return err
+}
+
+// adoptVersion has the shards write entries of the cluster's version, and reports whether that is news. It writes the
+// version into node.json, so that an older binary refuses the data directory before it changes anything.
+func (n *Node) adoptVersion(v uint32) (rose bool, err error) {
 	if v <= n.version.Load() {
-		return nil
+		return false, nil
 	}
 	if err := n.understands(v); err != nil {
-		return err
+		return false, err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if v <= n.version.Load() { // a concurrent call was first
+		return false, nil
+	}
 	n.identity.Protocol = v
 	if err := n.identity.save(n.cfg.Data); err != nil {
 		n.log.Warn("the cluster's version is not noted", "err", err) // log and state have it, too
 	}
 	n.version.Store(v)
-	if v < wire.MaxVersion || n.lacksHostName(facts) {
-		n.background(n.enrol)
-	}
 	n.events.add("info", fmt.Sprintf("the cluster speaks protocol %d now", v))
-	return nil
+	return true, nil
 }
