@@ -42,10 +42,15 @@ Exit codes: 0 all blocks are good or repaired, 6 some could not be checked or re
 
 // scrub checks the blocks of all files, or of those below a path, and rebuilds the bad ones.
 func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit int64) error {
+	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
 	var bad []*wire.BadBlock
-	s := repair.NewScrubber(repair.ScrubberConfig{
-		Client: c, Rate: limit, Bad: func(b *wire.BadBlock) { bad = append(bad, b) },
-	})
+	var s *repair.Scrubber
+	s = repair.NewScrubber(repair.ScrubberConfig{Client: c, Rate: limit, Bad: func(b *wire.BadBlock) {
+		m.Report(b)
+		if s.Stats().Bad > uint64(len(bad)) { // otherwise it is intact, and only marked as damaged
+			bad = append(bad, b)
+		}
+	}})
 	stop := logProgress(ctx, o, func(time.Duration) string {
 		st := s.Stats()
 		return fmt.Sprintf("%d files, %s checked, %d blocks bad", st.Files, humanize.IBytes(st.Bytes), st.Bad)
@@ -58,19 +63,17 @@ func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit 
 	}
 	var repaired repair.MigratorStats
 	if err == nil {
-		repaired, err = repairBad(ctx, c, bad)
+		repaired, err = repairBad(ctx, c, m, bad)
 	}
 	stop()
 	return scrubbed(o, s.Stats(), repaired, err)
 }
 
-// repairBad rebuilds bad blocks. The nodes learn of them meanwhile and may be faster: blocks that they have replaced
-// count as repaired, too.
-func repairBad(ctx context.Context, c client.Operator, bad []*wire.BadBlock) (repair.MigratorStats, error) {
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
-	for _, b := range bad {
-		m.Report(b)
-	}
+// repairBad rebuilds the bad blocks that were reported to m. The nodes learn of them meanwhile and may be faster:
+// blocks that they have replaced count as repaired, too.
+func repairBad(
+	ctx context.Context, c client.Operator, m *repair.Migrator, bad []*wire.BadBlock,
+) (repair.MigratorStats, error) {
 	st, err := m.Once(ctx, []eggs.DiskID{})
 	if err != nil || st.Blocks >= uint64(len(bad)) {
 		return st, err

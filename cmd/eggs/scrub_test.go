@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -22,7 +23,11 @@ func TestScrubAfterFasterRepair(t *testing.T) {
 	}
 	w.Disk(eggs.DiskID(bad[0].Disk)).Corrupt(false)
 	for _, who := range []string{"the faster", "the slower"} {
-		if st, err := repairBad(t.Context(), c, bad); err != nil || st.Blocks != 1 {
+		m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1})
+		for _, b := range bad {
+			m.Report(b)
+		}
+		if st, err := repairBad(t.Context(), c, m, bad); err != nil || st.Blocks != 1 {
 			t.Errorf("%s repair counts %d blocks, want 1: %v", who, st.Blocks, err)
 		}
 	}
