@@ -105,7 +105,7 @@ func TestConditionalPutRace(t *testing.T) {
 				in.IfMatch, in.IfNoneMatch = match, noneMatch
 				began := time.Now()
 				_, errs[i] = g.PutObject(s.ctx, in)
-				if errors.Is(errs[i], errPutting) && time.Since(began) > putTries*putPause {
+				if errors.Is(errs[i], errPutting) && time.Since(began) > (putTries-3)*putPause<<3 {
 					errs[i] = s3err.GetAPIError(s3err.ErrPreconditionFailed) // the winner took longer than all tries
 				}
 			})
