@@ -44,7 +44,8 @@ const (
 //
 // After a failure or a crash, any client can resume it within two hours by repeating the call with the same parts. Up
 // to 300 parts and 4 GiB are joined atomically. Concurrent identical calls all return the same file. A
-// directory has one larger join at a time: another fails with Kind Conflict until the first is done or has expired.
+// directory has one larger join at a time: another fails with Kind Conflict until the first is done or has expired,
+// unless its own leading parts are gone and have the same total size as those joined so far.
 //
 // Between the requests of a larger join, no snapshot policy protects the parts. With a key of the role client it
 // therefore fails with Kind Permission, before it changes any part, unless dir's own snapshot policy keeps nothing.
