@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/cdc"
 	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/raftgroup"
@@ -75,7 +76,7 @@ func withDisks(t *testing.T, cfg Config) *Node {
 	t.Helper()
 	n, err := openDataDir(t, cfg)
 	require.NoError(t, err)
-	n.host, n.router = &raftgroup.Host{}, newRouter(n)
+	n.host, n.cdcState, n.router = &raftgroup.Host{}, cdc.NewMachine(), newRouter(n)
 	require.NoError(t, errors.Join(n.findDisks(), n.openDisks(), n.rememberIDs()))
 	t.Cleanup(n.blocks.Close)
 	udp, err := n.cfg.Network.ListenPacket(n.Addr())

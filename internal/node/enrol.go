@@ -95,7 +95,9 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 		n.fail(err)
 		return err
 	}
-	// A member may lead a shard at once, and entries of an earlier version ignore conditions that clients rely on.
+	// A member may lead a shard at once. Without the facts it would choose too little parity, and entries of an earlier
+	// version ignore conditions that clients rely on.
+	n.router.setFacts(facts)
 	if _, err := n.adoptVersion(facts.Protocol); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
@@ -43,5 +44,22 @@ func TestDropAsksLeader(t *testing.T) {
 	err := n.hostGroups(t.Context(), drop)
 	if eggs.KindOf(err) != eggs.Stale || n.host.Group(group) == nil || !slices.Contains(n.identity.Groups, group) {
 		t.Errorf("the only voter was asked to drop its replica: error %v, replica kept: %t", err, n.host.Group(group) != nil)
+	}
+}
+
+// TestDroppedCoordinator: a node that has dropped its replica of the coordinator does not admit keys by that replica's
+// list, which misses later revocations. Nor does it fall back to older facts.
+func TestDroppedCoordinator(t *testing.T) {
+	n := startNode(t, Config{BlockServices: -1})
+	keyFor(t, n, auth.Client, "mount")
+	who := auth.Identity{Role: auth.Client, Key: auth.KeyID(n.cdcState.Keys()[0].Id), Name: "mount"}
+	require.NoError(t, (&keyList{n: n}).admit(who))
+	before := n.router.Facts().Version
+	require.NoError(t, n.dropGroup(eggs.CDCGroup))
+	if err := (&keyList{n: n}).admit(who); eggs.KindOf(err) != eggs.Unavailable {
+		t.Errorf("no coordinator can confirm the key: %v", err)
+	}
+	if now := n.router.Facts().Version; now < before {
+		t.Errorf("the facts went back from version %d to %d", before, now)
 	}
 }

@@ -57,7 +57,8 @@ func (l *keyList) admit(who auth.Identity) error {
 	if who.Role == auth.Operator {
 		return nil
 	}
-	if f := factOfKey(l.n.cdcState.Keys(), who.Key); f != nil {
+	held := l.n.host.Group(eggs.CDCGroup) != nil // the list of a dropped replica misses later revocations
+	if f := factOfKey(l.n.cdcState.Keys(), who.Key); f != nil && (held || f.Revoked != 0) {
 		return keyError(who, f)
 	}
 	keys, err := l.ask(who.Key)

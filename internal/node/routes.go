@@ -55,26 +55,24 @@ func (r *router) Changed() <-chan struct{} {
 	return r.changed
 }
 
-// Facts returns the durable facts as this node has them, never nil.
+// Facts returns the newest durable facts that this node has, never nil: those of its replica of the coordinator, which
+// may be new or dropped, or those that it asked for.
 func (r *router) Facts() *wire.Facts {
 	r.mu.Lock()
-	facts := r.facts
+	asked := r.facts
 	r.mu.Unlock()
-	if r.n.host.Group(eggs.CDCGroup) != nil { // a new replica has older facts for a while
-		if here := r.n.cdcState.Facts(); here.Version >= facts.GetVersion() {
-			return here
-		}
+	if here := r.n.cdcState.Facts(); here.Version >= asked.GetVersion() {
+		return here
 	}
-	if facts == nil {
-		return &wire.Facts{}
-	}
-	return facts
+	return asked
 }
 
 func (r *router) setFacts(f *wire.Facts) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.facts = f
+	if f.Version >= r.facts.GetVersion() {
+		r.facts = f
+	}
 }
 
 // freeEvery is how often clients are sent the free space of so many disks, if nothing else has changed. It changes

@@ -31,7 +31,7 @@ func announces(cluster uint32) uint32 {
 func (n *Node) followVersion(facts *wire.Facts) error {
 	rose, err := n.adoptVersion(facts.Protocol)
 	if rose && (facts.Protocol < wire.MaxVersion || n.lacksHostName(facts)) {
-		n.background(n.enrol)
+		n.enrolAgain()
 	}
 	return err
 }

@@ -22,4 +22,7 @@ func TestMemberKnowsVersion(t *testing.T) {
 	if v := n.writes(); v != wire.MaxVersion {
 		t.Errorf("a member writes entries of version %d", v)
 	}
+	if factOfNode(n.router.Facts(), first.id) == nil {
+		t.Error("a member does not have the facts")
+	}
 }
