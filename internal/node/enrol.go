@@ -98,7 +98,7 @@ func (n *Node) tryEnrol(ctx context.Context) error {
 	// A member may lead a shard at once. Without the facts it would choose too little parity, and entries of an earlier
 	// version ignore conditions that clients rely on.
 	n.router.setFacts(facts)
-	if _, err := n.adoptVersion(facts.Protocol); err != nil {
+	if err := n.followVersion(facts); err != nil {
 		return err
 	}
 	if err := forEach(n.blocks.Disks(), func(d *wire.DiskStatus) error {

@@ -27,34 +27,29 @@ func announces(cluster uint32) uint32 {
 	return min(wire.MaxVersion, cluster+1)
 }
 
-// followVersion adopts the cluster's version. Then the node names the next version, if it speaks that.
+// followVersion takes the cluster's version from the facts and writes it into node.json, so that an older binary
+// refuses the data directory before it changes anything. Then it names the next version, if it speaks that.
 func (n *Node) followVersion(facts *wire.Facts) error {
-	rose, err := n.adoptVersion(facts.Protocol)
-	if rose && (facts.Protocol < wire.MaxVersion || n.lacksHostName(facts)) {
-		n.enrolAgain()
-	}
-	return err
-}
-
-// adoptVersion has the shards write entries of the cluster's version, and reports whether that is news. It writes the
-// version into node.json, so that an older binary refuses the data directory before it changes anything.
-func (n *Node) adoptVersion(v uint32) (rose bool, err error) {
+	v := facts.Protocol
 	if v <= n.version.Load() {
-		return false, nil
+		return nil
 	}
 	if err := n.understands(v); err != nil {
-		return false, err
+		return err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if v <= n.version.Load() { // a concurrent call was first
-		return false, nil
+		return nil
 	}
 	n.identity.Protocol = v
 	if err := n.identity.save(n.cfg.Data); err != nil {
 		n.log.Warn("the cluster's version is not noted", "err", err) // log and state have it, too
 	}
 	n.version.Store(v)
+	if v < wire.MaxVersion || n.lacksHostName(facts) {
+		n.enrolAgain()
+	}
 	n.events.add("info", fmt.Sprintf("the cluster speaks protocol %d now", v))
-	return true, nil
+	return nil
 }
