@@ -344,13 +344,10 @@ func TestStepsBesideStoppedHolder(t *testing.T) {
 
 // TestNoLeasesBeforeAllKnowThem: a node of the previous version may be elected next, and would not wait for holders.
 func TestNoLeasesBeforeAllKnowThem(t *testing.T) {
+	defer func(v uint32) { wire.MaxVersion = v }(wire.MaxVersion)
+	wire.MaxVersion = 3
 	testLeases(t, func(x *leaseTest) {
-		r := x.leader()
-		r.shard = raftshard.New(raftshard.Config{
-			Shard: eggs.Root.Shard(), Group: r, Machine: r.machine.(*raftshard.Machine), Holders: recaller{x.w},
-			Version: func() uint32 { return 3 },
-		})
-		if x.browse(r, 1, "name").Lease != nil {
+		if x.browse(x.leader(), 1, "name").Lease != nil {
 			t.Error("a directory is leased")
 		}
 	})
