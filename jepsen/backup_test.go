@@ -60,8 +60,8 @@ func TestBackup(t *testing.T) {
 	mnt = mount(t, c)
 	sh(t, "diff -r %s/a %s/a", src, mnt)
 	// The file that was written after the backup has left orphaned blocks.
-	if out := run(t, c, "fsck", "--repair"); !strings.Contains(out, "repaired, none left") {
-		t.Errorf("fsck --repair after the restore: %s", out)
+	if out, err := c.Eggs(t.Context(), "fsck", "--repair"); !strings.Contains(string(out), "repaired, none left") {
+		t.Errorf("fsck --repair after the restore: %s: %v", out, err)
 	}
 	nothingIsLeft(t, c, mnt)
 }
