@@ -217,6 +217,9 @@ func TestDrillOfReleases(t *testing.T) {
 		if len(r.Faults) > 0 || len(c.Routes().Disks) > 0 {
 			t.Errorf("%s: faults %q, disks %v", name, r.Faults, c.Routes().Disks)
 		}
+		if line := n.ReadyLine(); strings.Contains(line, "copy the key") || strings.Contains(line, "--join") {
+			t.Errorf("%s: the drill advises to replace the live key, or to join: %s", name, line)
+		}
 		for addr := range network.dialed.Range {
 			if addr != n.Addr() && addr != "127.0.0.1:0" { // its own, after and before it has a port
 				t.Errorf("%s: the drill dials %s", name, addr)

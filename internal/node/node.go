@@ -210,7 +210,7 @@ func (n *Node) WebAddr() string {
 func (n *Node) ReadyLine() string {
 	key := n.identity.KeyFile
 	line := fmt.Sprintf("ready: mount with  eggsfuse --key-file %s %s MOUNTPOINT", key, n.Addr())
-	if n.identity.First {
+	if n.identity.First && !n.identity.Lineage.isDrill() { // a drill's key must not replace the live cluster's
 		line += fmt.Sprintf("   (copy the key to /etc/eggsfs/cluster.key and --key-file can be left out;"+
 			" another node joins with  eggsnode --data DIR --listen HOST:PORT --join %s --key-file %s)",
 			n.Addr(), key)
