@@ -205,7 +205,7 @@ func TestDiagnosis(t *testing.T) {
 		{"a disk is missing, and there are enough others", 4, func(s scene) {
 			s.lose(2, 1)
 			s.facts.Disks[3].SilentSince = int64(time.Hour)
-		}, Degraded, []string{"disk 00000015 of node 00000002 is missing → --disk … automatic retirement at 1970"}},
+		}, Degraded, []string{"disk 00000015 of node 00000002 is missing → --disk … automatic retirement at 1970 … retire --lost"}},
 		{"a node has a copy of another node's disk", 3, func(s scene) {
 			s.Nodes[1].Disks = append(s.Nodes[1].Disks, &wire.DiskStatus{Path: "/mnt/d9", Error: "it is a copy of disk 1"})
 		}, Degraded, []string{"disk /mnt/d9 of node 00000002 does not serve: it is a copy → do not retire the original"}},
@@ -234,7 +234,15 @@ func TestDiagnosis(t *testing.T) {
 			for _, n := range s.Nodes {
 				n.Disks[0].Writable, n.Disks[1].Free = false, 0
 			}
-		}, Unavailable, []string{"files over 128 KiB can't be written: 4+2 needs 6 disks with free space, and there are 0 (6 full)"}},
+		}, Unavailable, []string{"files that are not inline can't be written: 4+2 needs 6 disks … there are 0 (6 full)"}},
+		{"one disk has free space, and small files need no parity", 3, func(s scene) {
+			s.RootSpans = eggs.SpanPolicy{
+				{MaxSize: 128 << 10, Parity: eggs.Parity{D: 1}}, {MaxSize: 1 << 20, Parity: eggs.Parity{D: 4, P: 2}},
+			}
+			for i, n := range s.Nodes {
+				n.Disks[0].Writable, n.Disks[1].Free = i == 0, 0
+			}
+		}, Unavailable, []string{"files over 128 KiB can't be written: 4+2 needs 6 disks … there are 1 (5 full)"}},
 		{"a disk drains and no other can take its blocks", 3, func(s scene) { s.facts.Disks[0].Draining = true }, Degraded, []string{
 			"there are 5 (1 draining or closed for writing) → cancel the drain, or add disks",
 		}},

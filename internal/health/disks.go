@@ -74,7 +74,8 @@ func (e *diagnosis) missingDisks() {
 // missing reports a disk that is not served but may be intact.
 func (e *diagnosis) missing(f *wire.DiskFact, disk string, node uint64, why string) {
 	e.problem(false, "restart the node with --disk for each of its disks, or name this one where it is now: its "+
-		"data is reconstructed on read"+e.retirementNote(f.GetSilentSince()), "disk %s of node %s is missing: %s", disk,
+		"data is reconstructed on read"+e.retirementNote(f.GetSilentSince())+"; if it is permanently lost, retire it "+
+		"('eggs disk retire --lost' first reports any data loss)", "disk %s of node %s is missing: %s", disk,
 		display.ShortID(node), why)
 }
 
@@ -150,9 +151,13 @@ func (e *diagnosis) diskSpace() {
 				"files are written as %s for now: %s", narrower, e.diskShortage)
 			return
 		}
-		over := "files"
-		if i > 0 {
-			over = "files over " + humanize.IBytes(uint64(span[i-1].MaxSize))
+		over := "files that are not inline"
+		for _, smaller := range span[:i] {
+			have, _ := e.disksFor(smaller)
+			if _, ok := smaller.Parity.Fit(have); !ok {
+				break
+			}
+			over = "files over " + humanize.IBytes(uint64(smaller.MaxSize))
 		}
 		e.problem(true, short.remedy(), "%s can't be written: %s", over, e.diskShortage)
 		return
