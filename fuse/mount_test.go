@@ -489,21 +489,24 @@ func TestErrorsAreReported(t *testing.T) {
 	r.errno("close of unknown outcome", f.Close(), syscall.EIO)
 	r.mem.SetHook(nil)
 	r.reads("g", "abc")
+}
 
-	r.mem.SetFreeSpace(6 << 20)
-	out, err := r.try("dd if=/dev/zero of=big bs=1M count=20")
-	if err == nil || !strings.Contains(out, "No space left") {
-		t.Fatalf("%v %s", err, out)
-	}
-	r.mem.SetFreeSpace(1 << 30)
-	r.absent("big")
+// The small file comes first: a failed file frees its space at RELEASE, which may come after the next SetFreeSpace.
+func TestNoSpaceIsReported(t *testing.T) {
+	r := newTestMount(t)
 	r.sh("echo a > old")
-	r.mem.SetFreeSpace(3)
-	if out, err := r.try("cp /proc/version old"); err == nil || !strings.Contains(out, "No space left") {
-		t.Fatalf("%v %s", err, out)
+	for _, c := range []struct {
+		free   int64
+		script string
+	}{{3, "cp /proc/version old"}, {6 << 20, "dd if=/dev/zero of=big bs=1M count=20"}} {
+		r.mem.SetFreeSpace(c.free)
+		if out, err := r.try(c.script); err == nil || !strings.Contains(out, "No space left") {
+			t.Fatalf("%s: %v %s", c.script, err, out)
+		}
+		r.mem.SetFreeSpace(1 << 30)
+		r.reads("old", "a\n")
+		r.absent("big")
 	}
-	r.mem.SetFreeSpace(1 << 30)
-	r.reads("old", "a\n")
 }
 
 // A program may pause for longer than the cluster keeps its unfinished file. It must not lose a small file by that.
