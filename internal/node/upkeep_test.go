@@ -1,22 +1,22 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
+	"eggsfs/wire"
 )
 
 // TestLeaderDoesUpkeep: only a shard's leader can repair, scrub, collect and report usage. A leader without the role
 // upkeep did none of it, and nothing said so.
 func TestLeaderDoesUpkeep(t *testing.T) {
-	n := startNode(t, Config{Roles: RoleMeta})
-	if n.migrator == nil {
-		t.Fatal("the leader does not repair")
-	}
+	n := startNode(t, Config{Roles: RoleMeta, GCInterval: 100 * time.Millisecond})
 	wait.Until(t, "the scrubber runs", func() bool { return n.scrubber.Load() != nil })
 	dir, err := n.client.Mkdir(t.Context(), eggs.Root, "d", client.CreateOptions{Mode: 0o755})
 	require.NoError(t, err)
@@ -29,5 +29,19 @@ func TestLeaderDoesUpkeep(t *testing.T) {
 			err = fmt.Errorf("usage %+v", a.Usage)
 		}
 		return err
+	})
+
+	w, err := n.client.Create(t.Context(), eggs.Root, "f", client.CreateOptions{Mode: 0o644})
+	require.NoError(t, err)
+	_, err = w.Close(t.Context())
+	require.NoError(t, errors.Join(err, n.client.Sync(t.Context())))
+	n.migrator.Report(&wire.BadBlock{File: uint64(w.ID()), Disk: 1, Block: 1})
+	wait.Until(t, "the migrator verifies a reported block", func() bool { return n.migrator.Unverified() == 0 })
+
+	require.NoError(t, n.client.SetPolicy(t.Context(), eggs.Root, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
+	require.NoError(t, n.client.Unlink(t.Context(), eggs.Root, "f", w.ID()))
+	wait.Until(t, "the collector destroys a deleted file", func() bool {
+		_, _, err := n.client.BlockSpans(t.Context(), w.ID(), 0)
+		return errors.Is(err, eggs.NotExist)
 	})
 }
