@@ -68,6 +68,12 @@ func TestDevSavesOpenFiles(t *testing.T) {
 		require.NoError(t, err)
 	}
 	interrupt()
+	// A mount that outlived the nodes would save its files after the restart, and pass the check below.
+	log, err := os.ReadFile(filepath.Join(data, "mount.log"))
+	require.NoError(t, err)
+	if !strings.Contains(string(log), "msg=unmounted") {
+		t.Fatalf("eggs dev exited before the mount had shut down:\n%s", log)
+	}
 	startDev(t, data, mnt, port)
 	got := sh(t, "cd %s; %s undelete /once &>/dev/null; set -C; echo free > empty; cat changeable/f once empty", mnt, eggs)
 	if want := "publishedunfinishedfree"; got != want {
