@@ -25,10 +25,12 @@ var (
 	// writeHeaders are implemented for each operation for which S3 defines them. Some clients repeat them in other
 	// requests of an upload, where S3 ignores them, too.
 	writeHeaders = []string{
-		"x-amz-bucket-object-lock-enabled", "x-amz-checksum-*", "x-amz-copy-source", "x-amz-copy-source-if-*",
-		"x-amz-decoded-content-length", "x-amz-expected-bucket-owner", "x-amz-meta-*", "x-amz-metadata-directive",
-		"x-amz-mp-object-size", "x-amz-object-ownership", "x-amz-source-expected-bucket-owner", "x-amz-tagging",
-		"x-amz-tagging-directive", "x-amz-trailer", "x-amz-website-redirect-location",
+		"x-amz-bucket-object-lock-enabled", "x-amz-checksum-*", "x-amz-copy-source", "x-amz-copy-source-if-match",
+		"x-amz-copy-source-if-modified-since", "x-amz-copy-source-if-none-match",
+		"x-amz-copy-source-if-unmodified-since", "x-amz-decoded-content-length", "x-amz-expected-bucket-owner",
+		"x-amz-meta-*", "x-amz-metadata-directive", "x-amz-mp-object-size", "x-amz-object-ownership",
+		"x-amz-source-expected-bucket-owner", "x-amz-tagging", "x-amz-tagging-directive", "x-amz-trailer",
+		"x-amz-website-redirect-location",
 	}
 	// guardedHeaders change the meaning of a write. Other headers, such as those of proxies, do not.
 	guardedHeaders = []string{"x-amz-*", "if-match", "if-none-match", "if-unmodified-since", "content-range"}
@@ -150,6 +152,8 @@ func checkWriteParams(ctx fiber.Ctx, o *operation) error {
 		lower := strings.ToLower(name)
 		amz := strings.HasPrefix(lower, "x-amz-")
 		switch {
+		case name == "versionId" && value == "" && matches(o.params, name): // it would apply to the current version
+			return invalidArgument("The version id cannot be empty.")
 		case name == o.selector, matches(o.params, name), amz && matches(o.params, lower):
 		case isNeutral(lower, value), matches(neutralParams, lower):
 		case !amz && strings.HasPrefix(lower, "x-"): // such as x-id: S3 reserves these for the client's own use

@@ -107,7 +107,7 @@ func (s *server) testRefused(t *testing.T) {
 			"PUT /bkt/a\nx-amz-grant-read: id=bob", "PUT /bkt/a\nx-amz-object-lock-event-hold: ON",
 			"PUT /bkt/a\nx-amz-future: 1", "DELETE /bkt/a\nx-amz-mfa: 1 2", "PUT /bkt/a?x-amz-tagging=a%3Db",
 			"PUT /bkt/a?x-amz-copy-source=bkt%2Fsource", "GET /bkt/a?x-amz-expected-bucket-owner=bob",
-			copying + "x-amz-copy-source-range: bytes=0-1",
+			copying + "x-amz-copy-source-range: bytes=0-1", copying + "x-amz-copy-source-if-future: 1",
 
 			"DELETE /bkt/a\nIf-None-Match: *", "PUT /bkt/a\nIf-Unmodified-Since: Mon, 01 Jan 2001 00:00:00 GMT",
 			"POST /bkt/a?uploads\nIf-None-Match: *", "DELETE /bkt/a?tagging\nIf-Match: x", "DELETE /empty\nIf-Match: x",
@@ -117,7 +117,7 @@ func (s *server) testRefused(t *testing.T) {
 			"DELETE /bkt/a\nx-amz-if-match-size: three", copying + "x-amz-copy-source-if-unmodified-since: never",
 			"DELETE /bkt/a\nx-amz-if-match-last-modified-time: Fri, 01 Jan 2100 00:00:00 GMT",
 			"PUT /bkt/a\nx-amz-object-lock-legal-hold: ON", "PUT /bkt/a\nx-amz-checksum-crc32: AAAAAQ==",
-			"PUT /bkt/a\nx-amz-checksum-future: AAAA",
+			"PUT /bkt/a\nx-amz-checksum-future: AAAA", "DELETE /bkt/a?versionId=", "DELETE /bkt/a?tagging&versionId",
 		},
 		403: {"PUT /bkt/a\nx-amz-expected-bucket-owner: bob", copying + "x-amz-source-expected-bucket-owner: bob"},
 	} {

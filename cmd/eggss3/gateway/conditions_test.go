@@ -154,6 +154,8 @@ func TestConditionalDelete(t *testing.T) {
 			{Key: in.Key, Size: pointer(int64(9))},
 			{Key: pointer("missing"), ETag: in.IfMatch},
 			{Key: in.Key, ETag: in.IfMatch, VersionId: pointer("1")},
+			{Key: in.Key, ETag: new(string)},
+			{Key: in.Key, ETag: pointer(`""`)},
 		},
 	}})
 	u.must(err)
@@ -161,7 +163,8 @@ func TestConditionalDelete(t *testing.T) {
 	for _, e := range out.Error {
 		codes = append(codes, *e.Code)
 	}
-	if got := strings.Join(codes, " "); got != "PreconditionFailed PreconditionFailed NoSuchKey NotImplemented" {
+	const want = "PreconditionFailed PreconditionFailed NoSuchKey NotImplemented PreconditionFailed PreconditionFailed"
+	if got := strings.Join(codes, " "); got != want {
 		t.Errorf("errors: %s", got)
 	}
 	if _, body := u.object("/bkt/a"); body != "new" {

@@ -143,12 +143,10 @@ func (g *Gateway) delete(ctx context.Context, in *s3.DeleteObjectInput) (d delet
 
 // mayDelete checks the conditions of a delete. It returns an S3 error.
 func mayDelete(a *client.Attr, in *s3.DeleteObjectInput) error {
-	c := backend.ObjectDeletePreconditions{
-		IfMatch: backend.TrimEtag(in.IfMatch), IfMatchSize: in.IfMatchSize,
-		IfMatchLastModTime: in.IfMatchLastModifiedTime,
-	}
-	if value(c.IfMatch) == "*" {
-		c.IfMatch = nil
+	c := backend.ObjectDeletePreconditions{IfMatchSize: in.IfMatchSize, IfMatchLastModTime: in.IfMatchLastModifiedTime}
+	// An empty ETag matches no object. backend.TrimEtag would drop the condition.
+	if etag := strings.Trim(value(in.IfMatch), `"`); in.IfMatch != nil && etag != "*" {
+		c.IfMatch = &etag
 	}
 	return backend.EvaluateObjectDeletePreconditions(etagOf(a), modified(a), a.Size, c)
 }
