@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -61,49 +60,28 @@ func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit 
 	} else {
 		err = scrubBelow(ctx, c, s, a[0])
 	}
-	var repaired repair.MigratorStats
+	var replaced int
 	if err == nil {
-		repaired, err = repairBad(ctx, c, m, bad)
+		replaced, err = m.RepairBlocks(ctx, bad)
 	}
 	stop()
-	return scrubbed(o, s.Stats(), repaired, err)
-}
-
-// repairBad rebuilds the bad blocks that were reported to m. The nodes learn of them meanwhile and may be faster:
-// blocks that they have replaced count as repaired, too.
-func repairBad(
-	ctx context.Context, c client.Operator, m *repair.Migrator, bad []*wire.BadBlock,
-) (repair.MigratorStats, error) {
-	st, err := m.Once(ctx, []eggs.DiskID{})
-	if err != nil || st.Blocks >= uint64(len(bad)) {
-		return st, err
-	}
-	replaced := uint64(0)
-	for _, b := range bad {
-		spans, _, err := c.BlockSpans(ctx, eggs.InodeID(b.File), int64(b.Offset))
-		if err == nil && len(spans) > 0 &&
-			!slices.ContainsFunc(spans[0].Blocks, func(x *wire.Certificate) bool { return x.Block == b.Block }) {
-			replaced++
-		}
-	}
-	st.Blocks = max(st.Blocks, replaced)
-	return st, nil
+	return scrubbed(o, s.Stats(), max(uint64(replaced), m.Stats().Blocks), err)
 }
 
 // scrubbed prints what a scrub found, and returns the error that stands for it.
-func scrubbed(o *options, st repair.ScrubStats, repaired repair.MigratorStats, err error) error {
+func scrubbed(o *options, st repair.ScrubStats, repaired uint64, err error) error {
 	if o.json() {
 		err = cmp.Or(err, printJSON(map[string]any{
 			"files": st.Files, "blocks": st.Blocks, "bytes": st.Bytes, "bad": st.Bad, "skipped": st.Skipped,
-			"mended": repaired.Blocks,
+			"mended": repaired,
 		}))
 	}
 	o.say("%d files, %d good blocks, %s; %d bad, %d repaired, %d on unreachable disks", st.Files, st.Blocks,
-		humanize.IBytes(st.Bytes), st.Bad, repaired.Blocks, st.Skipped)
+		humanize.IBytes(st.Bytes), st.Bad, repaired, st.Skipped)
 	switch {
 	case err != nil && st.Files > 0:
 		return partlyError{err}
-	case err == nil && (repaired.Blocks < st.Bad || st.Skipped > 0):
+	case err == nil && (repaired < st.Bad || st.Skipped > 0):
 		return partlyError{errors.New("some blocks could not be checked or repaired; see eggs explain")}
 	}
 	return err

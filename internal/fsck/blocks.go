@@ -60,9 +60,8 @@ type disks struct {
 	fewest     map[int]int    // repair.FewestPerDomain, by blocks of a span
 	unbalanced int            // spans
 	leaving    int            // blocks on retired disks
-	migrator   *repair.Migrator
 	missing    *Fault
-	repairing  map[eggs.ShardID][]place // the missing blocks that the migrator was given
+	repairing  []*wire.BadBlock // the missing blocks, with Config.Repair
 }
 
 // place is a block on a disk.
@@ -83,8 +82,6 @@ type disk struct {
 func (k *check) openDisks() *disks {
 	d := &disks{
 		k: k, by: map[uint64]*disk{}, domains: map[uint64]string{}, diskCounts: map[string]int{}, fewest: map[int]int{},
-		migrator:  repair.NewMigrator(repair.MigratorConfig{Client: k.c, Rate: -1}),
-		repairing: map[eggs.ShardID][]place{},
 	}
 	for _, f := range k.facts.GetDisks() {
 		d.by[f.Id] = &disk{id: f.Id, retired: f.Retired}
@@ -272,9 +269,7 @@ func (d *disks) reportMissing(ctx context.Context, s eggs.ShardID, h *shardBlock
 // would, so that the cluster's status agrees with the report.
 func (d *disks) reportBad(ctx context.Context, b *wire.BadBlock) {
 	if d.k.cfg.Repair {
-		s := eggs.BlockID(b.Block).Shard()
-		d.repairing[s] = append(d.repairing[s], place{b.Disk, b.Block})
-		d.migrator.Report(b)
+		d.repairing = append(d.repairing, b)
 	} else if err := client.ReportBad(ctx, d.k.c, b); err != nil {
 		d.k.unchecked("a missing block could not be reported to its shard: %v", err)
 	}
@@ -332,28 +327,14 @@ func (d *disks) countUnbalanced(h *shardBlocks) {
 	}
 }
 
-// rebuild repairs the missing blocks. A block counts as repaired once no span has it: the nodes rebuild blocks too, and
-// may be first.
-func (d *disks) rebuild(ctx context.Context) {
-	_, failed := d.migrator.Once(ctx, []eggs.DiskID{})
-	for s, missing := range d.repairing {
-		now, err := d.inUse(ctx, s)
-		failed = cmp.Or(failed, err)
-		for _, b := range missing {
-			if err == nil && !now[b] {
-				d.missing.Repaired++
-			}
-		}
-	}
-	if failed != nil && d.missing.Repaired < d.missing.Count {
-		d.k.unchecked("not all missing blocks could be rebuilt: %v", failed)
-	}
-}
-
 // finish repairs the missing blocks, and notes which disks could not be checked.
 func (d *disks) finish(ctx context.Context) {
 	if len(d.repairing) > 0 {
-		d.rebuild(ctx)
+		m := repair.NewMigrator(repair.MigratorConfig{Client: d.k.c, Rate: -1})
+		n, err := m.RepairBlocks(ctx, d.repairing)
+		if d.missing.Repaired = n; err != nil && n < d.missing.Count {
+			d.k.unchecked("not all missing blocks could be rebuilt: %v", err)
+		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.by)) {
 		disk := d.by[id]

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -233,4 +234,22 @@ func (m *Migrator) listUnsafe(
 		}
 		after = got.Ids[len(got.Ids)-1]
 	}
+}
+
+// RepairBlocks rebuilds the given blocks, and all others that were reported. It returns how many of the given ones no
+// span has any more: the nodes rebuild blocks too, and may be first.
+func (m *Migrator) RepairBlocks(ctx context.Context, bad []*wire.BadBlock) (replaced int, err error) {
+	for _, b := range bad {
+		m.Report(b)
+	}
+	_, failed := m.Once(ctx, []eggs.DiskID{})
+	for _, b := range bad {
+		switch s, err := m.reread(ctx, &client.BlockSpan{File: eggs.InodeID(b.File), Offset: int64(b.Offset)}); {
+		case err != nil && eggs.KindOf(err) != eggs.NotExist:
+			failed = cmp.Or(failed, err)
+		case s == nil || !slices.Contains(s.BlockIDs(), b.Block):
+			replaced++
+		}
+	}
+	return replaced, failed
 }

@@ -5,6 +5,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
@@ -64,4 +65,21 @@ func TestReaderReports(t *testing.T) {
 	}
 	collected(t, c)
 	reads(t, c, id, data)
+}
+
+// TestScrubAfterFasterRepair: a bad block counts as repaired also if somebody else has replaced it first. One that is
+// still in its span does not.
+func TestScrubAfterFasterRepair(t *testing.T) {
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Disks: 3}, memcluster.Policy(0, 0))
+	id := memcluster.Put(t, c, eggs.Root, "f", 64<<10)
+	var bad []*wire.BadBlock
+	for _, b := range spansOf(t, c, id)[0].Blocks[:2] {
+		bad = append(bad, &wire.BadBlock{File: uint64(id), Disk: b.Disk, Block: b.Block})
+	}
+	w.Disk(eggs.DiskID(bad[0].Disk)).Corrupt(false)
+	for _, who := range []string{"the faster", "the slower"} {
+		if n, err := newMigrator(c).RepairBlocks(bg, bad); err != nil || n != 1 {
+			t.Errorf("%s repair counts %d blocks, want 1: %v", who, n, err)
+		}
+	}
 }
