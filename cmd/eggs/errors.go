@@ -126,7 +126,7 @@ func userMessage(err error) string {
 		switch e.(type) {
 		case *eggs.Error, eggs.Kind:
 		default:
-			why = display.ErrorText(e)
+			why = strings.TrimPrefix(display.ErrorText(e), kind.String()+": ") // a node's text may repeat the kind
 		}
 	}
 	switch {

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"syscall"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
 )
 
 // TestErrorMessages: an error is one sentence, with the path that was given, and without the steps that met it.
@@ -31,6 +33,8 @@ func TestErrorMessages(t *testing.T) {
 	down := noAnswer("node1:3447", &eggs.Error{
 		Op: "client.Open", Err: &eggs.Error{Op: "wire.Dial", Kind: eggs.Unavailable, Err: syscall.ECONNREFUSED},
 	})
+	few := eggs.E("node.Choose", eggs.NoSpace, "too few disks")
+	full := wire.ErrorOf(&eggs.Error{Kind: eggs.NoSpace, Err: few}).AsError()
 	for _, x := range []struct {
 		err  error
 		want string
@@ -44,6 +48,8 @@ func TestErrorMessages(t *testing.T) {
 		{readTo(eggsfs.New(c), "/loop", &bytes.Buffer{}, nil), "/loop: too many symlinks"},
 		{readTo(eggsfs.New(c), "/loop/x", &bytes.Buffer{}, nil), "/loop/x: too many symlinks"},
 		{move(eggsfs.New(c), "/loop/x", "/y", false), "/loop: too many symlinks"},
+		{errorAt("/f", full), "/f: no space: too few disks"},
+		{fmt.Errorf("put: %w", full), "put: no space: too few disks"},
 		{never, "/never: does not exist: no version is kept"},
 		{undelete("/never", client.Restore{}), "/never: does not exist: no such version of it is kept"},
 		{undelete("/f", client.Restore{}), "/f: exists already: give --as NAME or --replace"},

@@ -65,10 +65,12 @@ func chainText(first *eggs.Error) string {
 			parts = append(parts, part)
 		}
 	}
+	kind := "" // the last one that was added
 	for err := error(first); err != nil; {
 		e, ok := err.(*eggs.Error)
 		if !ok {
-			add(ErrorText(err))
+			// A node sends the cause as text, which may repeat the kind.
+			add(strings.TrimPrefix(ErrorText(err), kind))
 			break
 		}
 		for op := range strings.SplitSeq(e.Op, ": ") { // an error from a node has several
@@ -77,6 +79,7 @@ func chainText(first *eggs.Error) string {
 		add(object(e))
 		if e.Kind != eggs.Other {
 			add(e.Kind.String())
+			kind = e.Kind.String() + ": "
 		}
 		for _, d := range e.Disks {
 			add("disk " + d.String())
