@@ -169,18 +169,12 @@ func (g *Collector) round(ctx context.Context, takes func(eggs.ShardID) bool, al
 	s := newSweep(g, &t, takes)
 	defer s.sendAllPostponed(ctx)
 	g.eachShard(ctx, takes, func(shard eggs.ShardID) {
-		if err := s.directories(ctx, shard, all); err != nil {
-			t.failed(err)
-		}
-		if err := g.transients(ctx, shard, &t); err != nil {
-			t.failed(err)
-		}
+		t.check(s.directories(ctx, shard, all))
+		t.check(g.transients(ctx, shard, &t))
 	})
 	for {
 		dirs, err := s.uncovered(ctx)
-		if err != nil {
-			t.failed(err)
-		}
+		t.check(err)
 		if len(dirs) == 0 {
 			return t.report()
 		}
@@ -190,9 +184,7 @@ func (g *Collector) round(ctx context.Context, takes func(eggs.ShardID) bool, al
 		}
 		g.eachShard(ctx, func(shard eggs.ShardID) bool { return len(by[shard]) > 0 }, func(shard eggs.ShardID) {
 			for _, d := range by[shard] {
-				if err := s.visit(ctx, d, true); err != nil {
-					t.failed(err)
-				}
+				t.check(s.visit(ctx, d, true))
 			}
 		})
 	}

@@ -29,9 +29,7 @@ func (s *sweep) sendPostponed(ctx context.Context, shard eggs.ShardID) error {
 // sendAllPostponed sends what postpone has not sent. A directory whose request is lost has one visit too many.
 func (s *sweep) sendAllPostponed(ctx context.Context) {
 	for shard := range eggs.Shards {
-		if err := s.sendPostponed(ctx, eggs.ShardID(shard)); err != nil {
-			s.tally.failed(err)
-		}
+		s.tally.check(s.sendPostponed(ctx, eggs.ShardID(shard)))
 	}
 }
 
@@ -95,9 +93,7 @@ func (s *sweep) sendRemovals(ctx context.Context, shard eggs.ShardID) error {
 		return err
 	}
 	for i := range dirs {
-		if err := s.removeNow(ctx, shard, dirs[i:i+1]); err != nil {
-			s.tally.failed(err)
-		}
+		s.tally.check(s.removeNow(ctx, shard, dirs[i:i+1]))
 	}
 	return nil
 }
@@ -126,8 +122,6 @@ func (s *sweep) removeNow(ctx context.Context, shard eggs.ShardID, dirs []eggs.I
 // sendAllRemovals sends what remove has gathered: the directories above may then keep less.
 func (s *sweep) sendAllRemovals(ctx context.Context) {
 	s.g.eachShard(ctx, allShards, func(shard eggs.ShardID) {
-		if err := s.sendRemovals(ctx, shard); err != nil {
-			s.tally.failed(err)
-		}
+		s.tally.check(s.sendRemovals(ctx, shard))
 	})
 }

@@ -103,7 +103,7 @@ func (g *Collector) destroyAll(ctx context.Context, ids []eggs.InodeID, t *tally
 					r.reason(err.Error())
 				})
 			default:
-				t.failed(err)
+				t.check(err)
 			}
 			return nil
 		})

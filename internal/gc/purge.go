@@ -2,6 +2,7 @@ package gc
 
 import (
 	"context"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -31,16 +32,7 @@ func before(name string) uint64 {
 
 // edgesOf returns the edges of a name; "": all.
 func edgesOf(name string, edges []*wire.SnapshotEdge) []*wire.SnapshotEdge {
-	if name == "" {
-		return edges
-	}
-	var some []*wire.SnapshotEdge
-	for _, e := range edges {
-		if e.Name == name {
-			some = append(some, e)
-		}
-	}
-	return some
+	return slices.DeleteFunc(edges, func(e *wire.SnapshotEdge) bool { return name != "" && e.Name != name })
 }
 
 // CollectNow collects all snapshots of a name and of everything below it, whatever the policies keep: what was deleted

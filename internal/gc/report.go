@@ -96,11 +96,10 @@ func (t *tally) report() Report {
 	return t.r
 }
 
-// failed notes a step that did not work. It is not a failure if another collector has done the step, or a client has
+// check notes the result of a step. It is not a failure if another collector has done the step, or a client has
 // changed the object.
-func (t *tally) failed(err error) {
-	switch eggs.KindOf(err) {
-	case eggs.NotExist, eggs.Conflict, eggs.Canceled, eggs.NotEmpty:
+func (t *tally) check(err error) {
+	if k := eggs.KindOf(err); err == nil || refused(err) || k == eggs.Canceled || k == eggs.NotEmpty {
 		return
 	}
 	t.add(func(r *Report) {

@@ -71,9 +71,7 @@ func (s *sweep) listed(ctx context.Context, shard eggs.ShardID, list *wire.ListD
 			case !s.g.left.Pauses(dir):
 				err = s.visit(ctx, dir, list.LeftBefore != 0)
 			}
-			if err != nil {
-				s.tally.failed(err)
-			}
+			s.tally.check(err)
 		}
 		if dirs.GetEnd() || len(dirs.GetIds()) == 0 {
 			return nil
