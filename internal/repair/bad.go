@@ -171,6 +171,17 @@ const (
 	damaged // missing or corrupt
 )
 
+// findingOf interprets the result of CheckBlock.
+func findingOf(err error) finding {
+	switch k := eggs.KindOf(err); {
+	case err == nil:
+		return intact
+	case k == eggs.Corrupt || k == eggs.NotExist:
+		return damaged
+	}
+	return noAnswer
+}
+
 // check has the disks verify the selected blocks of a span that are unchecked in found, which may be nil.
 func (m *Migrator) check(
 	ctx context.Context, s *client.BlockSpan, selected func(block uint64) bool, found []finding,
@@ -179,16 +190,8 @@ func (m *Migrator) check(
 		found = make([]finding, len(s.Blocks))
 	}
 	for i, b := range s.Blocks {
-		if found[i] != unchecked || !selected(b.Block) {
-			continue
-		}
-		switch err := m.c.CheckBlock(ctx, b); {
-		case err == nil:
-			found[i] = intact
-		case eggs.KindOf(err) == eggs.Corrupt || eggs.KindOf(err) == eggs.NotExist:
-			found[i] = damaged
-		default:
-			found[i] = noAnswer
+		if found[i] == unchecked && selected(b.Block) {
+			found[i] = findingOf(m.c.CheckBlock(ctx, b))
 		}
 	}
 	return found

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -55,10 +56,6 @@ func LeftOn(ctx context.Context, c client.Operator, disks []eggs.DiskID) (map[eg
 // take one. It is empty when the spans that it looked at have a place to go to.
 func NoPlace(ctx context.Context, c client.Operator, disks []eggs.DiskID) (why string, err error) {
 	p := NewPlacement(c.Routes())
-	leaving := make(map[eggs.DiskID]bool)
-	for _, d := range disks {
-		leaving[d] = true
-	}
 	var worst *client.BlockSpan
 	missing, seen := 0, 0
 	for i := range eggs.Shards {
@@ -74,7 +71,7 @@ func NoPlace(ctx context.Context, c client.Operator, disks []eggs.DiskID) (why s
 				continue
 			}
 			seen++
-			if n := p.missing(s, leaving); n > missing {
+			if n := p.missing(s, disks); n > missing {
 				worst, missing = s, n
 			}
 		}
@@ -92,15 +89,15 @@ func NoPlace(ctx context.Context, c client.Operator, disks []eggs.DiskID) (why s
 }
 
 // missing returns how many blocks of a span on leaving disks have no other disk to go to.
-func (p *Placement) missing(s *client.BlockSpan, leaving map[eggs.DiskID]bool) int {
+func (p *Placement) missing(s *client.BlockSpan, leaving []eggs.DiskID) int {
 	n := 0
 	for _, b := range s.Blocks {
-		if leaving[eggs.DiskID(b.Disk)] {
+		if slices.Contains(leaving, eggs.DiskID(b.Disk)) {
 			n++
 		}
 	}
 	for _, d := range p.open {
-		if !leaving[eggs.DiskID(d.Id)] && p.takes(d, s) {
+		if !slices.Contains(leaving, eggs.DiskID(d.Id)) && p.takes(d, s) {
 			n--
 		}
 	}
@@ -122,10 +119,8 @@ func spanOn(ctx context.Context, c client.Operator, on onDisk) (*client.BlockSpa
 			return nil, err
 		}
 		for _, s := range spans {
-			for _, b := range s.Blocks {
-				if eggs.DiskID(b.Disk) == on.disk {
-					return s, nil
-				}
+			if slices.ContainsFunc(s.Blocks, func(b *wire.Certificate) bool { return eggs.DiskID(b.Disk) == on.disk }) {
+				return s, nil
 			}
 		}
 	}

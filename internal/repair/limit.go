@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 
 	"golang.org/x/time/rate"
@@ -10,9 +11,7 @@ import (
 
 // newLimiter returns a limiter of bytes/s; 0: of the default; negative: none.
 func newLimiter(bytes, otherwise int64) *rate.Limiter {
-	if bytes == 0 {
-		bytes = otherwise
-	}
+	bytes = cmp.Or(bytes, otherwise)
 	if bytes < 0 {
 		return rate.NewLimiter(rate.Inf, 1<<30)
 	}

@@ -57,7 +57,7 @@ func (m *Migrator) round(ctx context.Context, takes func(eggs.ShardID) bool, onl
 	var group errgroup.Group
 	group.SetLimit(m.cfg.Parallel)
 	for i, t := range tasks {
-		m.setQueue(len(tasks) - i)
+		m.queue.Store(int64(len(tasks) - i))
 		if ctx.Err() != nil || m.changed(ctx, f) {
 			break // another disk may be more urgent
 		}
@@ -70,7 +70,7 @@ func (m *Migrator) round(ctx context.Context, takes func(eggs.ShardID) bool, onl
 		})
 	}
 	group.Wait()
-	m.setQueue(0)
+	m.queue.Store(0)
 	if ctx.Err() != nil {
 		return w.done, w.err, &eggs.Error{Op: "repair.Migrate", Kind: eggs.Canceled, Err: ctx.Err()}
 	}
@@ -81,12 +81,6 @@ func (m *Migrator) round(ctx context.Context, takes func(eggs.ShardID) bool, onl
 func (m *Migrator) changed(ctx context.Context, f *wire.Facts) bool {
 	now, err := m.facts.Get(ctx)
 	return err == nil && now.GetVersion() != f.GetVersion()
-}
-
-func (m *Migrator) setQueue(n int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.queue = n
 }
 
 // find lists the files with blocks to rebuild, by the shards' indexes and by the confirmed reports.

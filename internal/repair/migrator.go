@@ -65,11 +65,11 @@ type Migrator struct {
 	unverified *backoff.List[eggs.InodeID] // files whose reports could not be verified
 
 	verifying atomic.Bool
+	queue     atomic.Int64 // files of the present round that are not done
 
 	mu       sync.Mutex
 	bad      map[eggs.InodeID]reports // reported, not repaired yet
 	notified map[string]time.Time     // by kind of error: when the last event was sent
-	queue    int                      // files of the present round that are not done
 
 	count struct {
 		spans, blocks, bytes, rebuilt, failed, lost, balanced atomic.Uint64
@@ -125,13 +125,10 @@ func allShards(eggs.ShardID) bool { return true }
 
 // Stats returns what was done.
 func (m *Migrator) Stats() MigratorStats {
-	m.mu.Lock()
-	queued := m.queue
-	m.mu.Unlock()
 	n := &m.count
 	return MigratorStats{
 		Spans: n.spans.Load(), Blocks: n.blocks.Load(), Bytes: n.bytes.Load(), Rebuilt: n.rebuilt.Load(),
-		Failed: n.failed.Load(), Lost: n.lost.Load(), Balanced: n.balanced.Load(), Queued: queued,
+		Failed: n.failed.Load(), Lost: n.lost.Load(), Balanced: n.balanced.Load(), Queued: int(m.queue.Load()),
 	}
 }
 

@@ -160,13 +160,11 @@ func (s *Scrubber) block(ctx context.Context, span *client.BlockSpan, i int) err
 	if ctx.Err() != nil {
 		return &eggs.Error{Op: "repair.Scrub", Kind: eggs.Canceled, Err: ctx.Err()}
 	}
-	switch eggs.KindOf(err) {
-	case eggs.Corrupt, eggs.NotExist:
-	default:
-		if err != nil {
-			s.skipped.Add(1)
-			return nil
-		}
+	switch findingOf(err) {
+	case noAnswer:
+		s.skipped.Add(1)
+		return nil
+	case intact:
 		if slices.Contains(span.Damaged, b.Block) { // the report removes the mark
 			s.cfg.Bad(report)
 		}
