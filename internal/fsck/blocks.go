@@ -73,6 +73,7 @@ type disk struct {
 	retired bool // blocks that it lacks are no fault as long as parity replaces them
 	served  bool // a node that is alive serves it
 	err     error
+	blocks  []*wire.BlockInfo // of the shard that is being compared
 	listed  []*wire.BlockInfo // not compared yet
 	last    eggs.BlockID
 	ended   bool
@@ -139,15 +140,8 @@ func (d *disks) compare(ctx context.Context, s eggs.ShardID, h *shardBlocks) err
 		}
 	}
 	var wg sync.WaitGroup
-	lists := make(map[uint64][]*wire.BlockInfo, len(d.by))
-	var mu sync.Mutex
-	for id, disk := range d.by {
-		wg.Go(func() {
-			list := disk.upTo(ctx, d.k.c, s)
-			mu.Lock()
-			defer mu.Unlock()
-			lists[id] = list
-		})
+	for _, disk := range d.by {
+		wg.Go(func() { disk.blocks = disk.upTo(ctx, d.k.c, s) })
 	}
 	wg.Wait()
 	if err := ctx.Err(); err != nil {
@@ -161,12 +155,12 @@ func (d *disks) compare(ctx context.Context, s eggs.ShardID, h *shardBlocks) err
 		if disk.retired || disk.err != nil {
 			disk.skipped += len(mine)
 			if disk.retired { // its other blocks are not leaked: nothing is erased on a retired disk
-				lost, _ := match(mine, lists[id], h)
+				lost, _ := match(mine, disk.blocks, h)
 				missing = append(missing, lost...)
 			}
 			continue
 		}
-		lost, extra := match(mine, lists[id], h)
+		lost, extra := match(mine, disk.blocks, h)
 		missing = append(missing, lost...)
 		for _, b := range extra {
 			leaked[0], leaked[1] = append(leaked[0], id), append(leaked[1], b)

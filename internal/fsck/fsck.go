@@ -1,9 +1,10 @@
 package fsck
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"sort"
+	"slices"
 	"time"
 
 	"eggsfs/client"
@@ -99,9 +100,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		Faults: []*Fault{}, Notes: []string{}, Unchecked: []string{},
 	}}
 	err := k.run(ctx)
-	sort.SliceStable(k.report.Faults, func(i, j int) bool {
-		return k.report.Faults[i].Invariant < k.report.Faults[j].Invariant
-	})
+	slices.SortStableFunc(k.report.Faults, func(a, b *Fault) int { return cmp.Compare(a.Invariant, b.Invariant) })
 	k.report.Seconds = time.Since(began).Seconds()
 	return k.report, err
 }
