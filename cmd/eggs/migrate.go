@@ -19,7 +19,7 @@ import (
 
 func migrateCommand(o *options) *cobra.Command {
 	var disks []string
-	var rate string
+	var limit int64
 	cmd := &cobra.Command{
 		Use: "migrate", Short: "move blocks off draining and retired disks now", Args: args(cobra.NoArgs),
 		Long: `migrate moves the blocks of retired and draining disks to other disks. It copies readable
@@ -29,18 +29,12 @@ It can be interrupted and restarted at any time.
 
 Exit codes: 0 all movable blocks were moved (a file under construction is moved once it is finished), 6 some
 could not be moved; the others as in 'eggs help'.`,
-		RunE: func(cmd *cobra.Command, a []string) error {
-			limit, err := parseRate(rate)
-			if err != nil {
-				return err
-			}
-			return withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
-				return migrate(ctx, o, c, disks, limit)
-			})(cmd, a)
-		},
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
+			return migrate(ctx, o, c, disks, limit)
+		}),
 	}
 	cmd.Flags().StringArrayVar(&disks, "disk", nil, "migrate only the disk with this id; can be repeated")
-	cmd.Flags().StringVar(&rate, "rate", "", "bandwidth limit in bytes per second, such as 200MiB; default: no limit")
+	addRateFlag(cmd, &limit, "bandwidth")
 	return cmd
 }
 
@@ -77,15 +71,21 @@ func printMigrated(o *options, st repair.MigratorStats) error {
 	})
 }
 
-func parseRate(s string) (int64, error) {
-	if s == "" {
-		return -1, nil
+// addRateFlag adds --rate, which sets limit to bytes per second, or to -1 for no limit.
+func addRateFlag(cmd *cobra.Command, limit *int64, what string) {
+	rate := cmd.Flags().String("rate", "", what+" limit in bytes per second, such as 200MiB; default: no limit")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if *rate == "" {
+			*limit = -1
+			return nil
+		}
+		n, err := humanize.ParseBytes(*rate)
+		if err != nil || n == 0 || n > 1<<50 {
+			return usageError{fmt.Errorf("--rate %s: not a number of bytes", *rate)}
+		}
+		*limit = int64(n)
+		return nil
 	}
-	n, err := humanize.ParseBytes(s)
-	if err != nil || n == 0 || n > 1<<50 {
-		return 0, usageError{fmt.Errorf("--rate %s: not a number of bytes", s)}
-	}
-	return int64(n), nil
 }
 
 // chooseLeaving returns the disks named, or all that are leaving.

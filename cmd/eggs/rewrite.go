@@ -27,7 +27,7 @@ const (
 
 func rewriteCommand(o *options) *cobra.Command {
 	var dryRun bool
-	var rate string
+	var limit int64
 	cmd := &cobra.Command{
 		Use: "rewrite PATH…", Short: "give existing files the redundancy of their policy",
 		Args: args(cobra.MinimumNArgs(1)),
@@ -46,11 +46,7 @@ not rewritten; the others as in 'eggs help'.`,
 		Example: `  eggs policy set /archive span=128KiB:1+3,32MiB:10+4
   eggs rewrite --dry-run /archive
   eggs rewrite --rate 200MiB /archive`,
-		RunE: func(cmd *cobra.Command, a []string) error {
-			limit, err := parseRate(rate)
-			if err != nil {
-				return err
-			}
+		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			for i := range a {
 				if a[i], err = cleanPath(a[i]); err != nil {
 					return err
@@ -62,7 +58,7 @@ not rewritten; the others as in 'eggs help'.`,
 		},
 	}
 	cmd.Flags().BoolVarP(&dryRun, "dry-run", "n", false, "count what would be rewritten, and change nothing")
-	cmd.Flags().StringVar(&rate, "rate", "", "write limit in bytes per second, such as 200MiB; default: no limit")
+	addRateFlag(cmd, &limit, "write")
 	return cmd
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 func scrubCommand(o *options) *cobra.Command {
-	var rate string
+	var limit int64
 	cmd := &cobra.Command{
 		Use: "scrub [PATH]", Short: "verify blocks and repair the bad ones", Args: args(cobra.MaximumNArgs(1)),
 		Long: `scrub reads and verifies all blocks of the files at and below PATH, or of the whole
@@ -25,17 +25,11 @@ cluster, and rebuilds missing and corrupt blocks. The nodes also scrub in the ba
 at a limited rate.
 
 Exit codes: 0 all blocks are good or repaired, 6 some could not be checked or repaired; the others as in 'eggs help'.`,
-		RunE: func(cmd *cobra.Command, a []string) error {
-			limit, err := parseRate(rate)
-			if err != nil {
-				return err
-			}
-			return withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
-				return scrub(ctx, o, c, a, limit)
-			})(cmd, a)
-		},
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
+			return scrub(ctx, o, c, a, limit)
+		}),
 	}
-	cmd.Flags().StringVar(&rate, "rate", "", "read limit in bytes per second, such as 200MiB; default: no limit")
+	addRateFlag(cmd, &limit, "read")
 	return cmd
 }
 
