@@ -40,19 +40,25 @@ type nodeRow struct {
 	Protocol uint32 `json:"protocol"`
 }
 
+// stateOf returns the state of a node by its own status, which is nil if it does not answer.
+func stateOf(n *wire.NodeStatus) string {
+	switch {
+	case n == nil:
+		return "down"
+	case n.Ready:
+		return "ready"
+	}
+	return "starting"
+}
+
 func (m *members) nodeRow(f *wire.NodeFact) nodeRow {
 	r := nodeRow{
-		ID: eggs.NodeID(f.Id).String(), Address: f.Address, Domain: f.Domain, State: "down", Protocol: f.Protocol,
+		ID: eggs.NodeID(f.Id).String(), Address: f.Address, Domain: f.Domain, Protocol: f.Protocol,
 		Host: m.host(f.Id), Disks: len(m.disksOf(f.Id)),
+		State: stateOf(m.responding[f.Id]), Version: m.responding[f.Id].GetVersion(),
 	}
 	r.Replicas, r.Leads = m.replicas(f.Id)
 	r.Blocks, r.Known = m.blocks(f.Id)
-	if s := m.responding[f.Id]; s != nil {
-		r.Version, r.State = s.Version, "starting"
-		if s.Ready {
-			r.State = "ready"
-		}
-	}
 	switch {
 	case f.Removed:
 		r.State = "removed"

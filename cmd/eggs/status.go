@@ -142,14 +142,11 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 	nodes, hosts := []statusNode{}, st.Hosts()
 	for _, rn := range st.Routes.GetNodes() {
 		n := statusNode{
-			ID: eggs.NodeID(rn.Id).String(), Address: rn.Address, State: "down", Leads: led[rn.Id],
+			ID: eggs.NodeID(rn.Id).String(), Address: rn.Address, State: stateOf(byID[rn.Id]), Leads: led[rn.Id],
 			Host: hosts[eggs.NodeID(rn.Id)],
 		}
 		if s := byID[rn.Id]; s != nil {
-			n.State, n.Version, n.Memory = "starting", s.Version, s.Memory
-			if s.Ready {
-				n.State = "ready"
-			}
+			n.Version, n.Memory = s.Version, s.Memory
 			for _, f := range s.Facts.GetNodes() {
 				if f.Id == rn.Id && f.Draining {
 					n.State = "draining"

@@ -59,13 +59,10 @@ func topOf(before, after *client.ClusterStatus) topReport {
 	r := topReport{Health: after.Health, Nodes: []topNode{}}
 	for _, at := range after.Routes.GetNodes() {
 		row := topNode{
-			ID: eggs.NodeID(at.Id).String(), Address: at.Address, State: "down", Slow: []topDisk{}, silent: true,
+			ID: eggs.NodeID(at.Id).String(), Address: at.Address, State: stateOf(now[at.Id]),
+			Slow: []topDisk{}, silent: true,
 		}
 		if n := now[at.Id]; n != nil {
-			row.State = "starting"
-			if n.Ready {
-				row.State = "ready"
-			}
 			row.fill(earlier[at.Id].GetWork(), n.Work)
 			row.Slow = append(row.Slow, slow[at.Id]...)
 		}
