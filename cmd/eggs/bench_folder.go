@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,10 +26,7 @@ const (
 
 // open makes the folder of this run, or finds the one that --reuse names.
 func (b *bench) open(ctx context.Context) (benchFolder, error) {
-	name := b.keep + b.reuse
-	if name == "" {
-		name = fmt.Sprintf("bench-%d", time.Now().UnixNano())
-	}
+	name := cmp.Or(b.keep+b.reuse, fmt.Sprintf("bench-%d", time.Now().UnixNano()))
 	if b.dir != "" {
 		f := &folder{b: b, top: filepath.Join(b.dir, name)}
 		if b.reuse != "" {

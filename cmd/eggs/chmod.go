@@ -27,8 +27,7 @@ a=rX, g=u; separate several with commas). Put "--" before a mode that starts wit
 				return usageError{err}
 			}
 			return changeAll(o, cmd, a[1:], recursive, func(a client.Attr) client.SetAttr {
-				m := mode(a.Mode, a.ID.IsDir())
-				return client.SetAttr{Mode: &m}
+				return client.SetAttr{Mode: new(mode(a.Mode, a.ID.IsDir()))}
 			})
 		},
 	}

@@ -75,6 +75,5 @@ func parseID(what, text string) (*uint32, error) {
 	if err != nil || n == 1<<32-1 { // which means "as it is" to chown(2)
 		return nil, fmt.Errorf("chown: there is no %s %q here", what, text)
 	}
-	id := uint32(n)
-	return &id, nil
+	return new(uint32(n)), nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -120,15 +121,12 @@ func (r clientsReport) print(o *options) (err error) {
 func (r clientsReport) printTable(out io.Writer) error {
 	w := newTable(out, "ADDRESS\tHOST\tPROGRAM\tVERSION\tKEY\tROLE\tSINCE\tLAST REQUEST\tMOUNT POINT")
 	for _, x := range r.Clients {
-		program, key, last := display.Cell(x.Program), quoted(x.KeyName), "-"
+		program, key, last := display.Cell(x.Program), cmp.Or(quoted(x.KeyName), "(cluster key)"), "-"
 		if x.PID != 0 {
 			program += fmt.Sprintf("[%d]", x.PID)
 		}
 		if x.Count > 1 {
 			program = display.Count(x.Count, "client")
-		}
-		if key == "" {
-			key = "(cluster key)"
 		}
 		if x.LastRequest != nil {
 			last = x.LastRequest.Local().Format(time.DateTime)

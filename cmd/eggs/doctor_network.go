@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,10 +22,7 @@ var stepTimeout = 3 * time.Second
 
 // checkKey says whether the key file can be used.
 func (o *options) checkKey() (all findings, usable bool) {
-	file := o.keyFile
-	if file == "" {
-		file = client.FindKeyFile()
-	}
+	file := cmp.Or(o.keyFile, client.FindKeyFile())
 	if full, err := filepath.Abs(file); err == nil {
 		file = full
 	}

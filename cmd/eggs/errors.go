@@ -22,8 +22,7 @@ var pathKinds = map[eggs.Kind]bool{
 
 // errorAt adds the path of the command line that an error is about.
 func errorAt(p string, err error) error {
-	var usage usageError
-	if err == nil || errors.As(err, &usage) {
+	if _, usage := errors.AsType[usageError](err); err == nil || usage {
 		return err
 	}
 	if _, cause := splitPathError(err); cause != nil {

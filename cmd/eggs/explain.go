@@ -195,10 +195,10 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 	if int(g) < len(e.leaders) {
 		x.Leader = eggs.NodeID(e.leaders[g]).String()
 	}
-	voters, here := 0, 0
+	voters, here := len(e.groups[g].GetVoters()), 0
 	for _, v := range e.groups[g].GetVoters() {
 		x.Voters = append(x.Voters, eggs.NodeID(v).String())
-		if voters++; e.alive[v] {
+		if e.alive[v] {
 			here++
 		}
 	}

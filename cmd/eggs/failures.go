@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,13 +49,9 @@ func (f *failures) add(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	if f.first == nil {
-		f.first = err
-	}
+	f.first = cmp.Or(f.first, err)
 	if f.n++; isNoSpace(err) {
-		if f.full == nil {
-			f.full = err // running copies continue, since their space may be allocated
-		}
+		f.full = cmp.Or(f.full, err) // running copies continue, since their space may be allocated
 		return
 	}
 	f.printLocked("eggs: " + userMessage(err))
@@ -92,10 +89,7 @@ func (f *failures) print(line string) {
 }
 
 func (f *failures) printLocked(line string) {
-	if f.out == nil {
-		f.out = os.Stderr
-	}
-	fmt.Fprintln(display.NewWriter(f.out), line)
+	fmt.Fprintln(display.NewWriter(cmp.Or[io.Writer](f.out, os.Stderr)), line)
 }
 
 // end ends the work, whose context is ctx, and returns the error of all of it. places is the number of starting points,

@@ -54,8 +54,7 @@ everything, for example because a disk is unreachable.`,
 				printFsck(o, r)
 				return verdict(r)
 			})(cmd, a)
-			var code codeError
-			if err == nil || errors.As(err, &code) {
+			if _, printed := errors.AsType[codeError](err); err == nil || printed {
 				return err
 			}
 			return notRun(err)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -187,14 +188,8 @@ func (t *getTree) get(ctx context.Context, p string, a client.Attr, local string
 
 // sameTime reports whether a local file has the time t, as far as its file system keeps it: FAT has even seconds.
 func sameTime(local, t time.Time) bool {
-	for _, step := range []time.Duration{
-		1, 100, time.Microsecond, 10 * time.Millisecond, time.Second, 2 * time.Second,
-	} {
-		if local.Equal(t.Truncate(step)) {
-			return true
-		}
-	}
-	return false
+	steps := []time.Duration{1, 100, time.Microsecond, 10 * time.Millisecond, time.Second, 2 * time.Second}
+	return slices.ContainsFunc(steps, func(step time.Duration) bool { return local.Equal(t.Truncate(step)) })
 }
 
 func (t *getTree) symlink(a client.Attr, local string) error {

@@ -57,8 +57,7 @@ func report(err error) int {
 	if err == nil {
 		return exitOK
 	}
-	var code codeError
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[codeError](err); ok {
 		return code.code
 	}
 	fmt.Fprintln(display.Stderr, "eggs:", userMessage(err))

@@ -22,7 +22,6 @@ type progress struct {
 	say  func(format string, a ...any)
 	name string
 	done int64
-	size int64
 	last time.Time
 }
 
@@ -33,7 +32,7 @@ func (o *options) onTerminal() bool {
 
 func (o *options) progress(name string, size int64) *progress {
 	name = quoted(name)
-	p := &progress{name: name, size: size, say: o.say, last: time.Now()}
+	p := &progress{name: name, say: o.say, last: time.Now()}
 	if !o.onTerminal() {
 		return p
 	}

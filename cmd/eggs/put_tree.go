@@ -155,8 +155,7 @@ func (t *putTree) dir(ctx context.Context, from, name string, to target, d *copi
 	}
 	err = t.entries(ctx, from, target{id: a.ID, path: at, fresh: fresh, d: d})
 	return func() error {
-		mtime := eggs.TimeOf(st.ModTime())
-		_, err := t.c.SetAttr(ctx, a.ID, client.SetAttr{Mode: &mode, Mtime: &mtime})
+		_, err := t.c.SetAttr(ctx, a.ID, client.SetAttr{Mode: &mode, Mtime: new(eggs.TimeOf(st.ModTime()))})
 		return errorAt(at, err)
 	}, err
 }

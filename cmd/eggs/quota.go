@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -52,10 +53,7 @@ func quotasOf(ctx context.Context, c *client.Client, p string, dir eggs.InodeID)
 	}
 	var lines []quotaLine
 	for _, q := range all {
-		at := paths[q.Dir]
-		if at == "" {
-			at = "directory " + q.Dir.String()
-		}
+		at := cmp.Or(paths[q.Dir], "directory "+q.Dir.String())
 		lines = append(lines, quotaLine{
 			fieldOf(at), q.MaxBytes, q.MaxFiles, usageLine{q.Used.Bytes, q.Used.Files, q.Used.Directories},
 		})
@@ -97,12 +95,8 @@ func (l limits) over(old *wire.QuotaPolicy) *wire.QuotaPolicy {
 	if l.bytes == nil && l.files == nil {
 		return nil
 	}
-	q := &wire.QuotaPolicy{MaxBytes: old.GetMaxBytes(), MaxFiles: old.GetMaxFiles()}
-	if l.bytes != nil {
-		q.MaxBytes = *l.bytes
+	return &wire.QuotaPolicy{
+		MaxBytes: *cmp.Or(l.bytes, new(old.GetMaxBytes())),
+		MaxFiles: *cmp.Or(l.files, new(old.GetMaxFiles())),
 	}
-	if l.files != nil {
-		q.MaxFiles = *l.files
-	}
-	return q
 }

@@ -125,8 +125,7 @@ func runNode(ctx context.Context, out io.Writer, env []string, flags ...string) 
 	cmd := exec.CommandContext(ctx, bin, flags...)
 	cmd.Env, cmd.Stdout, cmd.Stderr = env, out, os.Stderr
 	err = cmd.Run()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) && exit.ExitCode() > 0 {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() > 0 {
 		return codeError{exit.ExitCode()} // it printed the reason
 	}
 	return err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -57,10 +58,7 @@ func (o *options) applySettings(given func(flag string) bool) error {
 // findSettings returns the path of the settings file, or "" if there is none. It skips directories that the user may
 // not search, such as the caller's home directory under sudo -u.
 func (o *options) findSettings() string {
-	if o.settings != "" {
-		return o.settings
-	}
-	if path := variable("EGGS_SETTINGS"); path != "" {
+	if path := cmp.Or(o.settings, variable("EGGS_SETTINGS")); path != "" {
 		return path
 	}
 	dirs := []string{"/etc"}

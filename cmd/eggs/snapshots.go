@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -125,7 +124,7 @@ func snapshotsIn(ctx context.Context, c *client.Client, dir eggs.InodeID, p stri
 		items = append(items, versionItems(versions, pathIn(p, versions[0].Name), false)...)
 		return nil
 	})
-	sort.SliceStable(items, func(i, j int) bool { return items[i].Path < items[j].Path })
+	slices.SortStableFunc(items, func(a, b versionItem) int { return cmp.Compare(a.Path, b.Path) })
 	return items, err
 }
 
@@ -188,19 +187,15 @@ func printVersions(o *options, items []versionItem) error {
 	}
 	w := newTable(stdout, "STATE\tSIZE\tSINCE\tUNTIL\tKEPT UNTIL\tPATH")
 	for _, i := range items {
-		size, kept := humanize.IBytes(uint64(i.Size)), "-"
+		size, kept, p := humanize.IBytes(uint64(i.Size)), "-", printed(i.Path)
 		if i.Kind == eggs.KindDirectory.String() {
-			size = "-"
+			size, p = "-", p+"/"
 		}
 		if i.KeptUntil != nil {
 			kept = i.KeptUntil.Format(time.RFC3339)
 		}
 		if i.KeptLast {
 			kept += " or a newer one"
-		}
-		p := printed(i.Path)
-		if i.Kind == eggs.KindDirectory.String() {
-			p += "/"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", i.State, size, formatChangeTime(&i.Since),
 			formatChangeTime(i.Until), kept, p)

@@ -31,8 +31,7 @@ func statusBackups(st *client.ClusterStatus) []statusBackup {
 			Overdue: b.Overdue, Error: b.Error,
 		}
 		if b.Last != 0 {
-			last := time.Unix(0, b.Last).UTC()
-			row.Last = &last
+			row.Last = new(time.Unix(0, b.Last).UTC())
 		}
 		all = append(all, row)
 	}

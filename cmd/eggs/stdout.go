@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -31,9 +32,7 @@ type exactOutput struct{ o *output }
 
 func (e exactOutput) Write(p []byte) (int, error) {
 	n, err := os.Stdout.Write(p)
-	if e.o.err == nil {
-		e.o.err = err
-	}
+	e.o.err = cmp.Or(e.o.err, err)
 	return n, err
 }
 

@@ -55,8 +55,7 @@ func (r *Reader) Close() { r.z.Close() }
 
 // unusable returns why the backup is of no use. Here io.EOF is an error, too.
 func unusable(err error) error {
-	var e *eggs.Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*eggs.Error](err); ok {
 		return e
 	}
 	return damaged("%w", err)
