@@ -21,11 +21,9 @@ import (
 // unexpired counts a shard's transient files that are not past their deadline.
 func unexpired(t testing.TB, c client.Operator, shard eggs.ShardID) (n int) {
 	t.Helper()
-	ans, err := c.Query(bg, &wire.ShardQuery{
-		Shard: uint32(shard), Query: &wire.ShardQuery_ListTransient{ListTransient: &wire.ListTransient{Limit: 1000}},
-	})
+	files, _, _, err := c.ListTransient(bg, shard, 0, 1000, false)
 	require.NoError(t, err)
-	for _, f := range ans.GetListTransient().GetFiles() {
+	for _, f := range files {
 		if !f.Expired {
 			n++
 		}
@@ -158,8 +156,7 @@ func TestKeepVersions(t *testing.T) {
 	for range 5 {
 		ids = append(ids, memcluster.Put(t, c, eggs.Root, "f", 20_000))
 	}
-	g := newCollector(c)
-	collectAll(t, g)
+	collectAll(t, newCollector(c))
 	if past, _ := versions(t, c, eggs.Root); past != 1 {
 		t.Fatalf("%d past versions are kept beside the current one, want 1", past)
 	}
@@ -303,31 +300,16 @@ func TestCollectTransient(t *testing.T) {
 	w.NothingLeft(c)
 }
 
-// destroyer counts the requests that destroy files.
-type destroyer struct {
-	client.Operator
-	asked atomic.Int32
-}
-
-func (d *destroyer) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error) {
-	if slices.ContainsFunc(verbs, func(v *wire.Verb) bool {
-		return v.GetCondemnSpan() != nil || v.GetRemoveSpan() != nil || v.GetRemoveFile() != nil
-	}) {
-		d.asked.Add(1)
-	}
-	return d.Operator.Shard(ctx, shard, verbs...)
-}
-
 // TestDestroyIsCheap: each request is an entry in the shard's log, and most files have one span. They take two.
 func TestDestroyIsCheap(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	for name, spans := range map[string]int{"one": 1, "four": 4} {
 		id := memcluster.Put(t, c, eggs.Root, name, spans<<16)
 		require.NoError(t, c.Unlink(bg, eggs.Root, name, id))
-		d := &destroyer{Operator: c}
+		d := &counter{Operator: c}
 		r, err := newCollector(d).CollectDir(bg, eggs.Root)
 		require.NoError(t, err)
-		if n := int(d.asked.Load()); r.Files != 1 || r.Spans != spans || n != spans+1 {
+		if n := int(d.destroys.Load()); r.Files != 1 || r.Spans != spans || n != spans+1 {
 			t.Errorf("%d spans: %d requests, %s", spans, n, r)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -77,17 +78,16 @@ func TestKeptStaysRestorable(t *testing.T) {
 // TestNothingIsKeptForever: in a removed directory no newer versions come. What is kept for its number there goes when
 // the policy of the nearest existing directory no longer keeps the tree's name.
 func TestNothingIsKeptForever(t *testing.T) {
+	keepNothing := func(t *testing.T, c *client.Client) {
+		require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
+	}
 	for _, x := range []struct {
 		say  string
 		own  uint32 // versions that each of the removed directories keeps by a policy of its own
 		ends func(t *testing.T, c *client.Client)
 	}{
-		{"the policy that they inherit is changed", 0, func(t *testing.T, c *client.Client) {
-			require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
-		}},
-		{"they have their own, and the one above is changed", 3, func(t *testing.T, c *client.Client) {
-			require.NoError(t, c.SetPolicy(bg, eggs.Root, snapshot(0, 0), 0))
-		}},
+		{"the policy that they inherit is changed", 0, keepNothing},
+		{"they have their own, and the one above is changed", 3, keepNothing},
 		{"another directory has had the name since", 0, func(t *testing.T, c *client.Client) {
 			memcluster.Mkdir(t, c, eggs.Root, "a")
 			collect(t, c)
@@ -275,37 +275,36 @@ func TestReleasedComesBack(t *testing.T) {
 	}
 }
 
-// counter counts what a collector asks for, and its requests to remove directories.
+// counter counts what a collector asks for, and its requests to remove directories and to destroy files.
 type counter struct {
 	client.Operator
-	lists, stats, removals chan struct{}
-	removing               func(shard eggs.ShardID, dirs int) // just before that many are removed
-}
-
-func newCounter(c client.Operator, most int) *counter {
-	return &counter{
-		c, make(chan struct{}, most), make(chan struct{}, most), make(chan struct{}, most), func(eggs.ShardID, int) {},
-	}
+	lists, stats, removals, destroys atomic.Int32
+	removing                         func(shard eggs.ShardID, dirs int) // just before that many are removed
 }
 
 func (n *counter) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error) {
 	if len(verbs) > 0 && verbs[0].GetRemoveDirectory() != nil {
-		n.removals <- struct{}{}
+		n.removals.Add(1)
 		n.removing(shard, len(verbs))
+	}
+	if slices.ContainsFunc(verbs, func(v *wire.Verb) bool {
+		return v.GetCondemnSpan() != nil || v.GetRemoveSpan() != nil || v.GetRemoveFile() != nil
+	}) {
+		n.destroys.Add(1)
 	}
 	return n.Operator.Shard(ctx, shard, verbs...)
 }
 
 func (n *counter) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
 	if q.GetListSnapshots() != nil {
-		n.lists <- struct{}{}
+		n.lists.Add(1)
 	}
 	return n.Operator.Query(ctx, q)
 }
 
 func (n *counter) StatMany(ctx context.Context, ids []eggs.InodeID) ([]client.Attr, error) {
 	if len(ids) > 0 {
-		n.stats <- struct{}{}
+		n.stats.Add(1)
 	}
 	return n.Operator.StatMany(ctx, ids)
 }
@@ -319,22 +318,21 @@ func TestRemovedTreeIsCheap(t *testing.T) {
 	var grow func(dir eggs.InodeID, left int)
 	grow = func(dir eggs.InodeID, left int) {
 		for i := range wide {
+			sub := memcluster.Mkdir(t, c, dir, fmt.Sprint(i))
 			if n++; left > 1 {
-				grow(memcluster.Mkdir(t, c, dir, fmt.Sprint(i)), left-1)
-			} else {
-				memcluster.Mkdir(t, c, dir, fmt.Sprint(i))
+				grow(sub, left-1)
 			}
 		}
 	}
 	grow(eggs.Root, high)
 	memcluster.Empty(t, c, eggs.Root)
-	o := newCounter(c, 10*n)
+	o := &counter{Operator: c, removing: func(eggs.ShardID, int) {}}
 	r := collectAll(t, newCollector(o))
 	w.NothingLeft(c)
-	t.Logf("%d directories: %d lists, %d questions", n, len(o.lists), len(o.stats))
-	if r.Directories != n || len(o.lists) > 2*n || len(o.stats) > 2*high {
+	t.Logf("%d directories: %d lists, %d questions", n, o.lists.Load(), o.stats.Load())
+	if r.Directories != n || int(o.lists.Load()) > 2*n || int(o.stats.Load()) > 2*high {
 		t.Errorf("%s: %d lists and %d questions for %d directories", strings.TrimSpace(r.String()),
-			len(o.lists), len(o.stats), n)
+			o.lists.Load(), o.stats.Load(), n)
 	}
 }
 
@@ -350,7 +348,7 @@ func TestEmptyDirectoriesGoTogether(t *testing.T) {
 		in[dir.Shard()] = dir
 	}
 	memcluster.Empty(t, c, eggs.Root)
-	o := newCounter(c, 10*n)
+	o := &counter{Operator: c}
 	var back sync.Once
 	o.removing = func(shard eggs.ShardID, dirs int) {
 		if dirs > 1 {
@@ -358,9 +356,9 @@ func TestEmptyDirectoriesGoTogether(t *testing.T) {
 		}
 	}
 	r := collectAll(t, newCollector(o))
-	t.Logf("%s: %d lists, %d removals", r, len(o.lists), len(o.removals))
-	if r.Directories != n-1 || len(o.lists) > 10 || len(o.removals) > eggs.Shards+64 {
-		t.Errorf("%s: %d lists and %d removals", r, len(o.lists), len(o.removals))
+	t.Logf("%s: %d lists, %d removals", r, o.lists.Load(), o.removals.Load())
+	if r.Directories != n-1 || int(o.lists.Load()) > 10 || int(o.removals.Load()) > eggs.Shards+64 {
+		t.Errorf("%s: %d lists and %d removals", r, o.lists.Load(), o.removals.Load())
 	}
 	require.NoError(t, c.Rmdir(bg, eggs.Root, "back"))
 	collect(t, c)
