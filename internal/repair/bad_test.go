@@ -40,8 +40,7 @@ func rootSafety(w *memcluster.World) *wire.Safety {
 func TestLossIsRecorded(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, data := putBytes(t, c, "f", 60_000)
-	spans := spansOf(t, c, id)
-	s := spans[0]
+	s := spansOf(t, c, id)[0]
 	flip := func() {
 		for _, b := range s.Blocks[:s.Parity.P+1] {
 			w.Disk(eggs.DiskID(b.Disk)).Corrupt(false)

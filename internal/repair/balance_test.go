@@ -1,6 +1,7 @@
 package repair_test
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -26,16 +27,12 @@ func newUnbalancedWorld(t *testing.T, nodes int) (*memcluster.World, *client.Cli
 
 // openNodes has the first n nodes take blocks, and the others not.
 func openNodes(w *memcluster.World, c client.Operator, n int) {
-	for i, node := range w.Nodes {
-		for _, d := range w.Disks() {
-			switch {
-			case d.Node != node:
-			case i < n:
-				w.SetDisk(bg, c, d.ID, "")
-			default:
-				w.SetDisk(bg, c, d.ID, "draining")
-			}
+	for _, d := range w.Disks() {
+		state := "draining"
+		if slices.Contains(w.Nodes[:n], d.Node) {
+			state = ""
 		}
+		w.SetDisk(bg, c, d.ID, state)
 	}
 }
 
@@ -97,8 +94,7 @@ func TestSpreadNotInAnOutage(t *testing.T) {
 	if unbalanced(t, w, c, files.ids) == 0 {
 		t.Fatal("nothing is unbalanced")
 	}
-	m := newMigrator(c)
-	st, err := m.Balance(bg)
+	st, err := newMigrator(c).Balance(bg)
 	require.NoError(t, err)
 	if st.Blocks != 0 {
 		t.Errorf("%+v: blocks of nodes that are away were moved", st)
@@ -113,8 +109,7 @@ func TestSpreadByTwo(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 3 {
 		wg.Go(func() {
-			m := newMigrator(w.Client())
-			if _, err := m.Balance(bg); err != nil {
+			if _, err := newMigrator(w.Client()).Balance(bg); err != nil {
 				t.Error(err)
 			}
 		})

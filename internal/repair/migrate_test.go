@@ -2,10 +2,11 @@ package repair_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -33,8 +34,7 @@ func TestRetiredDisk(t *testing.T) {
 	dead.Lose()
 	dead.Fail(eggs.E("test", eggs.IO, "gone"))
 	w.SetDisk(bg, c, dead.ID, "retired")
-	m := newMigrator(c)
-	st, err := m.Once(bg, nil)
+	st, err := newMigrator(c).Once(bg, nil)
 	require.NoError(t, err)
 	if st.Rebuilt == 0 || st.Rebuilt != st.Blocks {
 		t.Errorf("%+v: all must be rebuilt", st)
@@ -92,27 +92,6 @@ func TestLateWriter(t *testing.T) {
 	wait.Until(t, "the disk is emptied", func() bool { return on(t, c, ids, d.ID) == 0 })
 }
 
-// order notes the files that get new blocks.
-type order struct {
-	slog.Handler
-	mu    sync.Mutex
-	files []string
-}
-
-func (o *order) Enabled(context.Context, slog.Level) bool { return true }
-
-func (o *order) Handle(_ context.Context, r slog.Record) error {
-	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == "file" {
-			o.mu.Lock()
-			defer o.mu.Unlock()
-			o.files = append(o.files, fmt.Sprint(a.Value.Any()))
-		}
-		return true
-	})
-	return nil
-}
-
 // TestLeastRedundancyFirst: a file that has lost two blocks of a span is repaired before
 // those that have lost one.
 func TestLeastRedundancyFirst(t *testing.T) {
@@ -137,12 +116,14 @@ func TestLeastRedundancyFirst(t *testing.T) {
 		w.Disk(d).Fail(eggs.E("test", eggs.IO, "gone"))
 		w.SetDisk(bg, c, d, "retired")
 	}
-	o := &order{}
-	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1, Parallel: 1, Logger: slog.New(o)})
+	var log strings.Builder
+	logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	m := repair.NewMigrator(repair.MigratorConfig{Client: c, Rate: -1, Parallel: 1, Logger: logger})
 	_, err := m.Once(bg, nil)
 	require.NoError(t, err)
-	if len(o.files) < 5 || o.files[0] != large.String() {
-		t.Errorf("%s was to be the first of %v", large, o.files)
+	files := regexp.MustCompile(`file=\S+`).FindAllString(log.String(), -1)
+	if len(files) < 5 || files[0] != "file="+large.String() {
+		t.Errorf("%s was to be the first of %v", large, files)
 	}
 }
 
@@ -160,8 +141,7 @@ func TestTwoMigrators(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 3 {
 		wg.Go(func() {
-			m := newMigrator(w.Client())
-			if _, err := m.Once(bg, nil); err != nil {
+			if _, err := newMigrator(w.Client()).Once(bg, nil); err != nil {
 				t.Error(err)
 			}
 			if _, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg); err != nil {
@@ -189,8 +169,7 @@ func TestTwoMigrators(t *testing.T) {
 func TestBadBlock(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, data := putBytes(t, c, "f", 64<<10)
-	spans := spansOf(t, c, id)
-	s := spans[0]
+	s := spansOf(t, c, id)[0]
 	w.Disk(eggs.DiskID(s.Blocks[0].Disk)).Corrupt(false)
 	w.Disk(eggs.DiskID(s.Blocks[2].Disk)).Lose()
 	bad := func(i int) *wire.BadBlock {

@@ -32,8 +32,8 @@ func setParity(t *testing.T, c *client.Client, dir eggs.InodeID, d, p uint32) {
 func wantParity(t *testing.T, c *client.Client, want string, ids ...eggs.InodeID) {
 	t.Helper()
 	for i, id := range ids {
-		spans, _, err := c.BlockSpans(bg, id, 0)
-		if require.NoError(t, err); len(spans) == 0 {
+		spans := spansOf(t, c, id)
+		if len(spans) == 0 {
 			t.Fatalf("file %d has no span of blocks", i)
 		}
 		for _, s := range spans {

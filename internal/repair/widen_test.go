@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
@@ -13,19 +12,13 @@ import (
 	"eggsfs/wire"
 )
 
-// narrowSpans counts the spans that are narrower than their policy, by the shards' own count.
-func narrowSpans(t testing.TB, c client.Operator) (n uint64) {
-	t.Helper()
-	return memcluster.Count(t, c).Narrow
-}
-
 // TestWiden: what was written with too few disks stays as it is until there are enough, is then made as wide as its
 // policy, and a second pass finds nothing to do. What it had is collected, and nothing is left when all is deleted.
 func TestWiden(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, memcluster.Policy(0, 0))
 	openNodes(w, c, 2)
 	files := putFiles(t, c, 4, 9000, 60_000)
-	narrow := narrowSpans(t, c)
+	narrow := memcluster.Count(t, c).Narrow
 	if narrow == 0 {
 		t.Fatal("no span is narrow")
 	}
@@ -35,8 +28,8 @@ func TestWiden(t *testing.T) {
 	}
 	openNodes(w, c, 3)
 	n, err := m.Widen(bg)
-	if require.NoError(t, err); uint64(n) != narrow || narrowSpans(t, c) != 0 {
-		t.Errorf("%d of %d spans are widened, %d are narrow still", n, narrow, narrowSpans(t, c))
+	if require.NoError(t, err); uint64(n) != narrow || memcluster.Count(t, c).Narrow != 0 {
+		t.Errorf("%d of %d spans are widened, %d are narrow still", n, narrow, memcluster.Count(t, c).Narrow)
 	}
 	if n, err := m.Widen(bg); n != 0 || err != nil {
 		t.Errorf("%d spans are widened again, %v", n, err)
@@ -56,7 +49,7 @@ func TestWidenUnattended(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, memcluster.Policy(0, 0))
 	openNodes(w, c, 2)
 	id, data := putBytes(t, c, "f", 200_000)
-	if narrowSpans(t, c) == 0 {
+	if memcluster.Count(t, c).Narrow == 0 {
 		t.Fatal("no span is narrow")
 	}
 	m := repair.NewMigrator(repair.MigratorConfig{
@@ -66,6 +59,6 @@ func TestWidenUnattended(t *testing.T) {
 	})
 	background(t, m.Run)
 	openNodes(w, c, 3)
-	wait.Until(t, "no span is narrow", func() bool { return narrowSpans(t, c) == 0 })
+	wait.Until(t, "no span is narrow", func() bool { return memcluster.Count(t, c).Narrow == 0 })
 	reads(t, c, id, data)
 }
