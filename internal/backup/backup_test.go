@@ -22,6 +22,7 @@ import (
 	"eggsfs/internal/fsck"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -103,15 +104,14 @@ func get(t testing.TB, c *client.Client, path string) {
 func TestRestore(t *testing.T) {
 	data := t.TempDir()
 	c, stop := open(t, data)
-	dir, err := c.Mkdir(t.Context(), eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-	require.NoError(t, err)
+	dir := memcluster.Mkdir(t, c, eggs.Root, "dir")
 	for i := range 12 {
-		put(t, c, dir.ID, fmt.Sprint("file", i), 30+i%3*40_000)
+		put(t, c, dir, fmt.Sprint("file", i), 30+i%3*40_000)
 	}
 	var file bytes.Buffer
-	_, err = backup.Write(t.Context(), c, &file, nil)
+	_, err := backup.Write(t.Context(), c, &file, nil)
 	require.NoError(t, err)
-	put(t, c, dir.ID, "later", 80_000)
+	put(t, c, dir, "later", 80_000)
 	path := filepath.Join(t.TempDir(), "b")
 	require.NoError(t, os.WriteFile(path, file.Bytes(), 0o600))
 	beside := filepath.Join(t.TempDir(), "beside")
@@ -147,11 +147,10 @@ func TestRestore(t *testing.T) {
 		t.Errorf("a file that is not in the backup: %v", err)
 	}
 	for i := range 6 {
-		put(t, c, dir.ID, fmt.Sprint("new", i), 80_000)
+		put(t, c, dir, fmt.Sprint("new", i), 80_000)
 		get(t, c, fmt.Sprint("/dir/new", i))
 	}
-	_, err = c.Mkdir(t.Context(), dir.ID, "new", client.CreateOptions{Mode: 0o755})
-	require.NoError(t, err)
+	memcluster.Mkdir(t, c, dir, "new")
 	for i := range 2 {
 		r, err := fsck.Run(t.Context(), fsck.Config{Client: c, Repair: i == 0})
 		require.NoError(t, err)
@@ -169,10 +168,9 @@ func TestRestore(t *testing.T) {
 func TestSurvivor(t *testing.T) {
 	data, path := t.TempDir(), filepath.Join(t.TempDir(), "b")
 	c, stop := open(t, data)
-	dir, err := c.Mkdir(t.Context(), eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-	require.NoError(t, err)
-	put(t, c, dir.ID, "large", 80_000)
-	_, err = c.MakeKey(t.Context(), "reader", "old", filepath.Join(t.TempDir(), "key"))
+	dir := memcluster.Mkdir(t, c, eggs.Root, "dir")
+	put(t, c, dir, "large", 80_000)
+	_, err := c.MakeKey(t.Context(), "reader", "old", filepath.Join(t.TempDir(), "key"))
 	require.NoError(t, err)
 	if _, err := node.Export(config(data), path); eggs.KindOf(err) != eggs.InUse {
 		t.Errorf("exported a running node: %v", err)
@@ -255,18 +253,17 @@ func checkWriteBehind(t *testing.T) {
 	c, late := dial(t, n, cfg, false), dial(t, n, cfg, true)
 	defer c.Close()
 	defer late.Close()
-	dir, err := late.Mkdir(t.Context(), eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-	require.NoError(t, err)
+	dir := memcluster.Mkdir(t, late, eggs.Root, "dir")
 	for i := range 200 {
 		last := fmt.Sprint("file", i)
-		put(t, late, dir.ID, last, 10)
+		put(t, late, dir, last, 10)
 		if i%20 != 19 {
 			continue
 		}
 		s, err := c.Snapshot(t.Context())
 		require.NoError(t, err)
 		found := false
-		require.NoError(t, s.Copy(t.Context(), eggs.GroupID(dir.ID.Shard()), func(p *wire.Pairs) error {
+		require.NoError(t, s.Copy(t.Context(), eggs.GroupID(dir.Shard()), func(p *wire.Pairs) error {
 			found = found || slices.ContainsFunc(p.Keys, func(k []byte) bool { return bytes.Contains(k, []byte(last)) })
 			return nil
 		}))

@@ -1,6 +1,8 @@
 package fsck_test
 
 import (
+	"bytes"
+	"encoding/binary"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,12 +21,10 @@ func (w *world) damageSpans(file eggs.InodeID) (n int) {
 	w.must(err)
 	g, id := file.Shard().Group(), uint64(file)
 	prefix := []byte{byte(g >> 8), byte(g), 1, 'p'} // as statestore and raftshard have their keys
-	for i := range 8 {
-		prefix = append(prefix, byte(id>>(56-8*i)))
-	}
+	prefix = binary.BigEndian.AppendUint64(prefix, id)
 	all, err := db.NewIter(nil)
 	w.must(err)
-	for ok := all.SeekGE(prefix); ok && strings.HasPrefix(string(all.Key()), string(prefix)); ok = all.Next() {
+	for ok := all.SeekGE(prefix); ok && bytes.HasPrefix(all.Key(), prefix); ok = all.Next() {
 		w.must(db.Set(all.Key(), []byte{0xff}, pebble.NoSync))
 		n++
 	}

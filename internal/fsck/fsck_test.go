@@ -87,9 +87,7 @@ func (w *world) must(err error) {
 
 func (w *world) mkdir(dir eggs.InodeID, name string) eggs.InodeID {
 	w.Helper()
-	a, err := w.c.Mkdir(w.ctx, dir, name, client.CreateOptions{Mode: 0o755})
-	w.must(err)
-	return a.ID
+	return memcluster.Mkdir(w, w.c, dir, name)
 }
 
 func content(size int) []byte {
@@ -277,6 +275,13 @@ func (w *world) blockFiles() []string {
 	return files
 }
 
+// blocksOfNewFile makes a file, and lists the files of its blocks.
+func (w *world) blocksOfNewFile(dir eggs.InodeID, name string) []string {
+	before := w.blockFiles()
+	w.file(dir, name, 60_000)
+	return slices.DeleteFunc(w.blockFiles(), func(f string) bool { return slices.Contains(before, f) })
+}
+
 // TestBlocks takes blocks from disks and puts others there. Repair fixes that; what is beyond parity is reported, and
 // stays lost.
 func TestBlocks(t *testing.T) {
@@ -284,13 +289,7 @@ func TestBlocks(t *testing.T) {
 	dir := w.mkdir(eggs.Root, "d")
 	w.must(w.c.SetPolicy(w.ctx, dir, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
 	before := w.blockFiles()
-	w.file(dir, "gone", 60_000)
-	var leak string
-	for _, f := range w.blockFiles() {
-		if !slices.Contains(before, f) {
-			leak = f
-		}
-	}
+	leak := w.blocksOfNewFile(dir, "gone")[0]
 	bytesOf, err := os.ReadFile(leak)
 	w.must(err)
 	w.must(w.c.Unlink(w.ctx, dir, "gone", 0))
@@ -338,10 +337,7 @@ func TestRebuild(t *testing.T) {
 	w := start(t)
 	dir := w.mkdir(eggs.Root, "d")
 	for _, nodeFirst := range []bool{false, true} {
-		before := w.blockFiles()
-		w.file(dir, fmt.Sprint(nodeFirst), 60_000)
-		blocks := slices.DeleteFunc(w.blockFiles(), func(f string) bool { return slices.Contains(before, f) })
-		w.must(os.Remove(blocks[0]))
+		w.must(os.Remove(w.blocksOfNewFile(dir, fmt.Sprint(nodeFirst))[0]))
 		r, err := fsck.Run(w.ctx, fsck.Config{Client: w.c, Repair: true, Progress: func(done float64) {
 			if nodeFirst && done >= 0.98 { // all shards are checked, and fsck has rebuilt nothing yet
 				nodeFirst = false
