@@ -17,7 +17,7 @@ func runBench(t *testing.T, args ...string) (map[string]benchResult, error) {
 	cmd := newRoot()
 	cmd.SetArgs(append([]string{"bench", "-o", "json"}, args...))
 	var err error
-	text := captureStdout(t, func() { err = cmd.Execute() })
+	text := capture(t, func() { err = cmd.Execute() }, &os.Stdout)
 	if err != nil {
 		return nil, err
 	}

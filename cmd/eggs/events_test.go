@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,7 +13,7 @@ import (
 
 // TestFollowNewEventsOnly: "events -n 0 -f" prints no event from before its start.
 func TestFollowNewEventsOnly(t *testing.T) {
-	out := captureStdout(t, func() {
+	out := capture(t, func() {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
@@ -27,7 +28,7 @@ func TestFollowNewEventsOnly(t *testing.T) {
 				t.Error(err)
 			}
 		})
-	})
+	}, &os.Stdout)
 	if strings.Contains(out, "earlier") || !strings.Contains(out, "later") {
 		t.Errorf("it printed %q", out)
 	}

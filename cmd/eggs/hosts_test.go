@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"os"
 	"strings"
 	"testing"
 
@@ -60,7 +61,7 @@ func TestClientsReport(t *testing.T) {
 		[]client.ConnectedClient{{Host: hostile, Program: hostile, Version: hostile, MountPoint: hostile}, {Count: 2}},
 		map[eggs.NodeID]error{1: eggs.Unsupported, 2: errors.New("connection refused")}, display.Hosts{2: "db2"})
 	var err error
-	out := captureStdout(t, func() { err = r.print(&options{}) })
+	out := capture(t, func() { err = r.print(&options{}) }, &os.Stdout)
 	checkEscaped(t, "clients", out)
 	const want = "node 0000000000000001 did not list its clients: it is older than protocol 7\n" +
 		"node 0000000000000002 (db2) did not list its clients: connection refused"

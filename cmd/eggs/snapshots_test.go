@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"testing"
@@ -91,16 +90,13 @@ func TestSnapshotsAndUndelete(t *testing.T) {
 // TestUndeleteOfWhatIsThere: without -r a directory that is there is not searched, and undelete says so.
 func TestUndeleteOfWhatIsThere(t *testing.T) {
 	c := releases(t)
-	said, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
-	require.NoError(t, err)
-	stderr := os.Stderr
-	os.Stderr = said
-	err = (&options{}).undelete(t.Context(), c, []string{"/releases", "/releases/notes"}, client.Restore{})
-	os.Stderr = stderr
-	got, _ := os.ReadFile(said.Name())
+	var err error
+	got := capture(t, func() {
+		err = (&options{}).undelete(t.Context(), c, []string{"/releases", "/releases/notes"}, client.Restore{})
+	}, &os.Stderr)
 	want := "/releases is there already; -r restores its deleted entries\n/releases/notes is there already\n" +
 		"0 restored, 0 not\n"
-	if err != nil || string(got) != want {
+	if err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }

@@ -140,26 +140,14 @@ func TestExplainCheckOfDirectory(t *testing.T) {
 
 // TestBackupToPipe: the name of a backup is not appended to the backup.
 func TestBackupToPipe(t *testing.T) {
-	out := captureStdout(t, func() {
-		if err := printBackup(&options{quiet: true}, fmt.Sprint("/dev/fd/", os.Stdout.Fd()), backup.Totals{}); err != nil {
-			t.Error(err)
-		}
-	})
-	if out != "" {
-		t.Errorf("%q was appended", out)
-	}
-}
-
-// captureStdout runs do with a pipe as standard output, and returns what it wrote, which must fit into the pipe.
-func captureStdout(t *testing.T, do func()) string {
 	r, w, err := os.Pipe()
 	require.NoError(t, err)
 	defer r.Close()
 	defer func(was *os.File) { os.Stdout = was }(os.Stdout)
 	os.Stdout = w
-	do()
+	require.NoError(t, printBackup(&options{quiet: true}, fmt.Sprint("/dev/fd/", w.Fd()), backup.Totals{}))
 	w.Close()
-	out, err := io.ReadAll(r)
-	require.NoError(t, err)
-	return string(out)
+	if out, err := io.ReadAll(r); err != nil || len(out) > 0 {
+		t.Errorf("%q was appended, %v", out, err)
+	}
 }

@@ -87,12 +87,17 @@ func runVerb(t *testing.T, args []string) (code int, out string) {
 }
 
 // captureOutput returns what do writes to standard output and standard error, which are a file meanwhile.
-func captureOutput(t *testing.T, do func()) string {
+func captureOutput(t *testing.T, do func()) string { return capture(t, do, &os.Stdout, &os.Stderr) }
+
+// capture is captureOutput for the given streams.
+func capture(t *testing.T, do func(), streams ...**os.File) string {
 	f, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	require.NoError(t, err)
 	defer f.Close()
-	defer func(out, errs *os.File) { os.Stdout, os.Stderr = out, errs }(os.Stdout, os.Stderr)
-	os.Stdout, os.Stderr = f, f
+	for _, s := range streams {
+		defer func(was *os.File) { *s = was }(*s)
+		*s = f
+	}
 	do()
 	text, err := os.ReadFile(f.Name())
 	require.NoError(t, err)
