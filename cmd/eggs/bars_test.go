@@ -68,18 +68,11 @@ func terminal(t *testing.T) (screen, tty *os.File) {
 	screen = os.NewFile(uintptr(fd), "/dev/ptmx")
 	t.Cleanup(func() { screen.Close() })
 	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0)
-	}
-	if err == nil {
-		err = unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 25, Col: 100})
-	}
-	if err == nil {
-		err = screen.SetReadDeadline(time.Now().Add(wait.Limit))
-	}
-	if err == nil {
-		tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0)
-	}
+	require.NoError(t, err)
+	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	require.NoError(t, unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 25, Col: 100}))
+	require.NoError(t, screen.SetReadDeadline(time.Now().Add(wait.Limit)))
+	tty, err = os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|syscall.O_NOCTTY, 0)
 	require.NoError(t, err)
 	t.Cleanup(func() { tty.Close() })
 	return screen, tty

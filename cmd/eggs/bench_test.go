@@ -88,8 +88,7 @@ func TestBenchUsage(t *testing.T) {
 		{"--cold", "needs --stream"},
 	} {
 		_, err := runBench(t, append(strings.Fields(c.args), "--dir", t.TempDir())...)
-		var usage usageError
-		if !errors.As(err, &usage) || !strings.Contains(err.Error(), c.say) {
+		if _, usage := errors.AsType[usageError](err); !usage || !strings.Contains(err.Error(), c.say) {
 			t.Errorf("bench %s: %v, want usage with %q", c.args, err, c.say)
 		}
 	}

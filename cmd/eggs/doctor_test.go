@@ -154,11 +154,9 @@ func TestDoctorOfMachine(t *testing.T) {
 	dir := t.TempDir()
 	for pid, limit := range map[string]string{"7": "1024", "8": "unlimited", "9": "65536"} {
 		p := filepath.Join(dir, pid)
-		if err := errors.Join(os.MkdirAll(p, 0o755), os.WriteFile(p+"/comm", []byte("eggsnode\n"), 0o644),
+		require.NoError(t, errors.Join(os.MkdirAll(p, 0o755), os.WriteFile(p+"/comm", []byte("eggsnode\n"), 0o644),
 			os.WriteFile(p+"/limits", []byte("Limit  Soft Limit\nMax open files  "+limit+"  99999  files\n"), 0o644),
-		); err != nil {
-			t.Fatal(err)
-		}
+		))
 	}
 	want := "warn eggsnode (process 7) may have 1024 open files only\nok eggsnode (process 9) may have 65536 open files\n"
 	if got := doctored(checkLimits(dir)); got != want {

@@ -19,13 +19,11 @@ import (
 func TestErrorMessages(t *testing.T) {
 	ctx, c, o := t.Context(), releases(t), &options{quiet: true, output: "json"}
 	at := eggs.TimeOf(time.Now())
-	for _, err := range []error{
+	require.NoError(t, errors.Join(
 		move(eggsfs.New(c), "/notes", "/old", false),
 		remove(eggsfs.New(c), "/releases", true), makeDir(eggsfs.New(c), "/releases/5", true),
 		makeDir(eggsfs.New(c), "/a/b", true), move(eggsfs.New(c), "/a/b", "/releases/b", false),
-	} {
-		require.NoError(t, err)
-	}
+	))
 	write(t, c, eggs.Root, "f", "1")
 	write(t, c, eggs.Root, "f", "2")
 	undelete := func(p string, r client.Restore) error { return o.undelete(ctx, c, []string{p}, r) }

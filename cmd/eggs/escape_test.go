@@ -18,9 +18,8 @@ const hostile = "\x1b]0;x\a\u009b2J\x9b\r\nforged"
 // onPTY returns what do writes to standard output and standard error when both are a terminal.
 func onPTY(t *testing.T, do func()) string {
 	screen, tty := terminal(t)
-	if _, err := term.MakeRaw(int(tty.Fd())); err != nil {
-		t.Fatal(err)
-	}
+	_, err := term.MakeRaw(int(tty.Fd()))
+	require.NoError(t, err)
 	written := make(chan []byte)
 	go func() {
 		b, _ := io.ReadAll(screen) // ends with EIO when tty is closed

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
@@ -18,21 +17,12 @@ import (
 func TestExplainAgreesWithShards(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
 	ctx := t.Context()
-	check := func(err error) {
-		t.Helper()
-		require.NoError(t, err)
-	}
-	f, err := c.Create(ctx, eggs.Root, "f", client.CreateOptions{})
-	check(err)
-	_, err = f.Write(make([]byte, 60_000))
-	check(err)
-	_, err = f.Close(ctx)
-	check(err)
+	memcluster.Put(t, c, eggs.Root, "f", 60_000)
 	for _, d := range w.Disks()[:3] {
 		d.Lose()
 	}
-	_, err = explain(ctx, c, "/f", false, true)
-	check(err)
+	_, err := explain(ctx, c, "/f", false, true)
+	require.NoError(t, err)
 	m := repair.NewMigrator(repair.MigratorConfig{
 		Client: c, Bad: func(s eggs.ShardID) []*wire.BadBlock { return w.Shard(eggs.Root.Shard()).TakeBad() },
 	})
@@ -40,13 +30,13 @@ func TestExplainAgreesWithShards(t *testing.T) {
 		t.Fatal("a lost span was repaired")
 	}
 	all, err := explain(ctx, c, "/f", false, false)
-	check(err)
+	require.NoError(t, err)
 	counts := w.Shard(eggs.Root.Shard()).CountSafety(nil).Safety
 	if x := all[0]; x.Readable || !slices.Equal(x.Classes, []string{"lost", "at_risk"}) || counts.Lost.GetFiles() != 1 {
 		t.Errorf("explain says %v, the shard %v", x.Classes, counts)
 	}
 	all, err = explain(ctx, c, "/", false, false)
-	check(err)
+	require.NoError(t, err)
 	if text := all[0].verdict(); strings.Contains(text, "disks") {
 		t.Errorf("of a directory: %s", text)
 	}
@@ -79,11 +69,7 @@ func TestSurvivesDomains(t *testing.T) {
 func TestWorst(t *testing.T) {
 	whole, less, gone := &explained{Full: true, Readable: true}, &explained{Readable: true}, &explained{}
 	for want, all := range [][]*explained{{whole, whole}, {whole, less, whole}, {less, gone, whole}} {
-		code := 0
-		if err := worst(all); err != nil {
-			code = report(err)
-		}
-		if code != want {
+		if code := report(worst(all)); code != want {
 			t.Errorf("%d, want %d", code, want)
 		}
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"eggsfs"
-	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
@@ -24,14 +23,10 @@ func TestFind(t *testing.T) {
 	for name, size := range map[string]int{
 		"d/a.csv": 0, "d/B.CSV": 3 << 10, "d/e/[x]": 1, "d/e/new\nline": 513, "d/none/": 0, "d/-type": 1,
 	} {
-		var err error
-		if below, ok := strings.CutSuffix(name, "/"); ok {
-			err = fsys.MkdirAll(below, 0o755)
-		} else {
-			err = errors.Join(fsys.MkdirAll(name[:strings.LastIndex(name, "/")], 0o755),
-				fsys.WriteFile(name, make([]byte, size), 0o644))
+		require.NoError(t, fsys.MkdirAll(name[:strings.LastIndex(name, "/")], 0o755))
+		if !strings.HasSuffix(name, "/") {
+			require.NoError(t, fsys.WriteFile(name, make([]byte, size), 0o644))
 		}
-		require.NoError(t, err)
 	}
 	old := time.Now().Add(-50 * time.Hour)
 	require.NoError(t, errors.Join(fsys.Symlink("e", "d/link"), fsys.Chtimes("d/a.csv", old, old)))
@@ -86,9 +81,8 @@ func TestFind(t *testing.T) {
 		}
 		got := strings.Split(strings.TrimSuffix(out, "\x00"), "\x00")
 		slices.Sort(got)
-		want := x.want
-		if code != x.code || strings.Join(got, " ") != want {
-			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%q\nwant\n%q", x.line, code, x.code, got, want)
+		if code != x.code || strings.Join(got, " ") != x.want {
+			t.Errorf("eggs %s: exit code %d, want %d; it printed\n%q\nwant\n%q", x.line, code, x.code, got, x.want)
 		}
 	}
 	_, out := runVerb(t, []string{"find", "/d/e", "--cluster", w.Nodes[0].Addr, "--key-file", key, "-o", "json"})
@@ -109,10 +103,9 @@ func TestFindWide(t *testing.T) {
 	fill = func(dir eggs.InodeID, at string, depth int) {
 		for i := range 5 {
 			name := fmt.Sprint(i)
-			a, err := c.Mkdir(t.Context(), dir, name, client.CreateOptions{Mode: 0o755})
-			require.NoError(t, err)
+			sub := memcluster.Mkdir(t, c, dir, name)
 			if want = append(want, pathIn(at, name)); depth > 1 {
-				fill(a.ID, pathIn(at, name), depth-1)
+				fill(sub, pathIn(at, name), depth-1)
 			}
 		}
 	}

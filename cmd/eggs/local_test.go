@@ -71,9 +71,8 @@ func TestCopyIsPrivate(t *testing.T) {
 		verb       string
 		mode, want uint32
 	}{{"get", 0o600, 0o600}, {"get", 0o4750, 0o750}, {"backup", 0o644, 0o600}} {
-		if _, err := c.SetAttr(t.Context(), a.ID, client.SetAttr{Mode: &x.mode}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.SetAttr(t.Context(), a.ID, client.SetAttr{Mode: &x.mode})
+		require.NoError(t, err)
 		dir := t.TempDir()
 		file, link := filepath.Join(dir, "file"), filepath.Join(dir, "link")
 		require.NoError(t, os.WriteFile(file, nil, 0o644))
@@ -97,9 +96,8 @@ func TestLocalHoles(t *testing.T) {
 	want := append(make([]byte, 8<<20), "text"...)
 	for _, part := range [][]byte{want, make([]byte, 8<<20), {1}, make([]byte, 8<<20)} {
 		for piece := range slices.Chunk(part, 1<<20) {
-			if _, err := f.Write(piece); err != nil {
-				t.Fatal(err)
-			}
+			_, err := f.Write(piece)
+			require.NoError(t, err)
 		}
 	}
 	require.NoError(t, f.finish(0o600, false))
@@ -130,9 +128,8 @@ func TestLocalErrors(t *testing.T) {
 	if _, err := f.Write([]byte("x")); err == nil || err.Error() != "write "+name+": file already closed" {
 		t.Errorf("a write that fails: %v", err)
 	}
-	if f, err = createLocal(name); err != nil {
-		t.Fatal(err)
-	}
+	f, err = createLocal(name)
+	require.NoError(t, err)
 	defer f.drop()
 	require.NoError(t, os.Mkdir(name, 0o755))
 	if err := f.finish(0o600, false); err == nil || err.Error() != "rename "+name+": file exists" {

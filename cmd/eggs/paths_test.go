@@ -17,16 +17,10 @@ func releases(t *testing.T) *client.Client {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	require.NoError(t, makeDir(eggsfs.New(c), "/releases/5", true))
 	above, _ := c.Walk(t.Context(), "/releases")
-	five, _ := c.Walk(t.Context(), "/releases/5")
 	write(t, c, above.ID, "notes", "right")
 	write(t, c, eggs.Root, "notes", "wrong")
-	for _, l := range []struct {
-		dir      eggs.InodeID
-		name, to string
-	}{{eggs.Root, "current", "releases/5"}, {five.ID, "notes", "../notes"}, {eggs.Root, "loop", "loop"}} {
-		if _, err := c.Symlink(t.Context(), l.dir, l.name, l.to, client.CreateOptions{}); err != nil {
-			t.Fatal(err)
-		}
+	for name, to := range map[string]string{"current": "releases/5", "releases/5/notes": "../notes", "loop": "loop"} {
+		require.NoError(t, eggsfs.New(c).Symlink(to, name))
 	}
 	return c
 }

@@ -70,9 +70,8 @@ func TestQuoted(t *testing.T) {
 func TestListNotUTF8(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	for _, name := range []string{"plain", "\xe9t\xe9"} {
-		if _, err := c.Symlink(t.Context(), eggs.Root, name, name, client.CreateOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Symlink(t.Context(), eggs.Root, name, name, client.CreateOptions{})
+		require.NoError(t, err)
 	}
 	items, err := list(t.Context(), c, "/", true)
 	require.NoError(t, err)

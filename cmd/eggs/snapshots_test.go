@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"os"
 	"runtime"
 	"slices"
@@ -17,13 +16,11 @@ import (
 
 func write(t *testing.T, c *client.Client, dir eggs.InodeID, name, text string) {
 	t.Helper()
-	w, err := c.Create(context.Background(), dir, name, client.CreateOptions{Mode: 0o644})
-	if err == nil {
-		_, err = w.Write([]byte(text))
-	}
-	if err == nil {
-		_, err = w.Close(context.Background())
-	}
+	w, err := c.Create(t.Context(), dir, name, client.CreateOptions{Mode: 0o644})
+	require.NoError(t, err)
+	_, err = w.Write([]byte(text))
+	require.NoError(t, err)
+	_, err = w.Close(t.Context())
 	require.NoError(t, err)
 }
 
@@ -37,7 +34,7 @@ func nextMillisecond() {
 // TestSnapshotsAndUndelete: what snapshots prints can be given to --at, and undelete's exit codes say whether all, a
 // part or nothing was restored.
 func TestSnapshotsAndUndelete(t *testing.T) {
-	ctx := context.Background()
+	ctx := t.Context()
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	write(t, c, eggs.Root, "f", "first")
 	nextMillisecond()
@@ -129,9 +126,7 @@ func TestSnapshotsInRemovedDirectory(t *testing.T) {
 			t.Errorf("eggs snapshots %s: %v", p, err)
 		}
 	}
-	if _, err := c.Mkdir(t.Context(), eggs.Root, "releases", client.CreateOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	memcluster.Mkdir(t, c, eggs.Root, "releases")
 	if items, err := versionsAt(t.Context(), c, "/releases"); err != nil || len(items) != 1 || items[0].State != "deleted" {
 		t.Errorf("of the directory that had the name before is shown %+v %v", items, err)
 	}

@@ -30,15 +30,12 @@ func localTree(t *testing.T, dir string) string {
 		"a b": 0, "new\nline": 10, "\xff": 1, "-rf": 2, "*": 3, strings.Repeat("x", 255): 4, "d/e/big": 3 << 20, "d/ro/f": 1,
 	} {
 		name = filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, make([]byte, size), 0o640),
-			os.Chtimes(name, old, old)); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(name), 0o755),
+			os.WriteFile(name, make([]byte, size), 0o640), os.Chtimes(name, old, old)))
 	}
-	if err := errors.Join(os.Mkdir(dir+"/empty", 0o700), os.Symlink("nowhere", dir+"/link"),
-		os.Symlink("d", dir+"/dirlink"), os.Chmod(dir+"/empty", 0o777|fs.ModeSticky), os.Chmod(dir+"/d/ro", 0o555), os.Chtimes(dir+"/d", old, old)); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, errors.Join(os.Mkdir(dir+"/empty", 0o700), os.Symlink("nowhere", dir+"/link"),
+		os.Symlink("d", dir+"/dirlink"), os.Chmod(dir+"/empty", 0o777|fs.ModeSticky), os.Chmod(dir+"/d/ro", 0o555),
+		os.Chtimes(dir+"/d", old, old)))
 	t.Cleanup(func() { os.Chmod(dir+"/d/ro", 0o755) })
 	return describe(t, dir)
 }
@@ -46,7 +43,7 @@ func localTree(t *testing.T, dir string) string {
 // describe returns all about a local tree that a copy keeps.
 func describe(t *testing.T, dir string) string {
 	var b strings.Builder
-	if err := filepath.WalkDir(dir, func(p string, _ fs.DirEntry, _ error) error {
+	require.NoError(t, filepath.WalkDir(dir, func(p string, _ fs.DirEntry, _ error) error {
 		st, err := os.Lstat(p)
 		if err != nil {
 			return err
@@ -58,9 +55,7 @@ func describe(t *testing.T, dir string) string {
 		}
 		fmt.Fprintf(&b, "%q %v %d %v %s\n", strings.TrimPrefix(p, dir), st.Mode(), size, st.ModTime().UTC(), link)
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 	return b.String()
 }
 
@@ -96,9 +91,7 @@ func TestCopyTree(t *testing.T) {
 			t.Errorf("its permissions are %o", a.Mode)
 		}
 	}
-	if err := put("/new", src); err != nil { // into it, as cp has it
-		t.Fatal(err)
-	}
+	require.NoError(t, put("/new", src)) // into it, as cp has it
 	if _, err := c.Walk(t.Context(), "/new/src/d/e/big"); err != nil {
 		t.Error(err)
 	}
@@ -111,15 +104,13 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 	c, dir := w.Client(), t.TempDir()
 	key, src := keyFile(t, w), filepath.Join(dir, "src")
 	fsys := eggsfs.New(c)
-	if err := errors.Join(
+	require.NoError(t, errors.Join(
 		os.MkdirAll(src+"/dir", 0o755), os.WriteFile(src+"/dir/f", nil, 0o644),
 		os.WriteFile(src+"/file", []byte("new"), 0o644), os.WriteFile(src+"/g", nil, 0o644), os.Symlink("x", src+"/l"),
 		unix.Mkfifo(src+"/pipe", 0o600),
 		fsys.MkdirAll("src/file", 0o755), fsys.WriteFile("src/dir", nil, 0o644), fsys.MkdirAll("src/l", 0o755),
 		fsys.Symlink("dir", "src/g"),
-	); err != nil {
-		t.Fatal(err)
-	}
+	))
 	run := func(line string) (int, string) {
 		args := strings.Fields(strings.ReplaceAll(line, "LOCAL", dir))
 		code, out := runVerb(t, append(args, "--cluster", w.Nodes[0].Addr, "--key-file", key))

@@ -18,13 +18,10 @@ func TestUnfinishedVersions(t *testing.T) {
 	write(t, c, eggs.Root, "f", "whole")
 	for _, name := range []string{"f", "new"} {
 		half, err := c.Create(t.Context(), eggs.Root, name, client.CreateOptions{Mode: 0o644})
-		if err == nil {
-			_, err = half.Write([]byte("half"))
-		}
-		if err == nil {
-			err = half.(client.Archiver).Archive(t.Context())
-		}
 		require.NoError(t, err)
+		_, err = half.Write([]byte("half"))
+		require.NoError(t, err)
+		require.NoError(t, half.(client.Archiver).Archive(t.Context()))
 	}
 	key := keyFile(t, w)
 	const note = ": this version is unfinished, its program was killed\n"

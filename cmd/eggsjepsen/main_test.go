@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/mutants"
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/nemesis"
 	"eggsfs/jepsen/report"
@@ -29,9 +30,7 @@ func call(args ...string) (string, error) {
 // TestList: the list has every workload and every fault, and the faults of mixed exist.
 func TestList(t *testing.T) {
 	out, err := call("list")
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, w := range workload.All() {
 		if !strings.Contains(out, "  "+w.Name()+" ") || workload.About[w.Name()] == "" {
 			t.Errorf("%s is not explained", w.Name())
@@ -76,9 +75,7 @@ func TestMountIO(t *testing.T) {
 	cmd.SetIn(&in)
 	cmd.SetOut(&out)
 	cmd.SetArgs([]string{mountIO})
-	if err := cmd.Execute(); err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, cmd.Execute())
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if len(lines) != 5 || !strings.Contains(lines[0], `"errno":2`) || !strings.Contains(lines[4], `"size":1001`) {
 		t.Fatal(out.String())
@@ -130,9 +127,7 @@ func TestMutantTests(t *testing.T) {
 func TestJudge(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	put := func(text string) {
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 	}
 	put(`{"w":"names","op":"create","key":"0-0","name":"a","value":1,"begin":1,"end":2,"outcome":"ok"}` + "\n")
 	if out, err := call("judge", path); err != nil || !strings.HasSuffix(out, "1 passed, 0 failed\n") {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestLogEscapes: names in a log record, such as paths of disks and files, cannot control the terminal that shows the
@@ -13,9 +15,7 @@ func TestLogEscapes(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
 		var out strings.Builder
 		log, err := newLogger(&out, format, "info")
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		log.With("disk", name).Warn(name, "err", errors.New(name))
 		line := strings.TrimSuffix(out.String(), "\n")
 		if strings.ContainsAny(line, "\x1b\a\u009b\r\n") || strings.Count(line, "forged") != 3 {

@@ -67,9 +67,8 @@ func TestWaitingNode(t *testing.T) {
 	require.NoError(t, err)
 	defer seed.Close()
 	dir := t.TempDir()
-	if _, err := auth.CreateKey(dir + "/key"); err != nil {
-		t.Fatal(err)
-	}
+	_, err = auth.CreateKey(dir + "/key")
+	require.NoError(t, err)
 	notify, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: dir + "/notify", Net: "unixgram"})
 	require.NoError(t, err)
 	defer notify.Close()

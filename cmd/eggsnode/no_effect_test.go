@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestUnitWarnings: sizes that are probably not read as they were meant are accepted, with a warning.
@@ -17,9 +19,7 @@ func TestUnitWarnings(t *testing.T) {
 		"reserve: 10 B":        "",
 	} {
 		_, s, err := given(t, line, nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, err)
 		if got := strings.Join(s.unitWarnings(), "\n"); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%s: warning %q, want %q", line, got, want)
 		}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // installUnits writes the units, enabled, into a directory, with what the generator makes of the settings.
@@ -32,9 +34,7 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 	for name, text := range settings {
 		err = errors.Join(err, os.WriteFile(filepath.Join(etc, name), []byte(text), 0o644))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	generator := exec.Command("../../packaging/eggsfs-generator", dir, dir, dir)
 	generator.Env = append(os.Environ(), "EGGSFS_SETTINGS="+etc)
 	if out, err := generator.CombinedOutput(); err != nil || len(out) > 0 {

@@ -66,9 +66,8 @@ func TestKeptStaysRestorable(t *testing.T) {
 		t.Fatalf("after 50 of 100 hours there is %+v", versions)
 	}
 	require.NoError(t, c.Restore(bg, "/a", client.Restore{Recursive: true}))
-	if _, err := c.Walk(bg, "/a/b/c/f"); err != nil {
-		t.Fatal(err)
-	}
+	_, err = c.Walk(bg, "/a/b/c/f")
+	require.NoError(t, err)
 	remove(t, c, eggs.Root, "a")
 	w.Advance(101 * time.Hour)
 	collect(t, c)
