@@ -54,26 +54,21 @@ func (p *Placement) domainOf(b *wire.Certificate) string {
 // Unbalanced reports whether a failure domain holds more blocks of a span than it must, given the disks that can take
 // blocks now.
 func (p *Placement) Unbalanced(s *client.BlockSpan) bool {
-	counts, fewest := p.balance(s)
-	for _, n := range counts {
-		if n > fewest {
-			return true
-		}
-	}
-	return false
+	_, most, fewest := p.balance(s)
+	return most > fewest
 }
 
 // balance counts a span's blocks by failure domain, and returns how many the fullest domain must hold at least.
-func (p *Placement) balance(s *client.BlockSpan) (counts map[string]int, fewest int) {
+// most is the highest of the counts.
+func (p *Placement) balance(s *client.BlockSpan) (counts map[string]int, most, fewest int) {
 	counts = make(map[string]int)
-	most := 0
 	for _, b := range s.Blocks {
 		d := p.domainOf(b)
 		counts[d]++
 		most = max(most, counts[d])
 	}
 	if most <= 1 {
-		return counts, 1
+		return counts, most, 1
 	}
 	diskCounts := maps.Clone(counts) // blocks that a domain has or could take
 	for _, d := range p.open {
@@ -81,7 +76,7 @@ func (p *Placement) balance(s *client.BlockSpan) (counts map[string]int, fewest 
 			diskCounts[d.Domain]++
 		}
 	}
-	return counts, FewestPerDomain(diskCounts, len(s.Blocks))
+	return counts, most, FewestPerDomain(diskCounts, len(s.Blocks))
 }
 
 // takes reports whether a disk could have one more block of a span.
@@ -133,7 +128,7 @@ type move struct {
 // refused. ok is false when nothing can be gained, or when the domains that hold too many are unreachable: an
 // outage moves nothing.
 func (p *Placement) move(s *client.BlockSpan) (m move, ok bool) {
-	counts, fewest := p.balance(s)
+	counts, _, fewest := p.balance(s)
 	for i, b := range s.Blocks {
 		d := p.disks[eggs.DiskID(b.Disk)]
 		if d == nil || !p.alive[d.Node] {

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -106,8 +107,6 @@ func (u *parityUpgrader) walk(ctx context.Context) (RewriteStats, error) {
 	r := u.m.NewRewriter(RewriteConfig{Client: u.c, Provisional: true, Failed: func(_ string, _ bool, err error) {
 		first.Do(func() { failed = err })
 	}})
-	if err := r.Run(ctx, "/"); err != nil {
-		return r.Stats(), err
-	}
-	return r.Stats(), failed
+	err := r.Run(ctx, "/")
+	return r.Stats(), cmp.Or(err, failed)
 }

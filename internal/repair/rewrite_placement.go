@@ -65,12 +65,6 @@ func (p *Placement) checkFits(t client.SpanTarget, perDomain int) error {
 
 // survivesDomain reports whether a span can be read after the loss of any one failure domain.
 func (p *Placement) survivesDomain(s *client.BlockSpan) bool {
-	counts := make(map[string]int)
-	for _, b := range s.Blocks {
-		domain := p.domainOf(b)
-		if counts[domain]++; counts[domain] > int(s.Parity.P) {
-			return false
-		}
-	}
-	return true
+	_, most, _ := p.balance(s)
+	return most <= int(s.Parity.P)
 }
