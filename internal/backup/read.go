@@ -147,10 +147,10 @@ func Scan(from io.Reader, f func(g eggs.GroupID, k, v []byte)) (Header, Totals, 
 		return Header{}, Totals{}, err
 	}
 	defer r.Close()
-	for err == nil {
-		var g eggs.GroupID
-		if g, err = r.NextGroup(); err != nil {
-			break
+	for {
+		g, err := r.NextGroup()
+		if err == io.EOF {
+			return r.Header, r.Totals, nil
 		}
 		for err == nil {
 			var k, v []byte
@@ -158,12 +158,8 @@ func Scan(from io.Reader, f func(g eggs.GroupID, k, v []byte)) (Header, Totals, 
 				f(g, k, v)
 			}
 		}
-		if err == io.EOF { // of this group
-			err = nil
+		if err != io.EOF { // the end of this group
+			return r.Header, r.Totals, err
 		}
 	}
-	if err == io.EOF {
-		err = nil
-	}
-	return r.Header, r.Totals, err
 }

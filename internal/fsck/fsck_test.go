@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -90,18 +91,11 @@ func (w *world) mkdir(dir eggs.InodeID, name string) eggs.InodeID {
 	return memcluster.Mkdir(w, w.c, dir, name)
 }
 
-func content(size int) []byte {
-	b := make([]byte, size)
-	r := rand.NewChaCha8([32]byte{byte(size)})
-	r.Read(b)
-	return b
-}
-
 func (w *world) file(dir eggs.InodeID, name string, size int) eggs.InodeID {
 	w.Helper()
 	f, err := w.c.Create(w.ctx, dir, name, client.CreateOptions{Mode: 0o644})
 	w.must(err)
-	_, err = f.Write(content(size))
+	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{byte(size)}), int64(size))
 	w.must(err)
 	_, err = f.Close(w.ctx)
 	w.must(err)

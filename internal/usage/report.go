@@ -134,10 +134,7 @@ func (u *Reporter) Round(ctx context.Context) (left int, err error) {
 	}
 	u.forget(now)
 	u.mu.Unlock()
-	if e := u.deliver(ctx, all, now); e != nil {
-		err = e
-	}
-	return len(dirs), err
+	return len(dirs), cmp.Or(u.deliver(ctx, all, now), err)
 }
 
 // changed lists directories that are to be reported, a page of each shard.

@@ -23,7 +23,7 @@ func reportAll(t testing.TB, c client.Operator) {
 	t.Helper()
 	u := usage.NewReporter(usage.Config{Client: c, Interval: time.Millisecond})
 	for round := 0; ; round++ {
-		left, err := u.Round(bg)
+		left, err := u.Round(t.Context())
 		require.NoError(t, err)
 		if left == 0 {
 			return
@@ -37,7 +37,7 @@ func reportAll(t testing.TB, c client.Operator) {
 // counted walks a tree and fails unless each directory says what the walk counts.
 func counted(t testing.TB, c client.API, dir eggs.InodeID) (u eggs.Usage) {
 	t.Helper()
-	for entries, err := range client.EntryPages(bg, c, dir, 100, true) {
+	for entries, err := range client.EntryPages(t.Context(), c, dir, 100, true) {
 		require.NoError(t, err)
 		for _, e := range entries {
 			if !e.Target.IsDir() {
@@ -51,7 +51,7 @@ func counted(t testing.TB, c client.API, dir eggs.InodeID) (u eggs.Usage) {
 			u.Bytes += below.Bytes
 		}
 	}
-	a, err := c.Stat(bg, dir)
+	a, err := c.Stat(t.Context(), dir)
 	require.NoError(t, err)
 	if a.Usage != u {
 		t.Errorf("directory %v says %+v; a walk counts %+v", dir, a.Usage, u)
@@ -63,7 +63,7 @@ func counted(t testing.TB, c client.API, dir eggs.InodeID) (u eggs.Usage) {
 // work, in the end each directory knows exactly what is below it.
 func TestUsage(t *testing.T) {
 	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
-	ctx, stop := context.WithCancel(bg)
+	ctx, stop := context.WithCancel(t.Context())
 	var reporters, users sync.WaitGroup
 	for range 2 {
 		u := usage.NewReporter(usage.Config{Client: w.Client(), Interval: 5 * time.Millisecond})
@@ -103,24 +103,25 @@ func play(t *testing.T, w *memcluster.World, c *client.Client, dirs []eggs.Inode
 		switch rnd.Intn(9) {
 		case 0, 1, 2:
 			var f client.Writer
-			if f, err = c.Create(bg, dir, name, client.CreateOptions{}); err == nil {
+			if f, err = c.Create(t.Context(), dir, name, client.CreateOptions{}); err == nil {
 				f.Write(make([]byte, rnd.Intn(300)))
-				_, err = f.Close(bg)
+				_, err = f.Close(t.Context())
 			}
 		case 3:
-			err = c.Unlink(bg, dir, name, 0)
+			err = c.Unlink(t.Context(), dir, name, 0)
 		case 4, 5:
-			err = c.Rename(bg, dir, name, pick(), fmt.Sprint("f", rnd.Intn(6)), false)
+			err = c.Rename(t.Context(), dir, name, pick(), fmt.Sprint("f", rnd.Intn(6)), false)
 		case 6: // a directory with all that is below it
-			err = c.Rename(bg, dir, fmt.Sprint("d", rnd.Intn(15)), pick(), fmt.Sprint("d", rnd.Intn(15)), false)
+			from := fmt.Sprint("d", rnd.Intn(15))
+			err = c.Rename(t.Context(), dir, from, pick(), fmt.Sprint("d", rnd.Intn(15)), false)
 		case 7:
 			var all []client.Version
-			if all, err = c.Versions(bg, dir, name); err == nil && len(all) > 0 {
-				err = c.Undelete(bg, dir, all[0], name, true)
+			if all, err = c.Versions(t.Context(), dir, name); err == nil && len(all) > 0 {
+				err = c.Undelete(t.Context(), dir, all[0], name, true)
 			}
 		case 8:
 			w.Lose(wire.MethodShard, 1+rnd.Intn(2))
-			_, err = c.Symlink(bg, dir, fmt.Sprint("l", i), "somewhere", client.CreateOptions{})
+			_, err = c.Symlink(t.Context(), dir, fmt.Sprint("l", i), "somewhere", client.CreateOptions{})
 		}
 		switch eggs.KindOf(err) {
 		case eggs.Other, eggs.NotExist, eggs.Exist, eggs.Conflict, eggs.IsDir, eggs.NotDir, eggs.NotEmpty, eggs.Loop, eggs.ReadOnly:
@@ -140,17 +141,17 @@ func TestUsageBacksOff(t *testing.T) {
 	for i := range 10 {
 		memcluster.Put(t, c, d, fmt.Sprint(i), 10)
 		before := w.Count(wire.MethodShard)
-		_, err := u.Round(bg)
+		_, err := u.Round(t.Context())
 		require.NoError(t, err)
 		if sent := w.Count(wire.MethodShard) - before; sent > 0 != (i == 0) {
 			t.Errorf("round %d sent %d requests", i, sent)
 		}
 	}
 	for range 3 { // it is idle: a report, a receipt, nothing
-		_, err := u.Round(bg)
+		_, err := u.Round(t.Context())
 		require.NoError(t, err)
 	}
-	if left, err := u.Round(bg); left != 0 || err != nil {
+	if left, err := u.Round(t.Context()); left != 0 || err != nil {
 		t.Errorf("%d directories are still to be reported, %v", left, err)
 	}
 	counted(t, c, eggs.Root)
@@ -163,7 +164,7 @@ func TestUsageUnanswered(t *testing.T) {
 	memcluster.Put(t, c, d, "f", 10)
 	w.Refuse(wire.MethodShard, 1, eggs.E("test", eggs.Invalid, "not today"))
 	u := usage.NewReporter(usage.Config{Client: c})
-	if left, err := u.Round(bg); left != 1 || !errors.Is(err, eggs.Invalid) {
+	if left, err := u.Round(t.Context()); left != 1 || !errors.Is(err, eggs.Invalid) {
 		t.Fatalf("%d left, %v", left, err)
 	}
 	reportAll(t, c)
