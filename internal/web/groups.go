@@ -7,7 +7,6 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/display"
-	"eggsfs/wire"
 )
 
 // maxLag is how many entries a replica may lag. The nodes are not queried at the same instant, so a small lag means
@@ -83,13 +82,9 @@ func (l *model) groupsSum() groupsSum {
 	}
 	for _, n := range l.st.Nodes {
 		if n.Cdc != nil {
-			s.Coordinator = coordinator(n.Cdc)
+			s.Coordinator = fmt.Sprintf("%d running, %d queued, %s directories", n.Cdc.Running, n.Cdc.Queued,
+				humanize.Comma(int64(n.Cdc.Directories)))
 		}
 	}
 	return s
-}
-
-func coordinator(c *wire.CdcStatAnswer) string {
-	return fmt.Sprintf("%d running, %d queued, %s directories", c.Running, c.Queued,
-		humanize.Comma(int64(c.Directories)))
 }

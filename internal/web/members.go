@@ -31,13 +31,10 @@ func membersOf(st *client.ClusterStatus) *members {
 	m := &members{
 		nodes: map[uint64]*wire.NodeFact{}, disks: map[uint64]*wire.DiskFact{}, disksOf: map[uint64][]*wire.DiskFact{},
 		reports: map[uint64]*wire.NodeStatus{}, served: map[uint64]*wire.DiskStatus{}, holds: map[uint64]int{},
-		leads: map[uint64]int{}, hosts: st.Hosts(),
+		leads: map[uint64]int{}, hosts: st.Hosts(), facts: st.NewestFacts(),
 	}
 	for _, n := range st.Nodes {
 		m.reports[n.Id] = n
-		if n.Facts != nil && (m.facts == nil || n.Facts.Version > m.facts.Version) {
-			m.facts = n.Facts
-		}
 		for _, d := range n.Disks {
 			if was := m.served[d.Id]; d.Id != 0 && (was == nil || was.Error != "") {
 				m.served[d.Id] = d
@@ -115,14 +112,14 @@ func (m *members) removed() (all []string) {
 type nodeRow struct {
 	ID, Short, Link, Host, Address, Domain, State, Version string
 
-	Left              string // what is still on it if it is leaving
-	Bad               bool   // an operator should look at it
-	Leads, Holds      int
-	Memory, Up        string
-	Disks, Serve      int // those that are not retired; of them, those that serve
-	Fill              int // percentage of its disks' capacity
-	Free, capacity    uint64
-	HasSpace, leaving bool
+	Left           string // what is still on it if it is leaving
+	Bad            bool   // an operator should look at it
+	Leads, Holds   int
+	Memory, Up     string
+	Disks, Serve   int // those that are not retired; of them, those that serve
+	Fill           int // percentage of its disks' capacity
+	Free, capacity uint64
+	HasSpace       bool
 }
 
 // Space says how much of a node's disks is free.
@@ -134,7 +131,6 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 		Address: address, Domain: domain, Leads: m.leads[id], Holds: m.holds[id], Host: m.hosts[eggs.NodeID(id)],
 	}
 	row.State, row.Left, row.Bad = m.state(id)
-	row.leaving = row.Left != ""
 	for _, d := range m.disksOf[id] {
 		if d.Retired {
 			continue

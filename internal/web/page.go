@@ -227,7 +227,7 @@ func (l *model) nodes(p *page) {
 			return 0
 		case r.Serve < r.Disks:
 			return 1
-		case r.leaving:
+		case r.Left != "":
 			return 2
 		}
 		return 3
@@ -267,9 +267,8 @@ func (l *model) nodes(p *page) {
 // counts says how many there are of each state, most first.
 func counts(states map[string]int) string {
 	var all []string
-	names := slices.Collect(maps.Keys(states))
-	slices.SortFunc(names, func(a, b string) int { return cmp.Or(states[b]-states[a], cmp.Compare(a, b)) })
-	for _, s := range names {
+	mostFirst := func(a, b string) int { return cmp.Or(states[b]-states[a], cmp.Compare(a, b)) }
+	for _, s := range slices.SortedFunc(maps.Keys(states), mostFirst) {
 		all = append(all, fmt.Sprintf("%s %s", humanize.Comma(int64(states[s])), s))
 	}
 	return strings.Join(all, ", ")

@@ -125,9 +125,7 @@ func (p *estimator) update(now time.Time, tasks []task) {
 func until(was, is sample) string {
 	took := is.at.Sub(was.at)
 	switch {
-	case took < minRateWindow:
-		return ""
-	case is.left >= was.left && took < stuckAfter:
+	case took < minRateWindow, is.left >= was.left && took < stuckAfter:
 		return ""
 	case is.left >= was.left:
 		return "nothing has moved for " + formatDuration(took)
