@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/node"
 )
 
@@ -94,14 +95,10 @@ func valuesOf(c *node.Config) map[string]string {
 	}
 	var disks []string
 	for _, d := range c.Disks {
-		text := d.Path
-		switch d.Class {
-		case eggs.ClassHDD:
-			text += ",class=hdd"
-		case eggs.ClassFlash:
-			text += ",class=flash"
+		if d.Class != eggs.ClassAny {
+			d.Path += ",class=" + display.Class(uint32(d.Class))
 		}
-		disks = append(disks, text)
+		disks = append(disks, d.Path)
 	}
 	v["disk"] = strings.Join(disks, " ")
 	return v

@@ -51,8 +51,7 @@ const example = `  eggsnode --data /srv/eggs                                    
 func addFlags(f *pflag.FlagSet) {
 	f.SortFlags = false
 	add := func(kind, name, preset, usage string) {
-		v := &value{kind: kind, list: kind == "strings"}
-		f.Var(v, name, usage)
+		f.Var(&value{kind: kind}, name, usage)
 		f.Lookup(name).DefValue = preset
 	}
 	add("string", "data", "", "data folder of this node (required)")
@@ -200,10 +199,7 @@ func (s *settings) firstStart(cfg *node.Config) error {
 			"or leave it out if this node is to make a new cluster", b.from)
 	}
 	if set := s.given["join"]; set != nil && len(cfg.Join) == 0 {
-		key := cfg.KeyFile
-		if key == "" {
-			key = filepath.Join(cfg.Data, "cluster.key")
-		}
+		key := cmp.Or(cfg.KeyFile, filepath.Join(cfg.Data, "cluster.key"))
 		if _, err := os.Stat(key); err == nil {
 			return fmt.Errorf("%s is an empty list, but %s is there, so there is a cluster: name a node of it",
 				set.from, key)
@@ -217,10 +213,7 @@ func (s *settings) firstStart(cfg *node.Config) error {
 }
 
 func newLogger(w io.Writer, format, level string) (*slog.Logger, error) {
-	if level == "" {
-		level = "info"
-	}
-	if level == "warning" {
+	if level = cmp.Or(level, "info"); level == "warning" {
 		level = "warn"
 	}
 	var l slog.Level

@@ -21,8 +21,7 @@ import (
 // by the same rules.
 type value struct {
 	texts []string
-	kind  string // what --help says of it
-	list  bool   // it may be given several times
+	kind  string // what --help says of it; "strings" may be given several times
 }
 
 // String returns the last value.
@@ -35,7 +34,7 @@ func (v *value) String() string {
 
 // Set takes one value.
 func (v *value) Set(s string) error {
-	if !v.list {
+	if v.kind != "strings" {
 		v.texts = nil
 	}
 	v.texts = append(v.texts, s)
