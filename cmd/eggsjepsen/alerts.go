@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -22,13 +20,6 @@ must raise its own alerts and no others. It needs root and Debian's prometheus p
 
 Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if bin == "" {
-				self, err := os.Executable()
-				if err != nil {
-					return err
-				}
-				bin = filepath.Dir(self)
-			}
 			wrong, err := harness.RaiseAlerts(cmd.Context(), bin, out, rules, only, cmd.OutOrStdout())
 			if err != nil {
 				return err
@@ -44,6 +35,6 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.StringSliceVar(&only, "fault", nil, "names of faults (default: all)")
 	l.StringVar(&rules, "rules", "packaging/prometheus/eggsfs.rules.yml", "file with the alerting rules")
 	l.StringVar(&out, "out", "run/alerts", "folder for the nodes' logs and temporary data")
-	l.StringVar(&bin, "bin", "", "folder of the binaries (default: this one's)")
+	addBinFlag(cmd, &bin)
 	return cmd
 }

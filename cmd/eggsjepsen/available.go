@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -33,13 +31,6 @@ Exit codes: 0 all groups recovered and nothing was lost, 1 otherwise, 2 it could
 			if trials < 1 {
 				return fmt.Errorf("availability: %d trials, must be 1 or more", trials)
 			}
-			if bin == "" {
-				self, err := os.Executable()
-				if err != nil {
-					return err
-				}
-				bin = filepath.Dir(self)
-			}
 			to := cmd.OutOrStdout()
 			table := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
 			fmt.Fprintln(table, "OUTAGE\tTRIALS\tMEDIAN\tWORST\tWRITES ACKNOWLEDGED, ALL THERE\tOF UNKNOWN OUTCOME")
@@ -63,6 +54,6 @@ Exit codes: 0 all groups recovered and nothing was lost, 1 otherwise, 2 it could
 	cmd.Flags().IntVar(&trials, "trials", 20, "trials per outage, at least 1")
 	cmd.Flags().IntVar(&only, "only", 0, "one outage: 1 or 2 are one of three nodes, 3 or 4 two of five; 0 for all")
 	cmd.Flags().StringVar(&out, "out", "run/availability", "folder of the clusters' data, removed in the end")
-	cmd.Flags().StringVar(&bin, "bin", "", "folder of the binaries (default: this one's)")
+	addBinFlag(cmd, &bin)
 	return cmd
 }

@@ -2,11 +2,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -51,4 +53,14 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	root.AddCommand(runCommand(), listCommand(), judgeCommand(), totalCommand(), mutantsCommand(),
 		availabilityCommand(), alertsCommand(), mountCommand())
 	return root
+}
+
+// addBinFlag adds --bin, whose default is the folder of this program.
+func addBinFlag(cmd *cobra.Command, bin *string) {
+	cmd.Flags().StringVar(bin, "bin", "", "folder of the binaries (default: this one's)")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		self, err := os.Executable()
+		*bin = cmp.Or(*bin, filepath.Dir(self))
+		return err
+	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -141,12 +142,8 @@ func (f *flags) fill(out io.Writer) error {
 		return err
 	}
 	f.o.MountIO = []string{self, mountIO}
-	if f.o.Bin == "" {
-		f.o.Bin = filepath.Dir(self)
-	}
-	if f.o.Seed == 0 {
-		f.o.Seed = uint64(1 + rand.IntN(1_000_000))
-	}
+	f.o.Bin = cmp.Or(f.o.Bin, filepath.Dir(self))
+	f.o.Seed = cmp.Or(f.o.Seed, uint64(1+rand.IntN(1_000_000)))
 	for _, w := range f.workloads {
 		if w == "all" {
 			for _, each := range workload.All() {
@@ -212,10 +209,7 @@ func (f *flags) possible(group string, out io.Writer) []string {
 
 // command returns the command line that repeats a run.
 func command(o harness.Options) string {
-	nemeses := strings.Join(o.Nemeses, ",")
-	if nemeses == "" {
-		nemeses = "none"
-	}
+	nemeses := cmp.Or(strings.Join(o.Nemeses, ","), "none")
 	s := fmt.Sprintf("eggsjepsen run --nodes %d --replicas %d --time %s "+
 		"--workload %s --nemesis %s --seed %d --mounts %d --pace %s",
 		o.Nodes, o.Voters, o.Time, strings.Join(o.Workloads, ","), nemeses, o.Seed, o.Mounts, o.Pace)

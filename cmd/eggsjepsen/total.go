@@ -24,7 +24,7 @@ workload, faults by kind. Failed runs are named.
 
 Exit codes: 0 all passed, 1 one has failed, 2 it could not read them.`,
 		RunE: func(cmd *cobra.Command, dirs []string) error {
-			t := totals{loads: map[string]*report.Load{}, faults: map[string]*fault{}, versions: map[string]int{}}
+			t := totals{loads: map[string]report.Load{}, faults: map[string]fault{}, versions: map[string]int{}}
 			for _, dir := range dirs {
 				if err := t.read(dir); err != nil {
 					return err
@@ -46,8 +46,8 @@ Exit codes: 0 all passed, 1 one has failed, 2 it could not read them.`,
 type totals struct {
 	runs      int
 	faultTime time.Duration
-	loads     map[string]*report.Load
-	faults    map[string]*fault
+	loads     map[string]report.Load
+	faults    map[string]fault
 	versions  map[string]int
 	failed    []string
 }
@@ -84,18 +84,11 @@ func (t *totals) add(path string, r *report.Report) {
 	}
 	for _, l := range r.Loads {
 		sum := t.loads[l.Name]
-		if sum == nil {
-			sum = &report.Load{Name: l.Name}
-			t.loads[l.Name] = sum
-		}
-		sum.OK, sum.Fail, sum.Unknown = sum.OK+l.OK, sum.Fail+l.Fail, sum.Unknown+l.Unknown
+		t.loads[l.Name] = report.Load{OK: sum.OK + l.OK, Fail: sum.Fail + l.Fail, Unknown: sum.Unknown + l.Unknown}
 	}
 	for _, f := range r.Faults {
-		if t.faults[f.Kind] == nil {
-			t.faults[f.Kind] = &fault{}
-		}
-		t.faults[f.Kind].times++
-		t.faults[f.Kind].met += f.Met
+		sum := t.faults[f.Kind]
+		t.faults[f.Kind] = fault{times: sum.times + 1, met: sum.met + f.Met}
 	}
 }
 
