@@ -13,8 +13,7 @@ import (
 // TestNames goes through every operation on names, each in the state that the one before left, because mounts rely on
 // all of them together.
 func TestNames(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	d := mkdir(t, c, eggs.Root, "d")
 	_, err := c.Mkdir(bg, eggs.Root, "d", client.CreateOptions{})
 	wantKind(t, err, eggs.Exist)
@@ -70,8 +69,7 @@ func TestNames(t *testing.T) {
 // TestRenameDirectories: a directory takes an empty directory's place, as POSIX specifies, and moves to any parent
 // outside its own subtree.
 func TestRenameDirectories(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	a, b := mkdir(t, c, eggs.Root, "a"), mkdir(t, c, eggs.Root, "b")
 	put(t, c, eggs.Root, "file", nil)
 	wantKind(t, c.Rename(bg, eggs.Root, "a", eggs.Root, "file", false), eggs.NotDir)
@@ -110,8 +108,7 @@ func TestRenameDirectories(t *testing.T) {
 
 // TestResurrectDir: a removed directory is restored with its attributes and snapshots, under any name.
 func TestResurrectDir(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	a, b := mkdir(t, c, eggs.Root, "a"), mkdir(t, c, eggs.Root, "b")
 	must(t, c.SetPolicy(bg, a, inline(7), 0))
 	put(t, c, a, "file", []byte("past"))
@@ -142,8 +139,7 @@ func TestResurrectDir(t *testing.T) {
 // TestReadDir: entries whose inodes live in many shards come with attributes,
 // and pages join without a gap.
 func TestReadDir(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	want := make(map[string]bool)
 	for i := range 40 {
 		name := fmt.Sprintf("e%02d", i)
@@ -184,8 +180,7 @@ func TestReadDir(t *testing.T) {
 
 // TestPolicies: a tag comes from the nearest ancestor that has it.
 func TestPolicies(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	a := mkdir(t, c, eggs.Root, "a")
 	b := mkdir(t, c, a, "b")
 	p, err := c.Policies(bg, b)

@@ -467,8 +467,7 @@ func TestListBlocks(t *testing.T) {
 
 // TestManyStreams: many large files at once share the memory that a few may have.
 func TestManyStreams(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	const streams, size = 24, 5 << 20
 	p := content(1 << 20)
 	var writers []client.Writer

@@ -74,11 +74,16 @@ func content(n int) []byte {
 	return b
 }
 
+// newCluster returns a cluster in memory and a client of it.
+func newCluster(t testing.TB, cfg memcluster.Config) (*memcluster.World, *client.Client) {
+	w := memcluster.New(t, cfg)
+	return w, w.Client()
+}
+
 // smallSpans is a cluster whose files are cut into small spans, so that little data exercises all paths: spans of 256
 // KiB, 4+2, two stripes.
 func smallSpans(t testing.TB, cfg memcluster.Config) (*memcluster.World, *client.Client) {
-	w := memcluster.New(t, cfg)
-	c := w.Client()
+	w, c := newCluster(t, cfg)
 	must(t, c.SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0))
 	return w, c
 }

@@ -14,8 +14,7 @@ import (
 // TestManyLongAttributes: a shard answers with 8 MiB at most, and thousands of inodes with long symlinks or extended
 // attributes are more. A listing of a directory whose files were made in another one asks for them all at once.
 func TestManyLongAttributes(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	const n = 2400
 	target := []byte(strings.Repeat("x", eggs.MaxSymlink))
 	var ids []eggs.InodeID
@@ -44,8 +43,7 @@ func TestManyLongAttributes(t *testing.T) {
 // TestMostXattrs: as many extended attributes as an inode can have, with the shortest names that there are, go with a
 // file in the one request that makes it; one more fails with TooLarge.
 func TestMostXattrs(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	all, size := map[string][]byte{}, 0
 	for i := 1; size < eggs.MaxXattrBytes-7; i++ {
 		name := "user." + string([]byte{byte(i%255 + 1)})

@@ -17,8 +17,7 @@ import (
 // no name twice.
 func TestListWhileChanging(t *testing.T) {
 	const entries, volatile, page = listedEntries, listedEntries / 10, 100
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	dir := mkdir(t, c, eggs.Root, "d")
 	name := func(kind string, i int) string { return fmt.Sprint(kind, "-", i) }
 	add := func(name string) *wire.Verb {

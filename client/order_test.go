@@ -36,8 +36,7 @@ func byName(t *testing.T, c *client.Client, dir eggs.InodeID, limit int) (names 
 // TestReadDirByName: a small directory, and one with more names than are sorted for each answer, with subdirectories
 // whose inodes lie in other shards, and while names come and go.
 func TestReadDirByName(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	dir := memcluster.Mkdir(t, c, eggs.Root, "d")
 	if names := byName(t, c, dir, 10); len(names) > 0 {
 		t.Errorf("%q", names)
@@ -82,8 +81,7 @@ func TestReadDirByName(t *testing.T) {
 
 // TestReplaces: a file gets its name only while that leads to the file that it is to replace.
 func TestReplaces(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	first := memcluster.Put(t, c, eggs.Root, "f", 1)
 	put := func() (eggs.InodeID, error) {
 		f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{Replaces: first})

@@ -76,8 +76,7 @@ func TestTimesOf1970(t *testing.T) {
 // TestNamesInARemovedDirectory: a program whose working directory another client has removed gets NotExist, as POSIX
 // specifies, and not ReadOnly.
 func TestNamesInARemovedDirectory(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	w, c := newCluster(t, memcluster.Config{})
 	d, e := mkdir(t, c, eggs.Root, "d"), mkdir(t, c, eggs.Root, "e")
 	put(t, c, e, "f", nil)
 	open, err := c.Create(bg, d, "open", client.CreateOptions{})
@@ -100,8 +99,7 @@ func TestNamesInARemovedDirectory(t *testing.T) {
 
 // TestWalkThroughAFile: a path that continues below a file is NotDir, whatever follows.
 func TestWalkThroughAFile(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	put(t, c, eggs.Root, "f", nil)
 	for _, path := range []string{"/f/.", "/f/..", "/f/../f", "/f/g"} {
 		if a, err := c.Walk(bg, path); eggs.KindOf(err) != eggs.NotDir {

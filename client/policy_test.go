@@ -69,8 +69,7 @@ func TestChangeableWhileUpgrading(t *testing.T) {
 
 // TestFreshPolicies: a mount need not refuse a change for seconds after somebody has allowed it.
 func TestFreshPolicies(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	w, c := newCluster(t, memcluster.Config{})
 	dir := mkdir(t, c, eggs.Root, "a")
 	if p, err := c.Policies(bg, dir); err != nil || p.Files.Changeable {
 		t.Fatal(p, err)

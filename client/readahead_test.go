@@ -13,8 +13,7 @@ import (
 // requests come in any order. Each byte is fetched once all the same.
 func TestReadAheadOutOfOrder(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
-		c := w.Client()
+		_, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		const mib, size = 1 << 20, 24 << 20
 		want := content(size)
 		id := put(t, c, eggs.Root, "f", want)

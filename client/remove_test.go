@@ -69,8 +69,7 @@ func TestRemoveAllMovedAway(t *testing.T) {
 
 // TestRmdirPlain: a directory with an extended attribute, a policy or a quota is kept, and a plain one is removed.
 func TestRmdirPlain(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	for name, setUp := range map[string]func(id eggs.InodeID) error{
 		"attribute": func(id eggs.InodeID) error { return c.SetXattr(bg, id, "user.x", nil, false, false) },
 		"policy":    func(id eggs.InodeID) error { return c.SetPolicy(bg, id, memcluster.Policy(0, 1), 0) },

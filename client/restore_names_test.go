@@ -26,8 +26,7 @@ func keepAnHour(t *testing.T, c *client.Client) {
 // TestRestoreRenamedDirectory: a directory that was renamed and then removed is restored under the name that it was
 // removed under.
 func TestRestoreRenamedDirectory(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	p := mkdir(t, c, eggs.Root, "p")
 	var want []string
 	for i := range 6 {
@@ -46,8 +45,7 @@ func TestRestoreRenamedDirectory(t *testing.T) {
 // TestRestoreMovedDirectory: a directory that moved to another one and was removed there is not restored in the first
 // one.
 func TestRestoreMovedDirectory(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	a, b := mkdir(t, c, eggs.Root, "a"), mkdir(t, c, eggs.Root, "b")
 	put(t, c, mkdir(t, c, a, "x"), "f", []byte("x"))
 	must(t, c.Rename(bg, a, "x", b, "y", false))
@@ -60,8 +58,7 @@ func TestRestoreMovedDirectory(t *testing.T) {
 
 // TestRestoreEmptyRenamed: an empty directory that was renamed, removed and collected is restored once.
 func TestRestoreEmptyRenamed(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	keepAnHour(t, c)
 	mkdir(t, c, eggs.Root, "x")
 	must(t, c.Rename(bg, eggs.Root, "x", eggs.Root, "y", false))
@@ -89,8 +86,7 @@ func TestRestoreRecreated(t *testing.T) {
 		{"/top/sub/g", client.Restore{}, true},
 		{"/top/sub", client.Restore{Recursive: true}, true},
 	} {
-		w := memcluster.New(t, memcluster.Config{})
-		c := w.Client()
+		_, c := newCluster(t, memcluster.Config{})
 		top := mkdir(t, c, eggs.Root, "top")
 		put(t, c, top, "f", []byte("x"))
 		put(t, c, mkdir(t, c, top, "sub"), "g", []byte("x"))
@@ -131,8 +127,7 @@ func TestRestoreRecreated(t *testing.T) {
 // one.
 func TestRestoreFromEarlierDirectory(t *testing.T) {
 	for _, again := range []bool{false, true} { // the name has a directory when it is looked for
-		w := memcluster.New(t, memcluster.Config{})
-		c := w.Client()
+		_, c := newCluster(t, memcluster.Config{})
 		put(t, c, mkdir(t, c, eggs.Root, "top"), "f", []byte("x"))
 		removeAll(t, c, eggs.Root, "top")
 		mkdir(t, c, eggs.Root, "top")
@@ -163,8 +158,7 @@ func TestRestoreFromEarlierDirectory(t *testing.T) {
 // TestRestoreEmptyRecreated: if an empty directory was there then and another empty one is there now, nothing is
 // missing.
 func TestRestoreEmptyRecreated(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	top := mkdir(t, c, eggs.Root, "top")
 	mkdir(t, c, top, "d")
 	at := moment()
@@ -181,8 +175,7 @@ func TestRestoreEmptyRecreated(t *testing.T) {
 // TestRestoreAsLive: --as is for what has lost its name. A file or directory that still has one is not reported as
 // restored under another name, and nothing is restored into it.
 func TestRestoreAsLive(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	top := mkdir(t, c, eggs.Root, "top")
 	id := put(t, c, top, "f", []byte("x"))
 	at := moment()
@@ -225,8 +218,7 @@ func cycles(t *testing.T, c *client.Client, name string, from, to int) {
 
 // TestRestoreOldVersion: a version that is kept can be restored, however many newer ones there are.
 func TestRestoreOldVersion(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	if _, err := c.Shard(bg, eggs.Root.Shard(), symlink("s", "wanted")); err != nil {
 		t.Fatal(err)
 	}
@@ -246,8 +238,7 @@ func TestRestoreOldVersion(t *testing.T) {
 // TestRestoreBusyName: a name that has changed very often is restored with its tree like any other.
 func TestRestoreBusyName(t *testing.T) {
 	for _, odd := range []bool{false, true} {
-		w := memcluster.New(t, memcluster.Config{})
-		c := w.Client()
+		_, c := newCluster(t, memcluster.Config{})
 		if odd { // one edge more
 			put(t, c, eggs.Root, "s", []byte("1"))
 			put(t, c, eggs.Root, "s", []byte("2"))
@@ -267,8 +258,7 @@ func TestRestoreBusyName(t *testing.T) {
 // TestPastOfBusyName: Past returns what was deleted last, which is what people look for, even of a name that has
 // changed more often than one answer has edges.
 func TestPastOfBusyName(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	const n = 5200
 	cycles(t, c, "s", 0, n)
 	if err := c.Past(bg, eggs.Root, func(all []client.Version) error {
@@ -285,8 +275,7 @@ func TestPastOfBusyName(t *testing.T) {
 // reply has the oldest 10,000 snapshot edges of a name. Here the last of them is the file, and the edge that says when
 // it was deleted is not among them.
 func TestCollectorOfBusyName(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	w, c := newCluster(t, memcluster.Config{})
 	keepAnHour(t, c)
 	replace := []*wire.Verb{
 		{Verb: &wire.Verb_Construct{Construct: &wire.Construct{}}},
@@ -310,8 +299,7 @@ func TestCollectorOfBusyName(t *testing.T) {
 // TestRestoreRotated: a directory with rotated logs goes back to what it was, whichever name comes first. A file that
 // has another name now is free when that name gets back what it had.
 func TestRestoreRotated(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	const logs = 9
 	name := func(i int) string { return fmt.Sprint("log.", i) }
 	for i := range logs {

@@ -75,8 +75,7 @@ func restore(t testing.TB, c *client.Client, at string, o client.Restore) (back 
 
 // TestVersions: what a name was, from when to when, until when it is kept, and whether it can be restored.
 func TestVersions(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	policy := &wire.Policies{Snapshot: &wire.SnapshotPolicy{KeepForNs: int64(time.Hour), KeepVersions: 1}}
 	must(t, c.SetPolicy(bg, eggs.Root, policy, 0))
 	one := put(t, c, eggs.Root, "f", []byte("1"))
@@ -113,8 +112,7 @@ func TestVersions(t *testing.T) {
 
 // TestRestoreFile: a deleted file is restored by its name. A replaced one is restored only under a name that is given.
 func TestRestoreFile(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	put(t, c, eggs.Root, "f", []byte("old"))
 	before := moment()
 	put(t, c, eggs.Root, "f", []byte("new"))
@@ -157,8 +155,7 @@ func grow(t testing.TB, c client.API, dir eggs.InodeID) {
 
 // TestRestoreTree: one call undoes rm -r completely. A dry run before it reports the same, and changes nothing.
 func TestRestoreTree(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	top := mkdir(t, c, eggs.Root, "top")
 	grow(t, c, top)
 	put(t, c, top, "temporary", nil)
@@ -196,8 +193,7 @@ func TestRestoreTree(t *testing.T) {
 
 // TestRestoreBelowRemoved: a file whose directories are gone too restores them, and nothing else of them.
 func TestRestoreBelowRemoved(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	grow(t, c, mkdir(t, c, eggs.Root, "top"))
 	removeAll(t, c, eggs.Root, "top")
 	for _, dry := range []bool{true, false} {
@@ -214,8 +210,7 @@ func TestRestoreBelowRemoved(t *testing.T) {
 // TestRestoreRollsBack: with a time and Replace, a tree's files are what they were then. What was not there then stays.
 // What lives elsewhere now is left there and reported.
 func TestRestoreRollsBack(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	put(t, c, eggs.Root, "same", []byte("same"))
 	put(t, c, eggs.Root, "changed", []byte("before"))
 	put(t, c, eggs.Root, "moved", []byte("moved"))
@@ -238,8 +233,7 @@ func TestRestoreRollsBack(t *testing.T) {
 
 // TestRestoreRenamed: what was renamed since, and deleted under its new name, is restored under the old one.
 func TestRestoreRenamed(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	logs := mkdir(t, c, eggs.Root, "logs")
 	put(t, c, logs, "log.1", []byte("one"))
 	put(t, c, logs, "log", []byte("two"))
@@ -263,8 +257,7 @@ func TestRestoreRenamed(t *testing.T) {
 // TestRestoreAgainstCollector is the race "collection against undelete of the same snapshot", with files of the
 // directory's shard and of others. Each file either is restored whole or is reported as gone.
 func TestRestoreAgainstCollector(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	w, c := newCluster(t, memcluster.Config{})
 	must(t, c.SetPolicy(bg, eggs.Root, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
 	from := mkdir(t, c, eggs.Root, "from")
 	const n = 60

@@ -31,8 +31,7 @@ func TestLostReplies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Run(t, func(t *testing.T) {
-				w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
-				c := w.Client()
+				w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 				mkdir(t, c, eggs.Root, "first") // sessions are open
 				put(t, c, eggs.Root, "a", []byte("1"))
 				lose(w, wire.MethodShard)
@@ -60,8 +59,7 @@ func TestLostReplies(t *testing.T) {
 // group without a leader waits.
 func TestLeaderChange(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
-		c := w.Client()
+		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		g := eggs.Root.Shard().Group()
 		put(t, c, eggs.Root, "a", nil)
 		w.Lead(g, (w.Leader(g)+1)%3) // not published
@@ -121,8 +119,7 @@ func TestTimeout(t *testing.T) {
 // may have been done, the caller gets Indeterminate. Guard of that: "if sent" in deliver.
 func TestSessionEnds(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
-		c := w.Client()
+		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		put(t, c, eggs.Root, "a", nil)
 		wr, err := c.Create(bg, eggs.Root, "late", client.CreateOptions{})
 		must(t, err)
@@ -145,8 +142,7 @@ func TestSessionEnds(t *testing.T) {
 
 // TestManyCallers: one session serves many callers at once, with replies lost now and then; every file is there once.
 func TestManyCallers(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	w, c := newCluster(t, memcluster.Config{})
 	const callers, files = 32, 20
 	var wg sync.WaitGroup
 	for i := range callers {
@@ -294,8 +290,7 @@ func clientTLS(t *testing.T, w *memcluster.World, alpn string) *tls.Config {
 // TestStatusWhileLeadersMove: a leadership that moves while the nodes are asked is no outage.
 func TestStatusWhileLeadersMove(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
-		c := w.Client()
+		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		w.Moving(7)
 		if s, err := c.ClusterStatus(bg); err != nil || s.Health != client.Healthy {
 			t.Fatalf("%+v %v", s, err)

@@ -12,8 +12,7 @@ import (
 // TestOldVersionBeside: an old version of a file that has changed is restored under another name as a file of its own.
 // A mount would take two names with one first version for one file, and mix their bytes.
 func TestOldVersionBeside(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	first := version(t, c, eggs.Root, "1", client.Succession{New: true})
 	version(t, c, eggs.Root, "2", client.Succession{First: first, Follows: first, Replaces: first})
 	past, err := c.Versions(bg, eggs.Root, "f")

@@ -15,8 +15,7 @@ import (
 // TestViews: a view has the file's bytes until it is released, whatever is read meanwhile. Afterwards all read-ahead
 // memory is free.
 func TestViews(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	const size = 12<<20 + 77
 	want := content(size)
 	clear(want[5<<20 : 10<<20]) // a hole

@@ -55,8 +55,7 @@ func TestRestoreThroughSymlink(t *testing.T) {
 // A path costs one request for each name, and none for the root.
 func TestWalkAsksOncePerName(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
-		c := w.Client()
+		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		put(t, c, eggs.Root, "f", []byte("x"))
 		before := w.Count(wire.MethodShardQuery)
 		if _, err := c.Walk(bg, "/f"); err != nil {

@@ -187,8 +187,7 @@ func TestArchiveOverPendingFile(t *testing.T) {
 // TestArchiveFails: without its directory, or over a quota, an unfinished file stays one under construction.
 // Nothing is left of an empty one.
 func TestArchiveFails(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	dir := mkdir(t, c, eggs.Root, "d")
 	must(t, archive(t, c, dir, "empty", nil))
 	if versions, err := c.Versions(bg, dir, "empty"); err != nil || len(versions) != 0 {

@@ -11,8 +11,7 @@ import (
 
 // TestRefusedFilesKeepNoIDs: files whose link fails do not use up the session's ids.
 func TestRefusedFilesKeepNoIDs(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	_, c := newCluster(t, memcluster.Config{})
 	mkdir(t, c, eggs.Root, "d")
 	for i := range 5000 {
 		f, err := c.Create(bg, eggs.Root, "d", client.CreateOptions{Mode: 0o644})
@@ -32,8 +31,7 @@ func TestRefusedFilesKeepNoIDs(t *testing.T) {
 // TestFullDisksKeepNoIDs: the same when the disks are full. A program that tries again and again must not break
 // later creates.
 func TestFullDisksKeepNoIDs(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	w, c := newCluster(t, memcluster.Config{})
 	put(t, c, eggs.Root, "warm", content(100_000))
 	for _, d := range w.Disks() {
 		w.SetDisk(bg, c, d.ID, "draining")
@@ -58,8 +56,7 @@ func TestFullDisksKeepNoIDs(t *testing.T) {
 
 // TestAtimeOfOpenFile: setting an open file's times to now overrides earlier explicit times.
 func TestAtimeOfOpenFile(t *testing.T) {
-	w := memcluster.New(t, memcluster.Config{})
-	c := w.Client()
+	w, c := newCluster(t, memcluster.Config{})
 	f, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{Mode: 0o644})
 	must(t, err)
 	old := eggs.Time(1)
