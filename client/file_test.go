@@ -157,9 +157,7 @@ func TestDiskFails(t *testing.T) {
 			w.Disks()[4].Fail(eggs.E("test", eggs.NoSpace, ""))
 		},
 		"its node is gone": func(w *memcluster.World) {
-			for g := range eggs.Groups {
-				w.Lead(eggs.GroupID(g), 0)
-			}
+			leadAll(w, 0)
 			w.Nodes[2].Stop() // not published: nobody knows yet
 		},
 	} {
@@ -268,9 +266,7 @@ func TestReadWithoutNode(t *testing.T) {
 		w, c := smallSpans(t, memcluster.Config{Network: inMemory(t)})
 		want := content(2_000_000)
 		id := put(t, c, eggs.Root, "f", want)
-		for g := range eggs.Groups {
-			w.Lead(eggs.GroupID(g), 0)
-		}
+		leadAll(w, 0)
 		check := within(t, noTimeout)
 		w.Nodes[1].Stop()
 		wantContent(t, c, id, want)

@@ -13,6 +13,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/seed"
@@ -88,6 +89,19 @@ func smallSpans(t testing.TB, cfg memcluster.Config) (*memcluster.World, *client
 	return w, c
 }
 
+// leadAll makes a node the leader of every group.
+func leadAll(w *memcluster.World, node int) {
+	for g := range eggs.Groups {
+		w.Lead(eggs.GroupID(g), node)
+	}
+}
+
+func collectAll(t testing.TB, c *client.Client) {
+	t.Helper()
+	_, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg)
+	must(t, err)
+}
+
 // inMemory returns the network of a test in a bubble. Tests of leases, of write-behind and of request counts run in
 // one: on the real clock a busy machine lets leases lapse, and makes the client hedge and retry.
 func inMemory(t *testing.T) wire.Network { return memnet.New(seed.Get(t)).Host("127.0.0.1") }
@@ -116,6 +130,13 @@ func wantContent(t testing.TB, c client.API, id eggs.InodeID, want []byte) {
 	t.Helper()
 	if got := get(t, c, id); !bytes.Equal(got, want) {
 		t.Fatalf("the content differs: read %d bytes, wrote %d", len(got), len(want))
+	}
+}
+
+func wantTree(t testing.TB, c client.API, dir eggs.InodeID, want string) {
+	t.Helper()
+	if got := tree(t, c, dir, ""); got != want {
+		t.Fatalf("got\n%s", got)
 	}
 }
 

@@ -89,9 +89,7 @@ func TestWidth(t *testing.T) {
 func TestWidthWaits(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
 	client.SetShortageWait(c, time.Hour)
-	for g := range eggs.Groups {
-		w.Lead(eggs.GroupID(g), 0)
-	}
+	leadAll(w, 0)
 	w.Nodes[1].Declare(false)
 	w.Publish()
 	go func() {

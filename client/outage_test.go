@@ -71,9 +71,7 @@ func TestHang(t *testing.T) {
 		defer within(t, noTimeout)()
 		want := content(300_000)
 		first := put(t, c, eggs.Root, "first", want)
-		for g := range eggs.Groups {
-			w.Lead(eggs.GroupID(g), 0)
-		}
+		leadAll(w, 0)
 		for _, d := range w.Disks() {
 			d.Stall(d.Node == w.Nodes[1])
 		}

@@ -8,7 +8,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
 )
 
@@ -48,9 +47,7 @@ func TestReaderOfMovedBlocks(t *testing.T) {
 	defer r.Close()
 	before := w.Blocks()
 	moveAll(t, w.Client(), id)
-	if _, err := gc.NewCollector(gc.Config{Client: w.Client()}).CollectAll(bg); err != nil {
-		t.Fatal(err)
-	}
+	collectAll(t, w.Client())
 	if n := w.Blocks(); n != before {
 		t.Fatalf("%d blocks before the move, and %d after it: the old ones are still there", before, n)
 	}
@@ -67,9 +64,7 @@ func TestDisksServedElsewhere(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
 	want := content(600_000)
 	id := put(t, c, eggs.Root, "f", want)
-	for g := range eggs.Groups {
-		w.Lead(eggs.GroupID(g), 0)
-	}
+	leadAll(w, 0)
 	away := w.Nodes[1:]
 	old := []string{away[0].Addr, away[1].Addr}
 	for _, n := range away {

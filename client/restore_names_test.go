@@ -63,9 +63,7 @@ func TestRestoreEmptyRenamed(t *testing.T) {
 	mkdir(t, c, eggs.Root, "x")
 	must(t, c.Rename(bg, eggs.Root, "x", eggs.Root, "y", false))
 	removeAll(t, c, eggs.Root, "y")
-	if _, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg); err != nil {
-		t.Fatal(err)
-	}
+	collectAll(t, c)
 	restore(t, c, "/", client.Restore{Recursive: true})
 	if got := tree(t, c, eggs.Root, ""); got != "y/" {
 		t.Errorf("got\n%s", got)

@@ -121,9 +121,7 @@ func TestRestoreFile(t *testing.T) {
 	wantKind(t, c.Restore(bg, "/never", client.Restore{}), eggs.NotExist)
 	wantKind(t, c.Restore(bg, "/f/x", client.Restore{}), eggs.NotDir)
 	restore(t, c, "/f", client.Restore{As: "f.old"})
-	if got := tree(t, c, eggs.Root, ""); got != "f.old=old\nf=new" {
-		t.Fatalf("got\n%s", got)
-	}
+	wantTree(t, c, eggs.Root, "f.old=old\nf=new")
 	// It lives as f.old: it can't be restored twice.
 	wantKind(t, c.Restore(bg, "/f", client.Restore{At: before, Replace: true}), eggs.Conflict)
 	removeAll(t, c, eggs.Root, "f")
@@ -134,9 +132,7 @@ func TestRestoreFile(t *testing.T) {
 	restore(t, c, "/f", client.Restore{})
 	put(t, c, eggs.Root, "f", []byte("newest"))
 	restore(t, c, "/f", client.Restore{Replace: true})
-	if got := tree(t, c, eggs.Root, ""); got != "f.old=old\nf=new" {
-		t.Fatalf("got\n%s", got)
-	}
+	wantTree(t, c, eggs.Root, "f.old=old\nf=new")
 	if back, _ := restore(t, c, "/f.old", client.Restore{}); len(back) != 0 {
 		t.Fatalf("restored %v, which was there", back)
 	}
@@ -162,9 +158,7 @@ func TestRestoreTree(t *testing.T) {
 	removeAll(t, c, top, "temporary")
 	was, at := tree(t, c, eggs.Root, ""), moment()
 	removeAll(t, c, eggs.Root, "top")
-	if _, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg); err != nil {
-		t.Fatal(err) // it takes the empty directory, and nothing else
-	}
+	collectAll(t, c) // it takes the empty directory, and nothing else
 	if got := tree(t, c.At(at), eggs.Root, ""); got != was {
 		t.Fatalf("the snapshot is\n%s\nit was\n%s", got, was)
 	}
@@ -202,9 +196,7 @@ func TestRestoreBelowRemoved(t *testing.T) {
 			t.Fatalf("dry=%v: restored %v", dry, back)
 		}
 	}
-	if got := tree(t, c, eggs.Root, ""); got != "top/\ntop/d2/\ntop/d2/g1=deep 2 1" {
-		t.Fatalf("got\n%s", got)
-	}
+	wantTree(t, c, eggs.Root, "top/\ntop/d2/\ntop/d2/g1=deep 2 1")
 }
 
 // TestRestoreRollsBack: with a time and Replace, a tree's files are what they were then. What was not there then stays.
@@ -226,9 +218,7 @@ func TestRestoreRollsBack(t *testing.T) {
 	if fmt.Sprint(back) != "[/changed]" || len(left) != 1 {
 		t.Fatalf("restored %v, left %v", back, left)
 	}
-	if got := tree(t, c, eggs.Root, ""); got != "away=moved\nchanged=before\nnew=new\nsame=same" {
-		t.Fatalf("got\n%s", got)
-	}
+	wantTree(t, c, eggs.Root, "away=moved\nchanged=before\nnew=new\nsame=same")
 }
 
 // TestRestoreRenamed: what was renamed since, and deleted under its new name, is restored under the old one.
@@ -286,9 +276,7 @@ func TestRestoreAgainstCollector(t *testing.T) {
 		}
 	}
 	work.Wait()
-	if _, err := gc.NewCollector(gc.Config{Client: c}).CollectAll(bg); err != nil {
-		t.Fatal(err)
-	}
+	collectAll(t, c)
 	for i := range n {
 		e, err := c.Lookup(bg, eggs.Root, fmt.Sprint("f", i))
 		switch {

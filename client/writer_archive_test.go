@@ -9,7 +9,6 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/seed"
@@ -79,9 +78,7 @@ func TestArchive(t *testing.T) {
 	restore(t, b, "/d/f", client.Restore{As: "last"})
 	at := (versions[2].From + 1e6 - 1) / 1e6 * 1e6 // times are displayed in milliseconds, rounded up
 	restore(t, b, "/d/f", client.Restore{As: "other", At: at})
-	if got := tree(t, b, dir, ""); got != "f=second\nlast=two\nother=one" {
-		t.Fatalf("got\n%s", got)
-	}
+	wantTree(t, b, dir, "f=second\nlast=two\nother=one")
 }
 
 // TestArchiveAgainstOthers: whatever others do to a name meanwhile, it never leads to an unfinished file, nothing that
@@ -135,9 +132,7 @@ func TestArchiveAgainstOthers(t *testing.T) {
 	must(t, a.SetPolicy(bg, eggs.Root, none, 0))
 	must(t, a.RemoveAll(bg, eggs.Root))
 	w.Advance(3 * 3600e9) // what could not be archived is a file under construction
-	if _, err := gc.NewCollector(gc.Config{Client: a}).CollectAll(bg); err != nil {
-		t.Fatal(err)
-	}
+	collectAll(t, a)
 	w.NothingLeft(a)
 }
 
