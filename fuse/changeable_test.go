@@ -434,12 +434,8 @@ func TestMapElsewhere(t *testing.T) {
 // keepMapped starts a program that writes to a file by a mapping. finish has it write once more, and end.
 func (r *testMount) keepMapped(name string) (finish func()) {
 	c := r.helper("fill", r.path(name), "0", "10", "1", "wait")
-	in, err := c.StdinPipe()
-	r.ok(err)
-	out, err := c.StdoutPipe()
-	r.ok(err)
-	r.ok(c.Start())
-	_, err = out.Read(make([]byte, 7))
+	in, out := r.startPiped(c)
+	_, err := out.Read(make([]byte, 7))
 	r.ok(err)
 	return func() {
 		_, err = in.Write([]byte("\n"))

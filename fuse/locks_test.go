@@ -51,11 +51,7 @@ func (r *testMount) begin(script string) (says func() string, end func()) {
 	r.Helper()
 	c := exec.Command("bash", "-c", script)
 	r.enter(c)
-	in, err := c.StdinPipe()
-	r.ok(err)
-	out, err := c.StdoutPipe()
-	r.ok(err)
-	r.ok(c.Start())
+	in, out := r.startPiped(c)
 	says = func() string {
 		b := make([]byte, 5)
 		n, err := io.ReadAtLeast(out, b, 3)

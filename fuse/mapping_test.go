@@ -44,11 +44,7 @@ func (r *testMount) runToPause(script string) *pausedProgram {
 	c := exec.Command("python3", "-ISc", mapPrelude+script)
 	r.enter(c)
 	c.Stderr = r.log
-	in, err := c.StdinPipe()
-	r.ok(err)
-	out, err := c.StdoutPipe()
-	r.ok(err)
-	r.ok(c.Start())
+	in, out := r.startPiped(c)
 	r.Cleanup(func() {
 		in.Close()
 		r.ok(c.Wait())

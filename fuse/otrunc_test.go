@@ -83,17 +83,13 @@ func TestCallersOfOtherPidNamespaces(t *testing.T) {
 	r.otherDir = r.dir
 	c := r.helper("mount", r.dir)
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
-	in, err := c.StdinPipe()
-	r.ok(err)
-	out, err := c.StdoutPipe()
-	r.ok(err)
-	r.ok(c.Start())
+	in, out := r.startPiped(c)
 	defer func() {
 		r.ok(detach(r.dir))
 		in.Close()
 		_ = c.Wait()
 	}()
-	_, err = io.ReadFull(out, make([]byte, 3))
+	_, err := io.ReadFull(out, make([]byte, 3))
 	r.ok(err)
 	r.sh(`python3 - <<'E'
 import mmap, os

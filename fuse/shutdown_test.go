@@ -109,16 +109,12 @@ func TestShutdownWritesBackSecondNode(t *testing.T) {
 func (r *testMount) storeByMapping() {
 	r.Helper()
 	c := r.helper("store", "f")
-	in, err := c.StdinPipe()
-	r.ok(err)
-	out, err := c.StdoutPipe()
-	r.ok(err)
-	r.ok(c.Start())
+	in, out := r.startPiped(c)
 	r.Cleanup(func() {
 		in.Close()
 		_ = c.Wait()
 	})
-	_, err = out.Read(make([]byte, 1))
+	_, err := out.Read(make([]byte, 1))
 	r.ok(err)
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -298,6 +299,17 @@ func (r *testMount) helper(name string, args ...string) *exec.Cmd {
 	c.Env = append(os.Environ(), "EGGS_HELPER="+name)
 	r.enter(c)
 	return c
+}
+
+// startPiped starts a command with pipes to its standard input and output.
+func (r *testMount) startPiped(c *exec.Cmd) (io.WriteCloser, io.Reader) {
+	r.Helper()
+	in, err := c.StdinPipe()
+	r.ok(err)
+	out, err := c.StdoutPipe()
+	r.ok(err)
+	r.ok(c.Start())
+	return in, out
 }
 
 var helpers = map[string]func(args []string) error{
