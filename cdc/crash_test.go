@@ -143,43 +143,32 @@ type fault struct {
 	set  func(w *testCluster, step int)
 }
 
+// atStep returns a hook that, at one step, calls do and returns err.
+func atStep(step int, do func(), err error) func(int, *wire.ShardRequest) error {
+	return func(n int, _ *wire.ShardRequest) error {
+		if n != step {
+			return nil
+		}
+		do()
+		return err
+	}
+}
+
 var faults = []fault{
 	{"nothing", func(*testCluster, int) {}},
 	// The request is in flight when the leader is deposed. checkInvariants delivers it at the end, when a late step
 	// would do harm.
 	{"the leader falls before step", func(w *testCluster, step int) {
-		w.before = func(n int, _ *wire.ShardRequest) error {
-			if n == step {
-				w.group.lead(1)
-				return errLost
-			}
-			return nil
-		}
+		w.before = atStep(step, func() { w.group.lead(1) }, errLost)
 	}},
 	{"the leader falls after step", func(w *testCluster, step int) {
-		w.after = func(n int, _ *wire.ShardRequest) error {
-			if n == step {
-				w.group.lead(1)
-				return errLost
-			}
-			return nil
-		}
+		w.after = atStep(step, func() { w.group.lead(1) }, errLost)
 	}},
 	{"the leader falls, but gets the answer, after step", func(w *testCluster, step int) {
-		w.after = func(n int, _ *wire.ShardRequest) error {
-			if n == step {
-				w.group.lead(1)
-			}
-			return nil
-		}
+		w.after = atStep(step, func() { w.group.lead(1) }, nil)
 	}},
 	{"the leader loses the leadership and gets it back at step", func(w *testCluster, step int) {
-		w.after = func(n int, _ *wire.ShardRequest) error {
-			if n == step {
-				w.group.lead(0)
-			}
-			return nil
-		}
+		w.after = atStep(step, func() { w.group.lead(0) }, nil)
 	}},
 	{"two leaders fall at step", func(w *testCluster, step int) {
 		w.after = func(n int, _ *wire.ShardRequest) error {
@@ -191,12 +180,7 @@ var faults = []fault{
 		}
 	}},
 	{"the reply is lost at step", func(w *testCluster, step int) {
-		w.after = func(n int, _ *wire.ShardRequest) error {
-			if n == step {
-				return errLost
-			}
-			return nil
-		}
+		w.after = atStep(step, func() {}, errLost)
 	}},
 	{"the request is lost three times at step", func(w *testCluster, step int) {
 		w.before = func(n int, _ *wire.ShardRequest) error {

@@ -366,20 +366,10 @@ func (g *randomTest) explain(m *reference, rest []*operation, now string, why *s
 // allFaults are those of faults, and the repetition of everything that was ever sent.
 var allFaults = slices.Concat(faults, []fault{
 	{"all that was sent before arrives again, before step", func(w *testCluster, step int) {
-		w.before = func(n int, _ *wire.ShardRequest) error {
-			if n == step {
-				w.resend()
-			}
-			return nil
-		}
+		w.before = atStep(step, func() { w.resend() }, nil)
 	}},
 	{"all that was sent before arrives again, after step", func(w *testCluster, step int) {
-		w.after = func(n int, _ *wire.ShardRequest) error {
-			if n == step {
-				w.resend()
-			}
-			return nil
-		}
+		w.after = atStep(step, func() { w.resend() }, nil)
 	}},
 })
 
