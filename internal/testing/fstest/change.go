@@ -54,10 +54,7 @@ func (m *Memory) make(
 		return nil, err
 	}
 	n, err := func() (*inode, error) {
-		if err := eggs.CheckName(name); err != nil {
-			return nil, err
-		}
-		d, err := m.s.live(op, dir)
+		d, err := m.s.parent(op, dir, name)
 		if err != nil {
 			return nil, err
 		}
@@ -96,10 +93,7 @@ func (m *Memory) Rmdir(ctx context.Context, dir eggs.InodeID, name string) error
 		return err
 	}
 	defer m.s.mu.Unlock()
-	if err := eggs.CheckName(name); err != nil {
-		return err
-	}
-	d, err := m.s.live("Rmdir", dir)
+	d, err := m.s.parent("Rmdir", dir, name)
 	if err != nil {
 		return err
 	}
@@ -128,10 +122,7 @@ func (m *Memory) Unlink(ctx context.Context, dir eggs.InodeID, name string, targ
 		return err
 	}
 	defer m.s.mu.Unlock()
-	if err := eggs.CheckName(name); err != nil {
-		return err
-	}
-	d, err := m.s.live("Unlink", dir)
+	d, err := m.s.parent("Unlink", dir, name)
 	if err != nil {
 		return err
 	}
@@ -156,13 +147,8 @@ func (m *Memory) Rename(
 		return err
 	}
 	defer m.s.mu.Unlock()
-	for _, name := range []string{from, to} {
-		if err := eggs.CheckName(name); err != nil {
-			return err
-		}
-	}
 	s := m.s
-	a, err := s.live("Rename", fromDir)
+	a, err := s.parent("Rename", fromDir, from, to)
 	if err != nil {
 		return err
 	}
@@ -206,12 +192,7 @@ func (m *Memory) Exchange(ctx context.Context, dir eggs.InodeID, a, b string) er
 		return err
 	}
 	defer m.s.mu.Unlock()
-	for _, name := range []string{a, b} {
-		if err := eggs.CheckName(name); err != nil {
-			return err
-		}
-	}
-	d, err := m.s.live("Exchange", dir)
+	d, err := m.s.parent("Exchange", dir, a, b)
 	if err != nil {
 		return err
 	}

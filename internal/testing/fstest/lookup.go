@@ -15,10 +15,7 @@ func (m *Memory) Lookup(ctx context.Context, dir eggs.InodeID, name string) (cli
 		return client.Entry{}, err
 	}
 	defer m.s.mu.Unlock()
-	if err := eggs.CheckName(name); err != nil {
-		return client.Entry{}, err
-	}
-	d, err := m.s.live("Lookup", dir)
+	d, err := m.s.parent("Lookup", dir, name)
 	if err != nil {
 		return client.Entry{}, err
 	}

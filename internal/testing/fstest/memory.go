@@ -149,6 +149,16 @@ func (s *store) live(op string, id eggs.InodeID) (*inode, error) {
 	return n, nil
 }
 
+// parent is live for an operation on names, which it validates first.
+func (s *store) parent(op string, dir eggs.InodeID, names ...string) (*inode, error) {
+	for _, name := range names {
+		if err := eggs.CheckName(name); err != nil {
+			return nil, err
+		}
+	}
+	return s.live(op, dir)
+}
+
 func (n *inode) search(cursor uint64, name string) (int, bool) {
 	i := sort.Search(len(n.entries), func(i int) bool {
 		e := n.entries[i]

@@ -15,10 +15,7 @@ func (m *Memory) Undelete(ctx context.Context, dir eggs.InodeID, v client.Versio
 		return err
 	}
 	defer m.s.mu.Unlock()
-	if err := eggs.CheckName(as); err != nil {
-		return err
-	}
-	d, err := m.s.live("Undelete", dir)
+	d, err := m.s.parent("Undelete", dir, as)
 	if err != nil {
 		return err
 	}
