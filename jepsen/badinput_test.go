@@ -250,8 +250,7 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 		whole, err := os.ReadFile(blocks + "04/identity")
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(blocks+"04/identity", whole[:len(whole)/2], 0o600))
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 		waitEggs(t, c, "three disks do not serve, and the swapped ones do", func(out string) bool {
 			return strings.Count(out, "does not serve") == 3
 		}, "-o", "json", "status")
@@ -265,8 +264,7 @@ func TestForeignAndDamagedFolders(t *testing.T) {
 		require.NoError(t, os.Rename(blocks+"01", blocks+"00"))
 		require.NoError(t, os.Rename(blocks+"x", blocks+"01"))
 	})
-	require.NoError(t, n.Start())
-	require.NoError(t, n.WaitReady(t.Context()))
+	startNode(t, n)
 	kept.compare(t, c, "after all that")
 	nothingIsLeft(t, c, mnt)
 }

@@ -59,8 +59,7 @@ func TestFailover(t *testing.T) {
 		wait.Until(t, "other nodes lead all shards", func() bool { return led(l, id) == 0 })
 		x.progress(t, 200)
 		if how == "SIGKILL" {
-			require.NoError(t, n.Start())
-			require.NoError(t, n.WaitReady(t.Context()))
+			startNode(t, n)
 		} else {
 			n.Resume()
 		}

@@ -60,8 +60,7 @@ func TestTreeSurvivesNodes(t *testing.T) {
 		n.Kill()
 		same(t, src, two+"/tree")
 		sh(t, "cp -a %s %s/during%d", late, one, i)
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 		same(t, late, fmt.Sprintf("%s/during%d", two, i))
 	}
 	for _, n := range c.Nodes() {

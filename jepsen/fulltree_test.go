@@ -45,8 +45,7 @@ func TestFullTrees(t *testing.T) {
 		late[name] = "/usr/lib/python3"
 		step("copied a tree with one node dead")
 		compare("that tree", map[string]string{name: late[name]})
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 		compare("after its return", trees)
 	}
 	for _, n := range c.Nodes() {

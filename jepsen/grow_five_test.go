@@ -131,8 +131,7 @@ func TestGrowKillInTurn(t *testing.T) {
 	for _, n := range c.Nodes() {
 		time.Sleep(300 * time.Millisecond)
 		n.Kill()
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 	}
 	close(stop)
 	wg.Wait()

@@ -31,8 +31,7 @@ func TestGrowAndShrink(t *testing.T) {
 
 	for _, n := range c.Nodes() {
 		require.NoError(t, n.Stop())
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 		waitHealthy(t, c)
 	}
 	waitEven(t, c, 5)
@@ -69,8 +68,7 @@ func TestGrowAndShrink(t *testing.T) {
 	for _, n := range []*cluster.Node{c.Node(0), c.Node(2), five, six} {
 		time.Sleep(300 * time.Millisecond)
 		n.Kill()
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 	}
 	require.NoError(t, seven.WaitReady(t.Context()))
 	waitEven(t, c, 5)

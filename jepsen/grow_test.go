@@ -19,8 +19,7 @@ func grow(t *testing.T, c *cluster.Cluster) *cluster.Node {
 	t.Helper()
 	n, err := c.Add()
 	require.NoError(t, err)
-	require.NoError(t, n.Start())
-	require.NoError(t, n.WaitReady(t.Context()))
+	startNode(t, n)
 	return n
 }
 

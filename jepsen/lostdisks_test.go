@@ -147,8 +147,7 @@ func TestLostDisks(t *testing.T) {
 	for _, n := range c.Nodes()[:2] {
 		require.NoError(t, n.Stop())
 		sh(t, "mkdir -p %s/blocks/0{0..9}", n.Data)
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 	}
 	retireLost(t, c, 20)
 	nothingIsLeft(t, c, mnt)

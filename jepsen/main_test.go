@@ -60,6 +60,13 @@ func startOf(t *testing.T, bin string, n int, args ...string) *cluster.Cluster {
 	return c
 }
 
+// startNode starts a node and waits until it is ready.
+func startNode(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	require.NoError(t, n.Start())
+	require.NoError(t, n.WaitReady(t.Context()))
+}
+
 func mount(t *testing.T, c *cluster.Cluster) string {
 	t.Helper()
 	m, err := c.Mount()

@@ -67,8 +67,7 @@ func upgradeFrom(t *testing.T, r release) {
 		n := c.Node(i)
 		require.NoError(t, n.Stop())
 		n.Bin = binaries
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 		waitHealthy(t, c)
 		u.step(name)
 	}

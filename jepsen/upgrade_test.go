@@ -32,8 +32,7 @@ func TestUpgrade(t *testing.T) {
 		}
 		require.NoError(t, n.Stop())
 		n.Bin = next
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		startNode(t, n)
 		waitHealthy(t, c)
 		if strings.Contains(n.LogTail(), "not handed over") {
 			t.Errorf("node %d stopped while it led:\n%s", n.Index+1, n.LogTail())

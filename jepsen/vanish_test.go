@@ -74,8 +74,7 @@ func TestStateVanishes(t *testing.T) {
 	x.verify(t, l)
 	run(t, c, "node", "remove", "--lost", n.Addr)
 	require.NoError(t, os.RemoveAll(n.Data))
-	require.NoError(t, n.Start())
-	require.NoError(t, n.WaitReady(t.Context()))
+	startNode(t, n)
 	x.remove(t, c)
 	nothingIsLeft(t, c, mount(t, c))
 }
