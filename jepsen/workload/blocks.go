@@ -53,11 +53,7 @@ func (w *blocks) piece(e *Env, c *client.Client, p int, f written, rng *rand.Ran
 	off := rng.IntN(f.size)
 	got := make([]byte, min(f.size-off, 1+rng.IntN(100<<10)))
 	err := e.record(ev, func(ctx context.Context, ev *history.Event) error {
-		x, err := c.Lookup(ctx, w.dirs[f.dir], f.name)
-		if err != nil {
-			return err
-		}
-		r, err := c.Open(ctx, x.Target)
+		r, err := openName(ctx, c, w.dirs[f.dir], f.name)
 		if err != nil {
 			return err
 		}

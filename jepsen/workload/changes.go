@@ -325,11 +325,7 @@ func (w *changes) read(e *Env, c *client.Client, p int, op, key string) {
 			if _, err := fmt.Sscanf(key, "%d/", &dir); err != nil {
 				return err
 			}
-			x, err := c.Lookup(ctx, w.dirs[dir], path.Base(key))
-			if err != nil {
-				return err
-			}
-			r, err := c.Open(ctx, x.Target)
+			r, err := openName(ctx, c, w.dirs[dir], path.Base(key))
 			if err != nil {
 				return err
 			}

@@ -97,15 +97,20 @@ func (s *store) write(e *Env, c *client.Client, p int, f written, peek bool) err
 	return nil
 }
 
+// openName opens the file that has a name in dir.
+func openName(ctx context.Context, c *client.Client, dir eggs.InodeID, name string) (client.Reader, error) {
+	x, err := c.Lookup(ctx, dir, name)
+	if err != nil {
+		return nil, err
+	}
+	return c.Open(ctx, x.Target)
+}
+
 // read reads a whole file through the library.
 func (s *store) read(e *Env, c *client.Client, p int, op string, f written) {
 	_ = e.record(history.Event{Workload: s.name, Process: p, Op: op, Name: f.name},
 		func(ctx context.Context, ev *history.Event) error {
-			x, err := c.Lookup(ctx, s.dirs[f.dir], f.name)
-			if err != nil {
-				return err
-			}
-			r, err := c.Open(ctx, x.Target)
+			r, err := openName(ctx, c, s.dirs[f.dir], f.name)
 			if err != nil {
 				return err
 			}
