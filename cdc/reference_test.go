@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -161,9 +162,7 @@ func (m *reference) rename(from, to entryName, target uint64, keep bool) answer 
 	if what == 0 {
 		no = append(no, eggs.NotExist)
 	}
-	if target == 0 {
-		target = what
-	}
+	target = cmp.Or(target, what)
 	if target != what {
 		no = append(no, eggs.Conflict)
 	}

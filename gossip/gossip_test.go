@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,9 +110,7 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 		}
 	}
 	p.addr = p.l.Addr().String()
-	if clusterID == 0 {
-		clusterID = 7
-	}
+	clusterID = cmp.Or(clusterID, 7)
 	accept := p.l.ALPN(wire.ALPNGossip)
 	var logger *slog.Logger
 	if testing.Verbose() {

@@ -3,7 +3,8 @@ package raftshard
 import (
 	"context"
 	"fmt"
-	"sort"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -320,12 +321,7 @@ func (s *script) attr(at *wire.Attr) string {
 	add(at.Atime != at.Mtime, "atime=%s", s.time(at.Atime))
 	add(at.Owner != 0, "owner=%s", s.sym(at.Owner))
 	add(len(at.Symlink) > 0, "-> %s", at.Symlink)
-	var names []string
-	for n := range at.Xattrs {
-		names = append(names, n)
-	}
-	sort.Strings(names)
-	for _, n := range names {
+	for _, n := range slices.Sorted(maps.Keys(at.Xattrs)) {
 		add(true, "%s=%q", n, cutShort(string(at.Xattrs[n])))
 	}
 	if p := at.Policies; p != nil {

@@ -134,12 +134,7 @@ func (s *script) serve() {
 func (s *script) Choose(c BlockChoice) ([]eggs.DiskID, error) {
 	var out []eggs.DiskID
 	take := func(d eggs.DiskID) {
-		for _, x := range slices.Concat(out, c.Blacklist, c.Apart) {
-			if x == d {
-				return
-			}
-		}
-		if len(out) < c.Parity.Blocks() {
+		if len(out) < c.Parity.Blocks() && !slices.Contains(slices.Concat(out, c.Blacklist, c.Apart), d) {
 			out = append(out, d)
 		}
 	}
@@ -316,14 +311,7 @@ func (a *args) word(i int) string {
 
 func (a *args) id(i int) uint64 { return a.s.id(a.word(i)) }
 
-func (a *args) has(flag string) bool {
-	for _, w := range a.words {
-		if w == flag {
-			return true
-		}
-	}
-	return false
-}
+func (a *args) has(flag string) bool { return slices.Contains(a.words, flag) }
 
 func (a *args) num(key string, otherwise uint64) uint64 {
 	v, ok := a.keys[key]

@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"strings"
@@ -407,9 +408,7 @@ func (s *script) reply(r *wire.ShardReply, req *wire.ShardRequest, syms []string
 		if i < len(syms) {
 			sym = syms[i]
 		}
-		if file == 0 {
-			file = made
-		}
+		file = cmp.Or(file, made)
 		if c := res.GetConstructed(); c != nil {
 			made = c.Id
 		}

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/token"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -29,12 +30,9 @@ func mayImport(r Rule, dir, target string) bool {
 	if dir == target {
 		return true
 	}
-	for _, m := range r.May {
-		if m == "*" && target != "fuse" && !strings.HasPrefix(target, "cmd/") || match(m, target) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.May, func(m string) bool {
+		return m == "*" && target != "fuse" && !strings.HasPrefix(target, "cmd/") || match(m, target)
+	})
 }
 
 // TestImports fails for an import that rules.go does not allow. Packages that should not know each other stay

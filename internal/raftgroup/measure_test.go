@@ -3,6 +3,7 @@
 package raftgroup
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
@@ -16,9 +17,7 @@ import (
 // What three idle nodes cost. It only reports, and only when asked to.
 func TestIdleCost(t *testing.T) {
 	secs, _ := strconv.Atoi(os.Getenv("EGGS_IDLE_SECONDS"))
-	if secs == 0 {
-		secs = 15
-	}
+	secs = cmp.Or(secs, 15)
 	ps := newProcesses(t, 3, eggs.Groups)
 	ps.start(ps.nodes...)
 	ps.writable()
@@ -40,9 +39,7 @@ func TestIdleCost(t *testing.T) {
 // What three nodes do under one writer a group. It only reports, when asked to.
 func TestLoadCost(t *testing.T) {
 	secs, _ := strconv.Atoi(os.Getenv("EGGS_LOAD_SECONDS"))
-	if secs == 0 {
-		secs = 5
-	}
+	secs = cmp.Or(secs, 5)
 	ps := newProcesses(t, 3, eggs.Groups)
 	ps.start(ps.nodes...)
 	ps.writable()

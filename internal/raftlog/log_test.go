@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -90,9 +91,7 @@ func (m *modelGroup) append(t *testing.T, r *rand.Rand, g *Group, from uint64) {
 		if l.Index%5 == 0 {
 			l.Extensions = []byte("x")
 		}
-		if m.first == 0 {
-			m.first = l.Index
-		}
+		m.first = cmp.Or(m.first, l.Index)
 		m.last, m.data[l.Index] = l.Index, string(data)
 		logs = append(logs, l)
 	}

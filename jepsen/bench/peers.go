@@ -67,8 +67,7 @@ func (e *env) build(ctx context.Context, p peer, path string) error {
 		cmd.Dir, cmd.WaitDelay, cmd.Env = e.dir, stopLimit, append(os.Environ(), "CGO_ENABLED="+p.cgo)
 		out, err := cmd.Output()
 		if err != nil {
-			var exit *exec.ExitError
-			if errors.As(err, &exit) {
+			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 				out = append(out, exit.Stderr...)
 			}
 			err = fmt.Errorf("go %s %s: %w: %s", args[0], p.module, err, last(string(out), 300))

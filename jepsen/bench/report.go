@@ -74,9 +74,7 @@ func (r *Report) arrange() {
 	}
 	for _, row := range r.Rows {
 		_, what, _ := strings.Cut(row.Key, ".") // after the system's name
-		if what == "" {
-			what = row.What
-		}
+		what = cmp.Or(what, row.What)
 		if what = row.Part + "\n" + what; order[what] == 0 {
 			order[what] = len(order)
 		}

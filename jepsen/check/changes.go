@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -33,7 +34,7 @@ func Changes(check string, events []history.Event) []Verdict {
 		files[e.Key] = append(files[e.Key], e)
 	}
 	lines, versions, reads := 0, 0, 0
-	for _, key := range sortedKeys(files) {
+	for _, key := range slices.Sorted(maps.Keys(files)) {
 		f := changed{events: files[key]}
 		f.sort()
 		judge := f.place

@@ -4,6 +4,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 
 	"eggsfs/jepsen/history"
 )
@@ -38,10 +39,5 @@ func bad(check string, excerpt []history.Event, format string, a ...any) Verdict
 
 // Passed reports whether all verdicts are good. It is false when there are none.
 func Passed(all []Verdict) bool {
-	for _, v := range all {
-		if !v.OK {
-			return false
-		}
-	}
-	return len(all) > 0
+	return len(all) > 0 && !slices.ContainsFunc(all, func(v Verdict) bool { return !v.OK })
 }

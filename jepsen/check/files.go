@@ -2,6 +2,8 @@ package check
 
 import (
 	"eggsfs/jepsen/history"
+	"maps"
+	"slices"
 )
 
 // Files checks that each file is whole or does not exist. Events:
@@ -69,13 +71,6 @@ func Files(check string, events []history.Event) []Verdict {
 		}
 	}
 	return []Verdict{good(check, "%d acknowledged files are there and whole, %d of %d writes are of unknown "+
-		"outcome, %d reads were right", acked, len(writes)-known(valuesOf(writes)), len(writes), reads)}
-}
-
-func valuesOf(m map[string]history.Event) []history.Event {
-	var all []history.Event
-	for _, e := range m {
-		all = append(all, e)
-	}
-	return all
+		"outcome, %d reads were right", acked, len(writes)-known(slices.Collect(maps.Values(writes))),
+		len(writes), reads)}
 }

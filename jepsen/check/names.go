@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -135,7 +136,7 @@ func Linearizable(check string, events []history.Event, budget time.Duration, di
 		}
 	}
 	var faults []Verdict
-	for _, key := range sortedKeys(parts) {
+	for _, key := range slices.Sorted(maps.Keys(parts)) {
 		part := slices.DeleteFunc(parts[key], func(e history.Event) bool { return reserved(e, parts[key]) })
 		switch porcupine.CheckOperationsTimeout(model, operations(part, math.MaxInt64), budget) {
 		case porcupine.Illegal:
@@ -239,13 +240,4 @@ func illegal(check, key string, events []history.Event, budget time.Duration, di
 		}
 	}
 	return v
-}
-
-func sortedKeys[T any](m map[string]T) []string {
-	var keys []string
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
 }

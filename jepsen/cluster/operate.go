@@ -30,8 +30,7 @@ func (e Exit) Expect(code int, text string) error {
 
 // exitOf returns the Exit for the error of exec.Cmd.Wait, or that error if it has no exit code.
 func exitOf(err error, output string) (Exit, error) {
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return Exit{exit.ExitCode(), output}, nil
 	}
 	return Exit{0, output}, err

@@ -4,6 +4,7 @@ package history
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -130,9 +131,7 @@ func (r *Recorder) Add(e Event) {
 	if e.End == 0 {
 		e.End = r.Now()
 	}
-	if e.Begin == 0 {
-		e.Begin = e.End
-	}
+	e.Begin = cmp.Or(e.Begin, e.End)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(e)

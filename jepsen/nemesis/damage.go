@@ -23,10 +23,7 @@ func corruptLog(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, e
 		return nil, fmt.Errorf("%w: %s is damaged already", errSkipped, n.Name())
 	}
 	n.Kill()
-	var d *lossy.FS
-	if t.Disks != nil {
-		d = t.Disks[n.Index]
-	}
+	d := t.disk(n)
 	part := []string{"raft.log", "raft.log.journal", "state"}[rng.IntN(3)]
 	paths, err := regularFiles(n.Data, d, part)
 	if err != nil || len(paths) == 0 {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -167,12 +168,7 @@ func replace(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, erro
 // replaceMember waits until n is a member under a new id, and declares the old id lost.
 func (t *Target) replaceMember(ctx context.Context, n *cluster.Node, old string) error {
 	err := t.waitFor(ctx, "node", n.Name()+" has joined under a new id", func(all []member) bool {
-		for _, m := range all {
-			if m.Address == n.Addr && m.ID != old {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(all, func(m member) bool { return m.Address == n.Addr && m.ID != old })
 	})
 	if err == nil {
 		err = t.retry(ctx, "node", "remove", "--lost", old)
@@ -189,12 +185,7 @@ func (t *Target) replaceMember(ctx context.Context, n *cluster.Node, old string)
 		return err
 	}
 	return t.waitFor(ctx, "node", old+" is replaced", func(all []member) bool {
-		for _, m := range all {
-			if m.ID == old {
-				return false
-			}
-		}
-		return len(all) > 0
+		return len(all) > 0 && !slices.ContainsFunc(all, func(m member) bool { return m.ID == old })
 	})
 }
 

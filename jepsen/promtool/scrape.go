@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -84,10 +85,6 @@ func Lasting(before, after Scrape) Series {
 }
 
 func counts(metric string) bool {
-	for _, end := range []string{"_total", "_count", "_sum", "_bucket"} {
-		if strings.HasSuffix(metric, end) {
-			return true
-		}
-	}
-	return false
+	suffixes := []string{"_total", "_count", "_sum", "_bucket"}
+	return slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(metric, s) })
 }

@@ -67,8 +67,7 @@ func ServeMount(in io.Reader, out io.Writer) error {
 		err := q.serve(&file, &a)
 		if err != nil {
 			a.Err = err.Error()
-			var no syscall.Errno
-			if errors.As(err, &no) {
+			if no, ok := errors.AsType[syscall.Errno](err); ok {
 				a.Errno = int(no)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -133,12 +134,7 @@ func (w *World) group(id eggs.GroupID) *group {
 func (w *World) all() []*group {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	list := make([]*group, 0, len(w.groups))
-	for _, g := range w.groups {
-		list = append(list, g)
-	}
-	slices.SortFunc(list, func(a, b *group) int { return int(a.id) - int(b.id) })
-	return list
+	return slices.SortedFunc(maps.Values(w.groups), func(a, b *group) int { return int(a.id) - int(b.id) })
 }
 
 // exists returns a group if it exists, or nil.
