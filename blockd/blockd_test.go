@@ -192,9 +192,8 @@ func TestGarbage(t *testing.T) {
 	} {
 		p := r.dial()
 		p.nc.SetDeadline(time.Now().Add(wait.Limit))
-		if _, err := p.nc.Write([]byte(garbage)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := p.nc.Write([]byte(garbage))
+		require.NoError(t, err)
 		if _, err := p.receive(); eggs.KindOf(err) != eggs.Invalid && eggs.KindOf(err) != eggs.TooLarge {
 			t.Fatalf("%q: %v", garbage, err)
 		}

@@ -76,10 +76,9 @@ func TestEraseDuringPut(t *testing.T) {
 				return len(names) == 1
 			})
 			require.NoError(t, r.dial().erase(d, c.erase, uint64(c.mark)))
-			if _, err := p.nc.Write(data[50*pageSize:]); err != nil {
-				t.Fatal(err)
-			}
-			_, err := p.receive()
+			_, err := p.nc.Write(data[50*pageSize:])
+			require.NoError(t, err)
+			_, err = p.receive()
 			wantKind(t, err, eggs.Stale)
 			if _, err := os.Stat(r.file(0, id)); !os.IsNotExist(err) {
 				t.Fatal("the block is there", err)

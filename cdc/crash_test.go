@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -97,9 +98,8 @@ var scenarios = slices.Concat(directoryScenarios, []scenario{
 	}, eggs.Other, 3, false},
 	{"rename of a symlink", func(w *testCluster) *wire.CdcRequest {
 		d := w.mkdir(root, "d")
-		if _, err := w.link(root, "a", eggs.KindSymlink); err != nil {
-			w.t.Fatal(err)
-		}
+		_, err := w.link(root, "a", eggs.KindSymlink)
+		require.NoError(w.t, err)
 		return rename(root, "a", d, "b", true)
 	}, eggs.Other, 3, false},
 	{"rename that would replace", func(w *testCluster) *wire.CdcRequest {

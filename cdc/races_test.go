@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
+	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
 )
 
@@ -358,9 +359,8 @@ func TestRetryFromExpiredSession(t *testing.T) {
 		w.quiesce()
 		time.Sleep(2 * time.Duration(statestore.SessionLife))
 		open := &wire.CdcRequest{Op: &wire.CdcRequest_OpenSession{OpenSession: &wire.OpenSession{Client: 8}}}
-		if _, err := w.try(open); err != nil {
-			t.Fatal(err)
-		}
+		_, err := w.try(open)
+		require.NoError(t, err)
 		before := w.contents().dump()
 		if reply, err := w.try(r); err != nil || kind(reply) != eggs.BadSession {
 			t.Errorf("answered %v, %v", reply, err)

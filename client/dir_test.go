@@ -31,9 +31,8 @@ func TestNames(t *testing.T) {
 	_, err = c.Lookup(bg, d, "none")
 	wantKind(t, err, eggs.NotExist)
 
-	if _, err = c.Symlink(bg, eggs.Root, "l", "d", client.CreateOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = c.Symlink(bg, eggs.Root, "l", "d", client.CreateOptions{})
+	must(t, err)
 	if a, err := c.Walk(bg, "/l/f"); err != nil || a.ID != id {
 		t.Fatalf("walk through a symlink: %+v %v", a, err)
 	}

@@ -342,9 +342,8 @@ func TestReadOnce(t *testing.T) {
 		defer r.Close()
 		p := make([]byte, 4096)
 		for i := range 100 {
-			if _, err := r.ReadAt(p, int64(i*7919%(size>>12)<<12)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := r.ReadAt(p, int64(i*7919%(size>>12)<<12))
+			must(t, err)
 		}
 		if got := c.Counters().BytesGot; got > 100*2*4096 {
 			t.Errorf("random reads: %d bytes fetched for %d", got, 100*4096)

@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/gc"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
@@ -109,9 +110,7 @@ func inMemory(t *testing.T) wire.Network { return memnet.New(seed.Get(t)).Host("
 // must fails the test if err is not nil. t may be a *rapid.T.
 func must(t rapid.TB, err error) {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 }
 
 func mustWrite(t testing.TB, w client.Writer, p []byte) {

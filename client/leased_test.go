@@ -40,9 +40,8 @@ func TestLeasesSeeEachOther(t *testing.T) {
 				t.Fatalf("%d: %v, %v; %v was made", i, e.Target, err, made.ID)
 			}
 			mtime := eggs.Time(i) * 1e9
-			if _, err := to.SetAttr(ctx, e.Target, client.SetAttr{Mtime: &mtime}); err != nil {
-				t.Fatal(err)
-			}
+			_, err = to.SetAttr(ctx, e.Target, client.SetAttr{Mtime: &mtime})
+			must(t, err)
 			if at, err := from.Stat(ctx, e.Target); err != nil || at.Mtime != mtime {
 				t.Fatalf("%d: %v, %v", i, at.Mtime, err)
 			}
@@ -157,14 +156,12 @@ func TestListingPrefetch(t *testing.T) {
 			memcluster.Put(t, a, dir, fmt.Sprint(i), 0)
 		}
 		b := w.ClientWith(client.Options{Lease: true})
-		if _, err := b.Lookup(bg, dir, "0"); err != nil {
-			t.Fatal(err)
-		}
+		_, err := b.Lookup(bg, dir, "0")
+		must(t, err)
 		before := w.Count(wire.MethodShardQuery)
 		for i := range files {
-			if _, err := b.Lookup(bg, dir, fmt.Sprint(i)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := b.Lookup(bg, dir, fmt.Sprint(i))
+			must(t, err)
 		}
 		if n := w.Count(wire.MethodShardQuery) - before; n > files/10 {
 			t.Errorf("%d queries for %d names", n, files)

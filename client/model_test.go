@@ -261,9 +261,8 @@ func (m *twins) quiesced(t *rapid.T, in []int) string {
 			t.Fatal(err)
 		}
 		for _, n := range in {
-			if _, err := c.Shard(bg, m.real.ids[n].Shard()); err != nil {
-				t.Fatal(err)
-			}
+			_, err := c.Shard(bg, m.real.ids[n].Shard())
+			must(t, err)
 		}
 		for {
 			a, err := c.QueryCDC(bg, &wire.CdcQuery{Query: &wire.CdcQuery_CdcStat{CdcStat: &wire.CdcStat{}}})

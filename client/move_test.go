@@ -24,9 +24,8 @@ func TestBlocksMove(t *testing.T) {
 	whole := append(bytes.Clone(want), make([]byte, 256<<10-200_000)...)
 	other := put(t, c, eggs.Root, "whole", whole) // a full span, as scratch's will be
 	mustWrite(t, scratch, whole)
-	if _, err := scratch.ReadAt(make([]byte, 1), 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err = scratch.ReadAt(make([]byte, 1), 0)
+	must(t, err)
 	r2, err := c.Open(bg, other)
 	must(t, err)
 	defer r2.Close()
@@ -49,9 +48,8 @@ func TestBlocksMove(t *testing.T) {
 		if k := eggs.KindOf(err); k != eggs.Conflict && k != eggs.NotExist {
 			t.Fatal(err)
 		}
-		if _, err := scratch.ReadAt(make([]byte, 1), 0); err != nil {
-			t.Fatal(err)
-		}
+		_, err := scratch.ReadAt(make([]byte, 1), 0)
+		must(t, err)
 	}
 	scratch.Abort()
 	if n, err := collectTransient(c, scratch.ID()); err != nil || n != 6 {

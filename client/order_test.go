@@ -60,9 +60,8 @@ func TestReadDirByName(t *testing.T) {
 			}}})
 			n++
 		}
-		if _, err := c.Shard(bg, dir.Shard(), verbs...); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Shard(bg, dir.Shard(), verbs...)
+		must(t, err)
 	}
 	slices.Sort(want)
 	if names := byName(t, c, dir, 700); !slices.Equal(names, want) {

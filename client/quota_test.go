@@ -26,9 +26,8 @@ func report(t testing.TB, c *client.Client) {
 	u := usage.NewReporter(usage.Config{Client: c, Interval: time.Millisecond})
 	for left := 1; left > 0; {
 		var err error
-		if left, err = u.Round(bg); err != nil {
-			t.Fatal(err)
-		}
+		left, err = u.Round(bg)
+		must(t, err)
 	}
 }
 

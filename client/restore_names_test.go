@@ -206,9 +206,8 @@ func cycles(t *testing.T, c *client.Client, name string, from, to int) {
 	for i := from; i < to; i++ {
 		verbs = append(verbs, symlink(name, fmt.Sprint(i)), unlink(name))
 		if len(verbs) >= 1000 || i == to-1 {
-			if _, err := c.Shard(bg, eggs.Root.Shard(), verbs...); err != nil {
-				t.Fatal(err)
-			}
+			_, err := c.Shard(bg, eggs.Root.Shard(), verbs...)
+			must(t, err)
 			verbs = nil
 		}
 	}
@@ -217,13 +216,11 @@ func cycles(t *testing.T, c *client.Client, name string, from, to int) {
 // TestRestoreOldVersion: a version that is kept can be restored, however many newer ones there are.
 func TestRestoreOldVersion(t *testing.T) {
 	_, c := newCluster(t, memcluster.Config{})
-	if _, err := c.Shard(bg, eggs.Root.Shard(), symlink("s", "wanted")); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Shard(bg, eggs.Root.Shard(), symlink("s", "wanted"))
+	must(t, err)
 	at := moment()
-	if _, err := c.Shard(bg, eggs.Root.Shard(), unlink("s")); err != nil {
-		t.Fatal(err)
-	}
+	_, err = c.Shard(bg, eggs.Root.Shard(), unlink("s"))
+	must(t, err)
 	cycles(t, c, "s", 0, 600)
 	if e, err := c.At(at).Lookup(bg, eggs.Root, "s"); err != nil || e.Attr.Symlink != "wanted" {
 		t.Fatal(e, err)
@@ -286,9 +283,8 @@ func TestCollectorOfBusyName(t *testing.T) {
 	put(t, c, eggs.Root, "s", []byte("precious"))
 	w.Advance(2 * time.Hour)
 	removeAll(t, w.Client(), eggs.Root, "s")
-	if _, err := gc.NewCollector(gc.Config{Client: c}).CollectDir(bg, eggs.Root); err != nil {
-		t.Fatal(err)
-	}
+	_, err := gc.NewCollector(gc.Config{Client: c}).CollectDir(bg, eggs.Root)
+	must(t, err)
 	if err := c.Restore(bg, "/s", client.Restore{}); err != nil {
 		t.Error(err)
 	}

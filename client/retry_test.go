@@ -43,9 +43,8 @@ func TestLostReplies(t *testing.T) {
 				lose(w, wire.MethodCdc)
 				must(t, c.Rmdir(bg, eggs.Root, "d"))
 				lose(w, wire.MethodShardQuery)
-				if _, err := c.Stat(bg, eggs.Root); err != nil {
-					t.Fatal(err)
-				}
+				_, err := c.Stat(bg, eggs.Root)
+				must(t, err)
 				wr, err := c.Create(bg, eggs.Root, "ex", client.CreateOptions{Exclusive: true})
 				must(t, err)
 				lose(w, wire.MethodShard)

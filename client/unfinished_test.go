@@ -36,9 +36,8 @@ func TestSavedFileOutlivesItsWriter(t *testing.T) {
 	if found.Path != "/d/f" || found.Size != int64(len(want)) {
 		t.Fatalf("listed as %+v", found)
 	}
-	if _, err := b.Finish(bg, found, dir, "back", false); err != nil {
-		t.Fatal(err)
-	}
+	_, err = b.Finish(bg, found, dir, "back", false)
+	must(t, err)
 	if _, err := b.Finish(bg, found, dir, "back", false); !errors.Is(err, eggs.Exist) {
 		t.Fatalf("a name that is taken: %v", err)
 	}

@@ -17,9 +17,8 @@ func TestRestoreThroughSymlink(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	link := func(to string) {
 		t.Helper()
-		if _, err := c.Symlink(bg, eggs.Root, "current", to, client.CreateOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Symlink(bg, eggs.Root, "current", to, client.CreateOptions{})
+		must(t, err)
 	}
 	above := mkdir(t, c, eggs.Root, "releases")
 	five := mkdir(t, c, above, "5")
@@ -58,9 +57,8 @@ func TestWalkAsksOncePerName(t *testing.T) {
 		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
 		put(t, c, eggs.Root, "f", []byte("x"))
 		before := w.Count(wire.MethodShardQuery)
-		if _, err := c.Walk(bg, "/f"); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Walk(bg, "/f")
+		must(t, err)
 		if n := w.Count(wire.MethodShardQuery) - before; n != 1 {
 			t.Errorf("%d queries, want 1", n)
 		}

@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -35,9 +36,7 @@ func newWriteBehindTest(t *testing.T) *writeBehindTest {
 
 func (x *writeBehindTest) ok(err error) {
 	x.Helper()
-	if err != nil {
-		x.Fatal(err)
-	}
+	require.NoError(x, err)
 }
 
 // put creates a small file.

@@ -539,9 +539,8 @@ func TestRenameBeforeClose(t *testing.T) {
 	r.ok(f.Close())
 	r.reads("g", "new")
 	r.absent("f")
-	if _, err := os.Stat(r.path("g")); err != nil {
-		t.Fatal(err)
-	}
+	_, err = os.Stat(r.path("g"))
+	r.ok(err)
 	// One that replaces a finished file takes that file along.
 	f = r.create("g")
 	r.write(f, "newer")

@@ -20,6 +20,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
 
@@ -285,9 +286,7 @@ func (r *testMount) create(name string) *os.File {
 
 func (r *testMount) ok(err error) {
 	r.Helper()
-	if err != nil {
-		r.Fatal(err)
-	}
+	require.NoError(r, err)
 }
 
 // helper returns the test binary as a command that does one thing.

@@ -249,9 +249,8 @@ func TestNoPacketsBeforeSelf(t *testing.T) {
 		require.NoError(t, err)
 		tr := newTransport(&Config{Node: 1, UDP: udp}, "label")
 		defer tr.Shutdown()
-		if _, err := udp.WriteTo([]byte("\xf4\x05label."), udp.LocalAddr()); err != nil {
-			t.Fatal(err)
-		}
+		_, err = udp.WriteTo([]byte("\xf4\x05label."), udp.LocalAddr())
+		require.NoError(t, err)
 		select {
 		case <-tr.PacketCh():
 			t.Fatal("a packet came in at once")

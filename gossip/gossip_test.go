@@ -99,9 +99,8 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 	require.NoError(t, err)
 	var udp net.PacketConn
 	for try := 0; udp == nil; try++ {
-		if p.l, err = wire.Listen(c.net, "127.0.0.1:0", server, false, nil); err != nil {
-			t.Fatal(err)
-		}
+		p.l, err = wire.Listen(c.net, "127.0.0.1:0", server, false, nil)
+		require.NoError(t, err)
 		if udp, err = c.net.ListenPacket(p.l.Addr().String()); err != nil {
 			p.l.Close()
 			if try > 10 {

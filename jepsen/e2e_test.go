@@ -95,9 +95,8 @@ func TestVisibility(t *testing.T) {
 	f, err := os.Create(one + "/slow")
 	require.NoError(t, err)
 	for range 5 {
-		if _, err := f.Write(make([]byte, 10<<20)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := f.Write(make([]byte, 10<<20))
+		require.NoError(t, err)
 		if _, err := os.Stat(two + "/slow"); !os.IsNotExist(err) {
 			t.Fatalf("the other mount sees a file that is being written: %v", err)
 		}
@@ -118,9 +117,8 @@ func TestVisibility(t *testing.T) {
 	said, err := w.StderrPipe()
 	require.NoError(t, err)
 	require.NoError(t, w.Start())
-	if _, err := said.Read(make([]byte, 1)); err != nil {
-		t.Fatal(err)
-	}
+	_, err = said.Read(make([]byte, 1))
+	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(-w.Process.Pid, syscall.SIGKILL))
 	_ = w.Wait()
 	waitUnfinished(t, c, "/killed")

@@ -137,9 +137,7 @@ func (l *mountLoad) end() {
 	l.t.Helper()
 	l.quit()
 	for _, name := range l.names {
-		if err := l.check(l.two, name); err != nil {
-			l.t.Fatal(err)
-		}
+		require.NoError(l.t, l.check(l.two, name))
 	}
 	l.t.Logf("%d files; the longest write or read of one took %s", len(l.names), l.longest.Round(time.Millisecond))
 	if len(l.names) == 0 {

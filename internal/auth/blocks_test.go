@@ -1,13 +1,15 @@
 package auth
 
-import "testing"
+import (
+	"testing"
+
+	"eggsfs/internal/testing/require"
+)
 
 // TestBind: a node of the old cluster may still send an erase request to a disk that the restored cluster has adopted.
 func TestBind(t *testing.T) {
 	old, err := NewKey()
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	restored, peer := old.Ring(), old.Ring()
 	restored.Blocks().Bind(7)
 	peer.Blocks().Bind(7)

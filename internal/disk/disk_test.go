@@ -122,9 +122,8 @@ func TestLeftoversAreRemoved(t *testing.T) {
 	f := open(t, Options{Path: dir})
 	tmp, err := f.Temp()
 	require.NoError(t, err)
-	if _, err := tmp.Write([]byte("half")); err != nil {
-		t.Fatal(err)
-	}
+	_, err = tmp.Write([]byte("half"))
+	require.NoError(t, err)
 	f.Close()
 	f = open(t, Options{Path: dir})
 	if names, err := f.Names("tmp"); err != nil || len(names) != 0 {
@@ -302,9 +301,8 @@ func TestDirect(t *testing.T) {
 		}
 	}
 	require.NoError(t, tmp.Sync())
-	if _, err := tmp.Rename("x"); err != nil {
-		t.Fatal(err)
-	}
+	_, err = tmp.Rename("x")
+	require.NoError(t, err)
 	b, err := f.ReadFile("x", 1<<20)
 	if err != nil || string(b) != string(data)+string(data[:100])+string(data) {
 		t.Fatal(len(b), err)

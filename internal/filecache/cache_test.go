@@ -80,9 +80,7 @@ func (o *originals) cache(size int64) *Cache {
 			return o.open(k), nil
 		},
 	})
-	if err != nil {
-		o.Fatal(err)
-	}
+	require.NoError(o, err)
 	o.Cleanup(c.Close)
 	return c
 }
@@ -207,9 +205,8 @@ func TestReadAgainWhileOpen(t *testing.T) {
 	buf := make([]byte, mib)
 	for range 3 {
 		for off := range int64(2) {
-			if _, err := f.ReadAt(buf, off*mib, from); err != nil {
-				t.Fatal(err)
-			}
+			_, err := f.ReadAt(buf, off*mib, from)
+			require.NoError(t, err)
 		}
 	}
 	f.Close()

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 // exclusive checks whether a holder gets an exclusive lease on the first directory.
@@ -19,9 +21,7 @@ func (w *testTable) exclusive(holder uint64, want bool) {
 func (w *testTable) read(holder uint64, want time.Duration) *Reading {
 	w.t.Helper()
 	q, began := w.Read(holder, modelDirs[:1]), time.Now()
-	if err := q.Wait(context.Background()); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, q.Wait(context.Background()))
 	if got := time.Since(began); got != want {
 		w.t.Fatalf("the read waited for %v, not %v", got, want)
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 // Holders and inodes of the tests here.
@@ -47,9 +49,7 @@ func (w *testTable) answer(holder uint64, after time.Duration) {
 func (w *testTable) waits(c *Change, want time.Duration) {
 	w.t.Helper()
 	began := time.Now()
-	if err := c.Wait(context.Background()); err != nil {
-		w.t.Fatal(err)
-	}
+	require.NoError(w.t, c.Wait(context.Background()))
 	if got := time.Since(began); got != want {
 		w.t.Fatalf("the change waited for %v, not %v", got, want)
 	}

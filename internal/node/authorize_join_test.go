@@ -24,9 +24,8 @@ func TestClientKeyCannotScrapJoinedFile(t *testing.T) {
 		if err == nil {
 			_, err = w.Close(ctx)
 		}
-		if err = errors.Join(err, c.Sync(ctx)); err != nil {
-			t.Fatal(err)
-		}
+		err = errors.Join(err, c.Sync(ctx))
+		require.NoError(t, err)
 		return w.ID()
 	}
 	id := create("part")

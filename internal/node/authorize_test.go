@@ -50,9 +50,8 @@ func startNode(t *testing.T, cfg Config) *Node {
 func keyFor(t *testing.T, n *Node, role auth.Role, name string) (*auth.Key, string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "key")
-	if _, err := n.client.MakeKey(t.Context(), role.String(), name, path); err != nil {
-		t.Fatal(err)
-	}
+	_, err := n.client.MakeKey(t.Context(), role.String(), name, path)
+	require.NoError(t, err)
 	k, err := auth.LoadKey(path)
 	require.NoError(t, err)
 	return k, path

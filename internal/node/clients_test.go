@@ -22,9 +22,8 @@ func checkClientList(t *testing.T, n *Node) {
 	if _, _, err := mount.ConnectedClients(t.Context()); !errors.Is(err, eggs.Permission) {
 		t.Errorf("a client key lists the clients: %v", err)
 	}
-	if _, err := mount.Stat(t.Context(), eggs.Root); err != nil {
-		t.Fatal(err)
-	}
+	_, err = mount.Stat(t.Context(), eggs.Root)
+	require.NoError(t, err)
 	operator := open(t, n, n.identity.KeyFile)
 	listed := func() (all []client.ConnectedClient) {
 		wait.NoError(t, "the node lists its clients", func() error { // it is left out if it takes seconds

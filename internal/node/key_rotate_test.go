@@ -184,9 +184,8 @@ func rotateFromCopy(t *testing.T, open func(string) (*client.Client, error), sta
 	defer c.Close()
 	awaitKeyStates(t, c, client.KeyValid, client.KeyExpired)
 	for _, finish := range []bool{false, true} {
-		if _, err := c.RotateKey(t.Context(), finish); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.RotateKey(t.Context(), finish)
+		require.NoError(t, err)
 	}
 	if _, err := open(leaked); !errors.Is(err, eggs.Permission) {
 		t.Errorf("the key from before the second rotation: %v", err)

@@ -20,9 +20,8 @@ func TestLeaderDoesUpkeep(t *testing.T) {
 	wait.Until(t, "the scrubber runs", func() bool { return n.scrubber.Load() != nil })
 	dir, err := n.client.Mkdir(t.Context(), eggs.Root, "d", client.CreateOptions{Mode: 0o755})
 	require.NoError(t, err)
-	if _, err := n.client.Mkdir(t.Context(), dir.ID, "e", client.CreateOptions{Mode: 0o755}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = n.client.Mkdir(t.Context(), dir.ID, "e", client.CreateOptions{Mode: 0o755})
+	require.NoError(t, err)
 	wait.NoError(t, "usage reaches the root", func() error {
 		a, err := n.client.Stat(t.Context(), eggs.Root)
 		if err == nil && a.Usage.Directories < 2 {

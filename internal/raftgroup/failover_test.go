@@ -289,9 +289,8 @@ func TestLateAnswerTakesNoReportBack(t *testing.T) {
 	report := h.appendPingBody(nil, false)
 	p := &peer{host: h, id: 2}
 	for _, body := range [][]byte{report, answer} {
-		if _, err := h.takePingBody(p, body); err != nil {
-			t.Fatal(err)
-		}
+		_, err := h.takePingBody(p, body)
+		require.NoError(t, err)
 		if !slices.Equal(p.downs, h.monitor.downs) {
 			t.Fatalf("reported down: %v", p.downs)
 		}

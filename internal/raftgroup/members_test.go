@@ -109,9 +109,8 @@ func TestMembershipRules(t *testing.T) {
 			t.Errorf("status %v", s)
 		}
 		// It comes back as an empty learner, and is a voter again.
-		if _, err := l.host.Add(0, kvMachine{&l.held}); err != nil {
-			t.Fatal(err)
-		}
+		_, err := l.host.Add(0, kvMachine{&l.held})
+		require.NoError(t, err)
 		require.NoError(t, n.host.Group(0).AddLearner(ctx, l.id))
 		require.NoError(t, n.host.Group(0).Promote(ctx, l.id))
 		wait.Until(t, "equal state", func() bool {

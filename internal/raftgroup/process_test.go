@@ -285,9 +285,8 @@ func (ps *processes) start(cs ...*child) {
 		c.cmd = exec.Command(os.Args[0])
 		c.cmd.Env = append(os.Environ(), childEnv+"="+string(b))
 		c.cmd.Stderr = os.Stderr
-		if _, err := c.cmd.StdinPipe(); err != nil {
-			ps.t.Fatal(err)
-		}
+		_, err := c.cmd.StdinPipe()
+		require.NoError(ps.t, err)
 		require.NoError(ps.t, c.cmd.Start())
 	}
 }

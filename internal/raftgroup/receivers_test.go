@@ -3,6 +3,8 @@ package raftgroup
 import (
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 // The receiver of a snapshot needs the log from where it is, which moves on, until it has caught up.
@@ -12,9 +14,7 @@ func TestNeededLog(t *testing.T) {
 		h := c.nodes[0].host
 		g := h.Group(0)
 		for range promoteLag + 20 {
-			if err := c.put(0, "k=v", time.Minute); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, c.put(0, "k=v", time.Minute))
 		}
 		term, now := g.raft.CurrentTerm(), h.now()
 		is := func(want uint64) {

@@ -321,9 +321,8 @@ func TestRaftSnapshotBeforeStaleEntries(t *testing.T) {
 		propose(t, leader, 10)
 		trio.agree(t, rest...)
 		for _, n := range rest {
-			if _, err := n.truncate(); err != nil {
-				t.Fatal(err)
-			}
+			_, err := n.truncate()
+			require.NoError(t, err)
 		}
 		last, _ := old.log.Group(9).LastIndex()
 		if applied := leader.group.AppliedIndex(); last <= applied+10 {
@@ -356,9 +355,8 @@ func TestTruncateSparesReceivers(t *testing.T) {
 	cutter.kept, cutter.needed = 1<<30, func() *[eggs.Groups]uint64 { return needed }
 	first := func(want uint64) {
 		t.Helper()
-		if _, err := cutter.run(); err != nil {
-			t.Fatal(err)
-		}
+		_, err := cutter.run()
+		require.NoError(t, err)
 		if at, _ := gl.FirstIndex(); at != want {
 			t.Fatalf("the log begins at %d, want %d", at, want)
 		}

@@ -210,9 +210,8 @@ func TestJournalAnyByteDamaged(t *testing.T) {
 	require.NoError(t, err)
 	files := map[string][]byte{}
 	for _, name := range names {
-		if files[name], err = os.ReadFile(name); err != nil {
-			t.Fatal(err)
-		}
+		files[name], err = os.ReadFile(name)
+		require.NoError(t, err)
 	}
 	bolt := usedPages(t, path)
 	r := seed.Rand(t, 0)

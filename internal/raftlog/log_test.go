@@ -138,9 +138,8 @@ func truncateModel(t *testing.T, l *Log, ms []*modelGroup, tail int64) {
 	for i, m := range ms {
 		durable[i] = m.durable
 	}
-	if _, err := l.Truncate(tail, &durable); err != nil {
-		t.Fatal(err)
-	}
+	_, err := l.Truncate(tail, &durable)
+	require.NoError(t, err)
 	for i, m := range ms {
 		first, _ := l.Group(eggs.GroupID(i)).FirstIndex()
 		if first < m.first || first > max(m.durable, m.first) {
@@ -309,9 +308,8 @@ func copyFile(t testing.TB, from, to string) {
 	defer in.Close()
 	out, err := os.Create(to)
 	require.NoError(t, err)
-	if _, err := io.Copy(out, in); err != nil {
-		t.Fatal(err)
-	}
+	_, err = io.Copy(out, in)
+	require.NoError(t, err)
 	require.NoError(t, out.Close())
 }
 

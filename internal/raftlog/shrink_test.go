@@ -25,9 +25,8 @@ func TestLogFileShrinks(t *testing.T) {
 	wait.Until(t, "all is in the file", func() bool { return size(t, path) > entries*8000 })
 	var durable [eggs.Groups]uint64
 	durable[2] = entries - left
-	if _, err := l.Truncate(1, &durable); err != nil {
-		t.Fatal(err)
-	}
+	_, err := l.Truncate(1, &durable)
+	require.NoError(t, err)
 	wait.Until(t, "what does not count is gone", func() bool { return l.Stats().Removals > 0 })
 	l.Close()
 	before := size(t, path)

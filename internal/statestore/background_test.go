@@ -52,9 +52,8 @@ func TestCompactionMeetsDamage(t *testing.T) {
 	table, err := os.OpenFile(tables[0], os.O_WRONLY, 0) // not truncated: Pebble reads new tables in the background
 	require.NoError(t, err)
 	defer table.Close()
-	if _, err := table.WriteAt(b, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err = table.WriteAt(b, 0)
+	require.NoError(t, err)
 	flush()
 	compacted := make(chan error, 1)
 	go func() { compacted <- s.db.Compact(t.Context(), []byte{0}, []byte{0xff}, false) }()

@@ -161,9 +161,8 @@ func TestSnapshotDamaged(t *testing.T) {
 	r.Close()
 	try := func(name string, stream []byte) {
 		sink, _ := to.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, 1, nil)
-		if _, err := sink.Write(stream); err != nil {
-			t.Fatal(err)
-		}
+		_, err := sink.Write(stream)
+		require.NoError(t, err)
 		if err := sink.Close(); !errors.Is(err, eggs.Corrupt) {
 			t.Fatalf("%s: %v", name, err)
 		}

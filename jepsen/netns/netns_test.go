@@ -25,9 +25,8 @@ func network(t *testing.T, n int) *Network {
 	require.NoError(t, err)
 	t.Cleanup(net.Close)
 	for range n {
-		if _, _, err := net.Add(); err != nil {
-			t.Fatal(err)
-		}
+		_, _, err := net.Add()
+		require.NoError(t, err)
 	}
 	return net
 }
@@ -164,16 +163,14 @@ func TestCable(t *testing.T) {
 	if a, _ := ask(t, n, 1, 0, 5, 5); a != 5 || c.Met() != met {
 		t.Fatalf("after the cable: %d answers, %d frames met it", a, c.Met()-met)
 	}
-	if c, err = n.Impair(0, Impairment{Loss: 0.5}, 2); err != nil {
-		t.Fatal(err)
-	}
+	c, err = n.Impair(0, Impairment{Loss: 0.5}, 2)
+	require.NoError(t, err)
 	if a, _ := ask(t, n, 1, 0, 100, 5); a < 5 || a > 60 {
 		t.Fatalf("%d of 100 answers over a cable that loses half, each way", a)
 	}
 	c.Close()
-	if c, err = n.Impair(0, Impairment{Duplicate: 0.5, Delay: time.Millisecond, Jitter: time.Millisecond}, 3); err != nil {
-		t.Fatal(err)
-	}
+	c, err = n.Impair(0, Impairment{Duplicate: 0.5, Delay: time.Millisecond, Jitter: time.Millisecond}, 3)
+	require.NoError(t, err)
 	defer c.Close()
 	if a, _ := ask(t, n, 1, 0, 100, 120); a < 120 {
 		t.Fatalf("%d answers over a cable that doubles", a)
@@ -208,9 +205,8 @@ func stream(t *testing.T, n *Network, size int64) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Write(make([]byte, size)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Write(make([]byte, size))
+	require.NoError(t, err)
 	c.Close()
 	select {
 	case k := <-got:
@@ -234,9 +230,8 @@ func TestSweep(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, old.Start())
 	ns := fmt.Sprintf("ej%da-0", old.Process.Pid)
-	if _, err := run("", "ip", "netns", "add", ns); err != nil {
-		t.Fatal(err)
-	}
+	_, err = run("", "ip", "netns", "add", ns)
+	require.NoError(t, err)
 	link := fmt.Sprintf("ej%dab", old.Process.Pid)
 	require.NoError(t, batch("link add "+link+" type bridge"))
 	left := exec.Command("ip", "netns", "exec", ns, "sleep", "60")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/history"
 )
 
@@ -24,9 +25,7 @@ func (c *requestClock) Write(b []byte) (int, error) {
 // that another mount created meanwhile looks like a lost write.
 func TestFailedOpenIncludesItsCall(t *testing.T) {
 	recorder, err := history.NewRecorder(filepath.Join(t.TempDir(), "history.jsonl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	defer recorder.Close()
 	clock := &requestClock{recorder: recorder}
 	s := &session{

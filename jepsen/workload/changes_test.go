@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"eggsfs/internal/testing/require"
 )
 
 // TestEdits: what the process for mounts does to a file is what the workload does to its plain copy. Otherwise the
@@ -48,17 +50,13 @@ func TestLines(t *testing.T) {
 	} {
 		var a answer
 		q.Path, q.Name = dir, "f"
-		if err := q.serve(&file, &a); err != nil {
-			t.Fatal(err)
-		}
+		require.NoError(t, q.serve(&file, &a))
 		if q.Op == "lines" && (!slices.Equal(a.Lines, want) || a.Damage != "") {
 			t.Errorf("%+v", a)
 		}
 	}
 	b, err := os.ReadFile(filepath.Join(dir, "f"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	for _, torn := range [][]byte{b[:len(b)-1], b[1:], append(slices.Clone(b), 0), append(slices.Clone(b[:30]), b...)} {
 		if ids, damage := parseLines(torn); damage == "" {
 			t.Errorf("%d lines of a torn file, and no damage", len(ids))

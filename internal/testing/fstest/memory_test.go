@@ -36,9 +36,8 @@ func TestHook(t *testing.T) {
 	if _, err := w.Close(ctx); !errors.Is(err, eggs.Indeterminate) {
 		t.Fatal(err)
 	}
-	if _, err := m.Lookup(ctx, eggs.Root, "f"); err != nil {
-		t.Fatal(err)
-	}
+	_, err = m.Lookup(ctx, eggs.Root, "f")
+	require.NoError(t, err)
 	m.SetHook(nil)
 	m.SetFreeSpace(3)
 	w, _ = m.Create(ctx, eggs.Root, "g", client.CreateOptions{})

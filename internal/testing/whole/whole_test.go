@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"eggsfs/internal/testing/require"
 )
 
 // Environment variables of a process that does one run.
@@ -66,8 +68,6 @@ func TestWhole(t *testing.T) {
 
 func number(t *testing.T, s string) uint64 {
 	n, err := strconv.ParseUint(s, 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
+	require.NoError(t, err)
 	return n
 }
