@@ -401,9 +401,7 @@ func TestQueries(t *testing.T) {
 		if parent(d) != root || parent(root) != 0 || parent(d+1) != 0 {
 			t.Errorf("parents %x, %x, %x", parent(d), parent(root), parent(d+1))
 		}
-		w.want(w.do(&wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{
-			PutCluster: &wire.PutCluster{Id: 5, Replicas: 3},
-		}}), eggs.Other)
+		w.want(w.do(factCluster(5, 3, 0)), eggs.Other)
 		facts := ask(&wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
 		if facts.Facts.GetCluster() != 5 {
 			t.Errorf("facts %v", facts)

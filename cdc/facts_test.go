@@ -31,6 +31,14 @@ func factCluster(id uint64, replicas uint32, retire int64) *wire.CdcRequest {
 	}}
 }
 
+// factRow is a request, its outcome, and the version of the facts after it.
+type factRow struct {
+	what    string
+	r       *wire.CdcRequest
+	want    eggs.Kind
+	version uint64
+}
+
 // TestLifeOfNodes: what is declared gone stays gone, disks share their node's fate, and
 // nothing that may still hold the only copy of anything is forgotten.
 func TestLifeOfNodes(t *testing.T) {
@@ -41,12 +49,7 @@ func TestLifeOfNodes(t *testing.T) {
 	const ok = eggs.Other
 	l := newLoneMachine(t)
 	s := l.open()
-	for i, row := range []struct {
-		what    string
-		r       *wire.CdcRequest
-		want    eggs.Kind
-		version uint64
-	}{
+	for i, row := range []factRow{
 		{"a wish before there is a cluster", factCluster(0, 3, 0), eggs.Invalid, 0},
 		{"the cluster", factCluster(5, 1, 0), ok, 1},
 		{"a node", factNode(1, 0, &wire.NodeFact{Address: "a:1", Roles: 7, Protocol: 1}), ok, 2},

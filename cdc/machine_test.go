@@ -270,75 +270,49 @@ func TestFull(t *testing.T) {
 // TestFacts: the rules of the durable facts, in the order in which a cluster
 // comes to them. What changes nothing makes no version.
 func TestFacts(t *testing.T) {
-	node := func(id uint64, mask uint32, f *wire.NodeFact) *wire.CdcRequest {
-		f.Id = id
-		return &wire.CdcRequest{Op: &wire.CdcRequest_PutNode{
-			PutNode: &wire.PutNode{Node: f, Mask: mask},
-		}}
-	}
-	disk := func(id uint64, mask uint32, f *wire.DiskFact) *wire.CdcRequest {
-		f.Id = id
-		return &wire.CdcRequest{Op: &wire.CdcRequest_PutDisk{
-			PutDisk: &wire.PutDisk{Disk: f, Mask: mask},
-		}}
-	}
-	cluster := func(id uint64, replicas uint32) *wire.CdcRequest {
-		return &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{
-			PutCluster: &wire.PutCluster{Id: id, Replicas: replicas},
-		}}
-	}
 	group := func(g uint32, voters []uint64, learners ...uint64) *wire.CdcRequest {
-		return &wire.CdcRequest{Op: &wire.CdcRequest_PutReplicas{
-			PutReplicas: &wire.PutReplicas{Group: g, Voters: voters, Learners: learners},
-		}}
-	}
-	remove := func(id uint64) *wire.CdcRequest {
-		return &wire.CdcRequest{Op: &wire.CdcRequest_RemoveNode{
-			RemoveNode: &wire.RemoveNode{Id: id},
-		}}
+		return factGroup(&wire.PutReplicas{Group: g, Voters: voters, Learners: learners})
 	}
 	l := newLoneMachine(t)
 	s := l.open()
-	for i, row := range []struct {
-		what    string
-		r       *wire.CdcRequest
-		want    eggs.Kind
-		version uint64
-	}{
-		{"a cluster without a name", cluster(0, 3), eggs.Invalid, 0},
-		{"a cluster of nobody", cluster(5, 0), eggs.Invalid, 0},
-		{"the cluster's name", cluster(5, 1), eggs.Other, 1},
-		{"the name again", cluster(5, 1), eggs.Other, 1},
-		{"more replicas", cluster(5, 3), eggs.Other, 2},
-		{"another name", cluster(6, 3), eggs.Conflict, 2},
-		{"a flag of a node that is not there", node(1, 1, &wire.NodeFact{Draining: true}), eggs.NotExist, 2},
-		{"a node", node(1, 0, &wire.NodeFact{Address: "a:1", Domain: "r1", Roles: 7}), eggs.Other, 3},
-		{"the same node", node(1, 0, &wire.NodeFact{Address: "a:1", Domain: "r1", Roles: 7}), eggs.Other, 3},
-		{"a node drains", node(1, 1, &wire.NodeFact{Draining: true}), eggs.Other, 4},
-		{"it is placed", node(1, 2, &wire.NodeFact{Placed: true}), eggs.Other, 5},
-		{"it moves, and drains still", node(1, 0, &wire.NodeFact{Address: "b:1"}), eggs.Other, 6},
+	for i, row := range []factRow{
+		{"a cluster without a name", factCluster(0, 3, 0), eggs.Invalid, 0},
+		{"a cluster of nobody", factCluster(5, 0, 0), eggs.Invalid, 0},
+		{"the cluster's name", factCluster(5, 1, 0), eggs.Other, 1},
+		{"the name again", factCluster(5, 1, 0), eggs.Other, 1},
+		{"more replicas", factCluster(5, 3, 0), eggs.Other, 2},
+		{"another name", factCluster(6, 3, 0), eggs.Conflict, 2},
+		{"a flag of a node that is not there", factNode(1, 1, &wire.NodeFact{Draining: true}), eggs.NotExist, 2},
+		{"a node", factNode(1, 0, &wire.NodeFact{Address: "a:1", Domain: "r1", Roles: 7}), eggs.Other, 3},
+		{"the same node", factNode(1, 0, &wire.NodeFact{Address: "a:1", Domain: "r1", Roles: 7}), eggs.Other, 3},
+		{"a node drains", factNode(1, 1, &wire.NodeFact{Draining: true}), eggs.Other, 4},
+		{"it is placed", factNode(1, 2, &wire.NodeFact{Placed: true}), eggs.Other, 5},
+		{"it moves, and drains still", factNode(1, 0, &wire.NodeFact{Address: "b:1"}), eggs.Other, 6},
 		{"replicas on an unknown node", group(3, []uint64{1, 2}), eggs.NotExist, 6},
-		{"a second node", node(2, 0, &wire.NodeFact{Address: "c:1"}), eggs.Other, 7},
+		{"a second node", factNode(2, 0, &wire.NodeFact{Address: "c:1"}), eggs.Other, 7},
 		{"replicas", group(3, []uint64{1}, 2), eggs.Other, 8},
 		{"replicas again", group(3, []uint64{1}, 2), eggs.Other, 8},
 		{"replicas of no group", group(257, []uint64{1}), eggs.Invalid, 8},
 		{"the CDC's replicas", group(256, []uint64{2}), eggs.Other, 9},
 		{"no voter", group(3, nil, 1), eggs.Invalid, 9},
 		{"a node twice", group(3, []uint64{1}, 1), eggs.Invalid, 9},
-		{"a node with replicas leaves", remove(2), eggs.Conflict, 9},
-		{"an unknown node leaves", remove(9), eggs.NotExist, 9},
+		{"a node with replicas leaves", factRemove(2), eggs.Conflict, 9},
+		{"an unknown node leaves", factRemove(9), eggs.NotExist, 9},
 		{"its replicas move", group(3, []uint64{1}), eggs.Other, 10},
 		{"all of them", group(256, []uint64{1}), eggs.Other, 11},
-		{"it leaves", remove(2), eggs.Other, 12},
-		{"a flag of a disk that is not there", disk(8, 1, &wire.DiskFact{NoWrite: true}), eggs.NotExist, 12},
-		{"a disk", disk(8, 0, &wire.DiskFact{Node: 1, Class: 2}), eggs.Other, 13},
-		{"a disk that is known is not made again", disk(8, 0, &wire.DiskFact{Node: 2, NoWrite: true}), eggs.Other, 13},
-		{"no writes", disk(8, 1, &wire.DiskFact{NoWrite: true}), eggs.Other, 14},
-		{"writes again", disk(8, 1, &wire.DiskFact{}), eggs.Other, 15},
-		{"a disk retires", disk(8, 4, &wire.DiskFact{Retired: true}), eggs.Other, 16},
-		{"and does not come back", disk(8, 4, &wire.DiskFact{}), eggs.Conflict, 16},
-		{"nor takes writes", disk(8, 1, &wire.DiskFact{}), eggs.Conflict, 16},
-		{"a lower disk", disk(7, 0, &wire.DiskFact{Node: 1}), eggs.Other, 17},
+		{"it leaves", factRemove(2), eggs.Other, 12},
+		{"a flag of a disk that is not there", factDisk(8, 1, &wire.DiskFact{NoWrite: true}), eggs.NotExist, 12},
+		{"a disk", factDisk(8, 0, &wire.DiskFact{Node: 1, Class: 2}), eggs.Other, 13},
+		{
+			"a disk that is known is not made again",
+			factDisk(8, 0, &wire.DiskFact{Node: 2, NoWrite: true}), eggs.Other, 13,
+		},
+		{"no writes", factDisk(8, 1, &wire.DiskFact{NoWrite: true}), eggs.Other, 14},
+		{"writes again", factDisk(8, 1, &wire.DiskFact{}), eggs.Other, 15},
+		{"a disk retires", factDisk(8, 4, &wire.DiskFact{Retired: true}), eggs.Other, 16},
+		{"and does not come back", factDisk(8, 4, &wire.DiskFact{}), eggs.Conflict, 16},
+		{"nor takes writes", factDisk(8, 1, &wire.DiskFact{}), eggs.Conflict, 16},
+		{"a lower disk", factDisk(7, 0, &wire.DiskFact{Node: 1}), eggs.Other, 17},
 	} {
 		old, changed := l.m.Facts(), l.m.FactsChanged()
 		oldVersion := old.Version
