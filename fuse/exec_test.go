@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -51,16 +52,11 @@ func TestExecWhileWriting(t *testing.T) {
 // file open for a moment, from its fork to the start of its program.
 func TestThereAfterCloseWhileForking(t *testing.T) {
 	r := newTestMount(t)
-	stop := make(chan struct{})
+	var stop atomic.Bool
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-				}
+			for !stop.Load() {
 				if err := keepOffMount(exec.Command("true")).Run(); err != nil {
 					t.Error(err)
 					return
@@ -76,7 +72,7 @@ func TestThereAfterCloseWhileForking(t *testing.T) {
 			late++
 		}
 	}
-	close(stop)
+	stop.Store(true)
 	wg.Wait()
 	if late > 0 {
 		t.Errorf("%d of 300 files were not there when close returned", late)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -600,15 +601,10 @@ func TestReaddirWhileNamesComeAndGo(t *testing.T) {
 	for i := range n {
 		put(fmt.Sprintf("stay-%d", i))
 	}
-	stop := make(chan struct{})
+	var stop atomic.Bool
 	var churn sync.WaitGroup
 	churn.Go(func() {
-		for i := 0; ; i++ {
-			select {
-			case <-stop:
-				return
-			default:
-			}
+		for i := 0; !stop.Load(); i++ {
 			name := fmt.Sprintf("go-%d", i%500)
 			put(name)
 			if err := r.mem.Unlink(context.Background(), e.Target, name, 0); err != nil {
@@ -616,7 +612,7 @@ func TestReaddirWhileNamesComeAndGo(t *testing.T) {
 			}
 		}
 	})
-	end := sync.OnceFunc(func() { close(stop); churn.Wait() })
+	end := sync.OnceFunc(func() { stop.Store(true); churn.Wait() })
 	defer end()
 	for range 4 {
 		names, err := readAll(dir)

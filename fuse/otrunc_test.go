@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 )
@@ -41,16 +42,11 @@ func TestOverwriteWhileOthersUseTheName(t *testing.T) {
 		"remove": func(path, _ string) error { return absent(os.Remove(path)) },
 	} {
 		r.ok(os.WriteFile(r.path(name), []byte("begin"), 0o644))
-		stop := make(chan struct{})
+		var stop atomic.Bool
 		var wg sync.WaitGroup
 		for i, path := range []string{r.path(name), r.other(name)} {
 			wg.Go(func() {
-				for {
-					select {
-					case <-stop:
-						return
-					default:
-					}
+				for !stop.Load() {
 					if err := other(path, fmt.Sprint(path, ".", i)); err != nil {
 						t.Errorf("%s: %v", name, err)
 						return
@@ -66,7 +62,7 @@ func TestOverwriteWhileOthersUseTheName(t *testing.T) {
 				}
 			}
 		}
-		close(stop)
+		stop.Store(true)
 		wg.Wait()
 		if failed > 0 {
 			t.Errorf("while others %s: %d of 300 rewrites failed", name, failed)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -108,19 +109,14 @@ func TestGrowToFiveVoters(t *testing.T) {
 func TestGrowKillInTurn(t *testing.T) {
 	c := start(t, 5, "--reserve", "1 MiB")
 	mnt := mount(t, c)
-	stop := make(chan struct{})
+	var stop atomic.Bool
 	var wg sync.WaitGroup
 	data := make([]byte, 500_000)
 	for w := range 12 {
 		dir := filepath.Join(mnt, string(rune('a'+w)))
 		require.NoError(t, os.Mkdir(dir, 0o755))
 		wg.Go(func() {
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
+			for i := 0; !stop.Load(); i++ {
 				name := filepath.Join(dir, time.Now().Format("150405.000000000"))
 				if err := os.WriteFile(name, data, 0o644); err != nil {
 					t.Error(err)
@@ -133,7 +129,7 @@ func TestGrowKillInTurn(t *testing.T) {
 		n.Kill()
 		startNode(t, n)
 	}
-	close(stop)
+	stop.Store(true)
 	wg.Wait()
 	fullAgain(t, c, time.Minute)
 	nothingIsLeft(t, c, mnt)

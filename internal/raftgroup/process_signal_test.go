@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -24,17 +25,12 @@ func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
 
 	var mu sync.Mutex
 	acked := map[string]int{}
-	stop := make(chan struct{})
+	var stop atomic.Bool
 	var all sync.WaitGroup
 	for w := range 32 {
 		all.Go(func() {
 			r := seed.Rand(t, uint64(w))
-			for i := 0; ; i++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
+			for i := 0; !stop.Load(); i++ {
 				g, key := r.IntN(eggs.Groups), fmt.Sprintf("%d.%d", w, i)
 				if ps.put(g, key+"=v", 300*time.Millisecond) {
 					mu.Lock()
@@ -63,7 +59,7 @@ func TestNothingAcknowledgedIsLostBySIGKILL(t *testing.T) {
 	for _, c := range ps.nodes {
 		_ = c.cmd.Process.Kill()
 	}
-	close(stop)
+	stop.Store(true)
 	for _, c := range ps.nodes {
 		c.kill()
 	}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -62,15 +63,11 @@ func (e *env) stalls(ctx context.Context, part string, c *rig, kill fault) error
 func longest(mnt string) func(context.Context, func() error) (time.Duration, error) {
 	return func(ctx context.Context, fault func() error) (time.Duration, error) {
 		var g errgroup.Group
-		took, stop := make([]time.Duration, stallThreads), make(chan struct{})
+		var stop atomic.Bool
+		took := make([]time.Duration, stallThreads)
 		for i := range took {
 			g.Go(func() error {
-				for {
-					select {
-					case <-stop:
-						return nil
-					default:
-					}
+				for !stop.Load() {
 					begin := time.Now()
 					name := fmt.Sprintf("stall%d/f%d-%d", rand.IntN(eggs.Shards), i, begin.UnixNano())
 					if err := os.WriteFile(filepath.Join(mnt, name), nil, 0o644); err != nil {
@@ -78,12 +75,13 @@ func longest(mnt string) func(context.Context, func() error) (time.Duration, err
 					}
 					took[i] = max(took[i], time.Since(begin))
 				}
+				return nil
 			})
 		}
 		sleep(ctx, stallBefore)
 		err := fault()
 		sleep(ctx, stallAfter)
-		close(stop)
+		stop.Store(true)
 		err = errors.Join(err, g.Wait(), ctx.Err()) // first, so that took is final
 		return slices.Max(took), err
 	}
