@@ -57,9 +57,7 @@ func contentOf(c client.API, id eggs.InodeID) ([]byte, error) {
 
 func mkdir(t testing.TB, c client.API, dir eggs.InodeID, name string) eggs.InodeID {
 	t.Helper()
-	a, err := c.Mkdir(bg, dir, name, client.CreateOptions{Mode: 0o755})
-	must(t, err)
-	return a.ID
+	return memcluster.Mkdir(t, c, dir, name)
 }
 
 func wantKind(t testing.TB, err error, k eggs.Kind) {

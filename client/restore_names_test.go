@@ -16,11 +16,9 @@ import (
 
 func keepAnHour(t *testing.T, c *client.Client) {
 	t.Helper()
-	if err := c.SetPolicy(bg, eggs.Root, &wire.Policies{
+	must(t, c.SetPolicy(bg, eggs.Root, &wire.Policies{
 		Snapshot: &wire.SnapshotPolicy{KeepForNs: int64(time.Hour)},
-	}, 0); err != nil {
-		t.Fatal(err)
-	}
+	}, 0))
 }
 
 // TestRestoreRenamedDirectory: a directory that was renamed and then removed is restored under the name that it was

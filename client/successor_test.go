@@ -53,10 +53,8 @@ func TestOldVersionOfRenamed(t *testing.T) {
 	version(t, c, dir, "2", client.Succession{First: first, Follows: first, Replaces: first})
 	must(t, c.Rename(bg, dir, "f", dir, "g", false))
 	past, err := c.Versions(bg, dir, "f")
-	if err == nil {
-		err = c.Undelete(bg, dir, past[0], "f", false)
-	}
 	must(t, err)
+	must(t, c.Undelete(bg, dir, past[0], "f", false))
 	old, err := c.Lookup(bg, dir, "f")
 	if err != nil || old.Target != first || old.Attr.First == 0 || old.Attr.First == first {
 		t.Errorf("%+v %v", old.Attr, err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -61,9 +60,7 @@ func TestWriteBehindPartition(t *testing.T) {
 		x := newWriteBehindTest(t)
 		c := &cable{Network: x.w.Network}
 		x.wb = x.w.ClientWith(client.Options{WriteBehind: true, Network: c})
-		d, err := x.wb.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
-		x.ok(err)
-		x.dir = d.ID
+		x.dir = mkdir(t, x.wb, eggs.Root, "alone")
 		x.put("first")
 		x.ok(x.wb.Sync(bg))
 		c.cut.Store(true)
@@ -106,9 +103,7 @@ func TestCloseWithoutQuorum(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		x := newWriteBehindTest(t)
 		x.wb = x.w.ClientWith(client.Options{WriteBehind: true, Timeout: time.Second})
-		d, err := x.wb.Mkdir(bg, eggs.Root, "alone", client.CreateOptions{Mode: 0o755})
-		x.ok(err)
-		x.dir = d.ID
+		x.dir = mkdir(t, x.wb, eggs.Root, "alone")
 		x.put("first")
 		x.ok(x.wb.Sync(bg))
 		release := x.hold()
@@ -122,9 +117,7 @@ func TestCloseWithoutQuorum(t *testing.T) {
 		list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 100, true)
 		x.ok(err)
 		for _, e := range list {
-			f, err := x.other.Open(bg, e.Target)
-			x.ok(err)
-			data, err := io.ReadAll(io.NewSectionReader(f, 0, f.Size()))
+			data, err := contentOf(x.other, e.Target)
 			if x.ok(err); string(data) != e.Name {
 				t.Errorf("%s has %q", e.Name, data)
 			}
@@ -184,9 +177,7 @@ func TestManyPendingFiles(t *testing.T) {
 		x := newWriteBehindTest(t)
 		stuck := x.dir
 		for stuck.Shard() == x.dir.Shard() {
-			d, err := x.wb.Mkdir(bg, eggs.Root, fmt.Sprint("stuck", stuck), client.CreateOptions{Mode: 0o755})
-			x.ok(err)
-			stuck = d.ID
+			stuck = mkdir(t, x.wb, eggs.Root, fmt.Sprint("stuck", stuck))
 		}
 		free := x.dir
 		x.dir = stuck
@@ -217,9 +208,7 @@ func TestOneShardStuck(t *testing.T) {
 		}
 		memcluster.Apart(t, x.wb, stuck) // the next directory is in another shard
 		for d := range 10 {
-			a, err := x.wb.Mkdir(bg, eggs.Root, fmt.Sprint("dir", d), client.CreateOptions{Mode: 0o755})
-			x.ok(err)
-			x.dir = a.ID
+			x.dir = mkdir(t, x.wb, eggs.Root, fmt.Sprint("dir", d))
 			for i := range 300 {
 				x.put(fmt.Sprint(i))
 			}
@@ -244,8 +233,7 @@ func TestAbortOfPendingFile(t *testing.T) {
 		release := x.hold()
 		w, err := x.wb.Create(bg, x.dir, "pending", client.CreateOptions{Mode: 0o644})
 		x.ok(err)
-		_, err = w.Close(bg)
-		x.ok(err)
+		mustClose(t, w)
 		if err := x.wb.Sync(bg); eggs.KindOf(err) != eggs.Timeout {
 			t.Fatalf("Sync during the outage: %v", err)
 		}

@@ -28,9 +28,7 @@ func newWriteBehindTest(t *testing.T) *writeBehindTest {
 	w := memcluster.New(t, memcluster.Config{Network: inMemory(t)})
 	x := &writeBehindTest{T: t, w: w, other: w.ClientWith(client.Options{Lease: true})}
 	x.wb = w.ClientWith(client.Options{Lease: true, WriteBehind: true, Timeout: 5 * time.Second})
-	d, err := x.wb.Mkdir(bg, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-	x.ok(err)
-	x.dir = d.ID
+	x.dir = mkdir(t, x.wb, eggs.Root, "dir")
 	return x
 }
 
@@ -42,13 +40,7 @@ func (x *writeBehindTest) ok(err error) {
 // put creates a small file.
 func (x *writeBehindTest) put(name string) eggs.InodeID {
 	x.Helper()
-	w, err := x.wb.Create(bg, x.dir, name, client.CreateOptions{Mode: 0o644})
-	x.ok(err)
-	_, err = w.Write([]byte(name))
-	x.ok(err)
-	_, err = w.Close(bg)
-	x.ok(err)
-	return w.ID()
+	return put(x.T, x.wb, x.dir, name, []byte(name))
 }
 
 // wantDeferred checks how many changes were acknowledged before they were sent, and that none was lost.
@@ -258,16 +250,10 @@ func TestPendingLinkOfLargeFile(t *testing.T) {
 				wb, other := w.ClientWith(client.Options{Lease: true, WriteBehind: true}), w.ClientWith(client.Options{Lease: true})
 				x := &writeBehindTest{T: t, w: w, wb: wb, other: other}
 				x.ok(other.SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0))
-				d, err := wb.Mkdir(bg, eggs.Root, "dir", client.CreateOptions{Mode: 0o755})
-				x.ok(err)
+				dir := mkdir(t, wb, eggs.Root, "dir")
 				for n := range 10 {
-					f, err := wb.Create(bg, d.ID, fmt.Sprint(n), client.CreateOptions{Mode: 0o644})
-					x.ok(err)
-					_, err = f.Write(make([]byte, 100_000))
-					x.ok(err)
-					_, err = f.Close(bg)
-					x.ok(err)
-					x.ok(ask(other, f.ID()))
+					id := put(t, wb, dir, fmt.Sprint(n), make([]byte, 100_000))
+					x.ok(ask(other, id))
 				}
 				x.wantDeferred(10)
 			})

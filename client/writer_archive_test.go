@@ -149,10 +149,8 @@ func TestArchiveBesideExclusive(t *testing.T) {
 		}
 		must(t, err)
 		again, err := c.Create(bg, dir, "f", client.CreateOptions{Exclusive: true})
-		if err == nil {
-			err = killed.(client.Archiver).Archive(bg)
-		}
 		must(t, err)
+		must(t, killed.(client.Archiver).Archive(bg))
 		_, err = other.Create(bg, dir, "f", client.CreateOptions{Exclusive: true})
 		wantKind(t, err, eggs.Exist)
 		mustClose(t, again)
@@ -192,10 +190,8 @@ func TestArchiveFails(t *testing.T) {
 	if err == nil {
 		_, err = f.Write([]byte("half"))
 	}
-	if err == nil {
-		err = c.Rmdir(bg, eggs.Root, "d")
-	}
 	must(t, err)
+	must(t, c.Rmdir(bg, eggs.Root, "d"))
 	wantKind(t, f.(client.Archiver).Archive(bg), eggs.NotExist)
 	var left []string
 	if err := c.Unfinished(bg, 0, func(u client.UnfinishedFile) error {

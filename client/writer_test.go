@@ -9,22 +9,28 @@ import (
 	"eggsfs/internal/testing/wait"
 )
 
+// failWrites creates a file n times. Each time the create must succeed, and the write or the close fail with want.
+func failWrites(t *testing.T, c *client.Client, n int, name string, data []byte, want eggs.Kind) {
+	t.Helper()
+	for i := range n {
+		f, err := c.Create(bg, eggs.Root, name, client.CreateOptions{Mode: 0o644})
+		if err != nil {
+			t.Fatalf("file %d can't be created: %v", i, err)
+		}
+		if _, err = f.Write(data); err == nil {
+			_, err = f.Close(bg)
+		}
+		if eggs.KindOf(err) != want {
+			t.Fatalf("file %d: %v", i, err)
+		}
+	}
+}
+
 // TestRefusedFilesKeepNoIDs: files whose link fails do not use up the session's ids.
 func TestRefusedFilesKeepNoIDs(t *testing.T) {
 	_, c := newCluster(t, memcluster.Config{})
 	mkdir(t, c, eggs.Root, "d")
-	for i := range 5000 {
-		f, err := c.Create(bg, eggs.Root, "d", client.CreateOptions{Mode: 0o644})
-		if err != nil {
-			t.Fatalf("file %d can't be created: %v", i, err)
-		}
-		if _, err = f.Write([]byte("x")); err == nil {
-			_, err = f.Close(bg)
-		}
-		if eggs.KindOf(err) != eggs.IsDir {
-			t.Fatalf("file %d: %v", i, err)
-		}
-	}
+	failWrites(t, c, 5000, "d", []byte("x"), eggs.IsDir)
 	put(t, c, eggs.Root, "ok", []byte("x"))
 }
 
@@ -36,18 +42,7 @@ func TestFullDisksKeepNoIDs(t *testing.T) {
 	for _, d := range w.Disks() {
 		w.SetDisk(bg, c, d.ID, "draining")
 	}
-	for i := range 4300 {
-		f, err := c.Create(bg, eggs.Root, "big", client.CreateOptions{Mode: 0o644})
-		if err != nil {
-			t.Fatalf("file %d can't be created: %v", i, err)
-		}
-		if _, err = f.Write(make([]byte, 20_000)); err == nil {
-			_, err = f.Close(bg)
-		}
-		if eggs.KindOf(err) != eggs.NoSpace {
-			t.Fatalf("file %d: %v", i, err)
-		}
-	}
+	failWrites(t, c, 4300, "big", make([]byte, 20_000), eggs.NoSpace)
 	for _, d := range w.Disks() {
 		w.SetDisk(bg, c, d.ID, "")
 	}
