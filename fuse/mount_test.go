@@ -322,10 +322,7 @@ func TestKilledWriterLeavesNoName(t *testing.T) {
 	r.absent("i")
 	// One that inherited it, never wrote and is killed does not lose another's file.
 	r.sh("exec 3> j; echo a >&3; (sleep 60 & echo $! > pid); exec 3>&-; kill -9 $(cat pid)")
-	r.eventually("published", func() bool {
-		_, err := os.Stat(r.other("j"))
-		return err == nil
-	})
+	r.appears("published", r.other("j"))
 	r.reads("j", "a\n")
 	r.try("exec 3> f; echo a >&3; exit 3")
 	r.reads("f", "a\n")
@@ -342,16 +339,10 @@ func TestOrphanedWriter(t *testing.T) {
 	turn := filepath.Join(t.TempDir(), "turn")
 	r.sh("(setsid sh -c 'echo a; : > " + turn + "1; until [ -e " + turn + "3 ]; do sleep 0.01; done; echo b' &" +
 		" setsid sh -c 'until [ -e " + turn + "1 ]; do sleep 0.01; done; echo x; : > " + turn + "2' &) > f 2>/dev/null; :")
-	r.eventually("the second has written", func() bool {
-		_, err := os.Stat(turn + "2")
-		return err == nil
-	})
+	r.appears("the second has written", turn+"2")
 	r.absent("f")
 	r.ok(os.WriteFile(turn+"3", nil, 0o600))
-	r.eventually("published", func() bool {
-		_, err := os.Stat(r.other("f"))
-		return err == nil
-	})
+	r.appears("published", r.other("f"))
 	r.reads("f", "a\nx\nb\n")
 }
 
@@ -417,10 +408,7 @@ func TestMmap(t *testing.T) {
 	if out, err := r.helper("mmap", "g", "close-first", r.other("g")).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	r.eventually("published by RELEASE", func() bool {
-		_, err := os.Stat(r.other("g"))
-		return err == nil
-	})
+	r.appears("published by RELEASE", r.other("g"))
 	r.reads("g", want)
 }
 

@@ -270,6 +270,12 @@ func (r *testMount) eventually(what string, ok func() bool) {
 	wait.Until(r, what, ok)
 }
 
+// appears waits until a path exists.
+func (r *testMount) appears(what, path string) {
+	r.Helper()
+	wait.NoError(r, what, func() error { _, err := os.Stat(path); return err })
+}
+
 func (r *testMount) errno(what string, err error, want syscall.Errno) {
 	r.Helper()
 	if got, _ := errors.AsType[syscall.Errno](err); got != want {
