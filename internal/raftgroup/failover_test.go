@@ -33,10 +33,7 @@ func TestKilledNodeFailsOverAndBack(t *testing.T) {
 			}
 		}
 		dead.start(c.groups)
-		wait.Until(t, "its share of leaders is back", func() bool {
-			s := c.spread()
-			return s[1] == 20 && s[2] == 20 && s[3] == 20
-		})
+		wait.Until(t, "its share of leaders is back", c.leading(20, 20, 20))
 		c.writable()
 	})
 }
@@ -206,10 +203,7 @@ func TestBalance(t *testing.T) {
 		all.Wait()
 		t.Logf("after transfers %v", c.spread())
 		start := time.Now()
-		wait.Until(t, "balance", func() bool {
-			s := c.spread()
-			return s[1] == 20 && s[2] == 20 && s[3] == 20
-		})
+		wait.Until(t, "balance", c.leading(20, 20, 20))
 		t.Logf("balanced after %v", time.Since(start))
 	})
 }

@@ -45,10 +45,7 @@ func TestFlaps(t *testing.T) {
 func TestFlappingNodeLeadsNothing(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startTestCluster(t, 3, 12, func(cfg *Config) { cfg.Timers.Stabilize = 300 * time.Millisecond })
-		balanced := func() bool {
-			s := c.spread()
-			return s[1] == 4 && s[2] == 4 && s[3] == 4
-		}
+		balanced := c.leading(4, 4, 4)
 		wait.Until(t, "leaderships are balanced", balanced)
 		cut := func() {
 			c.net.isolate(1, true)

@@ -26,10 +26,7 @@ func TestAllGroupsStartSoonAndSpread(t *testing.T) {
 		opened := time.Since(start)
 		c.writable()
 		t.Logf("restart: open after %v, all writable after %v", opened, time.Since(start))
-		wait.Until(t, "even leaders", func() bool {
-			s := c.spread()
-			return s[1] == 86 && s[2] == 86 && s[3] == 85
-		})
+		wait.Until(t, "even leaders", c.leading(86, 86, 85))
 	})
 }
 

@@ -202,17 +202,19 @@ func (x *testNode) start(groups []eggs.GroupID) {
 	x.c.net.mu.Lock()
 	x.c.net.addrs[x.id] = ln.Addr().String()
 	x.c.net.mu.Unlock()
-	host := x.host
-	go func() {
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			go host.Serve(conn, 0)
+	go serveAll(ln, x.host)
+	x.host.SetPeers(x.c.ids())
+}
+
+// serveAll hands a listener's connections to a host until the listener is closed.
+func serveAll(ln net.Listener, h *Host) {
+	for {
+		conn, err := ln.Accept()
+		if err != nil {
+			return
 		}
-	}()
-	host.SetPeers(x.c.ids())
+		go h.Serve(conn, 0)
+	}
 }
 
 // stop closes the host: connections break, and dials are refused from then on.
@@ -311,6 +313,14 @@ func (c *testCluster) spread() map[eggs.NodeID]int {
 		}
 	}
 	return n
+}
+
+// leading returns the condition that the nodes 1, 2 and 3 lead this many groups.
+func (c *testCluster) leading(first, second, third int) func() bool {
+	return func() bool {
+		s := c.spread()
+		return s[1] == first && s[2] == second && s[3] == third
+	}
 }
 
 // leader returns the one node that leads a group.

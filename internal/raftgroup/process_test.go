@@ -104,15 +104,7 @@ func runChild(conf string) error {
 	if err := h.AddAll(ms); err != nil {
 		return err
 	}
-	go func() {
-		for {
-			conn, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			go h.Serve(conn, 0)
-		}
-	}()
+	go serveAll(ln, h)
 	var ids []eggs.NodeID
 	for i := range c.Raft {
 		ids = append(ids, eggs.NodeID(i+1))
