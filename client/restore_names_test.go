@@ -254,14 +254,12 @@ func TestPastOfBusyName(t *testing.T) {
 	_, c := newCluster(t, memcluster.Config{})
 	const n = 5200
 	cycles(t, c, "s", 0, n)
-	if err := c.Past(bg, eggs.Root, func(all []client.Version) error {
+	must(t, c.Past(bg, eggs.Root, func(all []client.Version) error {
 		if last := all[len(all)-1]; len(all) != n || last.Attr.Symlink != fmt.Sprint(n-1) || last.To == 0 {
 			t.Errorf("%d versions, the last one is %s, until %d", len(all), last.Attr.Symlink, last.To)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 }
 
 // TestCollectorOfBusyName: a file that was deleted a moment ago is kept, however often its name has changed before. A

@@ -120,10 +120,8 @@ func TestLogDamagedWhileOpen(t *testing.T) {
 		} else {
 			b, err := os.ReadFile(path)
 			require.NoError(t, err)
-			if err := os.WriteFile(path, []byte(strings.ReplaceAll(string(b), "to be found", "to be f0und")),
-				0o600); err != nil {
-				t.Fatal(err)
-			}
+			require.NoError(t, os.WriteFile(path, []byte(strings.ReplaceAll(string(b), "to be found", "to be f0und")),
+				0o600))
 		}
 		var out raft.Log
 		err := g.GetLog(150, &out)

@@ -35,12 +35,10 @@ func network(t *testing.T, n int) *Network {
 func echo(t *testing.T, n *Network, node int) {
 	t.Helper()
 	var c net.PacketConn
-	if err := within(n.namespace(node), func() (err error) {
+	require.NoError(t, within(n.namespace(node), func() (err error) {
 		c, err = net.ListenPacket("udp", n.address(node)+":7")
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 	t.Cleanup(func() { c.Close() })
 	go func() {
 		b := make([]byte, 2000)
@@ -182,12 +180,10 @@ func TestCable(t *testing.T) {
 func stream(t *testing.T, n *Network, size int64) {
 	t.Helper()
 	var l net.Listener
-	if err := within(n.namespace(0), func() (err error) {
+	require.NoError(t, within(n.namespace(0), func() (err error) {
 		l, err = net.Listen("tcp", n.address(0)+":8")
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 	defer l.Close()
 	got := make(chan int64, 1)
 	go func() {
@@ -199,12 +195,10 @@ func stream(t *testing.T, n *Network, size int64) {
 		got <- k
 	}()
 	var c net.Conn
-	if err := within(n.namespace(1), func() (err error) {
+	require.NoError(t, within(n.namespace(1), func() (err error) {
 		c, err = net.Dial("tcp", l.Addr().String())
 		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 	_, err := c.Write(make([]byte, size))
 	require.NoError(t, err)
 	c.Close()
