@@ -69,8 +69,7 @@ func TestIOErrors(t *testing.T) {
 			f.set(c.op, c.in, unix.EIO)
 			err := p.put(bad, 2, data)
 			wantKind(t, err, eggs.BadDisk)
-			var e *eggs.Error
-			if !errors.As(err, &e) || len(e.Disks) != 1 || e.Disks[0] != bad {
+			if e, ok := errors.AsType[*eggs.Error](err); !ok || len(e.Disks) != 1 || e.Disks[0] != bad {
 				t.Fatal("the error does not name the disk:", err)
 			}
 			f.set("", "", nil)

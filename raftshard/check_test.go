@@ -3,6 +3,7 @@ package raftshard
 import (
 	"bytes"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"testing"
 
@@ -19,17 +20,12 @@ func (s stored) Get(key []byte) ([]byte, bool) {
 }
 
 func (s stored) Scan(lo, hi []byte, reverse bool, f func(k, v []byte) bool) {
-	var keys []string
-	for k := range s {
-		if k >= string(lo) && (hi == nil || k < string(hi)) {
-			keys = append(keys, k)
-		}
-	}
-	if slices.Sort(keys); reverse {
+	keys := slices.Sorted(maps.Keys(s))
+	if reverse {
 		slices.Reverse(keys)
 	}
 	for _, k := range keys {
-		if !f([]byte(k), s[k]) {
+		if k >= string(lo) && (hi == nil || k < string(hi)) && !f([]byte(k), s[k]) {
 			return
 		}
 	}

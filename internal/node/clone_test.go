@@ -94,8 +94,7 @@ func (c *clones) knows(addr string, epoch int64) *wire.NodeStatus {
 
 func wantCloneError(t *testing.T, err error, words string) {
 	t.Helper()
-	var clone *CloneError
-	if !errors.As(err, &clone) || !strings.Contains(err.Error(), words) {
+	if _, ok := errors.AsType[*CloneError](err); !ok || !strings.Contains(err.Error(), words) {
 		t.Fatalf("got %v, want a CloneError with %q", err, words)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -239,12 +240,9 @@ func (trio raftTrio) agree(t *testing.T, nodes ...*raftNode) {
 		what += fmt.Sprintf(" %s %v", n.name, n.raft.Stats())
 	}
 	wait.Until(t, what, func() bool {
-		for _, n := range nodes[1:] {
-			if n.group.AppliedIndex() != nodes[0].group.AppliedIndex() || n.group.Hash() != nodes[0].group.Hash() {
-				return false
-			}
-		}
-		return true
+		return !slices.ContainsFunc(nodes[1:], func(n *raftNode) bool {
+			return n.group.AppliedIndex() != nodes[0].group.AppliedIndex() || n.group.Hash() != nodes[0].group.Hash()
+		})
 	})
 }
 

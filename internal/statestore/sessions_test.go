@@ -2,7 +2,8 @@ package statestore_test
 
 import (
 	"bytes"
-	"sort"
+	"maps"
+	"slices"
 	"testing"
 
 	"eggsfs/eggs"
@@ -18,15 +19,8 @@ func (t sessionTx) Delete(k []byte)             { delete(t, string(k)) }
 func (t sessionTx) Rollback()                   {}
 func (t sessionTx) Keep()                       {}
 func (t sessionTx) Scan(lo, hi []byte, _ bool, f func(k, v []byte) bool) {
-	var keys []string
-	for k := range t {
-		if k >= string(lo) && (hi == nil || k < string(hi)) {
-			keys = append(keys, k)
-		}
-	}
-	sort.Strings(keys)
-	for _, k := range keys {
-		if !f([]byte(k), t[k]) {
+	for _, k := range slices.Sorted(maps.Keys(t)) {
+		if k >= string(lo) && (hi == nil || k < string(hi)) && !f([]byte(k), t[k]) {
 			return
 		}
 	}

@@ -1,9 +1,10 @@
 package check
 
 import (
-	"eggsfs/jepsen/history"
 	"maps"
 	"slices"
+
+	"eggsfs/jepsen/history"
 )
 
 // Files checks that each file is whole or does not exist. Events:
