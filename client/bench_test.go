@@ -48,9 +48,8 @@ func BenchmarkWrite(b *testing.B) {
 	wr, err := c.Create(bg, eggs.Root, "f", client.CreateOptions{})
 	must(b, err)
 	for i := range b.N {
-		if _, err := wr.Write(p); err != nil {
-			b.Fatal(err)
-		}
+		_, err := wr.Write(p)
+		must(b, err)
 		if i%64 == 63 {
 			for _, d := range w.Disks() {
 				d.Lose()
@@ -75,9 +74,8 @@ func benchRead(b *testing.B, p []byte, next func(i int) int64, harm func(w *memc
 	b.ReportAllocs()
 	b.ResetTimer()
 	for i := range b.N {
-		if _, err := r.ReadAt(p, next(i)); err != nil {
-			b.Fatal(err)
-		}
+		_, err := r.ReadAt(p, next(i))
+		must(b, err)
 	}
 }
 

@@ -62,9 +62,8 @@ func BenchmarkLogLifeOf64MiB(b *testing.B) {
 		for i := range durable {
 			durable[i] = 1 << 60
 		}
-		if _, err := l.Truncate(24<<20, &durable); err != nil {
-			b.Fatal(err)
-		}
+		_, err := l.Truncate(24<<20, &durable)
+		require.NoError(b, err)
 		b.ReportMetric(float64(time.Since(start).Milliseconds()), "ms-cut")
 		go l.moveEverything()
 		start = time.Now()

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"eggsfs/internal/testing/require"
 )
 
 // Why: the state must not be what limits a node: small updates in batches of 16, as raft hands
@@ -18,9 +20,7 @@ func BenchmarkStateApply(b *testing.B) {
 		return nil
 	}}
 	g, err := s.Group(1, m)
-	if err != nil {
-		b.Fatal(err)
-	}
+	require.NoError(b, err)
 	b.ReportAllocs()
 	logs := make([]*raft.Log, 16)
 	index := uint64(0)
