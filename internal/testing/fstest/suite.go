@@ -54,13 +54,20 @@ func want(t *testing.T, err error, k eggs.Kind) {
 // Put writes a whole file.
 func (r *Fixture) Put(t *testing.T, dir eggs.InodeID, name string, data []byte) eggs.InodeID {
 	t.Helper()
-	w, err := r.Create(r.Ctx, dir, name, client.CreateOptions{Mode: 0o644})
+	w := r.begin(t, dir, name, 0o644, data)
+	_, err := w.Close(r.Ctx)
+	want(t, err, eggs.Other)
+	return w.ID()
+}
+
+// begin creates a file and writes to it, but leaves it open.
+func (r *Fixture) begin(t *testing.T, dir eggs.InodeID, name string, mode uint32, data []byte) client.Writer {
+	t.Helper()
+	w, err := r.Create(r.Ctx, dir, name, client.CreateOptions{Mode: mode})
 	want(t, err, eggs.Other)
 	_, err = w.Write(data)
 	want(t, err, eggs.Other)
-	_, err = w.Close(r.Ctx)
-	want(t, err, eggs.Other)
-	return w.ID()
+	return w
 }
 
 // Get reads a whole file by its name, as the other user.
@@ -127,12 +134,9 @@ var Contracts = []Contract{
 	{"a snapshot shows names, contents and removed directories as they were", snapshots},
 	{"an unfinished file that is archived is kept, and leaves the name as it is", archived},
 	{"an aborted file leaves no name", func(t *testing.T, r *Fixture) {
-		w, err := r.Create(r.Ctx, r.Dir, "gone", client.CreateOptions{Mode: 0o600})
-		want(t, err, eggs.Other)
-		_, err = w.Write([]byte("x"))
-		want(t, err, eggs.Other)
+		w := r.begin(t, r.Dir, "gone", 0o600, []byte("x"))
 		w.Abort()
-		_, err = r.Other.Lookup(r.Ctx, r.Dir, "gone")
+		_, err := r.Other.Lookup(r.Ctx, r.Dir, "gone")
 		want(t, err, eggs.NotExist)
 	}},
 	{"a later Close replaces, and the old content stays readable by its id", func(t *testing.T, r *Fixture) {
@@ -165,14 +169,11 @@ var Contracts = []Contract{
 		w.Abort()
 	}},
 	{"the name can change before Close", func(t *testing.T, r *Fixture) {
-		w, err := r.Create(r.Ctx, r.Dir, "a", client.CreateOptions{Mode: 0o600})
-		want(t, err, eggs.Other)
-		_, err = w.Write([]byte("x"))
-		want(t, err, eggs.Other)
+		w := r.begin(t, r.Dir, "a", 0o600, []byte("x"))
 		w.Rename("b")
 		mode, mtime := uint32(0o444), eggs.Time(1_000_000_007)
 		w.SetAttr(client.SetAttr{Mode: &mode, Mtime: &mtime})
-		_, err = w.Close(r.Ctx)
+		_, err := w.Close(r.Ctx)
 		want(t, err, eggs.Other)
 		_, err = r.Other.Lookup(r.Ctx, r.Dir, "a")
 		want(t, err, eggs.NotExist)

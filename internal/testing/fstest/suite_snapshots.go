@@ -56,10 +56,7 @@ func archived(t *testing.T, r *Fixture) {
 	r.Put(t, r.Dir, "there", []byte("whole"))
 	was, at := r.tree(t, r.API, r.Dir, ""), moment()
 	for _, name := range []string{"there", "new", "there"} {
-		w, err := r.Create(r.Ctx, r.Dir, name, client.CreateOptions{Mode: 0o644})
-		want(t, err, eggs.Other)
-		_, err = w.Write([]byte("half"))
-		want(t, err, eggs.Other)
+		w := r.begin(t, r.Dir, name, 0o644, []byte("half"))
 		want(t, w.(client.Archiver).Archive(r.Ctx), eggs.Other)
 		a, err := r.Other.Stat(r.Ctx, w.ID())
 		if want(t, err, eggs.Other); !a.Unfinished || a.Size != 4 || string(r.Read(t, w.ID())) != "half" {
