@@ -171,3 +171,34 @@ func TestFsyncWaitsForWriteBehind(t *testing.T) {
 		}
 	})
 }
+
+// TestLockOfOverwrittenVersion: a version that is overwritten between its lookup and its OPEN has the locks of its
+// name. It had its own, so that two programs held one lock.
+func TestLockOfOverwrittenVersion(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		overwrite := func(node eggs.InodeID) eggs.InodeID {
+			time.Sleep(concurrentTime)
+			if _, err := m.Open(m.ctx, Caller{}, node, unix.O_WRONLY|unix.O_TRUNC); eggs.KindOf(err) != eggs.Stale {
+				m.t.Fatalf("first OPEN: %v, want Stale", err)
+			}
+			h := m.open("L", unix.O_WRONLY|unix.O_TRUNC)
+			defer h.Release()
+			m.append(h, "pid")
+			m.ok(h.Flush(Caller{}, 0))
+			return h.node
+		}
+		first := m.appendLine("L", "pid")
+		holder := m.open("L", unix.O_RDONLY)
+		if errno := holder.Lock(nil, Lock{Owner: 1, Write: true, Flock: true}, false); errno != 0 {
+			m.t.Fatal(errno)
+		}
+		second := overwrite(first)
+		overwrite(second)
+		late, err := m.Open(m.ctx, Caller{}, second, unix.O_RDWR)
+		m.ok(err)
+		if errno := late.Lock(nil, Lock{Owner: 2, Write: true, Flock: true}, false); errno != unix.EAGAIN {
+			m.t.Errorf("the second lock: %v, want EAGAIN", errno)
+		}
+	})
+}

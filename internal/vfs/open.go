@@ -68,8 +68,7 @@ func (f *file) attach(h *Handle) {
 	f.io.Lock()
 	f.countOpen(h)
 	f.io.Unlock()
-	s := f.info()
-	f.fs.inodes.addHandle(h, f.node, s.at, s.linked)
+	f.fs.inodes.addHandle(h, f.node, f.info().at, true) // it has the name's locks even if it was overwritten just now
 }
 
 // truncateAndAttach is attach for a handle that may have to truncate the file first. It releases one that fails.
