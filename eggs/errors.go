@@ -27,7 +27,7 @@ const (
 	TooLarge      Kind = 12 // over a limit that the text names
 	Permission    Kind = 13 // wrong key, wrong cookie, wrong certificate
 	Conflict      Kind = 14 // the thing is not in the state that the request names
-	Locked        Kind = 15 // a transaction holds the entry; try again
+	Locked        Kind = 15 // a transaction holds the entry, or a client the directory; try again
 	Expired       Kind = 16 // the file under construction is past its deadline
 	NotLeader     Kind = 17 // retry at the node that the error names, if it names one
 	Unavailable   Kind = 18 // no majority, or a node is unreachable; nothing was done
@@ -45,9 +45,10 @@ const (
 	IO            Kind = 30 // the operating system refused a read or write
 	InUse         Kind = 31 // another process holds it
 	Quota         Kind = 32 // a directory above would have more than its quota allows
+	Evicted       Kind = 33 // the client's registration in the directory has ended; nothing was done
 
 	// Kinds is one more than the greatest Kind.
-	Kinds = 33
+	Kinds = 34
 )
 
 var kindNames = [Kinds]string{
@@ -57,7 +58,7 @@ var kindNames = [Kinds]string{
 	"locked by a transaction", "expired", "not the leader", "unavailable", "timed out",
 	"outcome unknown", "corrupt", "unknown session", "disk failed", "protocol version",
 	"wrong cluster", "stale", "busy", "not supported", "canceled", "input/output error", "in use",
-	"quota exceeded",
+	"quota exceeded", "evicted",
 }
 
 // String returns the kind as text.

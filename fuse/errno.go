@@ -44,6 +44,7 @@ var errnos = [eggs.Kinds]syscall.Errno{
 	eggs.IO:            syscall.EIO,
 	eggs.InUse:         syscall.EBUSY,
 	eggs.Quota:         syscall.EDQUOT,
+	eggs.Evicted:       syscall.EIO, // as a lost lock of NFS
 }
 
 // statusOf is the errno of an error.

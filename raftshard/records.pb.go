@@ -992,6 +992,75 @@ func (x *ReservationRecord) GetDeadline() int64 {
 	return 0
 }
 
+// RegistrationRecord says that a client writes or locks in a directory. Since protocol version 8.
+type RegistrationRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Process       []byte                 `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"` // wire.Process
+	Since         int64                  `protobuf:"fixed64,3,opt,name=since,proto3" json:"since,omitempty"`
+	Names         uint32                 `protobuf:"varint,4,opt,name=names,proto3" json:"names,omitempty"` // how many it has reserved, being written and locked
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegistrationRecord) Reset() {
+	*x = RegistrationRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistrationRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistrationRecord) ProtoMessage() {}
+
+func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistrationRecord.ProtoReflect.Descriptor instead.
+func (*RegistrationRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *RegistrationRecord) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *RegistrationRecord) GetProcess() []byte {
+	if x != nil {
+		return x.Process
+	}
+	return nil
+}
+
+func (x *RegistrationRecord) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *RegistrationRecord) GetNames() uint32 {
+	if x != nil {
+		return x.Names
+	}
+	return 0
+}
+
 var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
@@ -1093,7 +1162,12 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x04thin\x18\x04 \x01(\bR\x04thin\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
-	"\bdeadline\x18\x02 \x01(\x10R\bdeadlineB\x12Z\x10eggsfs/raftshardb\x06proto3"
+	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"r\n" +
+	"\x12RegistrationRecord\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\fR\aprocess\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x10R\x05since\x12\x14\n" +
+	"\x05names\x18\x04 \x01(\rR\x05namesB\x12Z\x10eggsfs/raftshardb\x06proto3"
 
 var (
 	file_raftshard_records_proto_rawDescOnce sync.Once
@@ -1107,18 +1181,19 @@ func file_raftshard_records_proto_rawDescGZIP() []byte {
 	return file_raftshard_records_proto_rawDescData
 }
 
-var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_raftshard_records_proto_goTypes = []any{
-	(*DirectoryRecord)(nil),   // 0: eggs.raftshard.DirectoryRecord
-	(*SubtreeRecord)(nil),     // 1: eggs.raftshard.SubtreeRecord
-	(*FileRecord)(nil),        // 2: eggs.raftshard.FileRecord
-	(*Xattr)(nil),             // 3: eggs.raftshard.Xattr
-	(*TransientRecord)(nil),   // 4: eggs.raftshard.TransientRecord
-	(*SpanRecord)(nil),        // 5: eggs.raftshard.SpanRecord
-	(*RiskRecord)(nil),        // 6: eggs.raftshard.RiskRecord
-	(*EdgeRecord)(nil),        // 7: eggs.raftshard.EdgeRecord
-	(*SnapshotRecord)(nil),    // 8: eggs.raftshard.SnapshotRecord
-	(*ReservationRecord)(nil), // 9: eggs.raftshard.ReservationRecord
+	(*DirectoryRecord)(nil),    // 0: eggs.raftshard.DirectoryRecord
+	(*SubtreeRecord)(nil),      // 1: eggs.raftshard.SubtreeRecord
+	(*FileRecord)(nil),         // 2: eggs.raftshard.FileRecord
+	(*Xattr)(nil),              // 3: eggs.raftshard.Xattr
+	(*TransientRecord)(nil),    // 4: eggs.raftshard.TransientRecord
+	(*SpanRecord)(nil),         // 5: eggs.raftshard.SpanRecord
+	(*RiskRecord)(nil),         // 6: eggs.raftshard.RiskRecord
+	(*EdgeRecord)(nil),         // 7: eggs.raftshard.EdgeRecord
+	(*SnapshotRecord)(nil),     // 8: eggs.raftshard.SnapshotRecord
+	(*ReservationRecord)(nil),  // 9: eggs.raftshard.ReservationRecord
+	(*RegistrationRecord)(nil), // 10: eggs.raftshard.RegistrationRecord
 }
 var file_raftshard_records_proto_depIdxs = []int32{
 	3, // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
@@ -1142,7 +1217,7 @@ func file_raftshard_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftshard_records_proto_rawDesc), len(file_raftshard_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

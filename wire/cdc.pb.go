@@ -46,8 +46,11 @@ type CdcRequest struct {
 	Op isCdcRequest_Op `protobuf_oneof:"op"`
 	// If if_version is not 0, a change to the facts fails with Conflict unless they still have this version, on which the
 	// caller based its decision.
-	IfVersion     uint64 `protobuf:"varint,10,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
-	Holder        uint64 `protobuf:"fixed64,12,opt,name=holder,proto3" json:"holder,omitempty"` // as in ShardRequest; not logged
+	IfVersion uint64 `protobuf:"varint,10,opt,name=if_version,json=ifVersion,proto3" json:"if_version,omitempty"`
+	Holder    uint64 `protobuf:"fixed64,12,opt,name=holder,proto3" json:"holder,omitempty"` // as in ShardRequest; not logged
+	// As in ShardRequest. The registrations are in the directories whose names change. Since version 8.
+	Client        uint64            `protobuf:"fixed64,26,opt,name=client,proto3" json:"client,omitempty"`
+	Registrations []*RegistrationId `protobuf:"bytes,27,rep,name=registrations,proto3" json:"registrations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -241,6 +244,20 @@ func (x *CdcRequest) GetHolder() uint64 {
 	return 0
 }
 
+func (x *CdcRequest) GetClient() uint64 {
+	if x != nil {
+		return x.Client
+	}
+	return 0
+}
+
+func (x *CdcRequest) GetRegistrations() []*RegistrationId {
+	if x != nil {
+		return x.Registrations
+	}
+	return nil
+}
+
 type isCdcRequest_Op interface {
 	isCdcRequest_Op()
 }
@@ -331,7 +348,8 @@ type CdcReply struct {
 	Id            uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`    // mkdir: the new directory; rmdir, rename: the removed or moved inode
 	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"` // creation time of the edge
 	Replaced      uint64                 `protobuf:"fixed64,5,opt,name=replaced,proto3" json:"replaced,omitempty"`
-	Version       uint64                 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"` // facts: the version that holds the change
+	Version       uint64                 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`     // facts: the version that holds the change
+	Delegated     bool                   `protobuf:"varint,7,opt,name=delegated,proto3" json:"delegated,omitempty"` // mkdir: the client has the registration that it asked for. Since version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -408,6 +426,13 @@ func (x *CdcReply) GetVersion() uint64 {
 	return 0
 }
 
+func (x *CdcReply) GetDelegated() bool {
+	if x != nil {
+		return x.Delegated
+	}
+	return false
+}
+
 type Mkdir struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -415,6 +440,7 @@ type Mkdir struct {
 	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
 	Uid           uint32                 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
 	Gid           uint32                 `protobuf:"varint,5,opt,name=gid,proto3" json:"gid,omitempty"`
+	Delegate      *Delegate              `protobuf:"bytes,6,opt,name=delegate,proto3" json:"delegate,omitempty"` // since version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +508,13 @@ func (x *Mkdir) GetGid() uint32 {
 		return x.Gid
 	}
 	return 0
+}
+
+func (x *Mkdir) GetDelegate() *Delegate {
+	if x != nil {
+		return x.Delegate
+	}
+	return nil
 }
 
 // Rmdir removes an empty directory. A target of 0 matches any. plain is as in RemoveOwner.
@@ -2521,7 +2554,7 @@ var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x10wire/shard.proto\"\xf8\x06\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\"\xd1\a\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -2547,21 +2580,25 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
 	"if_version\x18\n" +
 	" \x01(\x04R\tifVersion\x12\x16\n" +
-	"\x06holder\x18\f \x01(\x06R\x06holderB\x04\n" +
-	"\x02op\"\xa6\x01\n" +
+	"\x06holder\x18\f \x01(\x06R\x06holder\x12\x16\n" +
+	"\x06client\x18\x1a \x01(\x06R\x06client\x12?\n" +
+	"\rregistrations\x18\x1b \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrationsB\x04\n" +
+	"\x02op\"\xc4\x01\n" +
 	"\bCdcReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\x12\x1a\n" +
 	"\breplaced\x18\x05 \x01(\x06R\breplaced\x12\x18\n" +
-	"\aversion\x18\x06 \x01(\x04R\aversion\"e\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x1c\n" +
+	"\tdelegated\x18\a \x01(\bR\tdelegated\"\x96\x01\n" +
 	"\x05Mkdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x04 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x05 \x01(\rR\x03gid\"[\n" +
+	"\x03gid\x18\x05 \x01(\rR\x03gid\x12/\n" +
+	"\bdelegate\x18\x06 \x01(\v2\x13.eggs.wire.DelegateR\bdelegate\"[\n" +
 	"\x05Rmdir\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -2773,9 +2810,11 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*CdcTransaction)(nil),     // 28: eggs.wire.CdcTransaction
 	(*CdcState)(nil),           // 29: eggs.wire.CdcState
 	(*OpenSession)(nil),        // 30: eggs.wire.OpenSession
-	(*Error)(nil),              // 31: eggs.wire.Error
-	(*CheckShard)(nil),         // 32: eggs.wire.CheckShard
-	(*Faults)(nil),             // 33: eggs.wire.Faults
+	(*RegistrationId)(nil),     // 31: eggs.wire.RegistrationId
+	(*Error)(nil),              // 32: eggs.wire.Error
+	(*Delegate)(nil),           // 33: eggs.wire.Delegate
+	(*CheckShard)(nil),         // 34: eggs.wire.CheckShard
+	(*Faults)(nil),             // 35: eggs.wire.Faults
 }
 var file_wire_cdc_proto_depIdxs = []int32{
 	30, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
@@ -2791,33 +2830,35 @@ var file_wire_cdc_proto_depIdxs = []int32{
 	10, // 10: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
 	14, // 11: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
 	16, // 12: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	31, // 13: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	9,  // 14: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	12, // 15: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	15, // 16: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	17, // 17: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	21, // 18: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	23, // 19: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	24, // 20: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	32, // 21: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	20, // 22: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	31, // 23: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	22, // 24: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	25, // 25: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	33, // 26: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	17, // 27: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	9,  // 28: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	12, // 29: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	13, // 30: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	0,  // 31: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	27, // 32: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	1,  // 33: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	0,  // 34: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	31, // 13: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	32, // 14: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	33, // 15: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	9,  // 16: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	12, // 17: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	15, // 18: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	17, // 19: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	21, // 20: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	23, // 21: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	24, // 22: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	34, // 23: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	20, // 24: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	32, // 25: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	22, // 26: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	25, // 27: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	35, // 28: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	17, // 29: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	9,  // 30: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	12, // 31: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	13, // 32: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	0,  // 33: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	27, // 34: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	1,  // 35: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	0,  // 36: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -2826,6 +2867,7 @@ func file_wire_cdc_proto_init() {
 		return
 	}
 	file_wire_common_proto_init()
+	file_wire_registration_proto_init()
 	file_wire_shard_proto_init()
 	file_wire_cdc_proto_msgTypes[0].OneofWrappers = []any{
 		(*CdcRequest_OpenSession)(nil),

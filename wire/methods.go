@@ -35,13 +35,14 @@ const (
 	MethodRenewKey      Method = 19 // RenewKey, RenewKeyReply
 	MethodListClients   Method = 20 // ListClients, ListClientsReply
 	MethodAddDisk       Method = 21 // AddDisk, AddDiskReply
+	MethodHeartbeat     Method = 22 // Heartbeat, HeartbeatReply
 )
 
 var methodNames = [...]string{
 	"none", "Shard", "ShardQuery", "Cdc", "CdcQuery", "WatchRoutes", "NodeStatus",
 	"HostGroup", "ChangeMembers", "Ping", "Quiet", "HoldViews", "SurveyGroup", "CopyGroup", "EraseLeaked",
 	"HashGroups", "WatchRecalls", "KeepLeases", "ChangeKey",
-	"RenewKey", "ListClients", "AddDisk",
+	"RenewKey", "ListClients", "AddDisk", "Heartbeat",
 }
 
 // String returns the method's name, or its number when it has none here.

@@ -72,7 +72,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{19, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -176,83 +176,6 @@ func (x *Hello) GetStart() int64 {
 	return 0
 }
 
-// Process is what a client reports about itself. Nodes list it, and do not verify it.
-type Process struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"` // random; the same on all connections of one client
-	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
-	Program       string                 `protobuf:"bytes,3,opt,name=program,proto3" json:"program,omitempty"`
-	Pid           uint32                 `protobuf:"varint,4,opt,name=pid,proto3" json:"pid,omitempty"`
-	MountPoint    []byte                 `protobuf:"bytes,5,opt,name=mount_point,json=mountPoint,proto3" json:"mount_point,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Process) Reset() {
-	*x = Process{}
-	mi := &file_wire_node_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Process) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Process) ProtoMessage() {}
-
-func (x *Process) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Process.ProtoReflect.Descriptor instead.
-func (*Process) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *Process) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-func (x *Process) GetHost() string {
-	if x != nil {
-		return x.Host
-	}
-	return ""
-}
-
-func (x *Process) GetProgram() string {
-	if x != nil {
-		return x.Program
-	}
-	return ""
-}
-
-func (x *Process) GetPid() uint32 {
-	if x != nil {
-		return x.Pid
-	}
-	return 0
-}
-
-func (x *Process) GetMountPoint() []byte {
-	if x != nil {
-		return x.MountPoint
-	}
-	return nil
-}
-
 // WatchRoutes subscribes to the cluster map. Each frame has the whole map. After the first, one is sent when the map
 // changes, at most 20 per second.
 type WatchRoutes struct {
@@ -263,7 +186,7 @@ type WatchRoutes struct {
 
 func (x *WatchRoutes) Reset() {
 	*x = WatchRoutes{}
-	mi := &file_wire_node_proto_msgTypes[2]
+	mi := &file_wire_node_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -275,7 +198,7 @@ func (x *WatchRoutes) String() string {
 func (*WatchRoutes) ProtoMessage() {}
 
 func (x *WatchRoutes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[2]
+	mi := &file_wire_node_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -288,7 +211,7 @@ func (x *WatchRoutes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRoutes.ProtoReflect.Descriptor instead.
 func (*WatchRoutes) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{2}
+	return file_wire_node_proto_rawDescGZIP(), []int{1}
 }
 
 type Routes struct {
@@ -305,13 +228,14 @@ type Routes struct {
 	MemberDomains uint32      `protobuf:"varint,8,opt,name=member_domains,json=memberDomains,proto3" json:"member_domains,omitempty"`
 	Key           string      `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`                                        // id of the cluster key, "" while some nodes may lack it; keys signed by others need renewal
 	DefaultSpans  *SpanPolicy `protobuf:"bytes,10,opt,name=default_spans,json=defaultSpans,proto3" json:"default_spans,omitempty"` // the default policy, fitted to the disks of each failure domain; since version 7
+	Protocol      uint32      `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"`                            // the cluster's version; since version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Routes) Reset() {
 	*x = Routes{}
-	mi := &file_wire_node_proto_msgTypes[3]
+	mi := &file_wire_node_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +247,7 @@ func (x *Routes) String() string {
 func (*Routes) ProtoMessage() {}
 
 func (x *Routes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[3]
+	mi := &file_wire_node_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +260,7 @@ func (x *Routes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes.ProtoReflect.Descriptor instead.
 func (*Routes) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{3}
+	return file_wire_node_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Routes) GetCluster() uint64 {
@@ -409,6 +333,13 @@ func (x *Routes) GetDefaultSpans() *SpanPolicy {
 	return nil
 }
 
+func (x *Routes) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
 type RouteNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -421,7 +352,7 @@ type RouteNode struct {
 
 func (x *RouteNode) Reset() {
 	*x = RouteNode{}
-	mi := &file_wire_node_proto_msgTypes[4]
+	mi := &file_wire_node_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -433,7 +364,7 @@ func (x *RouteNode) String() string {
 func (*RouteNode) ProtoMessage() {}
 
 func (x *RouteNode) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[4]
+	mi := &file_wire_node_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -446,7 +377,7 @@ func (x *RouteNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteNode.ProtoReflect.Descriptor instead.
 func (*RouteNode) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{4}
+	return file_wire_node_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RouteNode) GetId() uint64 {
@@ -492,7 +423,7 @@ type RouteDisk struct {
 
 func (x *RouteDisk) Reset() {
 	*x = RouteDisk{}
-	mi := &file_wire_node_proto_msgTypes[5]
+	mi := &file_wire_node_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +435,7 @@ func (x *RouteDisk) String() string {
 func (*RouteDisk) ProtoMessage() {}
 
 func (x *RouteDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[5]
+	mi := &file_wire_node_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +448,7 @@ func (x *RouteDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteDisk.ProtoReflect.Descriptor instead.
 func (*RouteDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{5}
+	return file_wire_node_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RouteDisk) GetId() uint64 {
@@ -578,7 +509,7 @@ type GetNodeStatus struct {
 
 func (x *GetNodeStatus) Reset() {
 	*x = GetNodeStatus{}
-	mi := &file_wire_node_proto_msgTypes[6]
+	mi := &file_wire_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +521,7 @@ func (x *GetNodeStatus) String() string {
 func (*GetNodeStatus) ProtoMessage() {}
 
 func (x *GetNodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[6]
+	mi := &file_wire_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +534,7 @@ func (x *GetNodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeStatus.ProtoReflect.Descriptor instead.
 func (*GetNodeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{6}
+	return file_wire_node_proto_rawDescGZIP(), []int{5}
 }
 
 type NodeStatus struct {
@@ -638,7 +569,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_wire_node_proto_msgTypes[7]
+	mi := &file_wire_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +581,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[7]
+	mi := &file_wire_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +594,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{7}
+	return file_wire_node_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NodeStatus) GetId() uint64 {
@@ -848,7 +779,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +791,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -873,7 +804,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BackupStatus) GetDir() string {
@@ -928,7 +859,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +871,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +884,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -1029,7 +960,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +972,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +985,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Work) GetTime() int64 {
@@ -1124,7 +1055,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1067,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1080,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -1183,7 +1114,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1195,7 +1126,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1208,7 +1139,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -1296,7 +1227,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1239,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1252,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -1430,7 +1361,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1442,7 +1373,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1455,7 +1386,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -1514,7 +1445,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1457,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1470,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -1595,7 +1526,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1538,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1551,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Event) GetTime() int64 {
@@ -1655,7 +1586,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1598,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1611,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Problem) GetWhat() string {
@@ -1717,7 +1648,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1660,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1673,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -1775,7 +1706,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +1718,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +1731,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -1822,7 +1753,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1834,7 +1765,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1847,7 +1778,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -1880,7 +1811,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +1823,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +1836,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -1926,7 +1857,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +1869,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +1882,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -1979,7 +1910,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1991,7 +1922,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2004,7 +1935,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -2039,7 +1970,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2051,7 +1982,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2064,7 +1995,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -2083,7 +2014,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2095,7 +2026,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2108,7 +2039,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -2128,7 +2059,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2071,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2084,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -2174,7 +2105,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2186,7 +2117,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2199,7 +2130,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -2232,7 +2163,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2175,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2188,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 type ListClientsReply struct {
@@ -2269,7 +2200,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2281,7 +2212,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2294,7 +2225,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -2321,7 +2252,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2333,7 +2264,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2346,7 +2277,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -2420,7 +2351,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2363,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2376,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 type Pong struct {
@@ -2458,7 +2389,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2470,7 +2401,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2483,7 +2414,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -2511,7 +2442,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2454,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2467,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -2548,18 +2479,21 @@ func (x *WatchRecalls) GetHolder() uint64 {
 
 // Recall revokes a holder's leases on some inodes: a directory's names and attributes, or a file's attributes.
 type Recall struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
-	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`         // identifies it in the acknowledgement
-	Inodes        []uint64               `protobuf:"fixed64,4,rep,packed,name=inodes,proto3" json:"inodes,omitempty"` // empty: a new leader asks for all changes that were acknowledged but not sent
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Group  uint32                 `protobuf:"varint,1,opt,name=group,proto3" json:"group,omitempty"`
+	Term   uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Number uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`         // identifies it in the acknowledgement
+	Inodes []uint64               `protobuf:"fixed64,4,rep,packed,name=inodes,proto3" json:"inodes,omitempty"` // empty: a new leader asks for all changes that were acknowledged but not sent
+	// Instead of the three above, on the stream whose holder is the client of a registration. The answer is a Register
+	// or Unregister. Since version 8.
+	Registration  *RegistrationState `protobuf:"bytes,5,opt,name=registration,proto3" json:"registration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2571,7 +2505,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2584,7 +2518,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -2615,6 +2549,13 @@ func (x *Recall) GetInodes() []uint64 {
 	return nil
 }
 
+func (x *Recall) GetRegistration() *RegistrationState {
+	if x != nil {
+		return x.Registration
+	}
+	return nil
+}
+
 // KeepLeases acknowledges recalls, and renews all leases that a holder has in this node's groups.
 type KeepLeases struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2627,7 +2568,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +2580,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +2593,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -2688,7 +2629,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2641,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2654,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -2741,7 +2682,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2694,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2707,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -2794,7 +2735,7 @@ var File_wire_node_proto protoreflect.FileDescriptor
 
 const file_wire_node_proto_rawDesc = "" +
 	"\n" +
-	"\x0fwire/node.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x0ewire/cdc.proto\"\xff\x01\n" +
+	"\x0fwire/node.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x0ewire/cdc.proto\"\xff\x01\n" +
 	"\x05Hello\x12\x1f\n" +
 	"\vmin_version\x18\x01 \x01(\rR\n" +
 	"minVersion\x12\x1f\n" +
@@ -2805,15 +2746,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bsoftware\x18\x05 \x01(\tR\bsoftware\x12&\n" +
 	"\x05error\x18\x06 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12,\n" +
 	"\aprocess\x18\a \x01(\v2\x12.eggs.wire.ProcessR\aprocess\x12\x14\n" +
-	"\x05start\x18\b \x01(\x03R\x05start\"z\n" +
-	"\aProcess\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
-	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
-	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
-	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
-	"\vmount_point\x18\x05 \x01(\fR\n" +
-	"mountPoint\"\r\n" +
-	"\vWatchRoutes\"\xdc\x02\n" +
+	"\x05start\x18\b \x01(\x03R\x05start\"\r\n" +
+	"\vWatchRoutes\"\xf8\x02\n" +
 	"\x06Routes\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12*\n" +
@@ -2825,7 +2759,8 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x0emember_domains\x18\b \x01(\rR\rmemberDomains\x12\x10\n" +
 	"\x03key\x18\t \x01(\tR\x03key\x12:\n" +
 	"\rdefault_spans\x18\n" +
-	" \x01(\v2\x15.eggs.wire.SpanPolicyR\fdefaultSpans\"c\n" +
+	" \x01(\v2\x15.eggs.wire.SpanPolicyR\fdefaultSpans\x12\x1a\n" +
+	"\bprotocol\x18\v \x01(\rR\bprotocol\"c\n" +
 	"\tRouteNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -2997,12 +2932,13 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\"&\n" +
 	"\fWatchRecalls\x12\x16\n" +
-	"\x06holder\x18\x01 \x01(\x06R\x06holder\"b\n" +
+	"\x06holder\x18\x01 \x01(\x06R\x06holder\"\xa4\x01\n" +
 	"\x06Recall\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\rR\x05group\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06inodes\x18\x04 \x03(\x06R\x06inodes\"t\n" +
+	"\x06inodes\x18\x04 \x03(\x06R\x06inodes\x12@\n" +
+	"\fregistration\x18\x05 \x01(\v2\x1c.eggs.wire.RegistrationStateR\fregistration\"t\n" +
 	"\n" +
 	"KeepLeases\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12-\n" +
@@ -3035,93 +2971,95 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_wire_node_proto_goTypes = []any{
 	(ChangeMembers_Change)(0),  // 0: eggs.wire.ChangeMembers.Change
 	(*Hello)(nil),              // 1: eggs.wire.Hello
-	(*Process)(nil),            // 2: eggs.wire.Process
-	(*WatchRoutes)(nil),        // 3: eggs.wire.WatchRoutes
-	(*Routes)(nil),             // 4: eggs.wire.Routes
-	(*RouteNode)(nil),          // 5: eggs.wire.RouteNode
-	(*RouteDisk)(nil),          // 6: eggs.wire.RouteDisk
-	(*GetNodeStatus)(nil),      // 7: eggs.wire.GetNodeStatus
-	(*NodeStatus)(nil),         // 8: eggs.wire.NodeStatus
-	(*BackupStatus)(nil),       // 9: eggs.wire.BackupStatus
-	(*Minute)(nil),             // 10: eggs.wire.Minute
-	(*Work)(nil),               // 11: eggs.wire.Work
-	(*Durations)(nil),          // 12: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 13: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 14: eggs.wire.DiskStatus
-	(*DiskWork)(nil),           // 15: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 16: eggs.wire.MemberStatus
-	(*Event)(nil),              // 17: eggs.wire.Event
-	(*Problem)(nil),            // 18: eggs.wire.Problem
-	(*HostGroup)(nil),          // 19: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 20: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 21: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 22: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 23: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 24: eggs.wire.AddDiskReply
-	(*ChangeKey)(nil),          // 25: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 26: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 27: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 28: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 29: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 30: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 31: eggs.wire.ClientConnection
-	(*Ping)(nil),               // 32: eggs.wire.Ping
-	(*Pong)(nil),               // 33: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 34: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 35: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 36: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 37: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 38: eggs.wire.KeptLease
-	(*Error)(nil),              // 39: eggs.wire.Error
+	(*WatchRoutes)(nil),        // 2: eggs.wire.WatchRoutes
+	(*Routes)(nil),             // 3: eggs.wire.Routes
+	(*RouteNode)(nil),          // 4: eggs.wire.RouteNode
+	(*RouteDisk)(nil),          // 5: eggs.wire.RouteDisk
+	(*GetNodeStatus)(nil),      // 6: eggs.wire.GetNodeStatus
+	(*NodeStatus)(nil),         // 7: eggs.wire.NodeStatus
+	(*BackupStatus)(nil),       // 8: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 9: eggs.wire.Minute
+	(*Work)(nil),               // 10: eggs.wire.Work
+	(*Durations)(nil),          // 11: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 12: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 13: eggs.wire.DiskStatus
+	(*DiskWork)(nil),           // 14: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 15: eggs.wire.MemberStatus
+	(*Event)(nil),              // 16: eggs.wire.Event
+	(*Problem)(nil),            // 17: eggs.wire.Problem
+	(*HostGroup)(nil),          // 18: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 19: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 20: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 21: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 22: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 23: eggs.wire.AddDiskReply
+	(*ChangeKey)(nil),          // 24: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 25: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 26: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 27: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 28: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 29: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 30: eggs.wire.ClientConnection
+	(*Ping)(nil),               // 31: eggs.wire.Ping
+	(*Pong)(nil),               // 32: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 33: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 34: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 35: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 36: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 37: eggs.wire.KeptLease
+	(*Error)(nil),              // 38: eggs.wire.Error
+	(*Process)(nil),            // 39: eggs.wire.Process
 	(*SpanPolicy)(nil),         // 40: eggs.wire.SpanPolicy
 	(*CdcStatAnswer)(nil),      // 41: eggs.wire.CdcStatAnswer
 	(*Facts)(nil),              // 42: eggs.wire.Facts
 	(*Safety)(nil),             // 43: eggs.wire.Safety
 	(*Lineage)(nil),            // 44: eggs.wire.Lineage
+	(*RegistrationState)(nil),  // 45: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	39, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	2,  // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
-	5,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
-	6,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
+	38, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	39, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	4,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
+	5,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
 	40, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
-	13, // 5: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	14, // 6: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	17, // 7: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	18, // 8: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	16, // 9: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	12, // 5: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	13, // 6: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	16, // 7: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	17, // 8: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	15, // 9: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
 	41, // 10: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
 	42, // 11: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	10, // 12: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	11, // 13: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	9,  // 12: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	10, // 13: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
 	43, // 14: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
 	44, // 15: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	9,  // 16: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	12, // 17: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	12, // 18: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	12, // 19: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	15, // 20: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	39, // 21: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	8,  // 16: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	11, // 17: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	11, // 18: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	11, // 19: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	14, // 20: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	38, // 21: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
 	0,  // 22: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	39, // 23: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	39, // 24: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	14, // 25: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	39, // 26: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	39, // 27: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	31, // 28: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	2,  // 29: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	35, // 30: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	38, // 31: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	35, // 32: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	38, // 23: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	38, // 24: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	13, // 25: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	38, // 26: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	38, // 27: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	30, // 28: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	39, // 29: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	45, // 30: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	34, // 31: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	37, // 32: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	34, // 33: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -3130,6 +3068,7 @@ func file_wire_node_proto_init() {
 		return
 	}
 	file_wire_common_proto_init()
+	file_wire_registration_proto_init()
 	file_wire_cdc_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3137,7 +3076,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   38,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -83,8 +83,11 @@ type ShardRequest struct {
 	Verbs    []*Verb                `protobuf:"bytes,6,rep,name=verbs,proto3" json:"verbs,omitempty"`
 	Steps    []*ShardRequest        `protobuf:"bytes,7,rep,name=steps,proto3" json:"steps,omitempty"` // each with a fence; beside it only shard is set
 	// The lease holder that makes the change. Its own leases are not recalled. Not logged.
-	Holder        uint64 `protobuf:"fixed64,8,opt,name=holder,proto3" json:"holder,omitempty"`
-	Answered      bool   `protobuf:"varint,9,opt,name=answered,proto3" json:"answered,omitempty"` // the holder has already acknowledged it to its caller. Not logged
+	Holder   uint64 `protobuf:"fixed64,8,opt,name=holder,proto3" json:"holder,omitempty"`
+	Answered bool   `protobuf:"varint,9,opt,name=answered,proto3" json:"answered,omitempty"` // the holder has already acknowledged it to its caller. Not logged
+	// Since version 8.
+	Client        uint64            `protobuf:"fixed64,10,opt,name=client,proto3" json:"client,omitempty"`             // as in RegistrationId: its own delegation and reservations are not in its way
+	Registrations []*RegistrationId `protobuf:"bytes,11,rep,name=registrations,proto3" json:"registrations,omitempty"` // the request fails with Evicted unless all of them exist
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -180,6 +183,20 @@ func (x *ShardRequest) GetAnswered() bool {
 		return x.Answered
 	}
 	return false
+}
+
+func (x *ShardRequest) GetClient() uint64 {
+	if x != nil {
+		return x.Client
+	}
+	return 0
+}
+
+func (x *ShardRequest) GetRegistrations() []*RegistrationId {
+	if x != nil {
+		return x.Registrations
+	}
+	return nil
 }
 
 // Fence orders the steps of the CDC's transactions. A repeated (transaction, step) gets the original response, and an
@@ -448,6 +465,10 @@ type Verb struct {
 	//	*Verb_AdoptSpan
 	//	*Verb_JoinFile
 	//	*Verb_OrderNames
+	//	*Verb_Register
+	//	*Verb_Unregister
+	//	*Verb_SetLocks
+	//	*Verb_Evict
 	//	*Verb_RemoveSnapshotEdge
 	//	*Verb_CondemnSpan
 	//	*Verb_RemoveSpan
@@ -692,6 +713,42 @@ func (x *Verb) GetOrderNames() *OrderNames {
 	if x != nil {
 		if x, ok := x.Verb.(*Verb_OrderNames); ok {
 			return x.OrderNames
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetRegister() *Register {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_Register); ok {
+			return x.Register
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetUnregister() *Unregister {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_Unregister); ok {
+			return x.Unregister
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetSetLocks() *SetLocks {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_SetLocks); ok {
+			return x.SetLocks
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetEvict() *Evict {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_Evict); ok {
+			return x.Evict
 		}
 	}
 	return nil
@@ -1024,6 +1081,22 @@ type Verb_OrderNames struct {
 	OrderNames *OrderNames `protobuf:"bytes,20,opt,name=order_names,json=orderNames,proto3,oneof"` // since version 5
 }
 
+type Verb_Register struct {
+	Register *Register `protobuf:"bytes,21,opt,name=register,proto3,oneof"` // since version 8, as the next three
+}
+
+type Verb_Unregister struct {
+	Unregister *Unregister `protobuf:"bytes,22,opt,name=unregister,proto3,oneof"`
+}
+
+type Verb_SetLocks struct {
+	SetLocks *SetLocks `protobuf:"bytes,23,opt,name=set_locks,json=setLocks,proto3,oneof"`
+}
+
+type Verb_Evict struct {
+	Evict *Evict `protobuf:"bytes,24,opt,name=evict,proto3,oneof"`
+}
+
 type Verb_RemoveSnapshotEdge struct {
 	// for the collector
 	RemoveSnapshotEdge *RemoveSnapshotEdge `protobuf:"bytes,32,opt,name=remove_snapshot_edge,json=removeSnapshotEdge,proto3,oneof"`
@@ -1175,6 +1248,14 @@ func (*Verb_JoinFile) isVerb_Verb() {}
 
 func (*Verb_OrderNames) isVerb_Verb() {}
 
+func (*Verb_Register) isVerb_Verb() {}
+
+func (*Verb_Unregister) isVerb_Verb() {}
+
+func (*Verb_SetLocks) isVerb_Verb() {}
+
+func (*Verb_Evict) isVerb_Verb() {}
+
 func (*Verb_RemoveSnapshotEdge) isVerb_Verb() {}
 
 func (*Verb_CondemnSpan) isVerb_Verb() {}
@@ -1241,6 +1322,9 @@ type Result struct {
 	//	*Result_Unlinked
 	//	*Result_SymlinkMade
 	//	*Result_NamesOrdered
+	//	*Result_Registered
+	//	*Result_LocksSet
+	//	*Result_Evicted
 	//	*Result_SpanCondemned
 	//	*Result_EdgeSeen
 	//	*Result_OwnerRemoved
@@ -1359,6 +1443,33 @@ func (x *Result) GetNamesOrdered() *NamesOrdered {
 	return nil
 }
 
+func (x *Result) GetRegistered() *Registered {
+	if x != nil {
+		if x, ok := x.Result.(*Result_Registered); ok {
+			return x.Registered
+		}
+	}
+	return nil
+}
+
+func (x *Result) GetLocksSet() *LocksSet {
+	if x != nil {
+		if x, ok := x.Result.(*Result_LocksSet); ok {
+			return x.LocksSet
+		}
+	}
+	return nil
+}
+
+func (x *Result) GetEvicted() *Evicted {
+	if x != nil {
+		if x, ok := x.Result.(*Result_Evicted); ok {
+			return x.Evicted
+		}
+	}
+	return nil
+}
+
 func (x *Result) GetSpanCondemned() *SpanCondemned {
 	if x != nil {
 		if x, ok := x.Result.(*Result_SpanCondemned); ok {
@@ -1431,6 +1542,18 @@ type Result_NamesOrdered struct {
 	NamesOrdered *NamesOrdered `protobuf:"bytes,20,opt,name=names_ordered,json=namesOrdered,proto3,oneof"`
 }
 
+type Result_Registered struct {
+	Registered *Registered `protobuf:"bytes,21,opt,name=registered,proto3,oneof"` // also of a CreateDirectory that gave the delegation
+}
+
+type Result_LocksSet struct {
+	LocksSet *LocksSet `protobuf:"bytes,23,opt,name=locks_set,json=locksSet,proto3,oneof"`
+}
+
+type Result_Evicted struct {
+	Evicted *Evicted `protobuf:"bytes,24,opt,name=evicted,proto3,oneof"`
+}
+
 type Result_SpanCondemned struct {
 	SpanCondemned *SpanCondemned `protobuf:"bytes,33,opt,name=span_condemned,json=spanCondemned,proto3,oneof"`
 }
@@ -1462,6 +1585,12 @@ func (*Result_Unlinked) isResult_Result() {}
 func (*Result_SymlinkMade) isResult_Result() {}
 
 func (*Result_NamesOrdered) isResult_Result() {}
+
+func (*Result_Registered) isResult_Result() {}
+
+func (*Result_LocksSet) isResult_Result() {}
+
+func (*Result_Evicted) isResult_Result() {}
 
 func (*Result_SpanCondemned) isResult_Result() {}
 
@@ -2525,7 +2654,13 @@ type LinkFile struct {
 	Ctime     int64  `protobuf:"varint,8,opt,name=ctime,proto3" json:"ctime,omitempty"`        // as already reported by stat(2); capped at the group time; 0: the group time
 	// The version on which the change is based; 0: none. If this link replaces it, its snapshot edge is thin. Since
 	// version 6.
-	Follows       uint64 `protobuf:"fixed64,9,opt,name=follows,proto3" json:"follows,omitempty"`
+	Follows uint64 `protobuf:"fixed64,9,opt,name=follows,proto3" json:"follows,omitempty"`
+	// Since version 8.
+	AssumesFree  bool `protobuf:"varint,10,opt,name=assumes_free,json=assumesFree,proto3" json:"assumes_free,omitempty"`    // with if_absent: the link is not exclusive, and passes delegations and reservations
+	KeepReserved bool `protobuf:"varint,11,opt,name=keep_reserved,json=keepReserved,proto3" json:"keep_reserved,omitempty"` // the name stays in the client's registration
+	// The file becomes an owned snapshot of the name, which keeps its target or stays free. Quotas, delegations and
+	// reservations don't apply, nor do the fields from if_absent to follows, except for ctime.
+	Archive       bool `protobuf:"varint,12,opt,name=archive,proto3" json:"archive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2621,6 +2756,27 @@ func (x *LinkFile) GetFollows() uint64 {
 		return x.Follows
 	}
 	return 0
+}
+
+func (x *LinkFile) GetAssumesFree() bool {
+	if x != nil {
+		return x.AssumesFree
+	}
+	return false
+}
+
+func (x *LinkFile) GetKeepReserved() bool {
+	if x != nil {
+		return x.KeepReserved
+	}
+	return false
+}
+
+func (x *LinkFile) GetArchive() bool {
+	if x != nil {
+		return x.Archive
+	}
+	return false
 }
 
 type Linked struct {
@@ -3368,7 +3524,8 @@ type Rename struct {
 	NoReplace     bool                   `protobuf:"varint,4,opt,name=no_replace,json=noReplace,proto3" json:"no_replace,omitempty"`
 	Target        uint64                 `protobuf:"fixed64,5,opt,name=target,proto3" json:"target,omitempty"` // 0, or what from must point to
 	Exchange      bool                   `protobuf:"varint,6,opt,name=exchange,proto3" json:"exchange,omitempty"`
-	Replaces      uint64                 `protobuf:"fixed64,7,opt,name=replaces,proto3" json:"replaces,omitempty"` // the file that to must point to, as in LinkFile
+	Replaces      uint64                 `protobuf:"fixed64,7,opt,name=replaces,proto3" json:"replaces,omitempty"`                         // the file that to must point to, as in LinkFile
+	AssumesFree   bool                   `protobuf:"varint,8,opt,name=assumes_free,json=assumesFree,proto3" json:"assumes_free,omitempty"` // with no_replace, as in LinkFile. Since version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3450,6 +3607,13 @@ func (x *Rename) GetReplaces() uint64 {
 		return x.Replaces
 	}
 	return 0
+}
+
+func (x *Rename) GetAssumesFree() bool {
+	if x != nil {
+		return x.AssumesFree
+	}
+	return false
 }
 
 // Undelete gives the file or symlink of an owned snapshot edge a name in the same directory, and returns Linked. It
@@ -4552,6 +4716,7 @@ type CreateDirectory struct {
 	Mode          uint32                 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
 	Uid           uint32                 `protobuf:"varint,4,opt,name=uid,proto3" json:"uid,omitempty"`
 	Gid           uint32                 `protobuf:"varint,5,opt,name=gid,proto3" json:"gid,omitempty"`
+	Delegate      *Delegate              `protobuf:"bytes,6,opt,name=delegate,proto3" json:"delegate,omitempty"` // for the request's client. Since version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4619,6 +4784,13 @@ func (x *CreateDirectory) GetGid() uint32 {
 		return x.Gid
 	}
 	return 0
+}
+
+func (x *CreateDirectory) GetDelegate() *Delegate {
+	if x != nil {
+		return x.Delegate
+	}
+	return nil
 }
 
 // UncreateDirectory rolls CreateDirectory back. The directory never had an edge.
@@ -4990,7 +5162,8 @@ func (x *UnlockEdge) GetMoved() bool {
 
 // RemoveOwner removes an empty directory, and fails with NotEmpty if it has current edges. time is the creation time of
 // the edge that points to it. With plain (since version 5) it fails with Conflict if someone has configured the
-// directory with extended attributes, policies or a quota.
+// directory with extended attributes, policies or a quota. Since version 8 it fails with NotEmpty if a registration has
+// names that are reserved or being written, and with Locked if there is any other registration.
 type RemoveOwner struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -5461,6 +5634,8 @@ type ShardQuery struct {
 	//	*ShardQuery_Browse
 	//	*ShardQuery_CountSafety
 	//	*ShardQuery_ListUnsafe
+	//	*ShardQuery_TestLock
+	//	*ShardQuery_ListRegistrations
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"` // the caller, as in ShardRequest; 0: it has no leases
 	unknownFields protoimpl.UnknownFields
@@ -5664,6 +5839,24 @@ func (x *ShardQuery) GetListUnsafe() *ListUnsafe {
 	return nil
 }
 
+func (x *ShardQuery) GetTestLock() *TestLock {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_TestLock); ok {
+			return x.TestLock
+		}
+	}
+	return nil
+}
+
+func (x *ShardQuery) GetListRegistrations() *ListRegistrations {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_ListRegistrations); ok {
+			return x.ListRegistrations
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -5743,6 +5936,14 @@ type ShardQuery_ListUnsafe struct {
 	ListUnsafe *ListUnsafe `protobuf:"bytes,19,opt,name=list_unsafe,json=listUnsafe,proto3,oneof"` // since version 7
 }
 
+type ShardQuery_TestLock struct {
+	TestLock *TestLock `protobuf:"bytes,20,opt,name=test_lock,json=testLock,proto3,oneof"` // since version 8, as the next
+}
+
+type ShardQuery_ListRegistrations struct {
+	ListRegistrations *ListRegistrations `protobuf:"bytes,21,opt,name=list_registrations,json=listRegistrations,proto3,oneof"`
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -5777,6 +5978,10 @@ func (*ShardQuery_CountSafety) isShardQuery_Query() {}
 
 func (*ShardQuery_ListUnsafe) isShardQuery_Query() {}
 
+func (*ShardQuery_TestLock) isShardQuery_Query() {}
+
+func (*ShardQuery_ListRegistrations) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -5798,6 +6003,8 @@ type ShardAnswer struct {
 	//	*ShardAnswer_Browse
 	//	*ShardAnswer_CountSafety
 	//	*ShardAnswer_ListUnsafe
+	//	*ShardAnswer_TestLock
+	//	*ShardAnswer_ListRegistrations
 	Answer        isShardAnswer_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5991,6 +6198,24 @@ func (x *ShardAnswer) GetListUnsafe() *Files {
 	return nil
 }
 
+func (x *ShardAnswer) GetTestLock() *LocksSet {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_TestLock); ok {
+			return x.TestLock
+		}
+	}
+	return nil
+}
+
+func (x *ShardAnswer) GetListRegistrations() *Registrations {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_ListRegistrations); ok {
+			return x.ListRegistrations
+		}
+	}
+	return nil
+}
+
 type isShardAnswer_Answer interface {
 	isShardAnswer_Answer()
 }
@@ -6059,6 +6284,14 @@ type ShardAnswer_ListUnsafe struct {
 	ListUnsafe *Files `protobuf:"bytes,19,opt,name=list_unsafe,json=listUnsafe,proto3,oneof"`
 }
 
+type ShardAnswer_TestLock struct {
+	TestLock *LocksSet `protobuf:"bytes,20,opt,name=test_lock,json=testLock,proto3,oneof"`
+}
+
+type ShardAnswer_ListRegistrations struct {
+	ListRegistrations *Registrations `protobuf:"bytes,21,opt,name=list_registrations,json=listRegistrations,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -6090,6 +6323,10 @@ func (*ShardAnswer_Browse) isShardAnswer_Answer() {}
 func (*ShardAnswer_CountSafety) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_ListUnsafe) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_TestLock) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_ListRegistrations) isShardAnswer_Answer() {}
 
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
@@ -6532,6 +6769,7 @@ type Browse struct {
 	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
 	Holder        uint64                 `protobuf:"fixed64,5,opt,name=holder,proto3" json:"holder,omitempty"`      // 0: no lease is requested
 	Exclusive     bool                   `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"` // the holder is about to change the directory
+	Client        uint64                 `protobuf:"fixed64,7,opt,name=client,proto3" json:"client,omitempty"`      // as in ShardRequest. Since version 8
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6606,6 +6844,13 @@ func (x *Browse) GetExclusive() bool {
 		return x.Exclusive
 	}
 	return false
+}
+
+func (x *Browse) GetClient() uint64 {
+	if x != nil {
+		return x.Client
+	}
+	return 0
 }
 
 type Browsed struct {
@@ -8571,8 +8816,11 @@ type ShardEntry struct {
 	Behind    []uint64 `protobuf:"fixed64,9,rep,packed,name=behind,proto3" json:"behind,omitempty"`
 	NotBehind []uint64 `protobuf:"fixed64,10,rep,packed,name=not_behind,json=notBehind,proto3" json:"not_behind,omitempty"`
 	// Since version 7: the nodes of the chosen disks, or with AssessSpans of all disks, in the same order.
-	Disks         []uint64 `protobuf:"fixed64,11,rep,packed,name=disks,proto3" json:"disks,omitempty"`
-	Nodes         []uint64 `protobuf:"fixed64,12,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
+	Disks []uint64 `protobuf:"fixed64,11,rep,packed,name=disks,proto3" json:"disks,omitempty"`
+	Nodes []uint64 `protobuf:"fixed64,12,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
+	// Since version 8.
+	Evict         []*RegistrationId `protobuf:"bytes,13,rep,name=evict,proto3" json:"evict,omitempty"`                  // overdue registrations, which the leader no longer confirms
+	Contended     []uint64          `protobuf:"fixed64,14,rep,packed,name=contended,proto3" json:"contended,omitempty"` // directories in which the request gets no delegation
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8691,6 +8939,20 @@ func (x *ShardEntry) GetNodes() []uint64 {
 	return nil
 }
 
+func (x *ShardEntry) GetEvict() []*RegistrationId {
+	if x != nil {
+		return x.Evict
+	}
+	return nil
+}
+
+func (x *ShardEntry) GetContended() []uint64 {
+	if x != nil {
+		return x.Contended
+	}
+	return nil
+}
+
 // Choice is the placement that prepare chose for a span: a disk for each block.
 type Choice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -8756,7 +9018,7 @@ var File_wire_shard_proto protoreflect.FileDescriptor
 
 const file_wire_shard_proto_rawDesc = "" +
 	"\n" +
-	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\"\xa4\x02\n" +
+	"\x10wire/shard.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\"\xfd\x02\n" +
 	"\fShardRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
 	"\asession\x18\x02 \x01(\x06R\asession\x12\x1a\n" +
@@ -8766,7 +9028,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05verbs\x18\x06 \x03(\v2\x0f.eggs.wire.VerbR\x05verbs\x12-\n" +
 	"\x05steps\x18\a \x03(\v2\x17.eggs.wire.ShardRequestR\x05steps\x12\x16\n" +
 	"\x06holder\x18\b \x01(\x06R\x06holder\x12\x1a\n" +
-	"\banswered\x18\t \x01(\bR\banswered\"U\n" +
+	"\banswered\x18\t \x01(\bR\banswered\x12\x16\n" +
+	"\x06client\x18\n" +
+	" \x01(\x06R\x06client\x12?\n" +
+	"\rregistrations\x18\v \x03(\v2\x19.eggs.wire.RegistrationIdR\rregistrations\"U\n" +
 	"\x05Fence\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\rR\x04step\x12\x16\n" +
@@ -8788,7 +9053,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xe0\x15\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xaa\x17\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -8814,7 +9079,13 @@ const file_wire_shard_proto_rawDesc = "" +
 	"adopt_span\x18\x12 \x01(\v2\x14.eggs.wire.AdoptSpanH\x00R\tadoptSpan\x122\n" +
 	"\tjoin_file\x18\x13 \x01(\v2\x13.eggs.wire.JoinFileH\x00R\bjoinFile\x128\n" +
 	"\vorder_names\x18\x14 \x01(\v2\x15.eggs.wire.OrderNamesH\x00R\n" +
-	"orderNames\x12Q\n" +
+	"orderNames\x121\n" +
+	"\bregister\x18\x15 \x01(\v2\x13.eggs.wire.RegisterH\x00R\bregister\x127\n" +
+	"\n" +
+	"unregister\x18\x16 \x01(\v2\x15.eggs.wire.UnregisterH\x00R\n" +
+	"unregister\x122\n" +
+	"\tset_locks\x18\x17 \x01(\v2\x13.eggs.wire.SetLocksH\x00R\bsetLocks\x12(\n" +
+	"\x05evict\x18\x18 \x01(\v2\x10.eggs.wire.EvictH\x00R\x05evict\x12Q\n" +
 	"\x14remove_snapshot_edge\x18  \x01(\v2\x1d.eggs.wire.RemoveSnapshotEdgeH\x00R\x12removeSnapshotEdge\x12;\n" +
 	"\fcondemn_span\x18! \x01(\v2\x16.eggs.wire.CondemnSpanH\x00R\vcondemnSpan\x128\n" +
 	"\vremove_span\x18\" \x01(\v2\x15.eggs.wire.RemoveSpanH\x00R\n" +
@@ -8848,7 +9119,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\tset_owner\x189 \x01(\v2\x13.eggs.wire.SetOwnerH\x00R\bsetOwner\x12A\n" +
 	"\x0elock_directory\x18: \x01(\v2\x18.eggs.wire.LockDirectoryH\x00R\rlockDirectory\x12G\n" +
 	"\x10unlock_directory\x18; \x01(\v2\x1a.eggs.wire.UnlockDirectoryH\x00R\x0funlockDirectoryB\x06\n" +
-	"\x04verb\"\xc9\x05\n" +
+	"\x04verb\"\xe6\x06\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
 	"\n" +
@@ -8858,7 +9129,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06linked\x18\a \x01(\v2\x11.eggs.wire.LinkedH\x00R\x06linked\x121\n" +
 	"\bunlinked\x18\r \x01(\v2\x13.eggs.wire.UnlinkedH\x00R\bunlinked\x12;\n" +
 	"\fsymlink_made\x18\f \x01(\v2\x16.eggs.wire.SymlinkMadeH\x00R\vsymlinkMade\x12>\n" +
-	"\rnames_ordered\x18\x14 \x01(\v2\x17.eggs.wire.NamesOrderedH\x00R\fnamesOrdered\x12A\n" +
+	"\rnames_ordered\x18\x14 \x01(\v2\x17.eggs.wire.NamesOrderedH\x00R\fnamesOrdered\x127\n" +
+	"\n" +
+	"registered\x18\x15 \x01(\v2\x15.eggs.wire.RegisteredH\x00R\n" +
+	"registered\x122\n" +
+	"\tlocks_set\x18\x17 \x01(\v2\x13.eggs.wire.LocksSetH\x00R\blocksSet\x12.\n" +
+	"\aevicted\x18\x18 \x01(\v2\x12.eggs.wire.EvictedH\x00R\aevicted\x12A\n" +
 	"\x0espan_condemned\x18! \x01(\v2\x18.eggs.wire.SpanCondemnedH\x00R\rspanCondemned\x122\n" +
 	"\tedge_seen\x181 \x01(\v2\x13.eggs.wire.EdgeSeenH\x00R\bedgeSeen\x12>\n" +
 	"\rowner_removed\x184 \x01(\v2\x17.eggs.wire.OwnerRemovedH\x00R\fownerRemoved\x12(\n" +
@@ -8943,7 +9219,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\" \n" +
 	"\fNamesOrdered\x12\x10\n" +
-	"\x03end\x18\x01 \x01(\bR\x03end\"\xe4\x01\n" +
+	"\x03end\x18\x01 \x01(\bR\x03end\"\xc6\x02\n" +
 	"\bLinkFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -8954,7 +9230,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"free_since\x18\x06 \x01(\x03R\tfreeSince\x12\x1a\n" +
 	"\breplaces\x18\a \x01(\x06R\breplaces\x12\x14\n" +
 	"\x05ctime\x18\b \x01(\x03R\x05ctime\x12\x18\n" +
-	"\afollows\x18\t \x01(\x06R\afollows\"8\n" +
+	"\afollows\x18\t \x01(\x06R\afollows\x12!\n" +
+	"\fassumes_free\x18\n" +
+	" \x01(\bR\vassumesFree\x12#\n" +
+	"\rkeep_reserved\x18\v \x01(\bR\fkeepReserved\x12\x18\n" +
+	"\aarchive\x18\f \x01(\bR\aarchive\"8\n" +
 	"\x06Linked\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\x06R\breplaced\"N\n" +
@@ -9007,7 +9287,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06target\x18\x03 \x01(\x06R\x06target\"6\n" +
 	"\bUnlinked\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x03R\x04time\"\xad\x01\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"\xd0\x01\n" +
 	"\x06Rename\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -9016,7 +9296,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"no_replace\x18\x04 \x01(\bR\tnoReplace\x12\x16\n" +
 	"\x06target\x18\x05 \x01(\x06R\x06target\x12\x1a\n" +
 	"\bexchange\x18\x06 \x01(\bR\bexchange\x12\x1a\n" +
-	"\breplaces\x18\a \x01(\x06R\breplaces\"\x86\x01\n" +
+	"\breplaces\x18\a \x01(\x06R\breplaces\x12!\n" +
+	"\fassumes_free\x18\b \x01(\bR\vassumesFree\"\x86\x01\n" +
 	"\bUndelete\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -9091,13 +9372,14 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x03R\x05stamp\" \n" +
 	"\fRecountUsage\x12\x10\n" +
-	"\x03dir\x18\x01 \x01(\x06R\x03dir\"o\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\xa0\x01\n" +
 	"\x0fCreateDirectory\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\rR\x04mode\x12\x10\n" +
 	"\x03uid\x18\x04 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x05 \x01(\rR\x03gid\"#\n" +
+	"\x03gid\x18\x05 \x01(\rR\x03gid\x12/\n" +
+	"\bdelegate\x18\x06 \x01(\v2\x13.eggs.wire.DelegateR\bdelegate\"#\n" +
 	"\x11UncreateDirectory\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\"\xf8\x01\n" +
 	"\n" +
@@ -9155,7 +9437,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xe8\a\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xeb\b\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -9183,9 +9465,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06browse\x18\x10 \x01(\v2\x11.eggs.wire.BrowseH\x00R\x06browse\x12;\n" +
 	"\fcount_safety\x18\x12 \x01(\v2\x16.eggs.wire.CountSafetyH\x00R\vcountSafety\x128\n" +
 	"\vlist_unsafe\x18\x13 \x01(\v2\x15.eggs.wire.ListUnsafeH\x00R\n" +
-	"listUnsafe\x12\x16\n" +
+	"listUnsafe\x122\n" +
+	"\ttest_lock\x18\x14 \x01(\v2\x13.eggs.wire.TestLockH\x00R\btestLock\x12M\n" +
+	"\x12list_registrations\x18\x15 \x01(\v2\x1c.eggs.wire.ListRegistrationsH\x00R\x11listRegistrations\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holderB\a\n" +
-	"\x05query\"\xa1\a\n" +
+	"\x05query\"\xa0\b\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -9210,7 +9494,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06browse\x18\x10 \x01(\v2\x12.eggs.wire.BrowsedH\x00R\x06browse\x12:\n" +
 	"\fcount_safety\x18\x12 \x01(\v2\x15.eggs.wire.SafetyPageH\x00R\vcountSafety\x123\n" +
 	"\vlist_unsafe\x18\x13 \x01(\v2\x10.eggs.wire.FilesH\x00R\n" +
-	"listUnsafeB\b\n" +
+	"listUnsafe\x122\n" +
+	"\ttest_lock\x18\x14 \x01(\v2\x13.eggs.wire.LocksSetH\x00R\btestLock\x12I\n" +
+	"\x12list_registrations\x18\x15 \x01(\v2\x18.eggs.wire.RegistrationsH\x00R\x11listRegistrationsB\b\n" +
 	"\x06answer\">\n" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -9244,14 +9530,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04next\x18\x04 \x01(\x04R\x04next\x12\x17\n" +
-	"\aby_name\x18\x05 \x01(\bR\x06byName\"\x90\x01\n" +
+	"\aby_name\x18\x05 \x01(\bR\x06byName\"\xa8\x01\n" +
 	"\x06Browse\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x14\n" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06holder\x18\x05 \x01(\x06R\x06holder\x12\x1c\n" +
-	"\texclusive\x18\x06 \x01(\bR\texclusive\"\xa6\x01\n" +
+	"\texclusive\x18\x06 \x01(\bR\texclusive\x12\x16\n" +
+	"\x06client\x18\a \x01(\x06R\x06client\"\xa6\x01\n" +
 	"\aBrowsed\x12!\n" +
 	"\x03dir\x18\x01 \x01(\v2\x0f.eggs.wire.AttrR\x03dir\x12*\n" +
 	"\aentries\x18\x02 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x12\n" +
@@ -9401,7 +9688,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\"2\n" +
 	"\x06Faults\x12(\n" +
-	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\"\xdf\x02\n" +
+	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\"\xae\x03\n" +
 	"\n" +
 	"ShardEntry\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x121\n" +
@@ -9417,7 +9704,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"not_behind\x18\n" +
 	" \x03(\x06R\tnotBehind\x12\x14\n" +
 	"\x05disks\x18\v \x03(\x06R\x05disks\x12\x14\n" +
-	"\x05nodes\x18\f \x03(\x06R\x05nodes\"f\n" +
+	"\x05nodes\x18\f \x03(\x06R\x05nodes\x12/\n" +
+	"\x05evict\x18\r \x03(\v2\x19.eggs.wire.RegistrationIdR\x05evict\x12\x1c\n" +
+	"\tcontended\x18\x0e \x03(\x06R\tcontended\"f\n" +
 	"\x06Choice\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\x06R\x05disks\x12&\n" +
 	"\x05error\x18\x02 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x1e\n" +
@@ -9547,153 +9836,179 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Faults)(nil),             // 104: eggs.wire.Faults
 	(*ShardEntry)(nil),         // 105: eggs.wire.ShardEntry
 	(*Choice)(nil),             // 106: eggs.wire.Choice
-	(*Error)(nil),              // 107: eggs.wire.Error
-	(*Attr)(nil),               // 108: eggs.wire.Attr
-	(*Certificate)(nil),        // 109: eggs.wire.Certificate
-	(*Proof)(nil),              // 110: eggs.wire.Proof
-	(*Policies)(nil),           // 111: eggs.wire.Policies
-	(*Usage)(nil),              // 112: eggs.wire.Usage
-	(*Span)(nil),               // 113: eggs.wire.Span
-	(*Safety)(nil),             // 114: eggs.wire.Safety
+	(*RegistrationId)(nil),     // 107: eggs.wire.RegistrationId
+	(*Error)(nil),              // 108: eggs.wire.Error
+	(*Attr)(nil),               // 109: eggs.wire.Attr
+	(*Register)(nil),           // 110: eggs.wire.Register
+	(*Unregister)(nil),         // 111: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 112: eggs.wire.SetLocks
+	(*Evict)(nil),              // 113: eggs.wire.Evict
+	(*Registered)(nil),         // 114: eggs.wire.Registered
+	(*LocksSet)(nil),           // 115: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 116: eggs.wire.Evicted
+	(*Certificate)(nil),        // 117: eggs.wire.Certificate
+	(*Proof)(nil),              // 118: eggs.wire.Proof
+	(*Policies)(nil),           // 119: eggs.wire.Policies
+	(*Usage)(nil),              // 120: eggs.wire.Usage
+	(*Delegate)(nil),           // 121: eggs.wire.Delegate
+	(*TestLock)(nil),           // 122: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 123: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 124: eggs.wire.Registrations
+	(*Span)(nil),               // 125: eggs.wire.Span
+	(*Safety)(nil),             // 126: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	2,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	5,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	1,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	107, // 3: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
-	6,   // 4: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
-	3,   // 5: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
-	4,   // 6: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	108, // 7: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	69,  // 8: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
-	8,   // 9: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
-	10,  // 10: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
-	12,  // 11: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
-	14,  // 12: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
-	15,  // 13: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
-	17,  // 14: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
-	22,  // 15: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	24,  // 16: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	25,  // 17: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	26,  // 18: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	27,  // 19: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	30,  // 20: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	32,  // 21: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	34,  // 22: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	29,  // 23: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	28,  // 24: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	35,  // 25: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
-	18,  // 26: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
-	19,  // 27: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
-	20,  // 28: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	36,  // 29: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	37,  // 30: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	39,  // 31: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	40,  // 32: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	41,  // 33: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	44,  // 34: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	42,  // 35: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	43,  // 36: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	49,  // 37: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	50,  // 38: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	51,  // 39: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	45,  // 40: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	46,  // 41: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	47,  // 42: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	48,  // 43: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	52,  // 44: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	54,  // 45: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	56,  // 46: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	57,  // 47: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	58,  // 48: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	60,  // 49: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	64,  // 50: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	65,  // 51: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	53,  // 52: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	61,  // 53: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	62,  // 54: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	63,  // 55: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	9,   // 56: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	11,  // 57: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	13,  // 58: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	16,  // 59: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	23,  // 60: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	33,  // 61: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	31,  // 62: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	21,  // 63: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	38,  // 64: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	55,  // 65: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	59,  // 66: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	7,   // 67: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	109, // 68: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	110, // 69: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	111, // 70: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	109, // 71: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	110, // 72: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	112, // 73: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	112, // 74: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	112, // 75: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	112, // 76: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	68,  // 77: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	70,  // 78: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	72,  // 79: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	76,  // 80: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	78,  // 81: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	81,  // 82: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	84,  // 83: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	86,  // 84: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	100, // 85: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	102, // 86: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	88,  // 87: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	91,  // 88: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	92,  // 89: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	95,  // 90: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	74,  // 91: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	97,  // 92: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	99,  // 93: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	107, // 94: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	69,  // 95: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	71,  // 96: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	73,  // 97: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	77,  // 98: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	80,  // 99: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	83,  // 100: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	85,  // 101: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	87,  // 102: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	101, // 103: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	104, // 104: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	89,  // 105: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	94,  // 106: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	96,  // 107: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	75,  // 108: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	98,  // 109: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	89,  // 110: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	108, // 111: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	108, // 112: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	69,  // 113: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	108, // 114: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	69,  // 115: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	4,   // 116: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	113, // 117: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	109, // 118: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	79,  // 119: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	82,  // 120: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	108, // 121: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	108, // 122: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	90,  // 123: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	112, // 124: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	93,  // 125: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	114, // 126: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	0,   // 127: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	103, // 128: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	1,   // 129: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	106, // 130: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	107, // 131: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	132, // [132:132] is the sub-list for method output_type
-	132, // [132:132] is the sub-list for method input_type
-	132, // [132:132] is the sub-list for extension type_name
-	132, // [132:132] is the sub-list for extension extendee
-	0,   // [0:132] is the sub-list for field type_name
+	107, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	108, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	6,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
+	3,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
+	4,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
+	109, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	69,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	8,   // 10: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
+	10,  // 11: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
+	12,  // 12: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
+	14,  // 13: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
+	15,  // 14: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
+	17,  // 15: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
+	22,  // 16: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
+	24,  // 17: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	25,  // 18: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	26,  // 19: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	27,  // 20: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	30,  // 21: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	32,  // 22: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	34,  // 23: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	29,  // 24: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	28,  // 25: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	35,  // 26: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	18,  // 27: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
+	19,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
+	20,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
+	110, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	111, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	112, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	113, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	36,  // 34: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	37,  // 35: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	39,  // 36: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	40,  // 37: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	41,  // 38: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	44,  // 39: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	42,  // 40: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	43,  // 41: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	49,  // 42: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	50,  // 43: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	51,  // 44: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	45,  // 45: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	46,  // 46: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	47,  // 47: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	48,  // 48: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	52,  // 49: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	54,  // 50: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	56,  // 51: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	57,  // 52: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	58,  // 53: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	60,  // 54: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	64,  // 55: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	65,  // 56: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	53,  // 57: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	61,  // 58: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	62,  // 59: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	63,  // 60: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	9,   // 61: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	11,  // 62: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	13,  // 63: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	16,  // 64: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	23,  // 65: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	33,  // 66: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	31,  // 67: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	21,  // 68: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	114, // 69: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	115, // 70: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	116, // 71: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	38,  // 72: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	55,  // 73: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	59,  // 74: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	7,   // 75: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	117, // 76: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	118, // 77: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	119, // 78: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	117, // 79: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	118, // 80: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	120, // 81: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	121, // 82: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	120, // 83: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	120, // 84: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	120, // 85: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	68,  // 86: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	70,  // 87: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	72,  // 88: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	76,  // 89: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	78,  // 90: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	81,  // 91: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	84,  // 92: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	86,  // 93: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	100, // 94: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	102, // 95: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	88,  // 96: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	91,  // 97: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	92,  // 98: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	95,  // 99: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	74,  // 100: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	97,  // 101: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	99,  // 102: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	122, // 103: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	123, // 104: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	108, // 105: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	69,  // 106: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	71,  // 107: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	73,  // 108: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	77,  // 109: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	80,  // 110: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	83,  // 111: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	85,  // 112: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	87,  // 113: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	101, // 114: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	104, // 115: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	89,  // 116: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	94,  // 117: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	96,  // 118: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	75,  // 119: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	98,  // 120: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	89,  // 121: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	115, // 122: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	124, // 123: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	109, // 124: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	109, // 125: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	69,  // 126: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	109, // 127: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	69,  // 128: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	4,   // 129: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	125, // 130: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	117, // 131: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	79,  // 132: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	82,  // 133: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	109, // 134: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	109, // 135: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	90,  // 136: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	120, // 137: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	93,  // 138: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	126, // 139: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	0,   // 140: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	103, // 141: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	1,   // 142: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	106, // 143: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	107, // 144: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	108, // 145: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	146, // [146:146] is the sub-list for method output_type
+	146, // [146:146] is the sub-list for method input_type
+	146, // [146:146] is the sub-list for extension type_name
+	146, // [146:146] is the sub-list for extension extendee
+	0,   // [0:146] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -9702,6 +10017,7 @@ func file_wire_shard_proto_init() {
 		return
 	}
 	file_wire_common_proto_init()
+	file_wire_registration_proto_init()
 	file_wire_shard_proto_msgTypes[4].OneofWrappers = []any{
 		(*Verb_OpenSession)(nil),
 		(*Verb_LeaseIds)(nil),
@@ -9723,6 +10039,10 @@ func file_wire_shard_proto_init() {
 		(*Verb_AdoptSpan)(nil),
 		(*Verb_JoinFile)(nil),
 		(*Verb_OrderNames)(nil),
+		(*Verb_Register)(nil),
+		(*Verb_Unregister)(nil),
+		(*Verb_SetLocks)(nil),
+		(*Verb_Evict)(nil),
 		(*Verb_RemoveSnapshotEdge)(nil),
 		(*Verb_CondemnSpan)(nil),
 		(*Verb_RemoveSpan)(nil),
@@ -9760,6 +10080,9 @@ func file_wire_shard_proto_init() {
 		(*Result_Unlinked)(nil),
 		(*Result_SymlinkMade)(nil),
 		(*Result_NamesOrdered)(nil),
+		(*Result_Registered)(nil),
+		(*Result_LocksSet)(nil),
+		(*Result_Evicted)(nil),
 		(*Result_SpanCondemned)(nil),
 		(*Result_EdgeSeen)(nil),
 		(*Result_OwnerRemoved)(nil),
@@ -9783,6 +10106,8 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_Browse)(nil),
 		(*ShardQuery_CountSafety)(nil),
 		(*ShardQuery_ListUnsafe)(nil),
+		(*ShardQuery_TestLock)(nil),
+		(*ShardQuery_ListRegistrations)(nil),
 	}
 	file_wire_shard_proto_msgTypes[66].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
@@ -9801,6 +10126,8 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_Browse)(nil),
 		(*ShardAnswer_CountSafety)(nil),
 		(*ShardAnswer_ListUnsafe)(nil),
+		(*ShardAnswer_TestLock)(nil),
+		(*ShardAnswer_ListRegistrations)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -10,21 +10,23 @@ import (
 // for every method, verb, query and operation, so whoever adds one must choose its role.
 var permissions = map[wire.Method]*rule{
 	wire.MethodShard: {minRole: auth.Reader, fields: fields(&wire.ShardRequest{}, map[auth.Role]string{
-		auth.Reader:   "shard session sequence lowest verbs holder answered",
+		auth.Reader:   "shard session sequence lowest verbs holder answered client",
+		auth.Client:   "registrations",
 		auth.Operator: "fence steps", // used by the coordinator
 	}, nested{field: "verbs", fields: shardVerbs})},
 	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
 		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
 			"shard_stat files_on_disk", // the last two are for `eggs status`
+		auth.Client:   "test_lock list_registrations",
 		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
-		auth.Reader: "dir name after limit holder",
+		auth.Reader: "dir name after limit holder client",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
 	})})},
 	wire.MethodCdc: {minRole: auth.Reader, fields: fields(&wire.CdcRequest{}, map[auth.Role]string{
-		auth.Reader: "session sequence lowest if_version holder", // present in every request
+		auth.Reader: "session sequence lowest if_version holder client", // present in every request
 		auth.Client: "open_session mkdir rmdir rename_file " +
-			"rename_directory resurrect_directory",
+			"rename_directory resurrect_directory registrations",
 		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key",
 	})},
 	wire.MethodCdcQuery: {minRole: auth.Reader, fields: fields(&wire.CdcQuery{}, map[auth.Role]string{
@@ -37,6 +39,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodWatchRecalls:  {minRole: auth.Reader},
 	wire.MethodKeepLeases:    {minRole: auth.Reader},
 	wire.MethodRenewKey:      {minRole: auth.Reader},
+	wire.MethodHeartbeat:     {minRole: auth.Client},
 	wire.MethodHostGroup:     {minRole: auth.Operator},
 	wire.MethodChangeMembers: {minRole: auth.Operator},
 	wire.MethodQuiet:         {minRole: auth.Operator},
@@ -54,11 +57,11 @@ var permissions = map[wire.Method]*rule{
 var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 	auth.Client: "open_session lease_ids construct add_inline initiate_span certify_span adopt_span " +
 		"join_file link_file order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename " +
-		"undelete",
+		"undelete register unregister set_locks",
 	auth.Operator: "remove_snapshot_edge condemn_span remove_span remove_file remove_directory swap_span widen_span " +
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
-		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory",
+		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict",
 }, nested{field: "set_policy", fields: policyRules})
 
 // policyRules reserve quotas and the root directory's policy, which applies to the whole cluster, for operators.

@@ -1,0 +1,30 @@
+package wire
+
+import "time"
+
+// RegistrationVersion is the first protocol version with registrations.
+const RegistrationVersion = 8
+
+// Times of registrations.
+const (
+	// HeartbeatInterval is how often a client with registrations sends a heartbeat: three may be lost before
+	// RegistrationTrust ends.
+	HeartbeatInterval = 5 * time.Second
+	// RegistrationTrust is how long a client relies on a registration after it sent the request that confirmed it.
+	RegistrationTrust = 20 * time.Second
+	// RegistrationOverdue is how long a leader waits for a heartbeat, or for the answer to a recall, before it may
+	// evict. The margin above RegistrationTrust covers clock drift. A longer time makes others wait longer for a dead
+	// client; a shorter one evicts clients that only stall.
+	RegistrationOverdue = 30 * time.Second
+)
+
+// Limits of registrations. A request that exceeds one fails with Kind TooLarge.
+const (
+	// MaxRegistrations is how many registrations a client may have in one shard. Each heartbeat lists them all.
+	MaxRegistrations = 1024
+	// MaxRegisteredNames is how many names a registration may have reserved, being written and locked, together. One
+	// entry deletes them all when it ends.
+	MaxRegisteredNames = 4096
+	// MaxLockRanges is how many ranges a client may have locked in one file. Each change rewrites them all.
+	MaxLockRanges = 1024
+)
