@@ -4,6 +4,7 @@
 //	w := memcluster.New(t, memcluster.Config{Nodes: 3, Disks: 2})
 //	c := w.Client()             // a client that follows the cluster map, as a mount does
 //	w.Lead(shard.Group(), 1)    // another node leads a shard
+//	w.Elect(shard.Group(), 2)   // and one that knows only what is in the log
 //	w.Lose(wire.MethodShard, 1) // the next request is done, and its answer lost
 //	w.Disk(id).Fail(err)        // a disk answers with an error
 //

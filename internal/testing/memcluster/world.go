@@ -48,11 +48,13 @@ type World struct {
 	moving  atomic.Int64 // the group that Moving named, plus 1; 0: none
 	cdc     *cdc.CDC
 	shards  [eggs.Shards]atomic.Pointer[raftshard.Shard]
+	thaw    atomic.Pointer[chan struct{}] // set by Freeze
 
 	mu      sync.Mutex
 	routes  *wire.Routes
 	changed chan struct{}
 	leaders [eggs.Groups]int // index of a node
+	groups  map[eggs.GroupID]*group
 	disks   map[eggs.DiskID]*Disk
 	order   []*Disk
 	faults  []*fault
@@ -84,7 +86,7 @@ func New(tb testing.TB, cfg Config) *World {
 	require.NoError(tb, err)
 	w := &World{
 		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state,
-		changed: make(chan struct{}), calm: make(chan struct{}),
+		changed: make(chan struct{}), calm: make(chan struct{}), groups: make(map[eggs.GroupID]*group),
 		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int),
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
@@ -159,7 +161,12 @@ func (w *World) group(id eggs.GroupID, m statestore.Machine) *group {
 	if err != nil {
 		panic(err)
 	}
-	return &group{state: gs, index: gs.AppliedIndex(), ctx: w.ctx, begun: time.Now(), wg: &w.wg}
+	g := &group{w: w, state: gs, index: gs.AppliedIndex()}
+	g.newTerm()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.groups[id] = g
+	return g
 }
 
 // Shard returns a shard. Its first use creates it.
