@@ -14,13 +14,17 @@ PATCHED   := $(GO) run ./internal/testing/mutants/overlay $(BIN)/_patched
 VERSION   := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS   := -X eggsfs/eggs.BuildVersion=$(VERSION)
 
+# What the sharing workloads of the fault harness run.
+NEEDS_SHARING := tools/needs.sh fusermount3 ip nft git && \
+  { /usr/bin/python3 -c 'import filelock' 2>/dev/null || tools/needs.sh python3-filelock; }
+
 PREFIX    ?= /usr/local
 # The programs that users get, beside the S3 gateway.
 RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
 .PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
-.PHONY: jepsen jepsen-short jepsen-operator soak
+.PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing programs-sharing soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
 .PHONY: bench bench-large bench-peers bench-s3 mutants proto needs clean
@@ -78,6 +82,12 @@ programs: needs ## git, SQLite, editors, numpy and others change files on a moun
 	@tools/needs.sh git sqlite3 vim emacs nano expect gcc rsync
 	@/usr/bin/python3 -c 'import h5py, numpy' 2>/dev/null || tools/needs.sh python3-h5py python3-numpy
 	$(GO) test -tags programs ./fuse -run TestPrograms -count=1 -timeout=1800s -v
+
+programs-sharing: build ## SQLite, filelock, git, tail and others share files between two and three mounts (3 minutes, as root)
+	@$(NEEDS_SHARING)
+	@for mounts in 2 3; do for behind in false true; do \
+	  $(BIN)/eggsjepsen run --nodes 3 --time 8s --pace 100ms --workload sharing --nemesis none --brief --seed 1 \
+	    --mounts $$mounts --write-behind=$$behind --out run/programs $(JEPSEN) || exit 1; done; done
 
 race: needs ## run the tests under the race detector (minutes)
 	$(GO) test -race -p 2 $(TESTFLAGS) $(PKG)
@@ -183,6 +193,11 @@ jepsen-operator: build ## three nodes, 20 seeds of operator mistakes; reports in
 	@tools/needs.sh fusermount3 ip nft
 	@# 17s is the shortest time in which these seeds have each mistake four times. At this pace repair keeps up on 2 cores.
 	@$(BIN)/eggsjepsen run --nodes 3 --time 17s --pace 200ms --nemesis operator --seed 1 --runs 20 --out run/operator $(JEPSEN)
+
+jepsen-sharing: build ## programs share files between three mounts under faults; SEEDS (30), JOBS (4) at once (20 minutes, as root)
+	@$(NEEDS_SHARING)
+	@$(BIN)/eggsjepsen run --nodes 3 --time 90s --pace 500ms --workload sharing --nemesis sharing --one-write-behind --brief \
+	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/sharing $(JEPSEN)
 
 alerts: build ## inject the fault behind each alert, and check which alerts fire (4 minutes, as root)
 	@tools/needs.sh fusermount3 ip promtool

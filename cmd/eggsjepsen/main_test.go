@@ -31,7 +31,7 @@ func call(args ...string) (string, error) {
 func TestList(t *testing.T) {
 	out, err := call("list")
 	require.NoError(t, err)
-	for _, w := range workload.All() {
+	for _, w := range workload.Known() {
 		if !strings.Contains(out, "  "+w.Name()+" ") || workload.About[w.Name()] == "" {
 			t.Errorf("%s is not explained", w.Name())
 		}
@@ -54,6 +54,7 @@ func TestRefusals(t *testing.T) {
 		{"run", "--nemesis", "none", "--bin", dir, "--out", dir},
 		{"run", "--workload", "x", "--out", dir},
 		{"run", "--nemesis", "operator", "--nodes", "1", "--out", dir},
+		{"run", "--jobs", "0", "--out", dir},
 		{"run", "surplus"},
 		{"judge", filepath.Join(dir, "none")},
 	} {

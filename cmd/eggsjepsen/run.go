@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,12 +30,18 @@ var mixed = []string{
 	"unreadable-blocks", "rot-tables", "clock-jump",
 }
 
+// sharing is what "--nemesis sharing" stands for: the faults that matter to locks and open files.
+var sharing = []string{
+	"kill-mount", "pause-mount", "cut-mount", "leaders", "kill-leader", "freeze", "pause-mount-long", "cut-mount-long",
+}
+
 // flags are the flags of the command run.
 type flags struct {
 	o         harness.Options
 	workloads []string
 	nemeses   []string
 	runs      int
+	jobs      int
 	soak      time.Duration
 }
 
@@ -55,69 +63,140 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.IntVar(&f.o.Nodes, "nodes", 5, "servers, 1 to 9")
 	l.IntVar(&f.o.Voters, "replicas", 3, "voters of each group, 3 or 5")
 	l.DurationVar(&f.o.Time, "time", 2*time.Minute, "how long clients work under faults")
-	l.StringSliceVar(&f.workloads, "workload", []string{"all"}, "names from list, or all")
+	l.StringSliceVar(&f.workloads, "workload", []string{"all"}, "names from list, all (but for sharing), or sharing")
 	l.StringSliceVar(&f.nemeses, "nemesis", []string{"mixed"},
-		"names from list, mixed, all (but for operator mistakes), operator, or none")
+		"names from list, mixed, all (but for long faults and operator mistakes), sharing, operator, or none")
 	l.Uint64Var(&f.o.Seed, "seed", 0, "seed of the fault schedule (default: random)")
 	l.StringVar(&f.o.Out, "out", "run/jepsen", "folder of the report")
 	l.StringVar(&f.o.Bin, "bin", "", "folder of the binaries (default: this one's)")
+	l.StringVar(&f.o.MountBin, "mount-bin", "", "folder of eggsfuse (default: --bin)")
 	l.IntVar(&f.o.Mounts, "mounts", 3, "mounts that files, links and changes go through")
 	l.BoolVar(&f.o.WriteBehind, "write-behind", false,
 		"the mounts write behind; with links none of them is killed, as names may be lost then")
+	l.BoolVar(&f.o.OneBehind, "one-write-behind", false, "only the first mount writes behind")
 	l.BoolVar(&f.o.Cache, "cache", false, "enable the mounts' disk cache")
 	l.DurationVar(&f.o.Pace, "pace", 40*time.Millisecond, "mean pause of each worker between operations")
 	l.BoolVar(&f.o.Loopback, "loopback", false, "no network namespaces: no faults of the network")
 	l.BoolVar(&f.o.Keep, "keep", false, "keep the data of a run that has passed")
+	l.BoolVar(&f.o.Brief, "brief", false, "skip the removal of all files at the end of a run")
+	l.IntVar(&f.jobs, "jobs", 1, "concurrent runs")
 	l.IntVar(&f.runs, "runs", 1, "runs, each with the next seed, in folders by seed below --out")
 	l.DurationVar(&f.soak, "soak", 0, "repeat runs for this long, or until one fails")
 	return cmd
 }
 
+// stagger lies between the starts of concurrent runs, since a set-up takes more CPU than the rest of a run.
+const stagger = 15 * time.Second
+
 func (f *flags) run(ctx context.Context, out io.Writer) error {
+	if f.jobs < 1 {
+		return fmt.Errorf("--jobs %d: must be 1 or more", f.jobs)
+	}
 	if err := f.fill(out); err != nil {
 		return err
 	}
-	begin, passed, failed := time.Now(), 0, 0
-	base, seed := f.o.Out, f.o.Seed
-	for i := 0; i < f.runs || time.Since(begin) < f.soak; i++ {
-		o := f.o
-		o.Seed, o.Log = seed+uint64(i), out
-		if f.runs > 1 || f.soak > 0 {
-			o.Out = filepath.Join(base, fmt.Sprint(o.Seed))
-		}
-		o.Command = command(o)
-		r, err := harness.Run(ctx, o)
-		if err != nil {
-			fmt.Fprintf(out, "seed %d: could not run\n%d passed, %d failed\n", o.Seed, passed, failed)
-			return err
-		}
-		for _, l := range r.Loads {
-			fmt.Fprintf(out, "%-9s %6d acknowledged, %5d refused, %4d unknown, p50 %s, p99 %s, longest gap %s\n",
-				l.Name, l.OK, l.Fail, l.Unknown, round(l.P50), round(l.P99), round(l.Gap))
-		}
-		for _, v := range r.Verdicts {
-			word := "ok    "
-			if !v.OK {
-				word = "FAILED"
-			}
-			fmt.Fprintf(out, "%s %s: %s\n", word, v.Check, v.Text)
-		}
-		fmt.Fprintf(out, "%d faults, report: %s\n", len(r.Faults), filepath.Join(o.Out, "report.html"))
-		if r.Passed {
-			passed++
-			continue
-		}
-		failed++
-		fmt.Fprintf(out, "run it again: %s\n", o.Command)
-		if f.soak > 0 {
+	s := &series{flags: f, out: out, begin: time.Now()}
+	var wg sync.WaitGroup
+	for job := range f.jobs {
+		if job > 0 && (job >= f.runs && f.soak == 0 || !sleep(ctx, stagger)) {
 			break
 		}
+		wg.Go(func() {
+			for o, ok := s.next(); ok; o, ok = s.next() {
+				s.run(ctx, o)
+			}
+		})
 	}
-	fmt.Fprintf(out, "%d passed, %d failed\n", passed, failed)
-	if failed > 0 {
+	wg.Wait()
+	fmt.Fprintf(out, "%d passed, %d failed\n", s.passed, s.failed)
+	if s.err == nil && s.failed > 0 {
 		return errFailed
 	}
-	return nil
+	return s.err
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// series is the state of the runs of one command.
+type series struct {
+	*flags
+	out   io.Writer
+	begin time.Time
+
+	mu                      sync.Mutex
+	started, passed, failed int
+	err                     error // of the first run that could not be done
+}
+
+// next returns the options of the next run, if there is one.
+func (s *series) next() (o harness.Options, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err != nil || s.soak > 0 && s.failed > 0 || s.started >= s.runs && time.Since(s.begin) >= s.soak {
+		return o, false
+	}
+	o = s.o
+	o.Seed += uint64(s.started)
+	s.started++
+	if s.runs > 1 || s.soak > 0 {
+		o.Out = filepath.Join(o.Out, fmt.Sprint(o.Seed))
+	}
+	o.Command, o.Log = command(o), s.out
+	return o, true
+}
+
+// run does one run and prints its result. Of concurrent runs each prints its log when it ends.
+func (s *series) run(ctx context.Context, o harness.Options) {
+	var log lockedBuffer
+	if s.jobs > 1 {
+		o.Log = &log
+	}
+	r, err := harness.Run(ctx, o)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, _ = log.buffer.WriteTo(s.out)
+	if err != nil {
+		fmt.Fprintf(s.out, "seed %d: could not run\n", o.Seed)
+		s.err = cmp.Or(s.err, err)
+		return
+	}
+	for _, l := range r.Loads {
+		fmt.Fprintf(s.out, "%-9s %6d acknowledged, %5d refused, %4d unknown, p50 %s, p99 %s, longest gap %s\n",
+			l.Name, l.OK, l.Fail, l.Unknown, round(l.P50), round(l.P99), round(l.Gap))
+	}
+	for _, v := range r.Verdicts {
+		word := "ok    "
+		if !v.OK {
+			word = "FAILED"
+		}
+		fmt.Fprintf(s.out, "%s %s: %s\n", word, v.Check, v.Text)
+	}
+	fmt.Fprintf(s.out, "%d faults, report: %s\n", len(r.Faults), filepath.Join(o.Out, "report.html"))
+	if r.Passed {
+		s.passed++
+		return
+	}
+	s.failed++
+	fmt.Fprintf(s.out, "run it again: %s\n", o.Command)
+}
+
+// lockedBuffer is a buffer that concurrent faults can log to.
+type lockedBuffer struct {
+	mu     sync.Mutex
+	buffer bytes.Buffer
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.buffer.Write(p)
 }
 
 func round(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
@@ -145,17 +224,19 @@ func (f *flags) fill(out io.Writer) error {
 	f.o.Bin = cmp.Or(f.o.Bin, filepath.Dir(self))
 	f.o.Seed = cmp.Or(f.o.Seed, uint64(1+rand.IntN(1_000_000)))
 	for _, w := range f.workloads {
-		if w == "all" {
-			for _, each := range workload.All() {
-				f.o.Workloads = append(f.o.Workloads, each.Name())
-			}
-			continue
+		group, ok := map[string][]workload.Workload{"all": workload.All(), "sharing": workload.Sharing()}[w]
+		for _, each := range group {
+			f.o.Workloads = append(f.o.Workloads, each.Name())
 		}
-		f.o.Workloads = append(f.o.Workloads, w)
+		if !ok {
+			f.o.Workloads = append(f.o.Workloads, w)
+		}
 	}
 	for _, n := range f.nemeses {
 		switch n {
 		case "none":
+		case "sharing":
+			f.o.Nemeses = append(f.o.Nemeses, sharing...)
 		case "mixed", "all", "operator":
 			some := f.possible(n, out)
 			if len(some) == 0 {
@@ -184,7 +265,7 @@ func (f *flags) possible(group string, out io.Writer) []string {
 	if f.o.Nodes < 5 {
 		not |= nemesis.Five
 	}
-	if f.o.Mounts == 0 || f.o.WriteBehind && slices.Contains(f.o.Workloads, "links") {
+	if f.o.Mounts == 0 || (f.o.WriteBehind || f.o.OneBehind) && slices.Contains(f.o.Workloads, "links") {
 		not |= nemesis.Mounts
 	}
 	if !harness.HasClock(f.o.Bin) {
@@ -193,7 +274,7 @@ func (f *flags) possible(group string, out io.Writer) []string {
 	var some, left []string
 	for _, k := range nemesis.Kinds() {
 		switch {
-		case k.Operator() != (group == "operator"):
+		case k.Operator() != (group == "operator"), k.Long():
 		case group == "mixed" && !slices.Contains(mixed, k.Name):
 		case k.Needs&not != 0:
 			left = append(left, k.Name)
@@ -216,6 +297,15 @@ func command(o harness.Options) string {
 	if o.WriteBehind {
 		s += " --write-behind"
 	}
+	if o.OneBehind {
+		s += " --one-write-behind"
+	}
+	if o.MountBin != "" {
+		s += " --mount-bin " + o.MountBin
+	}
+	if o.Brief {
+		s += " --brief"
+	}
 	if o.Cache {
 		s += " --cache"
 	}
@@ -232,6 +322,10 @@ func listCommand() *cobra.Command {
 			out := cmd.OutOrStdout()
 			fmt.Fprintln(out, "Workloads:")
 			for _, w := range workload.All() {
+				fmt.Fprintf(out, "  %-18s %s\n", w.Name(), workload.About[w.Name()])
+			}
+			fmt.Fprintln(out, "\nWorkloads of programs that share files between mounts (the group sharing):")
+			for _, w := range workload.Sharing() {
 				fmt.Fprintf(out, "  %-18s %s\n", w.Name(), workload.About[w.Name()])
 			}
 			fmt.Fprintln(out, "\nFaults (* is among mixed):")
@@ -267,7 +361,7 @@ func judgeCommand() *cobra.Command {
 				return err
 			}
 			passed, failed := 0, 0
-			for _, w := range workload.All() {
+			for _, w := range workload.Known() {
 				some := history.Of(events, w.Name())
 				if len(some) == 0 {
 					continue

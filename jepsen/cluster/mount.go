@@ -115,6 +115,20 @@ func (m *Mount) Kill() {
 	_ = syscall.Unmount(m.Dir, syscall.MNT_DETACH)
 }
 
+// Pause is SIGSTOP of the daemon: the programs that use the mount wait, and the nodes hear nothing from it.
+func (m *Mount) Pause() { m.signal(syscall.SIGSTOP) }
+
+// Resume is SIGCONT.
+func (m *Mount) Resume() { m.signal(syscall.SIGCONT) }
+
+func (m *Mount) signal(s syscall.Signal) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.cmd != nil {
+		_ = m.cmd.Process.Signal(s)
+	}
+}
+
 // Close unmounts and waits for the daemon, which is killed when that takes too long.
 func (m *Mount) Close() {
 	m.mu.Lock()

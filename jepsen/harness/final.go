@@ -33,6 +33,7 @@ func (r *run) checkFinalState(ctx context.Context) {
 	defer cancel()
 	for i, w := range r.loads {
 		r.say("final state of %s", w.Name())
+		r.envs[i].Faults = faultEvents(r.rep.Faults)
 		if err := w.Final(fctx, r.envs[i]); err != nil {
 			r.expect(w.Name()+": final state", "", err)
 		}

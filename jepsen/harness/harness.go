@@ -43,8 +43,17 @@ const (
 	moreTime    = 40 * time.Second // for workloads that have done too few operations
 	longRun     = time.Minute      // a run of this length or more must have done these to count:
 	leastFaults = 3
-	leastAcked  = 1000 // of each workload
+	leastBusy   = 1000 // acknowledged operations of each workload
+	leastShared = 10   // or of a sharing workload, which mostly waits for locks and long faults
 )
+
+// leastAcked is how many operations of a workload a long run must have acknowledged.
+func leastAcked(name string) int {
+	if workload.Shares(name) {
+		return leastShared
+	}
+	return leastBusy
+}
 
 // Options say what to run.
 type Options struct {
@@ -57,8 +66,9 @@ type Options struct {
 	Nemeses   []string
 	Seed      uint64
 	Mounts    int
-	// WriteBehind has the mounts write behind.
-	WriteBehind bool
+	MountBin  string // directory of eggsfuse, if it is not Bin
+	// WriteBehind has the mounts write behind, and OneBehind only the first one.
+	WriteBehind, OneBehind bool
 	// Cache gives each mount a cache on the disk, which it finds again after it was killed.
 	Cache    bool
 	Pace     time.Duration // mean pause of a worker between operations
@@ -158,11 +168,14 @@ func (r *run) check() error {
 		return errors.New("harness: these binaries have no clock to set")
 	}
 	for _, name := range r.o.Workloads {
-		i := slices.IndexFunc(workload.All(), func(w workload.Workload) bool { return w.Name() == name })
+		i := slices.IndexFunc(workload.Known(), func(w workload.Workload) bool { return w.Name() == name })
 		if i < 0 {
 			return fmt.Errorf("harness: there is no workload %q; see eggsjepsen list", name)
 		}
-		r.loads = append(r.loads, workload.All()[i])
+		if workload.Shares(name) && r.o.Mounts < 2 {
+			return fmt.Errorf("harness: the workload %s needs two mounts or more", name)
+		}
+		r.loads = append(r.loads, workload.Known()[i])
 	}
 	if r.needs&nemesis.Mounts != 0 && r.o.Mounts == 0 {
 		r.o.Mounts = 1
@@ -260,7 +273,7 @@ func (r *run) endWorkloads(ctx context.Context, ends []context.CancelFunc) {
 		more := r.o.Time >= longRun && time.Now().Before(limit) && ctx.Err() == nil
 		short := false
 		for i, w := range r.loads {
-			if more && r.rec.Acked(w.Name()) < leastAcked {
+			if more && r.rec.Acked(w.Name()) < leastAcked(w.Name()) {
 				short = true
 			} else {
 				ends[i]()

@@ -39,7 +39,7 @@ func (r *run) countOverlaps(events []history.Event) {
 			continue
 		}
 		for _, e := range events {
-			if e.Op != "init" && e.Op != "final" && e.Begin < f.End && e.End > f.Begin {
+			if e.Operation() && e.Begin < f.End && e.End > f.Begin {
 				f.Met++
 			}
 		}
@@ -80,10 +80,10 @@ func sufficient(total time.Duration, loads []report.Load, faults []nemesis.Injec
 			})
 		}
 		for _, l := range loads {
-			if l.OK < leastAcked {
+			if least := leastAcked(l.Name); l.OK < least {
 				all = append(all, check.Verdict{
 					Check: "worth", Text: fmt.Sprintf("%s: %d acknowledged operations, a run needs %d to show anything",
-						l.Name, l.OK, leastAcked),
+						l.Name, l.OK, least),
 				})
 			}
 		}

@@ -1,12 +1,12 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"eggsfs/client"
@@ -101,23 +101,25 @@ func (r *run) open(ctx context.Context) error {
 		r.clients = append(r.clients, c)
 	}
 	var dirs []string
-	flags := []string{"--dir-timeout", "0"} // the kernel asks each time, so answers are linearizable
-	if r.o.WriteBehind {
-		flags = append(flags, "--write-behind")
-	}
 	for i := range r.o.Mounts {
-		own := flags
+		var own []string
+		if !r.onlySharing() { // the kernel asks each time, so answers are linearizable
+			own = append(own, "--dir-timeout", "0")
+		}
+		if r.writesBehind(i) {
+			own = append(own, "--write-behind")
+		}
 		if i == r.o.Mounts-1 { // larger files than this are changed on the disk, or sent before their close
-			own = append(slices.Clone(flags), "--file-memory", "64KiB")
+			own = append(own, "--file-memory", "64KiB")
 		}
 		if r.o.Cache {
 			dir, err := filepath.Abs(filepath.Join(r.o.Out, "data", fmt.Sprint("cache", i+1)))
 			if err != nil {
 				return err
 			}
-			own = append(slices.Clone(own), "--cache-dir", dir, "--cache-size", cacheSize)
+			own = append(own, "--cache-dir", dir, "--cache-size", cacheSize)
 		}
-		m, err := r.cluster.Mount(own...)
+		m, err := r.cluster.MountOf(cmp.Or(r.o.MountBin, r.o.Bin), own...)
 		if err != nil {
 			return err
 		}
@@ -136,7 +138,8 @@ func (r *run) open(ctx context.Context) error {
 		e := &workload.Env{
 			Clients: r.clients[:clients], Mounts: dirs, Recorder: r.rec, Seed: r.o.Seed + uint64(i)<<32, Base: base.ID,
 			Path: "/" + w.Name(), Out: r.o.Out, Web: web, Pace: r.o.Pace, MountIO: r.o.MountIO,
-			Keep: r.setRetention, Set: r.setPolicy, WriteBehind: r.o.WriteBehind,
+			Keep: r.setRetention, Set: r.setPolicy, WriteBehind: r.o.WriteBehind || r.o.OneBehind,
+			WritesBehind: r.writesBehind,
 			StoppedSince: func(mount int, t time.Time) bool { return r.mounts[mount].StoppedSince(t) },
 		}
 		if err := w.Setup(ctx, e); err != nil {

@@ -46,6 +46,12 @@ type Event struct {
 	Kind     string            `json:"kind,omitempty"` // of the error
 }
 
+// Operation reports whether a client did this during the run. Other events describe the initial state, the final state,
+// or a fault.
+func (e Event) Operation() bool {
+	return e.Op != "init" && e.Op != "final" && e.Op != "unfinished" && e.Op != "fault"
+}
+
 // String is the event as a line for people.
 func (e Event) String() string {
 	s := fmt.Sprintf("%9.3fs +%-9s p%-3d %s %s", float64(e.Begin)/1e9,

@@ -32,6 +32,9 @@ var clientKinds = []Kind{
 	{"remount", "a mount is ended by SIGTERM, and mounted again", Mounts, "mount", remount},
 	{"drop-caches", "the kernel forgets pages and names", Mounts, "mount", dropCaches},
 	{"cut-mount", "a mount and the nodes do not hear each other", Mounts | Network, "mount", cutMount},
+	{"pause-mount", "SIGSTOP of a mount's daemon, then SIGCONT", Mounts, "mount", pauseMount},
+	{"cut-mount-long", "cut-mount for 40 s: the mount is evicted", Mounts | Network, "mount", cutMount},
+	{"pause-mount-long", "pause-mount for 40 s: the mount is evicted", Mounts, "mount", pauseMount},
 }
 
 // killClients starts programs that write files, and kills them at random moments. In the end each file is there
@@ -99,15 +102,24 @@ func (t *Target) checkFiles(ctx context.Context, dir eggs.InodeID, want []byte) 
 }
 
 func killMount(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
-	m := t.Mounts[rng.IntN(len(t.Mounts))]
+	i := rng.IntN(len(t.Mounts))
+	m := t.Mounts[i]
 	m.Kill()
-	return &activeFault{what: m.Dir, heal: m.Start}, nil
+	return &activeFault{what: m.Dir, mount: i + 1, heal: m.Start}, nil
+}
+
+func pauseMount(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
+	i := rng.IntN(len(t.Mounts))
+	m := t.Mounts[i]
+	m.Pause()
+	return &activeFault{what: m.Dir, mount: i + 1, heal: func() error { m.Resume(); return nil }}, nil
 }
 
 func remount(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
-	m := t.Mounts[rng.IntN(len(t.Mounts))]
+	i := rng.IntN(len(t.Mounts))
+	m := t.Mounts[i]
 	m.Close()
-	return &activeFault{what: m.Dir, heal: m.Start}, nil
+	return &activeFault{what: m.Dir, mount: i + 1, heal: m.Start}, nil
 }
 
 // dropCaches has the kernel forget what it can, at the fault's begin and end. That is about the whole machine.
@@ -117,6 +129,11 @@ func dropCaches(context.Context, *Target, *rand.Rand) (*activeFault, error) {
 }
 
 func cutMount(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
-	m := t.Mounts[rng.IntN(len(t.Mounts))]
-	return t.cut(netns.Between([]int{m.Net}, t.aliveNodes(rng)), m.Dir)
+	i := rng.IntN(len(t.Mounts))
+	m := t.Mounts[i]
+	f, err := t.cut(netns.Between([]int{m.Net}, t.aliveNodes(rng)), m.Dir)
+	if err == nil {
+		f.mount = i + 1
+	}
+	return f, err
 }

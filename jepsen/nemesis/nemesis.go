@@ -49,15 +49,17 @@ var errSkipped = errors.New("left out")
 
 // activeFault is a fault that was injected and is not healed yet.
 type activeFault struct {
-	what string
-	heal func() error
-	met  func() uint64 // how many packets or calls it has hit; nil: the operations under way are counted
+	what  string
+	mount int // that it hits, from 1; 0: none
+	heal  func() error
+	met   func() uint64 // how many packets or calls it has hit; nil: the operations under way are counted
 }
 
 // Injected is one fault as it happened.
 type Injected struct {
 	Kind  string `json:"kind"`
 	What  string `json:"what"`
+	Mount int    `json:"mount,omitempty"` // that it hit, from 1
 	Seed  uint64 `json:"seed"`
 	Begin int64  `json:"begin"` // ns of the run's clock
 	End   int64  `json:"end"`
@@ -166,7 +168,7 @@ func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under f
 		in.Err = err.Error()
 		return in, fmt.Errorf("%s could not be injected: %w", s.Kind, err)
 	}
-	in.What = r.what
+	in.What, in.Mount = r.what, r.mount
 	say("%s: %s for %s, %d operations under way", s.Kind, r.what, s.For.Round(100*time.Millisecond), under())
 	sleep(ctx, s.For)
 	if r.met != nil {

@@ -29,7 +29,7 @@ func TestSchedule(t *testing.T) {
 	if slices.Sort(kinds); len(slices.Compact(slices.Clone(kinds))) != len(kinds) {
 		t.Fatal("two kinds have one name")
 	}
-	kinds = slices.DeleteFunc(kinds, func(name string) bool { return kindNamed(name).Operator() })
+	kinds = slices.DeleteFunc(kinds, func(name string) bool { return kindNamed(name).Operator() || kindNamed(name).Long() })
 	for seed := range uint64(200) {
 		total := 60 * time.Second
 		steps, err := Schedule(kinds[:5], total, seed)
@@ -60,6 +60,29 @@ func TestSchedule(t *testing.T) {
 	}
 	if steps, _ := Schedule(kinds, 5*time.Second, 1); len(steps) != 0 {
 		t.Fatalf("%d faults when there is no time to meet them", len(steps))
+	}
+}
+
+// TestScheduleOfLongFaults: a run has one long fault in full, and time to recover from it. Consecutive seeds cover all.
+func TestScheduleOfLongFaults(t *testing.T) {
+	kinds, total := []string{"freeze", "kill-mount", "pause-mount-long", "leaders"}, 90*time.Second
+	for seed := range uint64(50) {
+		steps, err := Schedule(kinds, total, seed)
+		require.NoError(t, err)
+		long := slices.DeleteFunc(slices.Clone(steps), func(s Step) bool { return !kindNamed(s.Kind).Long() })
+		want := kinds[seed%2*2]
+		if len(long) != 1 || long[0].Kind != want || long[0].For != longFaults[want] || len(steps) < 3 {
+			t.Fatalf("seed %d: %+v", seed, steps)
+		}
+		end := long[0].At + long[0].For + recovery
+		for _, s := range steps {
+			if s.At > long[0].At && s.At < end || max(end, s.At+s.For) > total {
+				t.Fatalf("seed %d: %+v is too late, or too close to %+v", seed, s, long[0])
+			}
+		}
+	}
+	if _, err := Schedule([]string{"freeze"}, 50*time.Second, 1); err == nil {
+		t.Fatal("a freeze is scheduled without time to recover")
 	}
 }
 

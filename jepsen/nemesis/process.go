@@ -33,6 +33,7 @@ var processKinds = []Kind{
 		"pause-minority", "SIGSTOP of as many as the others can do without", Many, "process",
 		pauseSome(func(n int) int { return (n - 1) / 2 }),
 	},
+	{"freeze", "SIGSTOP of every node for 45 s", 0, "process", pauseSome(func(n int) int { return n })},
 	{
 		"leaders", "storm: whoever leads the coordinator or a shard is stopped for a moment, again and again", Many,
 		"process", leaderStorm,

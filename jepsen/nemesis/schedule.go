@@ -24,8 +24,20 @@ const (
 	overlap  = 4               // one in so many begins before the last has ended
 )
 
+// longFaults are the kinds that outlast the 30 s after which a silent mount is evicted, and their durations.
+var longFaults = map[string]time.Duration{
+	"freeze": 45 * time.Second, "pause-mount-long": 40 * time.Second, "cut-mount-long": 40 * time.Second,
+}
+
+// recovery is the time without a new fault after a long one.
+const recovery = 10 * time.Second
+
+// Long reports whether the fault lasts longer than a silent mount keeps its locks.
+func (k Kind) Long() bool { return longFaults[k.Name] > 0 }
+
 // Schedule makes a schedule from a seed. Every kind comes once before any comes twice. No fault begins when less than
-// twice the shortest fault's time is left.
+// twice the shortest fault's time is left. Of the long kinds a schedule has one, and consecutive seeds take them in
+// turn.
 func Schedule(kinds []string, total time.Duration, seed uint64) ([]Step, error) {
 	for _, k := range kinds {
 		if kindNamed(k) == nil {
@@ -36,6 +48,35 @@ func Schedule(kinds []string, total time.Duration, seed uint64) ([]Step, error) 
 				"other faults would change", kinds[0], k)
 		}
 	}
+	isLong := func(name string) bool { return kindNamed(name).Long() }
+	long := slices.DeleteFunc(slices.Clone(kinds), func(name string) bool { return !isLong(name) })
+	if len(long) == 0 {
+		return shortSteps(kinds, total, seed), nil
+	}
+	s := Step{At: firstAt, Kind: long[seed%uint64(len(long))]}
+	s.For = longFaults[s.Kind]
+	if least := firstAt + s.For + recovery; total < least {
+		return nil, fmt.Errorf("nemesis: %s needs a run of %s or more", s.Kind, least)
+	}
+	return insert(shortSteps(slices.DeleteFunc(slices.Clone(kinds), isLong), total-s.For-recovery, seed), s, seed), nil
+}
+
+// insert puts a long step in the place of a random other one, and delays that and the later ones.
+func insert(steps []Step, long Step, seed uint64) []Step {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	long.Seed = rng.Uint64()
+	if len(steps) == 0 {
+		return []Step{long}
+	}
+	at := rng.IntN(len(steps))
+	long.At = steps[at].At
+	for i := at; i < len(steps); i++ {
+		steps[i].At += long.For + recovery
+	}
+	return slices.Insert(steps, at, long)
+}
+
+func shortSteps(kinds []string, total time.Duration, seed uint64) []Step {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var steps []Step
 	var order []string
@@ -54,5 +95,5 @@ func Schedule(kinds []string, total time.Duration, seed uint64) ([]Step, error) 
 		}
 		at += next
 	}
-	return steps, nil
+	return steps
 }

@@ -55,7 +55,7 @@ func Count(name string, events []history.Event) Load {
 	var took []int64
 	var ends []int64
 	for _, e := range events {
-		if e.Op == "init" || e.Op == "final" {
+		if !e.Operation() {
 			continue
 		}
 		switch e.Outcome {

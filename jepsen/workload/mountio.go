@@ -49,6 +49,10 @@ type answer struct {
 	Lines   []uint64 `json:"lines,omitempty"`
 	Damage  string   `json:"damage,omitempty"`  // of the lines
 	Changed bool     `json:"changed,omitempty"` // the file changed while it was read
+
+	// Of sharing.py.
+	Refused bool `json:"refused,omitempty"` // the workload expects the error, and the request had no effect
+	Late    bool `json:"late,omitempty"`    // write(2) succeeded, and close(2) failed with EDQUOT
 }
 
 // ServeMount is the separate process: it answers requests until in ends.
@@ -125,6 +129,7 @@ type mountProcess struct {
 
 func startMount(command []string) (*mountProcess, error) {
 	p := &mountProcess{cmd: exec.Command(command[0], command[1:]...)}
+	p.cmd.Stderr = os.Stderr
 	in, err := p.cmd.StdinPipe()
 	if err != nil {
 		return nil, err

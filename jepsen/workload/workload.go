@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,8 +46,15 @@ type Env struct {
 	// StoppedSince reports whether one of Mounts has been shut down by SIGTERM since t.
 	StoppedSince func(mount int, t time.Time) bool
 
-	WriteBehind bool // a file is safe after fsync(2), or when another mount has seen it
-	token       atomic.Uint64
+	// WriteBehind says that a mount has write-behind. A file is then safe after fsync(2), or when another mount has
+	// seen it.
+	WriteBehind bool
+	// WritesBehind reports whether one of Mounts has write-behind.
+	WritesBehind func(mount int) bool
+	// Faults are the run's faults as the checkers of Sharing need them. They are set before Final.
+	Faults []history.Event
+
+	token atomic.Uint64
 }
 
 // Workload is one kind of load and its checks.
@@ -63,11 +71,19 @@ type Workload interface {
 	Check(events []history.Event, out string) []check.Verdict
 }
 
-// All are the workloads, in the order of the help.
+// All are the workloads that a run has by default, in the order of the help.
 func All() []Workload {
 	return []Workload{
 		&names{}, &links{}, &tree{}, &files{}, &bank{}, &ledger{}, &blocks{}, &undelete{}, &replicas{}, &changes{},
 	}
+}
+
+// Known are the workloads of All and of Sharing.
+func Known() []Workload { return append(All(), Sharing()...) }
+
+// Shares reports whether a workload is one of Sharing.
+func Shares(name string) bool {
+	return slices.ContainsFunc(Sharing(), func(w Workload) bool { return w.Name() == name })
 }
 
 // About is a line of help for each workload.
@@ -82,6 +98,17 @@ var About = map[string]string{
 	"undelete": "files removed and brought back: gone, and there again with all their bytes",
 	"replicas": "state hashes of replicas at the same entry are the same",
 	"changes":  "files that mounts append to and change in place: no line lost or torn, each version whole",
+
+	"sqlite":   "SQLite transfers and integrity checks on every mount: no commit lost, no damage",
+	"wal":      "the same in WAL mode",
+	"filelock": "a counter under a lock of Python's filelock: one holder, no update lost",
+	"flock":    "a counter that is changed in place under flock(2): one holder, no update lost",
+	"excl":     "a counter under a lock file made with O_EXCL: one winner, no update lost",
+	"git":      "concurrent pushes to one bare repository: no accepted push lost",
+	"ranks":    "each mount writes its part of one file: no part lost",
+	"tail":     "tail -f of job > out on another mount: every line once, in order, and soon",
+	"quota":    "logs at a full quota: write(2) refuses a line, or it is kept",
+	"rmdir":    "jobs write into directories that other mounts try to remove: no result lost",
 }
 
 // record runs one operation and records it. f adds the answer to the event.

@@ -1,0 +1,429 @@
+"""A program on one mount, for the sharing workloads. It answers one JSON request per line of its input.
+
+A request with a path begins an operation and changes to that directory. All other names are relative to it, so an
+operation never continues on a mount that has replaced a killed one. A refusal is an error that the workload expects.
+After any other error the workload ends the program, as most programs would end.
+"""
+
+import errno
+import fcntl
+import json
+import os
+import sys
+import time
+
+LINE = 100  # bytes
+PART = 50 * LINE  # bytes of a rank; parts share pages
+PATIENCE = 2  # seconds that a program waits for a lock before it reports EAGAIN
+ACCOUNTS = 5
+
+
+class Refused(OSError):
+    """The operation had no effect, and the program can continue."""
+
+
+def line(number):
+    return b"%0*d\n" % (LINE - 1, number)
+
+
+def parse(data):
+    lines = []
+    for at in range(0, len(data), LINE):
+        text = data[at : at + LINE]
+        if len(text) != LINE or not text[:-1].isdigit() or text[-1:] != b"\n":
+            return {"lines": lines, "damage": f"at byte {at} of {len(data)}: {text[-40:]!r} is not a line"}
+        lines.append(int(text))
+    return {"lines": lines}
+
+
+def content(name):
+    try:
+        with open(name, "rb") as f:
+            return f.read()
+    except FileNotFoundError:
+        return b""
+
+
+def write(fd, data):
+    while data:
+        data = data[os.write(fd, data) :]
+
+
+def sync_directory(q):
+    if q["sync"]:
+        fd = os.open(".", os.O_RDONLY)
+        os.fsync(fd)
+        os.close(fd)
+
+
+def close(fd, q):
+    if q["sync"]:
+        os.fsync(fd)
+    os.close(fd)
+
+
+class Program:
+    """A program that updates shared state has take, which reads it, and commit, which adds a line to it."""
+
+    def init(self, q):
+        pass
+
+    def read(self, q):
+        return parse(content(q["name"]))
+
+    def exit(self):
+        pass
+
+
+class Flock(Program):
+    """Locks the counter itself, and changes it in place. Only the unlock makes the change visible."""
+
+    def init(self, q):
+        close(os.open(q["name"], os.O_WRONLY | os.O_CREAT, 0o644), q)
+
+    def take(self, q):
+        self.fd = os.open(q["name"], os.O_RDWR)
+        fcntl.flock(self.fd, fcntl.LOCK_EX)
+        self.data = os.pread(self.fd, 1 << 20, 0)
+        return parse(self.data)
+
+    def commit(self, q):
+        os.pwrite(self.fd, line(q["lines"][0]), len(self.data))
+        fcntl.flock(self.fd, fcntl.LOCK_UN)
+        os.close(self.fd)
+
+
+class Filelock(Program):
+    """Replaces the counter under a lock of the package filelock."""
+
+    def take(self, q):
+        import filelock
+
+        self.lock = filelock.FileLock(q["name"] + ".lock")
+        try:
+            self.lock.acquire(timeout=PATIENCE, poll_interval=0.2)
+        except filelock.Timeout:
+            raise Refused(errno.EAGAIN, "the lock is held") from None
+        self.data = content(q["name"])
+        return parse(self.data)
+
+    def commit(self, q):
+        with open(q["name"] + ".new", "wb") as f:
+            f.write(self.data + line(q["lines"][0]))
+        os.rename(q["name"] + ".new", q["name"])
+        self.lock.release()
+
+
+class Excl(Program):
+    """Writes the next counter into a lock file that it creates with O_EXCL, and renames that."""
+
+    def take(self, q):
+        limit = time.monotonic() + PATIENCE
+        while True:
+            try:
+                self.fd = os.open(q["name"] + ".lock", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o644)
+                break
+            except FileExistsError:
+                if time.monotonic() > limit:
+                    raise Refused(errno.EAGAIN, "the lock file exists") from None
+                time.sleep(0.2)
+        self.data = content(q["name"])
+        return parse(self.data)
+
+    def commit(self, q):
+        write(self.fd, self.data + line(q["lines"][0]))
+        os.close(self.fd)
+        os.rename(q["name"] + ".lock", q["name"])
+        sync_directory(q)
+
+    def unlock(self, q):
+        remove(q["name"] + ".lock")
+        sync_directory(q)
+
+
+def remove(name):
+    try:
+        os.unlink(name)
+    except FileNotFoundError:
+        pass
+
+
+def transfer(number):
+    """Returns the source, the destination and the amount of a transfer."""
+    return number % ACCOUNTS, number // 7 % ACCOUNTS, 1 + number % 97
+
+
+class Sqlite(Program):
+    """Transfers between accounts, with SQLite's default settings. Its connection and page cache stay open."""
+
+    mode = "delete"
+    db = None
+
+    def transaction(self, q, steps):
+        import sqlite3
+
+        try:
+            self.db = self.db or sqlite3.connect(q["name"], timeout=PATIENCE, isolation_level=None)
+            result = steps()
+        except sqlite3.Error as e:
+            if e.sqlite_errorcode & 0xFF != sqlite3.SQLITE_BUSY:
+                # SQLite hides the errno. It reports a read that fails with EIO as a malformed database.
+                raise OSError(errno.EIO, f"{e.sqlite_errorname}: {e}") from None
+            self.exit()
+            raise Refused(errno.EAGAIN, str(e)) from None
+        if self.mode == "wal" and not self.db.in_transaction:
+            self.exit()  # while it is open, the database is busy on other mounts
+        return result
+
+    def init(self, q):
+        script = f"""
+            pragma journal_mode={self.mode};
+            create table accounts(id integer primary key, balance);
+            create table transfers(seq integer primary key, number unique, padding);
+            insert into accounts values {",".join(f"({i}, 0)" for i in range(ACCOUNTS))};"""
+        self.transaction(q, lambda: self.db.executescript(script).close())
+        sync_directory(q)
+
+    def audit(self):
+        lines = [n for n, in self.db.execute("select number from transfers order by seq")]
+        want = [0] * ACCOUNTS
+        for source, destination, amount in map(transfer, lines):
+            want[source] -= amount
+            want[destination] += amount
+        got = [b for b, in self.db.execute("select balance from accounts order by id")]
+        return {"lines": lines, "damage": "" if got == want else f"the balances are {got}, want {want}"}
+
+    def take(self, q):
+        def steps():
+            self.db.execute("begin immediate")
+            return self.audit()
+
+        return self.transaction(q, steps)
+
+    def commit(self, q):
+        def steps():
+            source, destination, amount = transfer(q["lines"][0])
+            self.db.execute("update accounts set balance = balance - ? where id = ?", (amount, source))
+            self.db.execute("update accounts set balance = balance + ? where id = ?", (amount, destination))
+            self.db.execute("insert into transfers(number, padding) values (?, randomblob(500))", q["lines"])
+            self.db.execute("commit")
+
+        self.transaction(q, steps)
+
+    def read(self, q):
+        def steps():
+            self.db.execute("begin")
+            answer = self.audit()
+            found = "; ".join(text for text, in self.db.execute("pragma integrity_check"))
+            if "error code=" in found:  # a page could not be read
+                raise OSError(errno.EIO, found)
+            if found != "ok":
+                answer["damage"] = "integrity_check: " + found
+            self.db.execute("commit")
+            return answer
+
+        return self.transaction(q, steps)
+
+    def exit(self):
+        if self.db:
+            self.db.close()
+            self.db = None
+
+
+class Wal(Sqlite):
+    mode = "wal"
+
+
+class Git(Program):
+    """Pushes a commit on top of the branch that it has fetched. The subject of a commit is its line."""
+
+    lost_race = ("(fetch first)", "(non-fast-forward)", "but expected", "File exists")
+    local = None
+
+    def git(self, *args, refusals=()):
+        import subprocess
+
+        env = {"PATH": os.environ["PATH"], "GIT_CONFIG_NOSYSTEM": "1", "LC_ALL": "C"}
+        settings = ["-c", "user.name=jepsen", "-c", "user.email=jepsen@example.org", "-c", "maintenance.auto=false"]
+        done = subprocess.run(["git", *settings, *args], env=env, input="", capture_output=True, text=True)
+        if done.returncode == 0:
+            return done.stdout.strip()
+        if any(text in done.stderr for text in refusals):
+            raise Refused(errno.EAGAIN, done.stderr)
+        raise OSError(errno.EIO, done.stderr)
+
+    def init(self, q):
+        self.git("init", "-q", "--bare", "--template=", "-b", "main", q["name"])
+        self.git("-C", q["name"], "config", "receive.autogc", "false")
+        first = self.git("-C", q["name"], "commit-tree", "-m", "0", self.git("-C", q["name"], "mktree"))
+        self.git("-C", q["name"], "update-ref", "refs/heads/main", first)
+        sync_directory(q)
+
+    def log(self, repository, branch):
+        subjects = self.git(f"--git-dir={repository}", "log", "--reverse", "--format=%s", branch)
+        return {"lines": [int(s) for s in subjects.split()[1:]]}
+
+    def take(self, q):
+        if not self.local:
+            import tempfile
+
+            self.local = tempfile.TemporaryDirectory(prefix="eggs-git-")
+            self.git("init", "-q", "--bare", "--template=", self.local.name)
+        self.git(f"--git-dir={self.local.name}", "fetch", "-q", q["name"], "main")
+        return self.log(self.local.name, "FETCH_HEAD")
+
+    def commit(self, q):
+        local = f"--git-dir={self.local.name}"
+        commit = self.git(local, "commit-tree", "-p", "FETCH_HEAD", "-m", str(q["lines"][0]), "FETCH_HEAD^{tree}")
+        self.git(local, "push", q["name"], commit + ":refs/heads/main", refusals=self.lost_race)
+        sync_directory(q)
+
+    def read(self, q):
+        self.git(f"--git-dir={q['name']}", "fsck", "--no-dangling")
+        return self.log(q["name"], "main")
+
+    def unlock(self, q):
+        remove(q["name"] + "/refs/heads/main.lock")
+        remove(q["name"] + "/HEAD.lock")
+        sync_directory(q)
+
+    def exit(self):
+        if self.local:
+            self.local.cleanup()
+
+
+class Ranks(Program):
+    """Writes the part of a file that belongs to its rank, which is the request's size."""
+
+    def open(self, q):
+        self.fd = os.open(q["name"], os.O_WRONLY | os.O_CREAT, 0o644)
+        os.pwrite(self.fd, line(q["lines"][0]) * (PART // LINE), q["size"] * PART)
+
+    def close(self, q):
+        close(self.fd, q)
+
+    def read(self, q):
+        data, lines = content(q["name"]), []
+        for at in range(0, len(data), PART):
+            part = data[at : at + PART]
+            if part == bytes(PART):
+                continue
+            first = parse(part[:LINE])["lines"]
+            if not first or part != part[:LINE] * (PART // LINE):
+                return {"lines": lines, "damage": f"the part at byte {at} of {len(data)} is incomplete"}
+            lines += first
+        return {"lines": lines}
+
+
+class Quota(Program):
+    """Appends a line as `echo >>` does, which sees the errors of open(2) and write(2), but not that of close(2)."""
+
+    def append(self, q):
+        fd = None
+        try:
+            fd = os.open(q["name"], os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
+            write(fd, line(q["lines"][0]))
+        except OSError as e:
+            if e.errno != errno.EDQUOT:
+                raise
+            try:
+                if fd is not None:
+                    os.close(fd)
+            except OSError:
+                pass  # the program has its error already
+            raise Refused(e.errno, e.strerror) from None
+        try:
+            os.close(fd)
+        except OSError as e:
+            if e.errno != errno.EDQUOT:
+                raise
+            return {"late": True}
+
+
+class Rmdir(Program):
+    """Writes a result into a new directory, or removes a directory if it is empty."""
+
+    def mkdir(self, q):
+        os.mkdir(q["name"])
+
+    def open(self, q):
+        try:
+            self.fd = os.open(q["name"] + "/result", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
+        except FileNotFoundError as e:
+            raise Refused(e.errno, e.strerror) from None
+        write(self.fd, line(q["lines"][0]))
+
+    def close(self, q):
+        close(self.fd, q)
+
+    def rmdir(self, q):
+        try:
+            os.rmdir(q["name"])
+        except OSError as e:
+            if e.errno in (errno.ENOTEMPTY, errno.ENOENT):
+                raise Refused(e.errno, e.strerror) from None
+            raise
+
+    def read(self, q):
+        return parse(content(q["name"] + "/result"))
+
+
+class Tail(Program):
+    """Writes a file as `job > out` does, or follows one with tail(1)."""
+
+    tail = None
+
+    def open(self, q):
+        fd = os.open(q["name"], os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
+        self.fd = os.dup(fd)
+        os.close(fd)
+
+    def append(self, q):
+        write(self.fd, line(q["lines"][0]))
+
+    def close(self, q):
+        close(self.fd, q)
+
+    def follow(self, q):
+        """Returns the lines that tail has printed for the file q["to"]. It does not access the mount itself."""
+        if not self.tail or self.tail.args[-1] != q["to"]:
+            import subprocess
+
+            self.exit()
+            command = ["tail", "-n", "+1", "-f", "--retry", q["to"]]
+            self.tail = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0)
+            os.set_blocking(self.tail.stdout.fileno(), False)
+            self.printed = b""
+        if self.tail.poll() is not None:
+            raise OSError(errno.EIO, self.tail.stderr.read().decode())
+        self.printed += self.tail.stdout.readall() or b""
+        return parse(self.printed[: len(self.printed) // LINE * LINE])
+
+    def exit(self):
+        if self.tail:
+            self.tail.kill()
+            self.tail.communicate()
+
+
+def answer(program, q):
+    if q["path"]:
+        try:
+            os.chdir(q["path"])
+        except OSError as e:
+            return {"err": str(e), "errno": e.errno, "absent": True}
+    try:
+        return getattr(program, q["op"])(q) or {}
+    except OSError as e:
+        return {"err": str(e), "errno": e.errno, "refused": isinstance(e, Refused)}
+
+
+def main():
+    program = globals()[sys.argv[1].capitalize()]()
+    try:
+        for text in sys.stdin:
+            print(json.dumps(answer(program, json.loads(text))), flush=True)
+    finally:
+        program.exit()
+
+
+main()
