@@ -15,6 +15,11 @@
 //	promtool  which alerts fire for the nodes' metrics
 //	report    its report, for people and programs
 //
+// The sharing workloads run programs on several mounts that use the same files: SQLite, Python's filelock, git, tail,
+// and small programs that lock, append or remove (workload/sharing.py). Their histories include the faults, because
+// what a program may see depends on them: only a mount that has ended, or was silent for 30 s, may lose a lock or fail
+// an operation (check/faults.go). `make jepsen-sharing` runs them under faults, `make programs-sharing` without.
+//
 // Package bench measures speed with the same clusters.
 //
 // The harness found these bugs, among others. Each has a regression test:

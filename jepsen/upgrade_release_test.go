@@ -21,33 +21,43 @@ import (
 type release struct {
 	commit   string
 	protocol int // the newest that it speaks
+
+	source, bin string // folders, when it is built
 }
 
-var releases = []release{{"eeefd7c", 2}, {"2cd27ce", 6}}
+var releases = []release{{commit: "eeefd7c", protocol: 2}, {commit: "2cd27ce", protocol: 6}}
 
 // TestUpgradeFromRelease: a cluster of the released binaries is upgraded node by node to those of this checkout, while
 // a writer and a reader work through mounts of the release. At each step, old and new mounts write files of all sorts
 // and read everything that was written so far, and old and new eggs commands do all that they can. In the end the
 // cluster speaks the newest protocol, which it chose by itself, and fsck finds no fault.
 //
+// In a second upgrade, mounts of all releases and of this checkout use the same directories: O_EXCL has one winner,
+// rmdir(2) works, appended lines are kept, and locks block nobody who can't see them.
+//
 // It starts from each release in turn, or from the one that EGGS_UPGRADE_FROM names.
 func TestUpgradeFromRelease(t *testing.T) {
-	chosen := releases
+	built := slices.Clone(releases)
+	chosen := built
 	if only := os.Getenv("EGGS_UPGRADE_FROM"); only != "" {
 		i := slices.IndexFunc(releases, func(r release) bool { return r.commit == only })
 		if i < 0 {
 			t.Fatalf("%s is not a release; the releases and their protocols are %v", only, releases)
 		}
-		chosen = releases[i : i+1]
+		chosen = built[i : i+1]
+	}
+	for i, r := range built {
+		built[i].source, built[i].bin = buildRelease(t, r.commit)
 	}
 	for _, r := range chosen {
 		t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
+		t.Run("sharing-"+r.commit, func(t *testing.T) { shareDuringUpgrade(t, r, built) })
 	}
 }
 
 func upgradeFrom(t *testing.T, r release) {
-	source, old := buildRelease(t, r.commit)
-	oldProgram, newProgram := buildProgram(t, source), buildProgram(t, "..")
+	old := r.bin
+	oldProgram, newProgram := buildProgram(t, r.source), buildProgram(t, "..")
 	c := startOf(t, old, 3, "--block-services", "3", "--reserve", "1 MiB")
 	waitProtocol(t, c, r.protocol)
 	l := startMountLoad(t, c, 20*time.Millisecond)

@@ -1,0 +1,272 @@
+//go:build upgrade
+
+package jepsen
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
+	"eggsfs/jepsen/cluster"
+	"eggsfs/wire"
+)
+
+const (
+	changeableProtocol = 6 // has changeable files
+	sharingProtocol    = 8 // has registrations and locks between mounts
+
+	hangLimit = 5 * time.Minute // of one step
+)
+
+// peer is a mount of a release or of this checkout.
+type peer struct {
+	*cluster.Mount
+	name     string
+	protocol int // the newest that it speaks
+}
+
+// peers are mounts of all releases and of this checkout on one cluster.
+type peers struct {
+	t        *testing.T
+	c        *cluster.Cluster
+	all      []peer
+	current  []peer // those of this checkout
+	protocol int    // of the cluster
+	dirs     int
+}
+
+// shareDuringUpgrade has mounts of all releases and of this checkout use the same directories, while the nodes are
+// upgraded from one release.
+func shareDuringUpgrade(t *testing.T, from release, all []release) {
+	c := startOf(t, from.bin, 3, "--block-services", "3", "--reserve", "1 MiB")
+	waitProtocol(t, c, from.protocol)
+	p := &peers{t: t, c: c, protocol: from.protocol}
+	p.mount("new", binaries, int(wire.MaxVersion))
+	p.mount("new with write-behind", binaries, int(wire.MaxVersion), "--write-behind")
+	p.current = slices.Clone(p.all)
+	for _, r := range all {
+		p.mount(r.commit, r.bin, r.protocol)
+	}
+
+	// A name that is reserved and locked during the whole upgrade.
+	path := p.mkdir(p.current[0]) + "/held"
+	held := p.create(p.current[0], path, os.O_EXCL)
+	require.NoError(t, tryLock(held))
+
+	p.step("no node is new")
+	for i, n := range c.Nodes() {
+		require.NoError(t, n.Stop())
+		n.Bin = binaries
+		startNode(t, n)
+		waitHealthy(t, c)
+		if i == 0 {
+			p.step("one node is new")
+		}
+	}
+	p.protocol = int(wire.MaxVersion)
+	waitProtocol(t, c, p.protocol)
+	p.awaitSharedLocks()
+	p.step("the protocol is new")
+
+	p.expectTaken(p.all[1:], path)
+	p.finish(p.current[0], held, path)
+	run(t, c, "fsck")
+}
+
+func (p *peers) mount(name, bin string, protocol int, flags ...string) {
+	m, err := p.c.MountOf(bin, flags...)
+	require.NoError(p.t, err)
+	p.all = append(p.all, peer{m, name, protocol})
+}
+
+// mkdir makes a directory, and returns its path in the cluster. A new mount gets a delegation for it.
+func (p *peers) mkdir(by peer) string {
+	p.t.Helper()
+	p.dirs++
+	dir := fmt.Sprint("/dir", p.dirs)
+	require.NoError(p.t, os.Mkdir(by.Dir+dir, 0o755))
+	return dir
+}
+
+func (p *peers) create(by peer, path string, flags int) *os.File {
+	p.t.Helper()
+	f, err := os.OpenFile(by.Dir+path, os.O_WRONLY|os.O_CREATE|flags, 0o644)
+	require.NoError(p.t, err)
+	p.t.Cleanup(func() { f.Close() }) // before the mounts are closed
+	return f
+}
+
+// finish writes and closes a file, and reads it through every mount.
+func (p *peers) finish(by peer, f *os.File, path string) {
+	p.t.Helper()
+	_, err := f.WriteString(by.name)
+	require.NoError(p.t, errors.Join(err, f.Close()))
+	for _, m := range p.all {
+		if got, err := os.ReadFile(m.Dir + path); err != nil || string(got) != by.name {
+			p.t.Errorf("mount %q reads %q from %s, want %q (%v)", m.name, got, path, by.name, err)
+		}
+	}
+}
+
+func (p *peers) expectTaken(mounts []peer, path string) {
+	p.t.Helper()
+	for _, m := range mounts {
+		f, err := os.OpenFile(m.Dir+path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+		if !errors.Is(err, syscall.EEXIST) {
+			f.Close()
+			p.t.Errorf("O_EXCL of %s on mount %q: %v, want EEXIST", path, m.name, err)
+		}
+	}
+}
+
+func tryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
+
+// awaitSharedLocks waits until the new mounts have learnt the new protocol.
+func (p *peers) awaitSharedLocks() {
+	wait.NoError(p.t, "locks hold between new mounts", func() error {
+		path := p.mkdir(p.current[0]) + "/lock"
+		a, b := p.create(p.current[0], path, 0), p.create(p.current[1], path, 0)
+		defer a.Close()
+		defer b.Close()
+		require.NoError(p.t, tryLock(a))
+		if err := tryLock(b); !errors.Is(err, syscall.EWOULDBLOCK) {
+			time.Sleep(pollPause)
+			return fmt.Errorf("the second flock(2) returns %v", err)
+		}
+		return nil
+	})
+}
+
+// step tries each new mount beside each other mount.
+func (p *peers) step(name string) {
+	p.t.Log(name)
+	hangs := time.AfterFunc(hangLimit, func() {
+		p.t.Errorf("%s: a mount hangs for %s", name, hangLimit)
+		for _, m := range p.all {
+			m.Kill()
+		}
+	})
+	defer hangs.Stop()
+	for _, now := range p.current {
+		for _, other := range p.all {
+			if other.name != now.name {
+				p.t.Logf("mount %q beside %q", now.name, other.name)
+				p.exclusive(p.mkdir(now), now, other)
+				p.exclusive(p.mkdir(now), other, now)
+				p.rmdir(now, other)
+				p.lock(now, other)
+			}
+		}
+	}
+	p.race()
+	if p.protocol >= changeableProtocol {
+		p.append()
+	}
+}
+
+// exclusive checks that a name is taken as soon as O_EXCL has returned.
+func (p *peers) exclusive(dir string, first, second peer) {
+	f := p.create(first, dir+"/file", os.O_EXCL)
+	p.expectTaken([]peer{second}, dir+"/file")
+	p.finish(first, f, dir+"/file")
+}
+
+// race has all mounts create the same names with O_EXCL at once.
+func (p *peers) race() {
+	dir := p.mkdir(p.current[0])
+	for i := range 10 {
+		path := fmt.Sprint(dir, "/", i)
+		files, errs := make([]*os.File, len(p.all)), make([]error, len(p.all))
+		var wg sync.WaitGroup
+		for j, m := range p.all {
+			wg.Go(func() { files[j], errs[j] = os.OpenFile(m.Dir+path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) })
+		}
+		wg.Wait()
+		lost := 0
+		for j, err := range errs {
+			if err == nil {
+				p.finish(p.all[j], files[j], path)
+			} else if errors.Is(err, syscall.EEXIST) {
+				lost++
+			}
+		}
+		if lost != len(errs)-1 || !slices.Contains(errs, nil) {
+			p.t.Errorf("O_EXCL of %s must have one winner, and EEXIST for the others: %v", path, errs)
+		}
+	}
+}
+
+// rmdir checks that a new mount's writer keeps its directory, and that the directory can be removed right after.
+func (p *peers) rmdir(now, other peer) {
+	dir := p.mkdir(now)
+	f := p.create(now, dir+"/file", os.O_TRUNC)
+	if p.protocol >= sharingProtocol {
+		if err := syscall.Rmdir(other.Dir + dir); !errors.Is(err, syscall.ENOTEMPTY) {
+			p.t.Errorf("rmdir of %s beside a writer: %v, want ENOTEMPTY", dir, err)
+		}
+	}
+	p.finish(now, f, dir+"/file")
+	require.NoError(p.t, syscall.Unlink(other.Dir+dir+"/file"))
+	// The writer's RELEASE follows its close(2), and may not have been handled yet.
+	wait.NoError(p.t, "rmdir of "+dir, func() error { return syscall.Rmdir(other.Dir + dir) })
+}
+
+// lock checks that a lock excludes only new mounts on a new cluster, and that it blocks nothing else.
+func (p *peers) lock(now, other peer) {
+	dir := p.mkdir(now)
+	path := dir + "/lock"
+	require.NoError(p.t, os.WriteFile(now.Dir+path, nil, 0o644))
+	var files [2]*os.File
+	for i, m := range []peer{now, other} {
+		f, err := os.Open(m.Dir + path)
+		require.NoError(p.t, err)
+		defer f.Close()
+		files[i] = f
+	}
+	require.NoError(p.t, tryLock(files[0]))
+	var want error
+	if min(p.protocol, other.protocol) >= sharingProtocol {
+		want = syscall.EWOULDBLOCK
+	}
+	if err := tryLock(files[1]); !errors.Is(err, want) {
+		p.t.Errorf("flock of %s, which another mount has locked: %v, want %v", path, err, want)
+	}
+	p.exclusive(dir, other, now)
+	require.NoError(p.t, os.Mkdir(other.Dir+dir+"/sub", 0o755))
+	require.NoError(p.t, files[0].Close())
+	require.NoError(p.t, syscall.Flock(int(files[1].Fd()), syscall.LOCK_EX))
+}
+
+// append has all mounts that know changeable files append to one log at once.
+func (p *peers) append() {
+	p.dirs++
+	dir := fmt.Sprint("/dir", p.dirs)
+	run(p.t, p.c, "mkdir", dir)
+	run(p.t, p.c, "policy", "set", dir, "files=changeable")
+	var want []string
+	var script strings.Builder
+	for i, m := range p.all {
+		if m.protocol < changeableProtocol {
+			continue
+		}
+		for line := range 10 {
+			want = append(want, fmt.Sprint(i, "-", line))
+		}
+		fmt.Fprintf(&script, "for line in {0..9}; do echo %d-$line >>%s/log; done &\n", i, m.Dir+dir)
+	}
+	sh(p.t, "%swait", script.String())
+	for _, m := range p.all {
+		b, err := os.ReadFile(m.Dir + dir + "/log")
+		if got := slices.Sorted(strings.FieldsSeq(string(b))); err != nil || !slices.Equal(got, want) {
+			p.t.Errorf("mount %q reads the lines %v from %s/log, want %v (%v)", m.name, got, dir, want, err)
+		}
+	}
+}
