@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/registration"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
@@ -78,6 +79,8 @@ type Client struct {
 
 	meta   namespace // the top metadata layer
 	direct namespace // the bottom one, for reads that must bypass the lease cache
+
+	registrations *registration.Table
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
 	shortages shortages
@@ -194,6 +197,7 @@ func New(o Options) (*Client, error) {
 	c.ctx = c.rpc.Context()
 	c.budget.Store(readAheadBudget)
 	c.stackLayers()
+	c.registrations = newRegistrations(c)
 	c.spawn(c.tick)
 	return c, nil
 }
@@ -224,6 +228,7 @@ func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
 		err = c.meta.close()
 		c.reserved.releaseAll()
+		c.registrations.Close()
 		c.reports.flush()
 		c.rpc.Close()
 		c.blocks.Close()

@@ -206,6 +206,8 @@ func (d *direct) transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRep
 }
 
 func (*direct) cachedDir(eggs.InodeID, string) eggs.InodeID    { return 0 }
+func (*direct) holderID() uint64                               { return 0 }
+func (*direct) flushPending(context.Context, []uint64) error   { return nil }
 func (*direct) pendingCount() int                              { return 0 }
 func (*direct) awaitCommit(context.Context, eggs.GroupID) bool { return false }
 func (*direct) sync(context.Context) error                     { return nil }

@@ -195,9 +195,11 @@ func (l *leased) readDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 	return dirPage{entriesOf(some), eggs.InodeID(got.Dir.GetOwner()), end}, nil
 }
 
+func (l *leased) holderID() uint64 { return l.holder.Load().id }
+
 // query names the holder, so that the leader does not recall this client's own exclusive leases.
 func (l *leased) query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
-	return l.metadata.query(ctx, &wire.ShardQuery{Shard: q.Shard, Query: q.Query, Holder: l.holder.Load().id})
+	return l.metadata.query(ctx, &wire.ShardQuery{Shard: q.Shard, Query: q.Query, Holder: l.holderID()})
 }
 
 func (l *leased) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, error) {

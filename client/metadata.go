@@ -37,6 +37,10 @@ type metadata interface {
 	commit(ctx context.Context, ch shardChange) (*wire.ShardReply, error)
 	transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error)
 
+	// holderID is the client's identity as a lease holder, or 0.
+	holderID() uint64
+	// flushPending waits for the pending changes in some directories and on some files.
+	flushPending(ctx context.Context, ids []uint64) error
 	// pendingCount returns the number of changes that are acknowledged but not committed.
 	pendingCount() int
 	// awaitCommit waits until any pending change ends. It returns false if g has none, or if ctx is done first.

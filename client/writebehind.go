@@ -317,7 +317,6 @@ func (b *writeBehind) flush(list []*pendingOp) {
 	}
 }
 
-// flushPending waits for the pending operations in some directories and on some files.
 func (b *writeBehind) flushPending(ctx context.Context, ids []uint64) error {
 	if len(ids) == 0 {
 		return nil

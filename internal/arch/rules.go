@@ -70,9 +70,14 @@ var Rules = []Rule{
 		"client",
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
-			"internal/health", "internal/rpc", "internal/blockio",
+			"internal/health", "internal/rpc", "internal/blockio", "internal/registration",
 		},
 		"knows no code of the servers",
+	},
+	{
+		"internal/registration",
+		[]string{"eggs", "wire", "internal/lease", "internal/rpc"},
+		"where a client writes or locks; it knows no file content",
 	},
 	{
 		"internal/blockio",

@@ -1,0 +1,141 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/auth"
+	"eggsfs/internal/registration"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+type (
+	// ClientID identifies a client in registrations. Its String method returns 16 hexadecimal digits.
+	ClientID = registration.ClientID
+	// LockKind is Flock or Fcntl. Locks of different kinds never conflict.
+	LockKind = registration.LockKind
+	// LockRange is a locked range of a file, from byte Start to byte End, for Write or for reading. PID is for display.
+	LockRange = registration.LockRange
+	// LockConflict is the LockRange of another Client, which runs on Host.
+	LockConflict = registration.LockConflict
+)
+
+// The kinds of locks: those of flock(2), and those of fcntl(2).
+const (
+	Flock = registration.Flock
+	Fcntl = registration.Fcntl
+)
+
+// Locker is an API whose locks exclude those of other clients. A lock belongs to a name, which need not exist. While a
+// client has locks in a directory, its changes of names there are fenced: after an eviction they fail with Kind
+// Evicted, until it has released all these locks. *Client implements it.
+type Locker interface {
+	// SharesLocks reports whether locks work, without a request. They need protocol 8, and a key that may write.
+	// Otherwise SetLocks and TestLock fail with Kind Unsupported.
+	SharesLocks() bool
+	// SetLocks replaces this client's locks of one kind on a name, or returns another client's lock that conflicts.
+	// The ranges are in order and disjoint. Calls for one name and kind must not overlap. After an error the old ranges
+	// stand, unless the new ones only weaken them. It does not wait for write-behind: call Sync first.
+	SetLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, ranges []LockRange) (
+		*LockConflict, error)
+	// TestLock returns another client's lock that conflicts with r, or nil.
+	TestLock(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, r LockRange) (*LockConflict, error)
+	// CheckLocks fails with Kind Evicted if this client has lost locks in dir, and has not released them all yet. It
+	// waits for the cluster only if that has not confirmed them for 20 s.
+	CheckLocks(ctx context.Context, dir eggs.InodeID) error
+}
+
+var _ Locker = (*Client)(nil)
+
+var errLocalLocks = eggs.E("", eggs.Unsupported, "locks need a cluster of protocol 8, and a key that may write")
+
+// SharesLocks implements Locker.
+func (c *Client) SharesLocks() bool {
+	return c.registrations.Supported() && (c.o.Key == nil || c.o.Key.Holder().Role != auth.Reader)
+}
+
+// SetLocks implements Locker.
+func (c *Client) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, ranges []LockRange) (
+	*LockConflict, error,
+) {
+	if !c.SharesLocks() {
+		return nil, fail("SetLocks", dir, name, errLocalLocks)
+	}
+	conflict, err := c.registrations.SetLocks(ctx, dir, name, kind, ranges)
+	return conflict, failIn("SetLocks", dir, name, err)
+}
+
+// TestLock implements Locker.
+func (c *Client) TestLock(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, r LockRange) (
+	*LockConflict, error,
+) {
+	if !c.SharesLocks() {
+		return nil, fail("TestLock", dir, name, errLocalLocks)
+	}
+	conflict, err := c.registrations.TestLock(ctx, dir, name, kind, r)
+	return conflict, failIn("TestLock", dir, name, err)
+}
+
+// CheckLocks implements Locker.
+func (c *Client) CheckLocks(ctx context.Context, dir eggs.InodeID) error {
+	return fail("CheckLocks", dir, "", c.registrations.CheckLocks(ctx, dir))
+}
+
+// ID identifies this client in registrations, for its whole life.
+func (c *Client) ID() ClientID { return c.registrations.ID() }
+
+// ParseClientID reads what ClientID.String returns. Kind Invalid.
+func ParseClientID(s string) (ClientID, error) {
+	id, err := strconv.ParseUint(s, 16, 64)
+	if err != nil || id == 0 {
+		return 0, eggs.E("client.ParseClientID", eggs.Invalid, fmt.Sprintf("%q is not 16 hexadecimal digits", s))
+	}
+	return ClientID(id), nil
+}
+
+// Registrations lists who writes or locks where. A dir or id of 0 matches all. Kind Unsupported below protocol 8.
+func (c *Client) Registrations(ctx context.Context, dir eggs.InodeID, id ClientID) ([]*wire.Registration, error) {
+	all, err := c.registrations.List(ctx, dir, id)
+	return all, fail("Registrations", dir, "", err)
+}
+
+// Evict ends a client's registration in a directory or, with dir 0, in all, and returns how many it has ended. It needs
+// the cluster key. Kind Unsupported below protocol 8.
+func (c *Client) Evict(ctx context.Context, id ClientID, dir eggs.InodeID) (ended int, err error) {
+	ended, err = c.registrations.Evict(ctx, id, dir, c.Shard)
+	return ended, fail("Evict", dir, id.String(), err)
+}
+
+// EndRegistrations ends the registrations of a client that has died, so that others need not wait for its eviction.
+func (c *Client) EndRegistrations(ctx context.Context, id ClientID) error {
+	return fail("EndRegistrations", 0, id.String(), c.registrations.Unregister(ctx, id, c.Shard))
+}
+
+func newRegistrations(c *Client) *registration.Table {
+	return registration.New(registration.Config{
+		RPC: c.rpc, Namespace: layers{c}, ID: ClientID(c.o.Random() | 1), Process: c.o.process,
+		Delegate: c.o.Lease || c.o.WriteBehind, Clock: c.o.Clock, Logger: c.log, Limit: c.limit,
+	})
+}
+
+// layers implements registration.Namespace.
+type layers struct{ c *Client }
+
+func (l layers) Holder() uint64 { return l.c.meta.holderID() }
+
+func (l layers) Exists(ctx context.Context, dir eggs.InodeID, name string) (bool, error) {
+	_, err := l.c.meta.lookupName(ctx, dir, name)
+	return err == nil, ignoreNotExist(err)
+}
+
+func (l layers) Flush(ctx context.Context, dir eggs.InodeID) error {
+	return l.c.meta.flushPending(ctx, []uint64{uint64(dir)})
+}
+
+func (l layers) Commit(ctx context.Context, s *rpc.Session, v *wire.Verb) error {
+	_, err := l.c.commit(ctx, shardChange{shard: eggs.ShardID(s.Group), session: s}, v)
+	return err
+}

@@ -1,0 +1,293 @@
+package registration
+
+import (
+	"context"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+// Target is the name that an unpublished file is to get.
+type Target struct {
+	Dir       eggs.InodeID
+	Name      string
+	Exclusive bool
+
+	// Session reserves an exclusive name in a cluster without registrations, and must also link the file. It is nil in
+	// other clusters.
+	Session *rpc.Session
+}
+
+// Claim keeps a directory from being removed while a file is being written in it. An exclusive one also keeps the name
+// from other exclusive operations. The successive writers of a file share one. A nil *Claim is valid, and keeps
+// nothing.
+type Claim struct {
+	Target
+	t *Table
+	d *directory
+
+	writers int
+	granted bool
+	ended   bool
+	err     error     // why it was refused, or lost after an eviction
+	since   eggs.Time // the name was free after this group time
+
+	sending      bool // a request about it is in flight
+	recorded     bool // the shard has its name
+	endsWithLink bool // the shard had its name before the link was sent, and so drops it
+}
+
+// Claim registers in a directory, and decides an exclusive name. Kind Exist, or the shard's refusal of a removed
+// directory.
+func (t *Table) Claim(ctx context.Context, to Target) (*Claim, error) {
+	if to.Session == nil && !t.Supported() {
+		return nil, nil
+	}
+	d := t.enter(to.Dir)
+	defer t.leave(d)
+	c := &Claim{Target: to, t: t, d: d, writers: 1}
+	if err := c.obtain(ctx); err != nil {
+		c.end()
+		return nil, err
+	}
+	c.granted = true
+	return c, nil
+}
+
+// obtain returns when the claim may be relied on. mu is held, and is released while it waits.
+func (c *Claim) obtain(ctx context.Context) error {
+	t, d := c.t, c.d
+	if d.evicted {
+		return errEvicted(d.id)
+	}
+	if !c.Exclusive {
+		d.claims[c] = struct{}{}
+		return c.await(ctx, func() bool { return t.trusted(d.reg) })
+	}
+	if err := c.note(ctx); err != nil {
+		return err
+	}
+	if c.Session != nil {
+		return c.reserveInSession(ctx)
+	}
+	if decided, err := c.decide(ctx); decided || err != nil {
+		return err
+	}
+	if err := t.unlocked(func() error { return t.cfg.Namespace.Flush(ctx, d.id) }); err != nil {
+		return err
+	}
+	d.claims[c], d.wanted[c] = struct{}{}, struct{}{}
+	return c.await(ctx, c.held)
+}
+
+// await waits until done reports true, or the claim has failed. mu is held.
+func (c *Claim) await(ctx context.Context, done func() bool) error {
+	if err := c.t.await(ctx, c.d, func() bool { return c.err != nil || done() }); err != nil {
+		return err
+	}
+	return c.err
+}
+
+// held reports whether an exclusive claim is reserved, or was decided under the delegation. mu is held.
+func (c *Claim) held() bool {
+	_, wanted := c.d.wanted[c]
+	return !wanted
+}
+
+// note enters an exclusive name in the table. It waits for one whose fate is open. mu is held.
+func (c *Claim) note(ctx context.Context) error {
+	d := c.d
+	if err := c.t.await(ctx, d, func() bool {
+		other := d.names[c.Name]
+		return other == nil || other.granted && !other.ended
+	}); err != nil {
+		return err
+	}
+	if d.names[c.Name] != nil {
+		return eggs.E("", eggs.Exist, "another writer of this client has reserved the name")
+	}
+	d.names[c.Name] = c
+	return nil
+}
+
+// decide grants a noted name without a request, if it is free and one delegation spans the lookup. mu is held.
+func (c *Claim) decide(ctx context.Context) (decided bool, err error) {
+	t, d := c.t, c.d
+	g := t.deciding(d, 1)
+	if g == nil {
+		return false, nil
+	}
+	var exists bool
+	switch err := t.unlocked(func() (err error) {
+		exists, err = t.cfg.Namespace.Exists(ctx, d.id, c.Name)
+		return err
+	}); {
+	case err != nil:
+		return false, err
+	case exists:
+		return false, eggs.Exist
+	case t.deciding(d, 1) != g:
+		return false, nil
+	}
+	g.decided, c.since = t.cfg.Clock(), d.time
+	d.claims[c] = struct{}{}
+	return true, nil
+}
+
+// reserveInSession reserves a noted name in a cluster without registrations. mu is held.
+func (c *Claim) reserveInSession(ctx context.Context) error {
+	c.sending = true
+	err := c.t.unlocked(func() error { return c.t.cfg.Namespace.Commit(ctx, c.Session, c.reserveVerb()) })
+	c.sending, c.recorded = false, err == nil || eggs.KindOf(err) == eggs.Indeterminate
+	if c.ended && err == nil {
+		return errClosed
+	}
+	return err
+}
+
+func (c *Claim) reserveVerb() *wire.Verb {
+	return &wire.Verb{Verb: &wire.Verb_Reserve{Reserve: &wire.Reserve{Dir: uint64(c.Dir), Name: c.Name}}}
+}
+
+// releaseInSession ends a reservation at the shard, and then in the table: in the other order it could end the
+// reservation of the next writer.
+func (c *Claim) releaseInSession() {
+	t := c.t
+	ctx, cancel := t.cfg.Limit(t.ctx)
+	defer cancel()
+	release := &wire.Verb{Verb: &wire.Verb_Release{Release: &wire.Release{Dir: uint64(c.Dir), Name: c.Name}}}
+	if err := t.cfg.Namespace.Commit(ctx, c.Session, release); err != nil {
+		t.cfg.Logger.Warn("a name stays reserved until its session expires", "dir", c.Dir, "name", c.Name, "err", err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c.sending, c.recorded = false, false
+	c.end()
+}
+
+// end removes the claim from the table, and has the shard drop its name. mu is held.
+func (c *Claim) end() {
+	d := c.d
+	c.ended = true
+	delete(d.claims, c)
+	delete(d.wanted, c)
+	switch {
+	case c.Session != nil && c.sending:
+		return
+	case c.Session != nil && c.recorded:
+		if c.sending = c.t.cfg.RPC.Go(c.releaseInSession); c.sending {
+			return
+		}
+	case c.recorded:
+		d.stale[c.Name], c.recorded = true, false
+	}
+	c.unnote()
+	d.used = c.t.cfg.Clock()
+	c.t.update(d)
+}
+
+func (c *Claim) unnote() {
+	if c.d.names[c.Name] == c {
+		delete(c.d.names, c.Name)
+	}
+}
+
+// fail ends a claim that the shard has refused. mu is held.
+func (c *Claim) fail(err error) {
+	c.err = err
+	c.end()
+}
+
+// Reserves reports whether the claim is an exclusive one of that name.
+func (c *Claim) Reserves(dir eggs.InodeID, name string) bool {
+	return c != nil && c.Exclusive && c.Dir == dir && c.Name == name
+}
+
+// Share adds a writer. It reports false if the claim has ended. One that was lost is shared, so that its file fails.
+func (c *Claim) Share() bool {
+	c.t.mu.Lock()
+	defer c.t.mu.Unlock()
+	c.writers++
+	return !c.ended || c.err != nil && c.Exclusive
+}
+
+// Leave removes a writer. The last one ends the claim, without waiting for the shard.
+func (c *Claim) Leave() {
+	if c == nil {
+		return
+	}
+	c.t.mu.Lock()
+	defer c.t.mu.Unlock()
+	if c.writers--; c.writers == 0 {
+		c.end()
+	}
+}
+
+// Release ends the claim for all its writers. The name is free when it returns, unless ctx ends first.
+func (c *Claim) Release(ctx context.Context) {
+	if c == nil {
+		return
+	}
+	t, d := c.t, c.d
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	known := c.recorded || c.sending
+	c.err = nil
+	if c.end(); !known {
+		return
+	}
+	// After an error the shard still gets the release.
+	_ = t.await(ctx, d, func() bool { return !c.sending })
+	if sent := d.sent; c.Session == nil { // the request after the one in flight has it
+		_ = t.await(ctx, d, func() bool { return !d.sending || !d.stale[c.Name] && d.sent > sent+1 })
+	}
+}
+
+// Linked is Release for a file that has got a name.
+func (c *Claim) Linked(ctx context.Context, dir eggs.InodeID, name string) {
+	if c.Reserves(dir, name) {
+		c.t.mu.Lock()
+		if c.endsWithLink || c.Session != nil && !c.ended {
+			c.recorded = false
+		}
+		c.t.mu.Unlock()
+	}
+	c.Release(ctx)
+}
+
+// Deferred follows a link that write-behind has acknowledged. From now on the lease cache has the name, and the claim
+// no longer excludes this client's own operations. It excludes those of others until Linked.
+func (c *Claim) Deferred() {
+	if c == nil {
+		return
+	}
+	c.t.mu.Lock()
+	defer c.t.mu.Unlock()
+	c.unnote()
+}
+
+// Exclude keeps an exclusive operation that the shard decides apart from this client's exclusive claims, since the
+// shard lets a client pass its own delegation and reservations. The caller must call end afterwards. Kind Exist.
+func (t *Table) Exclude(ctx context.Context, dir eggs.InodeID, name string) (end func(), err error) {
+	d := t.enter(dir)
+	defer t.leave(d)
+	c := &Claim{Target: Target{Dir: dir, Name: name, Exclusive: true}, t: t, d: d, writers: 1}
+	if err := c.note(ctx); err != nil {
+		return nil, err
+	}
+	if g := t.deciding(d, 0); g != nil {
+		g.decided = t.cfg.Clock()
+	}
+	return c.Leave, nil
+}
+
+// Renewal returns the verb that reserves a name again if a claim other than except has it in a session, or nil.
+func (t *Table) Renewal(dir eggs.InodeID, name string, except *Claim) *wire.Verb {
+	d := t.enter(dir)
+	defer t.leave(d)
+	if c := d.names[name]; c != nil && c != except && c.Session != nil && c.granted && !c.ended {
+		return c.reserveVerb()
+	}
+	return nil
+}

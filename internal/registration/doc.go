@@ -1,0 +1,33 @@
+// Package registration is a client's table of the directories in which it writes or locks. Package raftshard has the
+// shard's side, and docs/adr/0032-registrations.md the reasons.
+//
+// # Registrations
+//
+// A client registers in a directory before it creates a file or takes a lock there, and unregisters after a second
+// without either. It trusts a registration for wire.RegistrationTrust from when it sent the request that created it,
+// or the last heartbeat that confirmed it (heartbeat.go).
+//
+// Callers only record in the table what they need, and wait. For each directory one goroutine at a time sends the
+// difference to the shard (send.go). It never gives a request up, so the table always knows what the shard has, and no
+// delayed copy can undo a later request. What accumulates meanwhile shares the next request.
+//
+// # Delegations
+//
+// A delegate decides exclusive names (claim.go) and locks (locks.go) without a request. One mutex covers the table and
+// the delegation, so each decision is either part of the request that returns the delegation, or is not made.
+//
+// The delegation is returned on a recall, a second after its last decision, and before the table outgrows one request.
+// Write-behind is committed first, since a pending link would end the reservation of a later file of its name. The
+// answer to a recall needs no writer's mutex, no lease and no coordinator.
+//
+// # Eviction
+//
+// A change that relies on a lock or an exclusive name names its registration, and the shard refuses it if that is gone
+// (fence.go). A client that had no locks in the directory then registers again, and loses only the names that others
+// have used. One that had locks fails all its changes there with Kind Evicted, until it has released these locks.
+//
+// # Clusters before protocol 8
+//
+// They have no registrations. An exclusive name is reserved in the writer's session for two hours, and locks fail with
+// Kind Unsupported.
+package registration

@@ -1,0 +1,42 @@
+package registration
+
+import (
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// mkdir is a mkdir in flight that asks for the delegation. Others can find the directory before the reply arrives.
+type mkdir struct {
+	sent      time.Duration
+	recall    wire.RecallReason
+	overtaken map[eggs.InodeID]bool // directories in which the client has registered since, with a higher number
+}
+
+// beginMkdir returns the number of the new directory's registration.
+func (t *Table) beginMkdir() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.number++
+	t.mkdirs[t.number] = &mkdir{sent: t.cfg.Clock(), overtaken: map[eggs.InodeID]bool{}}
+	return t.number
+}
+
+// endMkdir enters the registration that a mkdir has made. reply may be nil.
+func (t *Table) endMkdir(number uint64, reply *wire.CdcReply) {
+	d := t.enter(eggs.InodeID(reply.GetId()))
+	defer t.leave(d)
+	m := t.mkdirs[number]
+	delete(t.mkdirs, number)
+	switch {
+	case !reply.GetDelegated() || reply.Error != nil:
+	case m.overtaken[d.id]:
+		t.unregister(&wire.RegistrationId{Dir: reply.Id, Client: uint64(t.cfg.ID), Number: number})
+	default:
+		r := t.newRegistration(d, number)
+		r.live, r.confirmed, r.delegation = true, m.sent, &delegation{decided: t.cfg.Clock()}
+		d.time = eggs.Time(reply.Time)
+		t.recall(d, m.recall)
+	}
+}

@@ -1,0 +1,404 @@
+package registration
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+const (
+	// idleTime is how long a registration or a delegation outlives its last use, so that a burst of files shares one.
+	// Others wait for a client that dies within this time.
+	idleTime = time.Second
+	// maxDelegated bounds the names and lock ranges that a delegate has in a directory. One request, of at most 2 MiB,
+	// must carry them all.
+	maxDelegated = wire.MaxRegisteredNames / 2
+	// closeTime bounds how long Close waits for the shards. It covers a failover. What is left ends by eviction.
+	closeTime = 2 * time.Second
+)
+
+// ClientID identifies a client in registrations. It is random, and constant for the client's life.
+type ClientID uint64
+
+// String returns 16 hexadecimal digits.
+func (id ClientID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
+
+// Namespace is the client's access to names, through its lease cache and write-behind.
+type Namespace interface {
+	// Exists reports whether a name has an entry, pending changes included.
+	Exists(ctx context.Context, dir eggs.InodeID, name string) (bool, error)
+	// Flush waits until the pending changes in a directory are committed.
+	Flush(ctx context.Context, dir eggs.InodeID) error
+	// Commit sends a verb in a session, after the pending changes that it concerns.
+	Commit(ctx context.Context, s *rpc.Session, v *wire.Verb) error
+	// Holder is the client's identity as a lease holder, or 0.
+	Holder() uint64
+}
+
+// Config configures a Table. Only Process may be nil.
+type Config struct {
+	RPC       *rpc.Client
+	Namespace Namespace
+	ID        ClientID
+	Process   *wire.Process
+	Delegate  bool                 // ask for delegations; others wait for a delegate that exits without Close
+	Clock     func() time.Duration // keeps running while the machine is suspended
+	Logger    *slog.Logger
+
+	// Limit bounds how long a caller waits.
+	Limit func(context.Context) (context.Context, context.CancelFunc)
+}
+
+// Table has the registrations of one client. It is safe for concurrent use.
+type Table struct {
+	cfg       Config
+	ctx       context.Context
+	supported atomic.Bool
+
+	mu      sync.Mutex // guards the rest, and all that it points to; never held while waiting
+	dirs    map[eggs.InodeID]*directory
+	mkdirs  map[uint64]*mkdir                       // in flight, by the number that they ask for
+	number  uint64                                  // of the latest registration
+	ended   map[eggs.ShardID][]*wire.RegistrationId // to be unregistered; a key means that a goroutine sends them
+	beating [eggs.Shards]bool                       // a heartbeat is in flight
+	streams map[eggs.NodeID]bool                    // recalls are being watched
+	ticking bool
+	closed  bool
+	drained chan struct{} // closed when the table is closed, and has nothing left to send
+}
+
+// directory is what the client needs in a directory, and what the shard has of that.
+type directory struct {
+	id    eggs.InodeID
+	reg   *registration // nil: there is none
+	users int           // calls in progress
+	used  time.Duration
+	time  eggs.Time // the group time of the client's latest change
+
+	claims map[*Claim]struct{} // of unpublished files
+	names  map[string]*Claim   // the exclusive ones, also undecided ones and those of operations in progress
+	wanted map[*Claim]struct{} // to be reserved
+	stale  map[string]bool     // names that the shard has, and no claim needs
+
+	locks    map[lockKey][]LockRange
+	ranges   int              // in locks
+	unsent   map[lockKey]bool // the shard has stronger locks than these
+	requests []*lockRequest
+	evicted  bool // locks were lost, and are not all released yet
+
+	sending bool          // a goroutine sends requests
+	sent    uint64        // counts the requests that have ended
+	paused  bool          // names and locks wait, since the shard has answered Locked
+	pause   time.Duration // the latest pause
+	refusal error         // why callers wait, if that is known
+	changed chan struct{} // closed at the next change; nil: nobody waits
+}
+
+// registration is a record in a shard.
+type registration struct {
+	id        *wire.RegistrationId
+	live      bool          // the shard has created it
+	confirmed time.Duration // when the latest request that confirmed it was sent
+	ending    bool          // the client is ending it, or has
+	lostLocks bool          // it was evicted with locks
+
+	delegation *delegation   // nil: there is none
+	askAfter   time.Duration // the delegation was withheld
+	recalled   bool          // a recall has overtaken the reply that gives the delegation
+	removal    bool          // the directory is to be removed
+}
+
+// delegation is one period in which the client is delegate.
+type delegation struct {
+	decided   time.Duration
+	returning bool // nothing more is decided
+	flushed   bool // write-behind has been committed since
+}
+
+// New returns an empty table. Its goroutines end with c.RPC.
+func New(c Config) *Table {
+	return &Table{
+		cfg: c, ctx: c.RPC.Context(), dirs: map[eggs.InodeID]*directory{}, mkdirs: map[uint64]*mkdir{},
+		ended: map[eggs.ShardID][]*wire.RegistrationId{}, streams: map[eggs.NodeID]bool{}, drained: make(chan struct{}),
+	}
+}
+
+// ID identifies the client.
+func (t *Table) ID() ClientID { return t.cfg.ID }
+
+// Supported reports whether the cluster has registrations. It never becomes false again.
+func (t *Table) Supported() bool {
+	if !t.supported.Load() && t.cfg.RPC.Map().Routes.GetProtocol() >= wire.RegistrationVersion {
+		t.supported.Store(true)
+	}
+	return t.supported.Load()
+}
+
+// Client is the value of the field client in requests: 0 for a cluster that does not know it.
+func (t *Table) Client() uint64 {
+	if !t.Supported() {
+		return 0
+	}
+	return uint64(t.cfg.ID)
+}
+
+// Empty reports whether the client neither has nor needs a registration.
+func (t *Table) Empty() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.dirs) == 0
+}
+
+// enter locks mu, and returns the entry of a directory, which stays in the table until leave.
+func (t *Table) enter(id eggs.InodeID) *directory {
+	t.mu.Lock()
+	d := t.dirs[id]
+	if d == nil {
+		d = &directory{
+			id: id, claims: map[*Claim]struct{}{}, names: map[string]*Claim{}, wanted: map[*Claim]struct{}{},
+			stale: map[string]bool{}, locks: map[lockKey][]LockRange{}, unsent: map[lockKey]bool{},
+		}
+		t.dirs[id] = d
+	}
+	d.users++
+	return d
+}
+
+// leave ends enter, and unlocks mu.
+func (t *Table) leave(d *directory) {
+	d.users--
+	d.used = t.cfg.Clock()
+	t.update(d)
+	t.mu.Unlock()
+}
+
+// unlocked calls f without mu, which is held.
+func (t *Table) unlocked(f func() error) error {
+	t.mu.Unlock()
+	defer t.mu.Lock()
+	return f()
+}
+
+// update follows each change of a directory's entry. It wakes those who wait, starts the sender if a request is due,
+// and drops an entry that has no purpose. mu is held.
+func (t *Table) update(d *directory) {
+	if d.changed != nil {
+		close(d.changed)
+		d.changed = nil
+	}
+	switch {
+	case d.sending || t.dirs[d.id] != d:
+	case t.closed:
+		t.retire(d)
+		delete(t.dirs, d.id)
+		t.checkDrained()
+	case d.next() != nil:
+		d.sending = t.cfg.RPC.Go(func() { t.sendAll(d) })
+	case d.reg == nil && d.unused():
+		delete(t.dirs, d.id)
+	}
+}
+
+func (d *directory) unused() bool {
+	return d.users == 0 && len(d.claims) == 0 && len(d.names) == 0 && d.ranges == 0
+}
+
+var errClosed = eggs.E("", eggs.Canceled, "the client is closed")
+
+// await waits until done reports true. mu is held, and is released while it waits.
+func (t *Table) await(ctx context.Context, d *directory, done func() bool) error {
+	if done() {
+		return nil
+	}
+	t.update(d)
+	ctx, cancel := t.cfg.Limit(ctx)
+	defer cancel()
+	for !done() {
+		switch {
+		case t.closed:
+			return errClosed
+		case ctx.Err() != nil:
+			return rpc.TimeoutError(ctx, false, d.refusal)
+		case d.changed == nil:
+			d.changed = make(chan struct{})
+		}
+		changed := d.changed
+		t.mu.Unlock()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		t.mu.Lock()
+	}
+	return nil
+}
+
+// trusted reports whether the client may rely on a registration, which may be nil. mu is held.
+func (t *Table) trusted(r *registration) bool {
+	return r != nil && r.live && !r.ending && t.cfg.Clock()-r.confirmed < wire.RegistrationTrust
+}
+
+// deciding returns the delegation under which the client may decide a name or that many lock ranges, or nil. mu is
+// held.
+func (t *Table) deciding(d *directory, size int) *delegation {
+	if !t.trusted(d.reg) || d.reg.delegation == nil || d.reg.delegation.returning {
+		return nil
+	}
+	if d.size()+size > maxDelegated {
+		t.beginReturn(d)
+		return nil
+	}
+	return d.reg.delegation
+}
+
+// size bounds the names and ranges in the request that would return the delegation.
+func (d *directory) size() int { return len(d.claims) + d.ranges }
+
+// beginReturn stops deciding, and has the delegation returned once write-behind is committed. The sender does not wait
+// for that, since a pending link may need it to register again. mu is held.
+func (t *Table) beginReturn(d *directory) {
+	g := d.reg.delegation
+	if g == nil || g.returning {
+		return
+	}
+	g.returning = true
+	t.cfg.RPC.Go(func() {
+		for t.cfg.Namespace.Flush(t.ctx, d.id) != nil {
+			if t.ctx.Err() != nil {
+				return
+			}
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		g.flushed = true
+		t.update(d)
+	})
+}
+
+// newRegistration gives a directory a registration that the shard does not have yet. mu is held.
+func (t *Table) newRegistration(d *directory, number uint64) *registration {
+	d.reg = &registration{
+		id:        &wire.RegistrationId{Dir: uint64(d.id), Client: uint64(t.cfg.ID), Number: number},
+		confirmed: t.cfg.Clock(),
+	}
+	for _, m := range t.mkdirs {
+		m.overtaken[d.id] = true
+	}
+	t.watch(d.id.Shard())
+	if !t.ticking {
+		t.ticking = t.cfg.RPC.Go(t.tickLoop)
+	}
+	return d.reg
+}
+
+// retire ends a directory's registration in the background. A later one has a higher number, and is not affected. mu
+// is held.
+func (t *Table) retire(d *directory) {
+	if d.reg != nil {
+		d.reg.ending = true
+		t.unregister(d.reg.id)
+		d.forget()
+	}
+}
+
+// forget drops what the table knows of the shard's record.
+func (d *directory) forget() {
+	d.reg = nil
+	clear(d.stale)
+	clear(d.unsent)
+	for c := range d.claims {
+		c.recorded, c.endsWithLink = false, false
+	}
+}
+
+// lose follows an eviction. Exclusive names are reserved again, and locks are lost. mu is held.
+func (t *Table) lose(d *directory, cause error) {
+	r := d.reg
+	if d.ranges > 0 && !d.evicted {
+		r.lostLocks, d.evicted = true, true
+		t.cfg.Logger.Error("evicted: locks are lost, and changes in their directory fail until they are released",
+			"dir", d.id, "err", cause)
+		d.failRequests(errEvicted(d.id))
+	} else {
+		t.cfg.Logger.Warn("evicted from a directory", "dir", d.id, "err", cause)
+	}
+	t.unregister(r.id) // a new leader may not finish the eviction
+	d.forget()
+	for c := range d.claims {
+		if c.Exclusive {
+			d.wanted[c] = struct{}{}
+		}
+	}
+	t.update(d)
+}
+
+func errEvicted(dir eggs.InodeID) error {
+	return &eggs.Error{Kind: eggs.Evicted, Err: fmt.Errorf("this client has lost its locks in directory %v", dir)}
+}
+
+// Vacate ends the registration in a directory that the client is about to remove, unless it is writing a file there.
+// That saves the recall, and the names of aborted files do not keep the directory.
+func (t *Table) Vacate(ctx context.Context, dir eggs.InodeID) error {
+	if err := t.cfg.Namespace.Flush(ctx, dir); err != nil {
+		return err
+	}
+	d := t.enter(dir)
+	defer t.leave(d)
+	r := d.reg
+	if r == nil || len(d.claims) > 0 {
+		return nil
+	}
+	r.removal = true
+	return t.await(ctx, d, func() bool { return d.reg != r || !r.removal })
+}
+
+// Close ends all registrations and reservations, and fails the calls that wait.
+func (t *Table) Close() {
+	t.mu.Lock()
+	var inSessions []*Claim
+	for _, d := range t.dirs {
+		for _, c := range d.names {
+			if c.Session != nil {
+				c.end()
+				inSessions = append(inSessions, c)
+			}
+		}
+	}
+	t.mu.Unlock()
+	ctx, cancel := context.WithTimeout(t.ctx, closeTime)
+	defer cancel()
+	for _, c := range inSessions {
+		c.Release(ctx)
+	}
+	t.mu.Lock()
+	t.closed = true
+	for _, d := range t.dirs {
+		t.update(d)
+	}
+	t.checkDrained()
+	t.mu.Unlock()
+	select {
+	case <-t.drained:
+	case <-ctx.Done():
+		t.cfg.Logger.Warn("registrations are left to their eviction: the cluster does not answer")
+	}
+}
+
+// checkDrained ends the wait of Close when all is sent. mu is held.
+func (t *Table) checkDrained() {
+	if !t.closed || len(t.dirs) > 0 || len(t.ended) > 0 {
+		return
+	}
+	select {
+	case <-t.drained:
+	default:
+		close(t.drained)
+	}
+}
