@@ -87,6 +87,12 @@ type CreateOptions struct {
 	// Continues is an open writer of the same client that this one takes over from. If it has reserved this name, both
 	// share the reservation until one of them is closed or both are aborted.
 	Continues Writer
+	// Charge is the file's charge, if the caller resizes one before it accepts content. The writer then checks quotas
+	// only at Close. The caller must not use the charge during Create and Close.
+	Charge *Charge
+	// KeepOpen keeps the writer and its content when Close fails, unless with Kind Indeterminate. If only the link was
+	// refused, it can be closed again or archived. The caller must end it.
+	KeepOpen bool
 }
 
 // TransientFile is a file under construction or being destroyed.

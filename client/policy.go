@@ -118,6 +118,7 @@ func (c *Client) ownTags(ctx context.Context, dir eggs.InodeID, now time.Time) (
 
 // fetchTags is ownTags without the cache.
 func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time) (ownTags, error) {
+	linked := c.quotas.linked(dir)
 	a, err := c.Stat(ctx, dir) // usually cached
 	if err == nil && a.Policies.GetQuota() != nil {
 		a, err = c.direct.stat(ctx, dir) // usage changes without a recall
@@ -129,7 +130,8 @@ func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time)
 		return ownTags{}, eggs.NotDir
 	}
 	o := ownTags{
-		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.update(&a), until: now.Add(PolicyKeep),
+		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.update(&a, linked),
+		until: now.Add(PolicyKeep),
 	}
 	c.policy.own.Add(dir, o)
 	return o, nil

@@ -40,7 +40,8 @@ type quotaCache struct {
 	quota      Quota
 	refreshed  time.Time
 	refreshing bool
-	linked     usage // since the last refresh
+	linked     usage // by this client, ever
+	reported   usage // the part of linked that quota.Used includes: what it was when that was requested
 	open       usage // of files that are being written
 }
 
@@ -50,8 +51,17 @@ type quotaCaches struct {
 	all *lru.Cache[eggs.InodeID, *quotaCache] // open writers keep their references to evicted ones
 }
 
-// update records a directory's quota and returns its cache, or nil if it has no quota.
-func (ms *quotaCaches) update(a *Attr) *quotaCache {
+// linked returns what this client has linked under a directory's quota so far.
+func (ms *quotaCaches) linked(dir eggs.InodeID) usage {
+	if m, ok := ms.all.Peek(dir); ok {
+		return m.linkedNow()
+	}
+	return usage{}
+}
+
+// update records a directory's quota and returns its cache, or nil if it has no quota. linked is from before a was
+// requested.
+func (ms *quotaCaches) update(a *Attr, linked usage) *quotaCache {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	m, _ := ms.all.Get(a.ID)
@@ -60,24 +70,30 @@ func (ms *quotaCaches) update(a *Attr) *quotaCache {
 		return nil
 	}
 	if m == nil {
-		m = &quotaCache{dir: a.ID}
+		m = &quotaCache{dir: a.ID, linked: linked}
 		ms.all.Add(a.ID, m)
 	}
-	m.update(a)
+	m.update(a, linked)
 	if q == nil {
 		return nil
 	}
 	return m
 }
 
-func (m *quotaCache) update(a *Attr) {
+func (m *quotaCache) linkedNow() usage {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.linked
+}
+
+func (m *quotaCache) update(a *Attr, linked usage) {
 	q := a.Policies.GetQuota()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.quota = Quota{
 		Dir: m.dir, MaxBytes: int64(q.GetMaxBytes()), MaxFiles: int64(q.GetMaxFiles()), Used: a.Usage,
 	}
-	m.refreshed, m.linked = time.Now(), usage{}
+	m.refreshed, m.reported = time.Now(), linked
 }
 
 // beginRefresh reports whether the cache is out of date. The caller must refresh it then.
@@ -93,9 +109,10 @@ func (m *quotaCache) beginRefresh() bool {
 
 // refreshQuota fetches a quota and its usage. After a failure the cached values stay in effect.
 func (c *Client) refreshQuota(ctx context.Context, m *quotaCache) {
+	linked := m.linkedNow()
 	a, err := c.direct.stat(ctx, m.dir)
 	if err == nil {
-		m.update(&a)
+		m.update(&a, linked)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -105,18 +122,17 @@ func (c *Client) refreshQuota(ctx context.Context, m *quotaCache) {
 	}
 }
 
-// check fails if adding all would exceed the quota. charged is the part of it that is already counted as open, and
-// replaced is what it replaces. Something no larger than what it replaces is always allowed.
-func (m *quotaCache) check(all, charged, replaced usage) error {
+// check fails if adding all would exceed the quota. charged is the part of it that is already counted as open.
+func (m *quotaCache) check(all, charged usage) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	q := m.quota
-	used := usage{q.Used.Bytes, q.Used.Files + q.Used.Directories}.plus(m.linked).plus(m.open).minus(charged)
-	after := used.plus(all).minus(replaced)
+	used := usage{q.Used.Bytes, q.Used.Files + q.Used.Directories}.plus(m.linked).minus(m.reported)
+	used = used.plus(m.open).minus(charged)
 	switch {
-	case q.MaxBytes > 0 && all.bytes > replaced.bytes && after.bytes > q.MaxBytes:
+	case q.MaxBytes > 0 && all.bytes > max(0, q.MaxBytes-used.bytes):
 		return quotaError(m.dir, fmt.Sprintf("%d of %d bytes are used", used.bytes, q.MaxBytes))
-	case q.MaxFiles > 0 && all.files > replaced.files && after.files > q.MaxFiles:
+	case q.MaxFiles > 0 && all.files > max(0, q.MaxFiles-used.files):
 		return quotaError(m.dir, fmt.Sprintf("%d of %d files are used", used.files, q.MaxFiles))
 	}
 	return nil
@@ -129,10 +145,8 @@ func quotaError(dir eggs.InodeID, text string) error {
 }
 
 // checkQuotas fails if one of the quotas would be exceeded. It uses the caches, but refreshes one before it fails. Only
-// then does it call replaced.
-func (c *Client) checkQuotas(
-	ctx context.Context, quotas []*quotaCache, all, charged usage, replaced func() usage,
-) error {
+// then does it call net, which returns all without what it replaces.
+func (c *Client) checkQuotas(ctx context.Context, quotas []*quotaCache, all, charged usage, net func() usage) error {
 	for _, m := range quotas {
 		if m.beginRefresh() && !c.spawn(func() {
 			ctx, cancel := c.limit(c.ctx)
@@ -141,11 +155,12 @@ func (c *Client) checkQuotas(
 		}) {
 			return eggs.E("client.Quota", eggs.Canceled, "the client is closed")
 		}
-		if m.check(all, charged, usage{}) == nil {
+		if m.check(all, charged) == nil {
 			continue
 		}
 		c.refreshQuota(ctx, m)
-		if err := m.check(all, charged, replaced()); err != nil {
+		all = net()
+		if err := m.check(all, charged); err != nil {
 			return err
 		}
 	}
@@ -180,17 +195,22 @@ func (c *Client) admit(ctx context.Context, dir eggs.InodeID, name string, all u
 	above := slices.DeleteFunc(slices.Clone(f.quotas), func(m *quotaCache) bool {
 		return m.dir == dir || slices.Contains(counted, m)
 	})
-	return c.checkQuotas(ctx, above, all, usage{}, func() usage { return c.replacedUsage(ctx, dir, name) })
+	return c.checkQuotas(ctx, above, all, usage{}, func() usage {
+		return all.minus(c.replacedUsage(ctx, dir, name, usage{}))
+	})
 }
 
-// replacedUsage returns what is freed when a name's target is replaced.
-func (c *Client) replacedUsage(ctx context.Context, dir eggs.InodeID, name string) usage {
+// replacedUsage returns what is freed when a name's target is replaced, or known if the lookup fails.
+func (c *Client) replacedUsage(ctx context.Context, dir eggs.InodeID, name string, known usage) usage {
 	if name == "" {
 		return usage{}
 	}
 	e, err := c.direct.lookup(ctx, dir, name)
-	if err != nil {
+	switch {
+	case eggs.KindOf(err) == eggs.NotExist:
 		return usage{}
+	case err != nil:
+		return known
 	}
 	return usageOf(e.Attr)
 }

@@ -42,6 +42,9 @@ func (p *timeView) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Po
 // Sync does nothing: a snapshot has no pending changes.
 func (p *timeView) Sync(context.Context) error { return nil }
 
+// NewCharge returns nil: a snapshot cannot be written.
+func (p *timeView) NewCharge() *Charge { return nil }
+
 // Moved reports false: nothing is renamed within a snapshot.
 func (p *timeView) Moved(context.Context, eggs.InodeID, string, eggs.InodeID) (bool, error) {
 	return false, nil

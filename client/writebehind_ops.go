@@ -66,7 +66,7 @@ func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.committedCtime, a.Ctime) 
 
 func (b *writeBehind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error) {
 	w.mu.Lock()
-	mayBeRejected := len(w.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
+	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
 	exclusive := w.hasReservedName()
 	w.mu.Unlock()
 	if mayBeRejected { // only the shard can decide
@@ -117,10 +117,12 @@ func (w *writer) deferLink(replaces eggs.InodeID) Attr {
 func (w *writer) commitLink(ctx context.Context, op *pendingOp) error {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
-	_, err := w.requestFor(ctx, op, w.linkVerbs)
+	reply, err := w.requestFor(ctx, op, w.linkVerbs)
 	if err != nil {
 		w.setError(err)
-		w.end(aborted)
+		if reply == nil || eggs.KindOf(err) == eggs.BadSession || !w.archiveAfter(op.done) {
+			w.end(aborted)
+		}
 		if r := w.reservation(); r != nil && r.dir == w.dir { // the next Reserve in the directory waits for this
 			r.sendRelease(ctx, op, w.sess)
 		}

@@ -27,16 +27,15 @@ type writer struct {
 	c           *Client
 	dir         eggs.InodeID
 	shard       eggs.ShardID
-	quotas      []*quotaCache // of the directories above it
-	mustReplace eggs.InodeID  // see CreateOptions.Replaces
+	keepOpen    bool         // see CreateOptions.KeepOpen
+	mustReplace eggs.InodeID // see CreateOptions.Replaces
 	ctx         context.Context
 	cancel      context.CancelFunc
 	spans       spanStream // guarded by wmu and mu; see there
 
 	// wmu serializes appending, saving and closing. It is locked before mu.
-	wmu      sync.Mutex
-	charged  usage  // what the file is charged in quotas
-	replaces *usage // of the file that it replaces; nil until needed
+	wmu     sync.Mutex
+	charged writerCharge
 
 	// mu guards the rest. It is never held while waiting for the network.
 	mu          sync.Mutex
@@ -89,12 +88,10 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 		return nil, err
 	}
 	w := &writer{
-		c: c, dir: dir, shard: dir.Shard(), name: name, quotas: f.quotas, keptAlive: time.Now(),
+		c: c, dir: dir, shard: dir.Shard(), name: name, keepOpen: o.KeepOpen, keptAlive: time.Now(),
 		mustReplace: o.Replaces,
 	}
-	// Most new files do not stay empty, and few programs check the result of close(2). So one byte is charged now,
-	// which makes a full quota fail the create.
-	if err := w.charge(ctx, 1, false); err != nil {
+	if err := w.beginCharge(ctx, f, o.Charge); err != nil {
 		return nil, err
 	}
 	w.spans = newSpanStream(w, f)
@@ -102,13 +99,13 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	w.shareReservation(o.Continues)
 	if err := w.renew(ctx); err != nil {
 		w.leaveReservation()
-		w.endCharge(false)
+		w.endCharge()
 		return nil, err
 	}
 	if o.Exclusive && w.res == nil {
 		if err := w.reserve(ctx, reservedName{dir, name}); err != nil {
 			returnID(w.sess, w.id)
-			w.endCharge(false)
+			w.endCharge()
 			return nil, err
 		}
 	}

@@ -53,6 +53,11 @@ func (w *writer) save(ctx context.Context) error {
 	if err := w.charge(ctx, w.spans.size(), false); err != nil {
 		return err
 	}
+	return w.sendContent(ctx)
+}
+
+// sendContent attaches the uploaded spans, and adds the buffered bytes as an inline span. wmu is held.
+func (w *writer) sendContent(ctx context.Context) error {
 	reply, err := w.request(ctx, w.contentVerbs)
 	if err == nil {
 		err = w.constructed(reply)
@@ -75,14 +80,15 @@ func (w *writer) Leave() {
 type Archiver interface {
 	Saver
 	// Archive ends the writer. What was written becomes an Unfinished version of the name that the file was to get. The
-	// name keeps its current target. An empty file is discarded. After an error the file remains as after Leave.
+	// name keeps its current target, so from protocol 8 on no quota, reservation or eviction refuses it. An empty file is
+	// discarded. After an error, as in a removed directory, the file remains as after Leave.
 	Archive(ctx context.Context) error
 }
 
 var _ Archiver = (*writer)(nil)
 
 const (
-	// archiveTries bounds the retries of Archive while other clients change the name.
+	// archiveTries bounds the retries of archiveByRelink while other clients change the name.
 	archiveTries = 4
 	// unfinishedXattr is the hidden attribute that marks an unfinished file.
 	//
@@ -108,8 +114,36 @@ func (w *writer) Archive(ctx context.Context) error {
 	return failIn("Archive", w.ID(), w.name, err)
 }
 
-// archive links the saved file and unlinks it again, in one atomic request. wmu is held.
+// archiveAfter archives a file whose write-behind link was refused, in the background. Its requests would wait for
+// that operation, so they start when it is done. It reports whether it has taken over the writer. wmu is held.
+func (w *writer) archiveAfter(done <-chan struct{}) bool {
+	return w.spans.size() > 0 && w.c.spawn(func() {
+		<-done
+		w.wmu.Lock()
+		defer w.wmu.Unlock()
+		defer w.end(aborted)
+		err := w.sendContent(w.ctx)
+		if err == nil {
+			err = w.archive(w.ctx)
+		}
+		if err != nil {
+			w.c.log.Warn("a refused file is not kept as an unfinished version", "dir", w.dir, "name", w.name, "err", err)
+		}
+	})
+}
+
+// archive makes the saved file a snapshot of its name. wmu is held.
 func (w *writer) archive(ctx context.Context) error {
+	if w.c.rpc.Map().Routes.Protocol < wire.RegistrationVersion {
+		return w.archiveByRelink(ctx)
+	}
+	_, err := w.request(ctx, func() []*wire.Verb { return w.unfinishedVerbs(&wire.LinkFile{Archive: true}) })
+	return err
+}
+
+// archiveByRelink is archive for older nodes: it links the file and unlinks it again, in one atomic request. Quotas
+// and reservations can refuse that.
+func (w *writer) archiveByRelink(ctx context.Context) error {
 	for try := 1; ; try++ {
 		now, err := w.c.direct.lookupName(ctx, w.dir, w.name)
 		if err != nil && !errors.Is(err, eggs.NotExist) {
@@ -118,7 +152,7 @@ func (w *writer) archive(ctx context.Context) error {
 		if now.Target != 0 && !w.spans.adopts { // an earlier version ignores LinkFile.replaces
 			return eggs.E("", eggs.Unsupported, "the cluster is of an earlier version")
 		}
-		_, err = w.request(ctx, func() []*wire.Verb { return w.archiveVerbs(now) })
+		_, err = w.request(ctx, func() []*wire.Verb { return w.relinkVerbs(now) })
 		changed := errors.Is(err, eggs.Conflict) || errors.Is(err, eggs.Exist)
 		if !changed || try == archiveTries {
 			return err
@@ -126,22 +160,23 @@ func (w *writer) archive(ctx context.Context) error {
 	}
 }
 
-// archiveVerbs mark the file as unfinished, link it in place of the name's current target, and restore that. mu is
-// held.
-func (w *writer) archiveVerbs(now Entry) []*wire.Verb {
-	file, dir := w.fileRef(), uint64(w.dir)
+// unfinishedVerbs complete the file, mark it as unfinished, and end with link, for the file's name. mu is held.
+func (w *writer) unfinishedVerbs(link *wire.LinkFile) []*wire.Verb {
+	link.File, link.Cookie, link.Dir, link.Name = w.fileRef(), w.cookie, uint64(w.dir), w.name
 	verbs := []*wire.Verb{xattrVerb(&wire.SetXattr{
-		Id: file, Cookie: w.cookie, Name: unfinishedXattr, Value: unfinishedValue(w.id),
+		Id: link.File, Cookie: w.cookie, Name: unfinishedXattr, Value: unfinishedValue(w.id),
 	})}
 	for _, v := range w.linkVerbs() {
 		if v.GetLinkFile() == nil {
 			verbs = append(verbs, v)
 		}
 	}
-	verbs = append(verbs, linkVerb(&wire.LinkFile{
-		File: file, Cookie: w.cookie, Dir: dir, Name: w.name,
-		IfAbsent: now.Target == 0, Replaces: uint64(now.Target),
-	}))
+	return append(verbs, linkVerb(link))
+}
+
+// relinkVerbs link the unfinished file in place of the name's current target, and restore that. mu is held.
+func (w *writer) relinkVerbs(now Entry) []*wire.Verb {
+	verbs := w.unfinishedVerbs(&wire.LinkFile{IfAbsent: now.Target == 0, Replaces: uint64(now.Target)})
 	if now.Target == 0 {
 		verbs = append(verbs, unlinkVerb(w.dir, w.name, w.id))
 		// LinkFile has ended the reservation of the name, which another writer may still need.
@@ -151,7 +186,7 @@ func (w *writer) archiveVerbs(now Entry) []*wire.Verb {
 		return verbs
 	}
 	return append(verbs, &wire.Verb{Verb: &wire.Verb_Undelete{Undelete: &wire.Undelete{
-		Dir: dir, Name: w.name, Time: int64(now.Time), Target: uint64(now.Target), To: w.name, Replace: true,
+		Dir: uint64(w.dir), Name: w.name, Time: int64(now.Time), Target: uint64(now.Target), To: w.name, Replace: true,
 	}}})
 }
 

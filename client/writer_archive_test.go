@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -200,4 +201,24 @@ func TestArchiveFails(t *testing.T) {
 	}); err != nil || len(left) != 1 || left[0] != "f" {
 		t.Fatalf("unfinished are %q, %v", left, err)
 	}
+}
+
+// TestRefusedWriteBehindIsArchived: a file whose acknowledged link the shard refuses becomes an unfinished version.
+func TestRefusedWriteBehindIsArchived(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
+		c := &cable{Network: x.w.Network}
+		x.wb = x.w.ClientWith(client.Options{WriteBehind: true, Network: c})
+		x.dir = mkdir(t, x.wb, eggs.Root, "alone")
+		x.put("first")
+		x.ok(x.wb.Sync(bg))
+		c.cut.Store(true)
+		x.put("refused")
+		put(t, x.other, x.dir, "refused", []byte("other"))
+		c.cut.Store(false)
+		wantKind(t, x.wb.Sync(bg), eggs.IO)
+		synctest.Wait()
+		restore(t, x.other, "/alone/refused", client.Restore{As: "kept"})
+		wantTree(t, x.other, x.dir, "first=first\nkept=refused\nrefused=other")
+	})
 }

@@ -12,19 +12,21 @@ import (
 func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
-	if err := w.usable(); err != nil {
-		w.abandon(true)
+	deferred := false
+	if err = w.usable(); err == nil {
+		replaced, deferred, err = w.publish(ctx)
+	}
+	if err != nil {
+		if unknown := eggs.KindOf(err) == eggs.Indeterminate; unknown || !w.keepOpen {
+			w.setError(err)
+			w.abandon(!unknown)
+		}
 		return 0, failIn("Close", w.ID(), w.name, err)
 	}
-	replaced, deferred, err := w.publish(ctx)
+	w.charged.linked(w.spans.size())
 	if deferred {
 		w.finishReservation()
 		return replaced, nil
-	}
-	if err != nil {
-		w.setError(err)
-		w.abandon(eggs.KindOf(err) != eggs.Indeterminate)
-		return 0, failIn("Close", w.ID(), w.name, err)
 	}
 	w.end(closed)
 	w.finishReservation()
@@ -107,7 +109,7 @@ func (w *writer) end(state writerState) {
 		w.spans.cacheSmall()
 	}
 	w.cancel()
-	w.endCharge(state == closed)
+	w.endCharge()
 	w.c.files.removeWriter(w)
 	if w.spans.reader != nil {
 		w.spans.reader.Close()

@@ -2,59 +2,202 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"time"
+
+	"eggsfs/eggs"
 )
 
-// charge charges the file with size bytes to its quotas, or fails. last is for the link, at which the shard itself
-// checks the quota of the file's directory. wmu is held, or the writer is not shared yet.
-func (w *writer) charge(ctx context.Context, size int64, last bool) error {
-	if len(w.quotas) == 0 {
+// Charge is what a file that is being written counts in its quotas, beyond the file that it replaces. It is for callers
+// that buffer content before a writer gets it: see CreateOptions.Charge.
+//
+// It is not safe for concurrent use. The methods of a nil Charge do nothing.
+type Charge struct {
+	c        *Client
+	dir      eggs.InodeID
+	policies effective // of dir
+	replaces usage     // of the file that has the name, as far as that is known
+	held     usage     // counted as open in policies.quotas
+}
+
+// NewCharge returns the charge of a file without content. The caller must Release it.
+func (c *Client) NewCharge() *Charge { return &Charge{c: c} }
+
+// Resize charges a file that will have size bytes and get that name, or none if name is "". It fails with Kind Quota,
+// or with Kind NoSpace if the file needs blocks and too few disks accept them. Once the directory's policies are known,
+// it waits for a request only before it fails with Kind Quota.
+func (ch *Charge) Resize(ctx context.Context, dir eggs.InodeID, name string, size int64) error {
+	if ch == nil {
 		return nil
 	}
-	all := usage{size, 1}
-	asked := w.quotas
-	if last {
-		asked = slices.DeleteFunc(slices.Clone(asked), func(m *quotaCache) bool { return m.dir == w.dir })
-	}
-	err := w.c.checkQuotas(ctx, asked, all, w.charged, func() usage {
-		if w.replaces == nil {
-			w.mu.Lock()
-			name := w.name
-			w.mu.Unlock()
-			replaced := w.c.replacedUsage(ctx, w.dir, name)
-			w.replaces = &replaced
-		}
-		return *w.replaces
-	})
+	err := ch.follow(ctx, dir)
 	if err == nil {
-		w.setCharged(all)
+		err = ch.checkDisks(size)
+	}
+	if err == nil {
+		err = ch.resize(ctx, ch.policies.quotas, name, size, false)
+	}
+	return failIn("Resize", dir, name, err)
+}
+
+// Shrink returns what was charged beyond size bytes.
+func (ch *Charge) Shrink(size int64) {
+	if ch != nil {
+		ch.hold(usage{min(ch.held.bytes, ch.growth(size).bytes), ch.held.files})
+	}
+}
+
+// Rebase ends the charge, and starts one for the next version of a published file of size bytes.
+func (ch *Charge) Rebase(size int64) {
+	if ch != nil {
+		ch.hold(usage{})
+		ch.replaces = usage{size, 1}
+	}
+}
+
+// Release ends the charge.
+func (ch *Charge) Release() {
+	if ch != nil {
+		ch.hold(usage{})
+	}
+}
+
+// follow keeps the policies current, also when the file has moved to another directory. Expired ones stay in effect
+// while they are fetched in the background, so that an outage does not block a write to memory.
+func (ch *Charge) follow(ctx context.Context, dir eggs.InodeID) error {
+	c, now := ch.c, time.Now()
+	if dir == ch.dir && now.Before(ch.policies.until) {
+		return nil
+	}
+	if f, ok := c.policy.effective.Get(dir); dir == ch.dir && (!ok || !now.Before(f.until)) {
+		ch.policies.until = now.Add(quotaMaxAge)
+		c.spawn(func() {
+			ctx, cancel := context.WithTimeout(c.ctx, PolicyKeep)
+			defer cancel()
+			_, _ = c.effective(ctx, dir) // a later call finds the result in the cache, or tries again
+		})
+		return nil
+	}
+	f, err := c.effective(ctx, dir)
+	if err = ignoreNotExist(err); err == nil { // a directory that was collected has no quota
+		ch.setPolicies(dir, f)
 	}
 	return err
 }
 
-// setCharged changes what the open writer is charged.
-func (w *writer) setCharged(all usage) {
-	for _, m := range w.quotas {
-		m.mu.Lock()
-		m.open = m.open.plus(all).minus(w.charged)
-		m.mu.Unlock()
-	}
-	w.charged = all
+// setPolicies moves the charge to the quotas of a directory.
+func (ch *Charge) setPolicies(dir eggs.InodeID, f effective) {
+	held := ch.held
+	ch.hold(usage{})
+	ch.dir, ch.policies = dir, f
+	ch.hold(held)
 }
 
-// endCharge ends the charge of an open writer. A linked file stays charged until the next refresh of the quota.
-func (w *writer) endCharge(linked bool) {
-	all := w.charged
-	w.setCharged(usage{})
-	if !linked {
-		return
+// checkDisks fails if the cluster map shows that not even the narrowest layout can store the file. Disks that are
+// unreachable or missing from the map count as writable: they may be back before the file is sent.
+func (ch *Charge) checkDisks(size int64) error {
+	p := ch.policies.p
+	if size <= int64(min(p.Inline.MaxSize, eggs.MaxInline)) {
+		return nil
 	}
-	if w.replaces != nil {
-		all = all.minus(*w.replaces)
+	class, cluster := spanClass(p, min(size, maxWriteSpan)), ch.c.rpc.Map()
+	block := uint64(min(size, minWriteSpan)) / uint64(max(class.Parity.D, 1))
+	disks := cluster.Routes.Disks
+	usable := max(0, int(cluster.Routes.MemberDisks)-len(disks))
+	for _, d := range disks {
+		inClass := class.Class == eggs.ClassAny || uint8(d.Class) == class.Class
+		if inClass && (d.Writable && d.Free >= block || !cluster.Reachable(eggs.DiskID(d.Id))) {
+			usable++
+		}
+		if _, ok := class.Parity.Fit(usable); ok {
+			return nil
+		}
 	}
-	for _, m := range w.quotas {
+	if len(disks) == 0 {
+		return nil
+	}
+	return eggs.E("", eggs.NoSpace, fmt.Sprintf("%d of %d disks are writable and have free space, too few for %v",
+		usable, len(disks), class.Parity))
+}
+
+// growth returns what a file of size bytes adds to the usage. One no larger than what it replaces adds nothing.
+func (ch *Charge) growth(size int64) usage {
+	return usage{max(0, size-ch.replaces.bytes), max(0, 1-ch.replaces.files)}
+}
+
+// resize charges size bytes if quotas allow that. It checks only what is not held yet, unless again is set.
+func (ch *Charge) resize(ctx context.Context, quotas []*quotaCache, name string, size int64, again bool) error {
+	all := ch.growth(size)
+	if again || all.bytes > ch.held.bytes || all.files > ch.held.files {
+		err := ch.c.checkQuotas(ctx, quotas, all, ch.held, func() usage {
+			ch.replaces = ch.c.replacedUsage(ctx, ch.dir, name, ch.replaces)
+			return ch.growth(size)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	ch.hold(ch.growth(size))
+	return nil
+}
+
+// hold changes what the open file counts in its quotas.
+func (ch *Charge) hold(all usage) {
+	for _, m := range ch.policies.quotas {
 		m.mu.Lock()
-		m.linked = m.linked.plus(all)
+		m.open = m.open.plus(all).minus(ch.held)
 		m.mu.Unlock()
+	}
+	ch.held = all
+}
+
+// linked records that the file has got its name. It stays charged until the next refresh of each quota.
+func (ch *Charge) linked(size int64) {
+	added := usage{size, 1}.minus(ch.replaces)
+	for _, m := range ch.policies.quotas {
+		m.mu.Lock()
+		m.open, m.linked = m.open.minus(ch.held), m.linked.plus(added)
+		m.mu.Unlock()
+	}
+	ch.held, ch.replaces = usage{}, usage{size, 1}
+}
+
+// writerCharge is the charge of a writer's file. It is guarded by writer.wmu.
+type writerCharge struct {
+	*Charge
+	shared bool // it is CreateOptions.Charge, to which the caller has charged all content
+}
+
+// beginCharge fails if a new file exceeds a quota. Most new files do not stay empty, and few programs check the result
+// of close(2). So one byte is charged now, which makes a full quota fail the create.
+func (w *writer) beginCharge(ctx context.Context, f effective, shared *Charge) error {
+	if w.charged = (writerCharge{shared, shared != nil}); shared == nil {
+		w.charged.Charge = w.c.NewCharge()
+	}
+	w.charged.setPolicies(w.dir, f)
+	return w.charge(ctx, 1, false)
+}
+
+// charge charges the file with size bytes to its quotas, or fails. last is for the link, at which the shard itself
+// checks the quota of the file's directory. wmu is held, or the writer is not shared yet.
+func (w *writer) charge(ctx context.Context, size int64, last bool) error {
+	if w.charged.shared && !last {
+		return nil
+	}
+	asked := w.charged.policies.quotas
+	if last {
+		asked = slices.DeleteFunc(slices.Clone(asked), func(m *quotaCache) bool { return m.dir == w.dir })
+	}
+	w.mu.Lock()
+	name := w.name
+	w.mu.Unlock()
+	return w.charged.resize(ctx, asked, name, size, last)
+}
+
+// endCharge ends the charge of a writer, unless it is the caller's.
+func (w *writer) endCharge() {
+	if !w.charged.shared {
+		w.charged.Release()
 	}
 }

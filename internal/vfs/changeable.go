@@ -108,7 +108,11 @@ func (f *changeable) revert() {
 	if err != nil {
 		return
 	}
+	if f.refused || f.state.unpublished() {
+		f.archiveUnfinished()
+	}
 	f.dropWriter()
+	f.charge.Release()
 	f.adopt(&a)
 	f.setState(clean)
 	f.err, f.indeterminate = nil, nil
@@ -134,7 +138,7 @@ func (f *changeable) commit() error {
 	}
 	unknown := eggs.KindOf(err) == eggs.Indeterminate
 	if err == nil && f.durable {
-		err = f.fs.Sync()
+		err = f.syncPublished()
 		unknown = true // an error may be another file's
 	}
 	switch {

@@ -26,6 +26,7 @@ func (f *file) flush(h *Handle, pid uint32) error {
 			if c.Held == procfs.Unknown {
 				return nil // the next close of another holder decides, or RELEASE
 			}
+			h.left = h.left || c.Held == procfs.Another && f.fs.procs.SameProcess(h.opener, pid)
 			return f.mode().onClose(h, c)
 		}
 		f.io.Unlock() // the other process may want to close the file, too
@@ -54,7 +55,7 @@ func (f *file) inspect(h *Handle, pid uint32, start time.Time, mapped bool) (c p
 
 // countClosed notes that a handle was closed, as far as FLUSH can tell. io is held.
 func (f *file) countClosed(h *Handle) {
-	if h.counted {
+	if h.left = false; h.counted {
 		h.counted = false
 		f.unclosed--
 	}
@@ -93,7 +94,7 @@ func (f *file) endIfUnused() {
 	if !f.fs.inodes.remove(f) {
 		return
 	}
-	if s.unpublished && (s.linked || s.orphan != notOrphan) && !s.pending && f.err == nil {
+	if f.refused || s.unpublished && (s.linked || s.orphan != notOrphan) && !s.pending {
 		f.archiveUnfinished()
 	}
 	if f.writer != nil {
@@ -101,4 +102,5 @@ func (f *file) endIfUnused() {
 		f.writer = nil
 	}
 	f.body.Release()
+	f.charge.Release()
 }

@@ -66,6 +66,9 @@ type data struct {
 	publishes uint64      // how many there were
 	durable   bool        // a program has called fsync(2), so that its close waits until the file is durable
 	synced    bool        // fsync(2) has nothing to do: all that was written is durable
+	sent      Writer      // has all content, and its Close has failed
+	refused   bool        // the publish has failed for good, and the content is not archived yet
+	charge    *client.Charge
 
 	// How it was written. This is recorded for write-once files, too, since they may become changeable.
 	onlyAppended bool // every change since the last version was a write with O_APPEND
@@ -114,7 +117,9 @@ func (f *file) info() fileInfo {
 // newFile returns a file with one handle, which is not in the inode table yet.
 func (fs *FS) newFile(node eggs.InodeID, b binding) *file {
 	b.handles = 1
-	return &file{fs: fs, node: node, binding: b, data: data{body: spool.New(fs.config.Limits)}}
+	return &file{fs: fs, node: node, binding: b, data: data{
+		body: spool.New(fs.config.Limits), charge: fs.client.NewCharge(),
+	}}
 }
 
 // setOpener records the thread that opens a new file for writing.
@@ -129,13 +134,21 @@ func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.
 	if err != nil {
 		return nil, err
 	}
+	// Few new files stay empty, and shells report a failed open(2) but no failed close(2). So one byte is charged now.
+	o.Charge = fs.client.NewCharge()
+	if err := o.Charge.Resize(ctx, b.at.dir, b.at.name, 1); err != nil {
+		return nil, err
+	}
+	o.Charge.Shrink(0)
 	w, err := fs.create(ctx, b.at, o)
 	if err != nil {
+		o.Charge.Release()
 		return nil, err
 	}
 	b.state, b.linked = dirty, true
 	f, now := fs.newFile(w.ID(), b), eggs.TimeOf(time.Now())
 	f.setOpener(thread)
+	f.charge = o.Charge
 	f.writer, f.writerFor, f.exclusive, f.onlyAppended = w, b.at, o.Exclusive, true
 	f.attr = client.Attr{ID: w.ID(), Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now}
 	if b.pending {
@@ -162,7 +175,8 @@ func (f *file) currentAttr() client.Attr {
 
 // touch records a change of content in the attributes. io is held.
 func (f *file) touch() {
-	f.synced = false
+	f.synced, f.sent = false, nil
+	f.charge.Shrink(f.body.Size())
 	now := eggs.TimeOf(time.Now())
 	f.meta.Lock()
 	f.attr.Size, f.attr.Mtime, f.attr.Ctime = f.body.Size(), now, now
@@ -218,9 +232,15 @@ func (f *file) beginVersion(e event) error {
 }
 
 // write writes for a process. appends: through a descriptor that writes to the end, wherever that is.
-func (f *file) write(by origin, p []byte, off int64, appends bool) error {
+// writeback: of a mapping's pages, which are not refused, since no program would see the error.
+func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) error {
 	f.io.Lock()
 	defer f.io.Unlock()
+	if !writeback {
+		if err := f.admitContent(f.sizeAfter(off, len(p), appends)); err != nil {
+			return err
+		}
+	}
 	if err := f.beginChange(by, onWrite); err != nil {
 		return err
 	}
@@ -274,6 +294,7 @@ func (f *file) isWriter(pid uint32) bool {
 // failWrite keeps the error of a write, so that close(2) reports it: bytes are missing, and a file that lacks some is
 // not published. io is held.
 func (f *file) failWrite(err error) error {
+	f.charge.Shrink(f.body.Size())
 	if eggs.KindOf(err) != eggs.TooLarge {
 		f.err = err
 		f.fs.log.Warn("a write has failed", "name", f.info().at.name, "err", err)
@@ -287,6 +308,9 @@ func (f *file) truncate(by origin, size int64) error {
 	e, was := onWrite, f.state
 	if size == 0 {
 		e = onTruncate
+	}
+	if err := f.admitContent(size); err != nil {
+		return err
 	}
 	if err := f.beginChange(by, e); err != nil {
 		return err

@@ -21,6 +21,8 @@ type Backend interface {
 	client.Tracker
 	// FreshPolicies is Policies without the client's cache.
 	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+	// NewCharge returns the charge of a file in its quotas, which may be nil.
+	NewCharge() *client.Charge
 }
 
 // Writer is what Backend.Create returns.
@@ -137,8 +139,9 @@ func (fs *FS) Stats() Stats {
 	return Stats{fs.inodes.count(), fs.cacheHits.Load(), fs.cacheMisses.Load()}
 }
 
-// create starts a file in the cluster.
+// create starts a file in the cluster. Its writer outlives a failed Close.
 func (fs *FS) create(ctx context.Context, at dentry, o client.CreateOptions) (Writer, error) {
+	o.KeepOpen = true
 	w, err := fs.client.Create(ctx, at.dir, at.name, o)
 	if err != nil {
 		return nil, err

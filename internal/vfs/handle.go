@@ -30,6 +30,8 @@ type Handle struct {
 	file      *file  // nil for a reader of a write-once file
 	publishes bool   // its close may publish
 	counted   bool   // it is counted in file.unclosed; under file.io
+	opener    uint32 // the thread that opened it
+	left      bool   // its opener has closed it while another process held the file; under file.io
 	changed   uint64 // the number of the publish that its last change belongs to; under file.io
 
 	reader  *lazyReader          // of a finished file
@@ -101,7 +103,7 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	if f == nil {
 		return ErrNotWritable
 	}
-	if err := f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback); err != nil {
+	if err := f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback, writeback); err != nil {
 		if writeback {
 			f.reportLoss("write back mapped pages of", err)
 		}
@@ -117,7 +119,8 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	return nil
 }
 
-// Allocate is fallocate(2). It extends a file or zeroes a range, but reserves no space: every write goes to new blocks.
+// Allocate is fallocate(2). It extends a file or zeroes a range, and fails if a write to it would. It reserves no
+// disk space: every write goes to new blocks.
 func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 	const zeroes = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
 	f := h.file
@@ -126,7 +129,11 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 		return ErrNotWritable
 	case mode&^(zeroes|unix.FALLOC_FL_KEEP_SIZE) != 0 || off < 0 || n < 0 || off+n < 0:
 		return eggs.Unsupported
-	case mode&zeroes != 0:
+	}
+	if err := f.admitRange(mode, off+n); err != nil {
+		return err
+	}
+	if mode&zeroes != 0 {
 		if err := f.zero(origin{c, h}, off, n); err != nil {
 			return err
 		}

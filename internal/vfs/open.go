@@ -16,7 +16,7 @@ func (fs *FS) Create(
 	if len(name) > eggs.MaxName {
 		return Entry{}, nil, eggs.NameTooLong
 	}
-	h := &Handle{fs: fs, flags: flags}
+	h := &Handle{fs: fs, flags: flags, opener: c.PID}
 	if err := fs.createFile(ctx, origin{c, h}, dentry{dir, name}, mode); err != nil {
 		return Entry{}, nil, err
 	}
@@ -118,7 +118,7 @@ func (f *file) open(by origin) (ok bool, err error) {
 // Open opens a file with the flags of open(2). After Kind Stale the kernel looks the name up again, and calls Open once
 // more.
 func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint32) (*Handle, error) {
-	h := &Handle{fs: fs, node: node, flags: flags}
+	h := &Handle{fs: fs, node: node, flags: flags, opener: c.PID}
 	at, changeable, err := fs.opensChangeable(ctx, h)
 	switch {
 	case err != nil:

@@ -17,7 +17,7 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	at := f.at // another mount may have renamed a changeable file
 	t.mu.Unlock()
 	f.publishes++
-	f.writer = nil
+	f.writer, f.sent = nil, nil
 	f.fs.names.put(f.id, at)
 	if err := f.mergeLateAttr(); err != nil {
 		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
@@ -41,9 +41,13 @@ func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) 
 	}
 	fresh := old == nil || moved || f.body.WriterStale() || f.body.HasOverlay() && old.Size() > 0
 	defer func() {
-		if old != nil && old != f.writer {
-			f.retireWriter(old)
+		if old == nil || old == f.writer {
+			return
 		}
+		if err != nil && f.durable && !f.body.AdoptWriter(old) {
+			old.Leave() // what fsync(2) has saved must outlive a failed archive, too
+		}
+		f.retireWriter(old)
 	}()
 	for try := 0; ; try++ {
 		if fresh {
@@ -73,7 +77,30 @@ func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err 
 	if next != nil {
 		f.writer.Succeed(*next)
 	}
-	return f.writer.Close(f.fs.ctx)
+	if replaced, err = f.writer.Close(f.fs.ctx); err != nil {
+		f.sent = f.writer
+	}
+	return replaced, err
+}
+
+// syncPublished waits for write-behind after a publish. The file is queued by then, so a timeout does not mean that it
+// stays unpublished. io is held.
+func (f *file) syncPublished() error {
+	err := f.fs.Sync()
+	if !isOutage(err) {
+		return err
+	}
+	at := f.info().at
+	return &eggs.Error{Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Indeterminate, Err: err}
+}
+
+// isOutage reports whether an operation has failed because the cluster did not answer in time.
+func isOutage(err error) bool {
+	switch eggs.KindOf(err) {
+	case eggs.Timeout, eggs.Unavailable, eggs.NotLeader, eggs.Indeterminate:
+		return true
+	}
+	return false
 }
 
 // describe tells the writer the file's name and attributes. io is held.
@@ -89,9 +116,10 @@ func (f *file) describe() {
 	f.writer.SetXattrs(a.Xattrs)
 }
 
-// giveUp drops the content after a failed publish, and returns err. io is held.
+// giveUp fails the file after a failed publish, keeps its content as an unfinished version, and returns err. In an
+// outage the content waits for the last RELEASE, so that close(2) does not wait a second time. io is held.
 func (f *file) giveUp(err error, keepName bool) error {
-	f.err = err
+	f.err, f.refused = err, true
 	t := f.fs.inodes
 	t.mu.Lock()
 	t.setState(f, clean)
@@ -99,10 +127,10 @@ func (f *file) giveUp(err error, keepName bool) error {
 		t.unlink(f)
 	}
 	t.mu.Unlock()
-	if f.writer != nil && eggs.KindOf(err) != eggs.Indeterminate {
-		f.writer.Abort()
-	}
-	f.writer = nil
+	f.charge.Release()
 	f.fs.log.Warn("a file could not be published", "inode", f.node, "err", err)
+	if !isOutage(err) {
+		f.archiveUnfinished()
+	}
 	return err
 }

@@ -37,6 +37,7 @@ type outcome struct {
 	begun   atomic.Bool
 	mu      sync.Mutex
 	unsaved map[*file]bool // files that the shutdown has not finished yet
+	saving  sync.Map       // *file: its content is on the way to an unfinished version
 	losses  map[*file]error
 }
 
@@ -157,6 +158,14 @@ func (o *outcome) setUnsaved(f *file, unsaved bool) {
 	o.unsaved[f] = unsaved
 }
 
+func (o *outcome) setSaving(f *file, saving bool) {
+	if saving {
+		o.saving.Store(f, nil)
+	} else {
+		o.saving.Delete(f)
+	}
+}
+
 // addLoss reports false if the file has a loss already.
 func (o *outcome) addLoss(f *file, err error) bool {
 	o.mu.Lock()
@@ -177,6 +186,9 @@ func (o *outcome) errors() []error {
 		if stuck && f.info().unpublished {
 			f.reportLoss("save", ErrTooLate)
 		}
+	}
+	for f := range o.saving.Range { // these have ended, and no longer count as unpublished
+		f.(*file).reportLoss("save", ErrTooLate)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -1,5 +1,10 @@
 package vfs
 
+import (
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
 // makeDurable does the work of Fsync for an open file.
 func (f *file) makeDurable() error {
 	defer func() { f.mode().dropStalePages(true) }()
@@ -64,18 +69,31 @@ func (f *file) checkpoint() error {
 	return err
 }
 
-// archiveUnfinished keeps unpublished content as an unfinished snapshot of its name, after its writer was killed or
-// when the mount ends. If that fails, the cluster keeps it for two hours. io is held.
+// archiveUnfinished keeps unpublished content as an unfinished version of its name: after its writer was killed, after
+// a write or a publish has failed, or when the mount ends. If only the link fails, as in a removed directory, the
+// cluster keeps the content for two hours. It ends the file's writer. io is held.
 func (f *file) archiveUnfinished() {
-	if f.body.Size() == 0 {
+	// A program that write(2) has told of full disks has no use for a part of its file, which would keep them full.
+	discard := eggs.KindOf(f.err) == eggs.NoSpace && !f.refused && !f.durable
+	if f.refused = false; f.body.Size() == 0 {
+		f.dropWriter()
 		return
 	}
-	if err := f.checkpoint(); err != nil {
-		f.fs.log.Warn("an unfinished file is lost", "inode", f.node, "err", err)
-		f.reportLoss("save", err)
+	name := f.fs.describe(f.info().at)
+	if err := f.saveContent(); err != nil {
+		f.fs.log.Warn("an unfinished file is lost, except for what was uploaded", "name", name, "err", err)
+		if f.err == nil { // otherwise a program or the shutdown has been told
+			f.reportLoss("save", err)
+		}
+		for _, w := range []client.Writer{f.writer, f.body.AdoptedWriter()} {
+			if s, ok := w.(client.Saver); ok && !discard {
+				s.Leave()
+			}
+		}
+		f.dropWriter()
 		return
 	}
-	w, name := f.writer, f.fs.describe(f.info().at)
+	w := f.writer
 	f.describe()
 	f.writer = nil
 	if err := w.Archive(f.fs.ctx); err != nil {
@@ -83,4 +101,47 @@ func (f *file) archiveUnfinished() {
 		return
 	}
 	f.fs.log.Info("an unfinished file is kept: eggs undelete", "name", name)
+}
+
+// saveContent makes all content durable in f.writer, for a file that will not be published. Unlike checkpoint it
+// replaces a writer that has failed, and needs neither the name nor its directory. io is held.
+func (f *file) saveContent() error {
+	f.fs.outcome.setSaving(f, true)
+	defer f.fs.outcome.setSaving(f, false)
+	at, stream := f.info().at, f.body.Streaming()
+	if w := f.writer; w != nil && f.writerFor.dir == at.dir &&
+		(w == f.sent || stream || !f.body.HasOverlay() && !f.body.WriterStale()) {
+		if err := f.saveIn(w); err == nil || stream {
+			return err
+		}
+	}
+	if stream { // its bytes are in the shard of the directory in which it was created
+		if err := f.body.ToOverlay(); err != nil {
+			return err
+		}
+	}
+	a := f.currentAttr()
+	w, err := f.fs.create(f.fs.ctx, at, client.CreateOptions{
+		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Charge: f.charge,
+	})
+	if err != nil {
+		return err
+	}
+	if err := f.saveIn(w); err != nil {
+		w.Abort()
+		return err
+	}
+	f.dropWriter()
+	f.writer, f.writerFor = w, at
+	return nil
+}
+
+// saveIn sends a writer what it lacks, and makes that durable. io is held.
+func (f *file) saveIn(w Writer) error {
+	if w != f.sent {
+		if err := f.body.Send(w); err != nil {
+			return err
+		}
+	}
+	return w.Save(f.fs.ctx)
 }

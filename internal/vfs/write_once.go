@@ -39,6 +39,11 @@ func (f writeOnce) onClose(h *Handle, c procfs.CloseInfo) error {
 		return nil
 	}
 	f.countClosed(h)
+	for _, other := range f.writable {
+		if other.left { // only children that never wrote still hold it
+			f.countClosed(other)
+		}
+	}
 	e := onRelease
 	switch {
 	case f.unclosed > 0 && !wrote:
@@ -72,14 +77,13 @@ func (f writeOnce) commit() error {
 	}
 	start := time.Now()
 	f.mergeReplacedAttr()
-	_, err := f.send(nil)
-	if err == nil && f.durable {
-		err = f.fs.Sync()
-	}
-	if err != nil {
+	if _, err := f.send(nil); err != nil {
 		return f.giveUp(err, false)
 	}
 	f.committed(0, start)
+	if f.durable {
+		return f.syncPublished()
+	}
 	return nil
 }
 

@@ -25,7 +25,7 @@ func (f *file) newWriter() (Writer, error) {
 	s := f.info()
 	a := f.currentAttr()
 	w, err := f.fs.create(f.fs.ctx, s.at, client.CreateOptions{
-		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Continues: f.writer,
+		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Continues: f.writer, Charge: f.charge,
 		// A failed close ends the reservation. prepareSuccession then protects the name of a changeable file.
 		Exclusive: f.isExclusive() && !f.isChangeable(),
 	})

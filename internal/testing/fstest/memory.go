@@ -287,6 +287,9 @@ func (m *Memory) Close() error { return nil }
 // Sync does nothing: a Memory has no write-behind.
 func (m *Memory) Sync(context.Context) error { return nil }
 
+// NewCharge returns nil: a Memory has no quotas.
+func (m *Memory) NewCharge() *client.Charge { return nil }
+
 // FreshPolicies is Policies, which caches nothing.
 func (m *Memory) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	return m.Policies(ctx, dir)

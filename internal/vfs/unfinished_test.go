@@ -1,0 +1,142 @@
+package vfs
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
+	"eggsfs/internal/testing/fstest"
+	"eggsfs/wire"
+)
+
+// runWriteOnce is runChangeable in a directory of write-once files.
+func runWriteOnce(t *testing.T, test func(*testFS)) {
+	runChangeable(t, func(m *testFS) {
+		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		test(m)
+	})
+}
+
+// TestUnarchivedFileStaysUnderConstruction: a file whose name can have no version stays available to "eggs undelete
+// --unfinished". The failed close aborted its writer.
+func TestUnarchivedFileStaysUnderConstruction(t *testing.T) {
+	for _, size := range []int{10, 2 * spool.MinMemory} {
+		runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+			h := m.open("f", unix.O_WRONLY)
+			m.ok(tryWrite(h, 0, size))
+			_, err := m.other.Mkdir(m.ctx, eggs.Root, "f", client.CreateOptions{})
+			m.ok(err)
+			m.fails("close", h.Flush(Caller{}, 0), eggs.IsDir)
+			h.Release()
+			synctest.Wait()
+			m.ok(m.other.Unfinished(m.ctx, eggs.Root, func(u client.UnfinishedFile) error {
+				_, err := m.other.Finish(m.ctx, u, eggs.Root, "restored", false)
+				return err
+			}))
+			m.has("restored", strings.Repeat("x", size))
+		})
+	}
+}
+
+// TestCloseInOutageKeepsBytes: the content of a close that has timed out becomes an unfinished version at RELEASE.
+func TestCloseInOutageKeepsBytes(t *testing.T) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+		h := m.open("f", unix.O_WRONLY)
+		m.append(h, "content")
+		m.world.Refuse(wire.MethodShard, 1<<30, eggs.Unavailable)
+		if err := h.Flush(Caller{}, 0); !isOutage(err) {
+			m.t.Fatalf("close: %v, want a timeout", err)
+		}
+		m.world.Calm()
+		h.Release()
+		m.has("f", "", "content")
+	})
+}
+
+// TestQueuedFileIsIndeterminate: a close after fsync(2) that times out while write-behind has its file must not claim
+// that it had no effect.
+func TestQueuedFileIsIndeterminate(t *testing.T) {
+	runInCluster(t, client.Options{WriteBehind: true}, &wire.Policies{}, func(m *clusterFS) {
+		dir, err := m.Mkdir(Caller{}, eggs.Root, "d", 0o755)
+		m.ok(err)
+		_, h, err := m.Create(m.ctx, Caller{}, dir.ID, "f", unix.O_WRONLY|unix.O_TRUNC, 0o644)
+		m.ok(err)
+		defer h.Release()
+		m.append(h, "content")
+		m.ok(h.Fsync())
+		_, err = m.client.Lookup(m.ctx, dir.ID, "f") // takes the exclusive lease
+		m.fails("lookup", err, eggs.NotExist)
+		m.world.Refuse(wire.MethodShard, 1<<30, eggs.Unavailable)
+		m.fails("close", h.Flush(Caller{}, 0), eggs.Indeterminate)
+		m.world.Calm()
+		m.ok(m.Sync())
+		_, err = m.other.Lookup(m.ctx, dir.ID, "f")
+		m.ok(err)
+	})
+}
+
+// TestShutdownReportsStuckSave: a write-once file whose save ignores the cancellation is lost, also if its RELEASE
+// began that. The file had ended, and so did not count as unpublished.
+func TestShutdownReportsStuckSave(t *testing.T) {
+	runWriteOnce(t, func(m *testFS) {
+		m.append(m.open("open", unix.O_WRONLY), "half")
+		released := m.open("released", unix.O_WRONLY)
+		m.append(released, "half")
+		released.file.setState(torn)
+		stuck := make(chan struct{})
+		defer close(stuck)
+		m.mem.SetHook(func(c fstest.Call) error {
+			if c.Op == "Save" {
+				<-stuck
+			}
+			return nil
+		})
+		go released.Release()
+		synctest.Wait()
+		err := m.Shutdown(func() <-chan struct{} { return stuck })
+		if !errors.Is(err, ErrTooLate) || strings.Count(err.Error(), "shutdown: save") != 2 {
+			m.t.Errorf("Shutdown: %v, want two losses", err)
+		}
+	})
+}
+
+// scripted answers each search for the holders of a file with held. Its processes have one thread.
+type scripted struct {
+	blind
+	held *procfs.Holder
+}
+
+func (scripted) ProcessOf(thread uint32) uint32 { return thread }
+func (scripted) SameProcess(a, b uint32) bool   { return a == b }
+func (s scripted) Inspect(procfs.Close) procfs.CloseInfo {
+	return procfs.CloseInfo{By: procfs.ByWriter, Held: *s.held}
+}
+
+// TestLastWriterPublishesDespiteChild: the last writer's close publishes, although a child of the first one has
+// inherited a descriptor, so that its RELEASE has not come. An opener that has not closed the file still delays that.
+func TestLastWriterPublishesDespiteChild(t *testing.T) {
+	for firstCloser, published := range map[uint32]bool{1: true, 3: false} {
+		runWriteOnce(t, func(m *testFS) {
+			held := procfs.Another
+			m.procs = scripted{held: &held}
+			e, first, err := m.Create(m.ctx, Caller{PID: 1}, eggs.Root, "f", unix.O_WRONLY, 0o644)
+			m.ok(err)
+			second, err := m.Open(m.ctx, Caller{PID: 2}, e.ID, unix.O_WRONLY)
+			m.ok(err)
+			m.ok(second.Write(Caller{PID: 2}, []byte("content"), 0, unix.O_WRONLY, false))
+			m.ok(first.Flush(Caller{PID: firstCloser}, 0))
+			held = procfs.Nobody
+			m.ok(second.Flush(Caller{PID: 2}, 0))
+			if _, err := m.mem.Lookup(m.ctx, eggs.Root, "f"); (err == nil) != published {
+				m.t.Errorf("after closes by %d and 2: lookup: %v, want published %t", firstCloser, err, published)
+			}
+		})
+	}
+}
