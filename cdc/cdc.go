@@ -134,8 +134,14 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 	if e := validate(r); e != nil {
 		return &wire.CdcReply{Error: e}, nil
 	}
+	if e := checkRegistrations(r); e != nil {
+		return &wire.CdcReply{Error: e}, nil
+	}
 	e, err := c.leading(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if err := checkRegistrationVersion(r, c.machine.Facts().GetProtocol()); err != nil {
 		return nil, err
 	}
 	if r.Holder != 0 {

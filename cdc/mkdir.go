@@ -19,7 +19,7 @@ func (s *steps) mkdir(op *wire.Mkdir) (*wire.CdcReply, bool) {
 	case !ok:
 		return nil, false
 	case no == nil:
-		return &wire.CdcReply{Id: id, Time: made.GetEdgeSeen().GetTime()}, true
+		return &wire.CdcReply{Id: id, Time: made.GetEdgeSeen().GetTime(), Delegated: s.delegated}, true
 	}
 	broken, ok := s.uncreateInode(id)
 	if broken != nil {
@@ -29,11 +29,13 @@ func (s *steps) mkdir(op *wire.Mkdir) (*wire.CdcReply, bool) {
 }
 
 func (s *steps) createInode(id uint64, op *wire.Mkdir) (no *wire.Error, ok bool) {
-	return s.must(stageFirst, id, &wire.Verb{Verb: &wire.Verb_CreateDirectory{
+	made, no, ok := s.mustResult(stageFirst, id, &wire.Verb{Verb: &wire.Verb_CreateDirectory{
 		CreateDirectory: &wire.CreateDirectory{
-			Id: id, Owner: op.Dir, Mode: op.Mode, Uid: op.Uid, Gid: op.Gid,
+			Id: id, Owner: op.Dir, Mode: op.Mode, Uid: op.Uid, Gid: op.Gid, Delegate: op.Delegate,
 		},
 	}})
+	s.delegated = made.GetRegistered().GetDelegated()
+	return no, ok
 }
 
 func (s *steps) uncreateInode(id uint64) (no *wire.Error, ok bool) {

@@ -34,6 +34,8 @@ type inodeCreation struct {
 	done  chan struct{} // closed when the fields below are set
 	no    *wire.Error
 	ok    bool
+
+	delegated bool
 }
 
 // claimPreallocated has the mkdirs of an entry claim the free inodes, begins to create these, and asks for as many
@@ -78,16 +80,18 @@ func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 	}
 	for i, c := range claimed {
 		if c != nil {
-			e.work.Go(func() { c.run(e, entry.Begin[i].GetMkdir()) })
+			e.work.Go(func() { c.run(e, entry.Begin[i]) })
 		}
 	}
 	return claimed
 }
 
-func (c *inodeCreation) run(e *engine, op *wire.Mkdir) {
+func (c *inodeCreation) run(e *engine, r *wire.CdcRequest) {
 	defer close(c.done)
 	if e.backoff(c.inode.id, 0) {
-		c.no, c.ok = (&steps{e: e, t: c.inode, expected: true}).createInode(c.inode.rec.Id, op)
+		s := &steps{e: e, t: c.inode, claimer: r, expected: true}
+		c.no, c.ok = s.createInode(c.inode.rec.Id, r.GetMkdir())
+		c.delegated = s.delegated
 	}
 }
 
@@ -123,13 +127,17 @@ func (s *steps) createPreallocated(id uint64, op *wire.Mkdir) (no *wire.Error, o
 	s.e.preallocated.mu.Unlock()
 	if c != nil {
 		<-c.done // closed when the leadership ends, at the latest
+		s.delegated = c.delegated
 		return c.no, c.ok && s.e.backoff(s.t.id, 0)
 	}
 	t := s.e.c.machine.get(id)
 	if t == nil {
 		return nil, false // it ended together with this transaction
 	}
-	return (&steps{e: s.e, t: t}).createInode(t.rec.Id, op)
+	own := &steps{e: s.e, t: t, claimer: s.request()}
+	no, ok = own.createInode(t.rec.Id, op)
+	s.delegated = own.delegated
+	return no, ok
 }
 
 // addPreallocated registers a preallocated inode from the log. One that was made for another engine, earlier or later,

@@ -11,8 +11,11 @@ import (
 type steps struct {
 	e *engine
 	t *transaction
+	// claimer is the mkdir for which a preallocated inode is created. The inode's own transaction has no request.
+	claimer *wire.CdcRequest
 
-	expected bool // the next step was announced to its batcher
+	delegated bool // mkdir: the new directory was delegated to the client
+	expected  bool // the next step was announced to its batcher
 }
 
 // The stages of transactions. A step's number is stage<<8 | try, where try counts the refusals with Locked. The shard
@@ -47,6 +50,9 @@ func (s *steps) do(
 			return nil, nil, false
 		}
 		pause = min(2*pause, maxLockBackoff)
+	}
+	if no.Text != "" { // it names a registered client, not a transaction: that ends with an eviction at the latest
+		return nil, no, true
 	}
 	gaveUp := &wire.Error{
 		Op: no.Op, Kind: uint32(eggs.Timeout), Inode: no.Inode, Name: no.Name,
@@ -99,6 +105,7 @@ func (s *steps) send(number uint32, at uint64, v *wire.Verb) (*wire.ShardReply, 
 		Shard: uint32(eggs.InodeID(at).Shard()),
 		Fence: &wire.Fence{Transaction: s.t.id, Step: number, Oldest: oldest},
 		Verbs: []*wire.Verb{v}, Holder: s.e.holder(s.t),
+		Client: s.request().GetClient(), Registrations: s.registrations(number>>8, at),
 	}, expected, maxSteps, s.e.sendSteps)
 	s.e.backoff(s.t.id, 0) // others got their answers in the same batch
 	return reply, err
@@ -153,7 +160,7 @@ func isAnswer(e *wire.Error) bool {
 	switch eggs.Kind(e.Kind) {
 	case eggs.NotExist, eggs.Exist, eggs.NotDir, eggs.IsDir, eggs.NotEmpty, eggs.NameTooLong,
 		eggs.Invalid, eggs.ReadOnly, eggs.CrossDir, eggs.Loop, eggs.TooLarge, eggs.Permission,
-		eggs.Conflict, eggs.Locked, eggs.Expired, eggs.Unsupported, eggs.Quota:
+		eggs.Conflict, eggs.Locked, eggs.Expired, eggs.Unsupported, eggs.Quota, eggs.Evicted:
 		return true
 	}
 	return false

@@ -36,6 +36,7 @@ type Machine struct {
 	time       atomic.Int64             // as state.time
 	leased     atomic.Bool              // directories were leased in this group
 	behind     atomic.Pointer[[]uint64] // holders that may write behind
+	registered chan struct{}            // signalled when a registration is created
 }
 
 // begun has the highest sequence of each session, as far as this machine has seen it. A request above it has no
@@ -76,7 +77,7 @@ var _ statestore.Machine = (*Machine)(nil)
 // NewMachine returns the machine of a shard. The key is for the Shard that answers from this machine; Apply does not
 // use it.
 func NewMachine(shard eggs.ShardID, key *auth.Key) *Machine {
-	m := &Machine{shard: shard, key: key}
+	m := &Machine{shard: shard, key: key, registered: make(chan struct{}, 1)}
 	m.behind.Store(&[]uint64{})
 	return m
 }
@@ -121,6 +122,7 @@ func (m *Machine) Apply(tx statestore.Tx, e statestore.Entry) any {
 	if len(entry.Request.Steps) > 0 {
 		return a.runSteps()
 	}
+	registrar{a}.evictOverdue() // such an entry has no verbs, so nothing rolls this back
 	return a.run()
 }
 
@@ -309,6 +311,9 @@ func (a *apply) verbs(reply *wire.ShardReply) error {
 	if len(a.req.Verbs) == 0 {
 		return nil
 	}
+	if err := (registrar{a}).checkFence(); err != nil {
+		return err
+	}
 	reply.Results = make([]*wire.Result, len(a.req.Verbs))
 	for i, v := range a.req.Verbs {
 		a.verb, a.now = i, a.tick()
@@ -388,6 +393,9 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 		return verb("SetXattr", x.SetXattr, a.setXattr)
 	case *wire.Verb_Undelete:
 		return verb("Undelete", x.Undelete, a.undelete)
+	}
+	if res, op, err := (registrar{a}).do(v); op != "" {
+		return res, op, err
 	}
 	return a.doSweep(v)
 }

@@ -96,6 +96,10 @@ func (a *apply) reserve(v *wire.Reserve) (*wire.Result, error) {
 	if a.usedSince(&p, v.FreeSince) {
 		return nil, p.fail(eggs.Exist, "another client has used the name meanwhile")
 	}
+	// A delegate does not know of a session's reservations, not even of its own session's.
+	if err := (registrar{a}).checkExclusive(&p, 0); err != nil {
+		return nil, err
+	}
 	r, mine := a.reservation(&p)
 	if r != nil && !mine {
 		return nil, p.fail(eggs.Exist, "the name is reserved")

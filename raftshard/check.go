@@ -40,6 +40,7 @@ func Check(r statestore.Reader, shard eggs.ShardID) []*wire.Fault {
 	c.safetyIndex()
 	c.orderIndex()
 	c.sessionRecords()
+	c.registrations()
 	c.counts()
 	sort.Slice(c.faults, func(i, j int) bool { // they come from maps
 		a, b := c.faults[i], c.faults[j]

@@ -37,7 +37,7 @@ func (a *apply) createDirectory(v *wire.CreateDirectory) (*wire.Result, error) {
 		Owner: v.Owner, Mode: v.Mode & 0o7777, Uid: v.Uid, Gid: v.Gid,
 		Ctime: t, Mtime: t, Atime: t,
 	})
-	return nil, nil
+	return registrar{a}.delegateNew(id, v.Delegate), nil
 }
 
 // uncreateDirectory undoes createDirectory. It is no error if the directory is gone already.
@@ -53,6 +53,7 @@ func (a *apply) uncreateDirectory(v *wire.UncreateDirectory) (*wire.Result, erro
 	case a.hasKeys(tableEdge, id) || a.hasKeys(tableSnapshot, id):
 		return nil, fail(eggs.NotEmpty, id, "", "")
 	}
+	registrar{a}.endAll(id)
 	a.dirs.put(a.tx, id, nil)
 	return nil, nil
 }
@@ -74,6 +75,9 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 	}
 	if v.Time <= 0 {
 		return nil, fail(eggs.Invalid, id, "", "it is removed under a name")
+	}
+	if err := (registrar{a}).checkRemovable(id); err != nil {
+		return nil, err
 	}
 	res := &wire.Result{Result: &wire.Result_OwnerRemoved{
 		OwnerRemoved: &wire.OwnerRemoved{Owner: d.Owner},

@@ -139,7 +139,9 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 		return nil, nil
 	}
 	dst := a.edge(&to)
-	if err := a.mayReplace(&to, dst, eggs.InodeID(src.Target), v.NoReplace); err != nil {
+	// A name that is only assumed to be free passes reservations.
+	absent := v.NoReplace && (dst != nil || !v.AssumesFree || !registrar{a}.known())
+	if err := a.mayReplace(&to, dst, eggs.InodeID(src.Target), absent); err != nil {
 		return nil, err
 	}
 	if err := a.checkReplaced(&to, dst, v.Replaces); err != nil {
@@ -172,10 +174,13 @@ func (a *apply) exchange(from, to *dirEntry, src *EdgeRecord) error {
 // mayReplace fails unless target may get the name, whose current edge is dst. absent asks for a name that is free.
 func (a *apply) mayReplace(p *dirEntry, dst *EdgeRecord, target eggs.InodeID, absent bool) error {
 	if dst == nil {
-		if absent {
-			return a.checkReservation(p)
+		if !absent {
+			return nil
 		}
-		return nil
+		if err := a.checkReservation(p); err != nil {
+			return err
+		}
+		return registrar{a}.checkExclusive(p, a.req.Client)
 	}
 	if err := a.checkUnlocked(p, dst); err != nil {
 		return err

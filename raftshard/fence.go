@@ -7,10 +7,12 @@ import (
 
 // The answers of finished transactions are deleted each time the oldest unfinished transaction passes a multiple of
 // purgeEvery, because a scan for them costs more than a step itself. A transaction has eight steps in a shard at
-// most, so purgePerEntry is enough.
+// most, so purgePerEntry is enough for those that are not refused with Locked. A registration can refuse a step for
+// seconds, and each of its tries has an answer: up to 64 for each of the four steps that may be refused.
 const (
-	purgeEvery    = 128
-	purgePerEntry = 8 * purgeEvery
+	purgeEvery     = 128
+	purgePerEntry  = 8 * purgeEvery
+	purgeWithTries = (8 + 4*64) * purgeEvery
 )
 
 // runSteps runs the steps of one request, each as if it had an entry of its own: a refused step undoes only its own
@@ -66,9 +68,13 @@ func (a *apply) knownStep(f *wire.Fence) (*wire.ShardReply, func(*wire.ShardRepl
 	}
 }
 
-// purgeSteps deletes the answers that are due, the first purgePerEntry of them.
+// purgeSteps deletes the answers that are due, up to a limit.
 func (a *apply) purgeSteps() {
-	a.purged = a.answered().below(a.state.oldest, purgePerEntry)
+	most := purgePerEntry
+	if (registrar{a}).known() {
+		most = purgeWithTries
+	}
+	a.purged = a.answered().below(a.state.oldest, most)
 	for _, s := range a.purged {
 		a.tx.Delete(fenceKey(s.transaction, s.step))
 	}

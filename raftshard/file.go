@@ -117,23 +117,16 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	old := a.edge(&p)
-	if err := a.mayReplace(&p, old, id, v.IfAbsent); err != nil {
+	var replaced uint64
+	link := linker{a, &p, &EdgeRecord{Target: uint64(id), Size: t.File.Size}}
+	if v.Archive && (registrar{a}).known() {
+		err = link.archive()
+	} else {
+		replaced, err = link.current(v)
+	}
+	if err != nil {
 		return nil, err
 	}
-	if v.IfAbsent && a.usedSince(&p, v.FreeSince) {
-		return nil, p.fail(eggs.Exist, "another client has used the name meanwhile")
-	}
-	if err := a.checkReplaced(&p, old, v.Replaces); err != nil {
-		return nil, err
-	}
-	e := &EdgeRecord{Target: uint64(id), Size: t.File.Size}
-	if err := p.checkQuota(edgeWeight(e), edgeWeight(old)); err != nil {
-		return nil, err
-	}
-	replaced := a.linkName(&p, e, old)
-	a.markThin(&p, old, v.Follows)
-	a.endReservation(&p)
 	t.File.Ctime = a.ctimeOf(v.Ctime)
 	a.files.add(id, t.File) // it was transient, so it is not there
 	a.transient.put(a.tx, id, nil)
@@ -141,6 +134,62 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	return &wire.Result{Result: &wire.Result_Linked{
 		Linked: &wire.Linked{Time: int64(a.now), Replaced: replaced},
 	}}, nil
+}
+
+// linker gives a complete file its edge.
+type linker struct {
+	a    *apply
+	p    *dirEntry
+	edge *EdgeRecord
+}
+
+// current makes the edge the name's current one, and returns the file that it replaces.
+func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
+	a, p, registrations := l.a, l.p, registrar{l.a}
+	old := a.edge(p)
+	// A name that is only assumed to be free passes delegations and reservations.
+	absent := v.IfAbsent && (old != nil || !v.AssumesFree || !registrations.known())
+	if err := a.mayReplace(p, old, eggs.InodeID(l.edge.Target), absent); err != nil {
+		return 0, err
+	}
+	if v.IfAbsent && a.usedSince(p, v.FreeSince) {
+		return 0, p.fail(eggs.Exist, "another client has used the name meanwhile")
+	}
+	if err := a.checkReplaced(p, old, v.Replaces); err != nil {
+		return 0, err
+	}
+	if err := p.checkQuota(edgeWeight(l.edge), edgeWeight(old)); err != nil {
+		return 0, err
+	}
+	replaced = a.linkName(p, l.edge, old)
+	a.markThin(p, old, v.Follows)
+	a.endReservation(p)
+	if !v.KeepReserved {
+		registrations.published(p)
+	}
+	return replaced, nil
+}
+
+// archive makes the edge an owned snapshot edge that lasted a nanosecond. The records are those of a link that is
+// followed by an Unlink, or by an Undelete of the file that had the name.
+func (l linker) archive() error {
+	a, p := l.a, l.p
+	old := a.edge(p)
+	if err := a.mayReplace(p, old, eggs.InodeID(l.edge.Target), false); err != nil {
+		return err
+	}
+	if old == nil {
+		a.startEdge(p, l.edge, nil)
+		a.unlinkName(p, l.edge, true, a.tick())
+		return nil
+	}
+	a.archive(p, old, false)
+	a.startEdge(p, l.edge, old)
+	linked := a.now
+	a.now = a.tick()
+	a.linkName(p, &EdgeRecord{Target: old.Target, Size: old.Size, Restored: true}, l.edge)
+	a.now = linked
+	return nil
 }
 
 // usedSince reports whether a name that is free now was used after a time; 0: that does not matter.

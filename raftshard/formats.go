@@ -41,6 +41,13 @@ import (
 //	'k' file                    RiskRecord, if one of its spans has a risk
 //	'T' risks(1)                files bytes: the total of linked files with exactly these safety.Risks
 //	'i' class(1) file           nothing: a linked file is in this class of ListUnsafe
+//	'R' dir client              RegistrationRecord. This and the next five since version 8
+//	'C' client dir              nothing: the client's registrations
+//	'G' dir                     the client that has the delegation
+//	'N' dir class(1) client name  nothing: a name of the registration that is 'r' reserved, 'w' being written, or
+//	                            locked by 'f' flock or 'p' fcntl
+//	'E' dir name                the client that has reserved the name
+//	'K' dir class(1) name 0 client  wire.NameLocks, only the ranges
 //
 // Both kinds of edge sort by (directory, hash, name), which is the order of a
 // listing's cursor. A name has no NUL, so that one name's snapshot edges are together even
@@ -76,6 +83,13 @@ const (
 	tableRisks       = 'k'
 	tableRiskTotal   = 'T'
 	tableUnsafe      = 'i'
+
+	tableRegistration   = 'R'
+	tableRegisteredBy   = 'C'
+	tableDelegate       = 'G'
+	tableRegisteredName = 'N'
+	tableExclusive      = 'E'
+	tableLocks          = 'K'
 )
 
 // number is anything that is a key's 8 bytes.

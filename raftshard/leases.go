@@ -30,7 +30,7 @@ type noHolders struct{}
 func (noHolders) Connected(uint64) bool       { return false }
 func (noHolders) Recall(uint64, *wire.Recall) {}
 
-// leaseTable has the leases that this leader has given in one term.
+// leaseTable has the leases that this leader has given in one term, and what it knows about registered clients.
 type leaseTable struct {
 	*lease.Table
 	term uint64
@@ -39,6 +39,8 @@ type leaseTable struct {
 	open []*leaseChange // changes whose outcome is not known
 
 	silent []uint64 // holders that later leaders will not wait for
+
+	liveness liveness
 }
 
 // leaseTable returns the table of the present leadership. It fails as Group.Propose does when this node can't lead.
@@ -77,16 +79,19 @@ type leaseChange struct {
 	*lease.Change
 	s       *Shard
 	holder  uint64
+	client  uint64
 	table   *leaseTable
-	touched []lease.Touch
-	lease   *wire.Lease // what the holder gets; nil: it has no leases, or has to answer recalls first
+	touched []lease.Touch // what it recalls
+	changed []lease.Touch // of that, what it modifies
+	lease   *wire.Lease   // what the holder gets; nil: it has no leases, or has to answer recalls first
 }
 
 // beginChange recalls the leases of others on what the verbs of a request change. The caller must Wait, and end it with
 // finish.
 func (s *Shard) beginChange(t *leaseTable, r *wire.ShardRequest) *leaseChange {
 	holder := r.Holder
-	c := &leaseChange{s: s, holder: holder, table: t, touched: lease.Touched(r.Verbs)}
+	c := &leaseChange{s: s, holder: holder, client: r.Client, table: t, changed: lease.Touched(r.Verbs)}
+	c.touched = append(slices.Clip(c.changed), claimedDirs(r.Verbs)...)
 	c.Change = t.Change(holder, lease.Inodes(c.touched))
 	c.Answered = r.Answered
 	if holder != 0 {
@@ -147,17 +152,17 @@ func (s *Shard) entryTerm(term uint64) uint64 {
 
 // fillReply adds to a holder's reply the new state of the names and inodes that its change touched.
 func (c *leaseChange) fillReply(reply *wire.ShardReply) {
-	if reply.Lease = c.lease; c.lease == nil || reply.Error != nil || len(c.touched) == 0 {
+	if reply.Lease = c.lease; c.lease == nil || reply.Error != nil || len(c.changed) == 0 {
 		return
 	}
-	for _, t := range c.touched {
+	for _, t := range c.changed {
 		if t.Name != "" { // the first one is added below
 			c.lease.Exclusive = c.table.Exclusively(c.holder, t.Inode)
 			break
 		}
 	}
 	covered := map[uint64]bool{} // asked before the state is read
-	for _, id := range lease.Inodes(c.touched) {
+	for _, id := range lease.Inodes(c.changed) {
 		covered[id] = c.Covers(id)
 	}
 	view := c.s.group.Local()
@@ -167,7 +172,7 @@ func (c *leaseChange) fillReply(reply *wire.ShardReply) {
 			c.lease.Attrs = append(c.lease.Attrs, at)
 		}
 	}
-	for _, t := range c.touched {
+	for _, t := range c.changed {
 		switch {
 		case !covered[t.Inode]:
 		case t.Name == "":
@@ -181,7 +186,7 @@ func (c *leaseChange) fillReply(reply *wire.ShardReply) {
 		}
 	}
 	c.lease.Behind = c.lease.Exclusive && c.lease.Dir != 0 && !reserves(view, eggs.InodeID(c.lease.Dir)) &&
-		c.s.isBehind(c.table, c.holder)
+		!othersDecide(view, eggs.InodeID(c.lease.Dir), c.client) && c.s.isBehind(c.table, c.holder)
 }
 
 // entry returns what a name is after the change.

@@ -29,6 +29,9 @@ func checkRequest(shard eggs.ShardID, r *wire.ShardRequest) error {
 	case len(r.Verbs) > MaxVerbs:
 		return eggs.E(op, eggs.TooLarge, fmt.Sprintf(
 			"%d verbs; the limit is %d", len(r.Verbs), MaxVerbs))
+	case len(r.Registrations) > MaxVerbs:
+		return eggs.E(op, eggs.TooLarge, fmt.Sprintf(
+			"%d registrations; the limit is %d", len(r.Registrations), MaxVerbs))
 	case r.Session == 0 && r.Fence == nil && len(r.Verbs) > 1:
 		return eggs.E(op, eggs.BadSession, "only OpenSession, alone, needs none")
 	case len(r.Steps) > MaxSteps:
@@ -298,12 +301,12 @@ func (s *Shard) sessionAnswer(g *lazyView, req *wire.ShardRequest) *wire.ShardRe
 
 // prepare makes the entry of a request, or returns its answer: the remembered one, or a refusal.
 func (s *Shard) prepare(
-	ctx context.Context, term uint64, req *wire.ShardRequest,
+	ctx context.Context, t *leaseTable, req *wire.ShardRequest,
 ) (*wire.ShardReply, []byte, error) {
 	p := preparation{
 		view: lazyView{group: s.group}, key: s.key, blocks: s.blocks, topology: s.topology, req: req,
 		entry: &wire.ShardEntry{
-			Clock: int64(s.clock()), Version: s.version(), Request: req, Term: s.entryTerm(term),
+			Clock: int64(s.clock()), Version: s.version(), Request: req, Term: s.entryTerm(t.term),
 		},
 		fresh: func() (statestore.View, error) { return s.group.Read(ctx) },
 	}
@@ -312,6 +315,9 @@ func (s *Shard) prepare(
 		return reply, nil, nil
 	}
 	if err := p.checkFilesPolicy(); err != nil {
+		return nil, nil, err
+	}
+	if err := p.prepareRegistrations(t); err != nil {
 		return nil, nil, err
 	}
 	if wire.Guarded(ctx) { // the cluster's own key may destroy anything

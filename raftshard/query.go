@@ -47,6 +47,11 @@ func (s *Shard) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswe
 	if s.queries.Add(1) > maxQueries {
 		return nil, busy(queryOp)
 	}
+	if v := q.GetTestLock(); v != nil {
+		if err := s.prepareLockTest(ctx, v); err != nil {
+			return nil, err
+		}
+	}
 	for {
 		a, again, err := s.ask(ctx, q)
 		if !again {
@@ -158,6 +163,10 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.countSafety(x.CountSafety)
 	case *wire.ShardQuery_ListUnsafe:
 		return a.listUnsafe(x.ListUnsafe)
+	case *wire.ShardQuery_TestLock:
+		return a.testLock(x.TestLock)
+	case *wire.ShardQuery_ListRegistrations:
+		return a.listRegistrations(x.ListRegistrations)
 	case *wire.ShardQuery_ReportBad:
 		return a.reportBad(x.ReportBad)
 	case *wire.ShardQuery_CheckShard:

@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"bytes"
 	"encoding/binary"
 	"slices"
 
@@ -34,4 +35,14 @@ func Revive(k, v []byte, now eggs.Time) []byte {
 		clear(v[8:16]) // the time of its last request
 	}
 	return v
+}
+
+// IsRegistrationKey reports whether a key belongs to a registration. A restore leaves those out: their clients belong
+// to the cluster that was backed up.
+func IsRegistrationKey(k []byte) bool {
+	return len(k) > 0 && bytes.IndexByte(registrationTables, k[0]) >= 0
+}
+
+var registrationTables = []byte{
+	tableRegistration, tableRegisteredBy, tableDelegate, tableRegisteredName, tableExclusive, tableLocks,
 }

@@ -60,7 +60,7 @@ type Config struct {
 	Blocks  Blocks           // nil: no span of blocks can be started
 	Clock   func() eggs.Time // this node's clock; nil: the system's
 	Logger  *slog.Logger     // nil: discard
-	Holders Holders          // nil: no directory is leased
+	Holders Holders          // nil: no directory is leased, and no client is recalled or evicted
 
 	// Version returns the cluster's version, in which entries are written. nil: the lowest that this binary speaks.
 	Version func() uint32
@@ -142,8 +142,16 @@ func (noBlocks) Choose(BlockChoice) ([]eggs.DiskID, error) {
 
 func (noBlocks) Retired(eggs.DiskID) bool { return false }
 
-// onLead writes the shard's first entry if there is none.
+// onLead does what a leader does unasked, until ctx ends.
 func (s *Shard) onLead(ctx context.Context) {
+	s.writeFirstEntry(ctx)
+	if _, none := s.holders.(noHolders); !none {
+		s.countSeconds(ctx)
+	}
+}
+
+// writeFirstEntry writes the shard's first entry if there is none.
+func (s *Shard) writeFirstEntry(ctx context.Context) {
 	for ctx.Err() == nil {
 		view := s.group.Local()
 		_, ok := view.Get([]byte{tableVersion})
@@ -179,24 +187,28 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 	if len(req.Steps) > 0 {
 		return s.doSteps(ctx, leases, req)
 	}
+	if err := s.clearWay(ctx, leases, req); err != nil {
+		return nil, err
+	}
 	change := s.beginChange(leases, req)
 	if err := change.Wait(ctx); err != nil { // this does not count as under way
 		change.End()
 		return nil, waitError(err)
 	}
 	earlier := leases.unresolvedChanges()
-	reply, proposed, err := s.replicate(ctx, leases.term, withoutHolder(req))
+	reply, proposed, err := s.replicate(ctx, leases, withoutHolder(req))
 	if proposed && err == nil {
 		leases.resolve(earlier)
 		change.fillReply(reply)
 	}
 	change.finish(err)
+	s.recallObstacles(ctx, leases, req, reply)
 	return reply, err
 }
 
-// replicate has a request applied by all replicas, if this node leads in that term. proposed is false when the answer
-// was known, or the request refused, without that.
-func (s *Shard) replicate(ctx context.Context, term uint64, req *wire.ShardRequest) (
+// replicate has a request applied by all replicas, if this node leads in the term of t. proposed is false when the
+// answer was known, or the request refused, without that.
+func (s *Shard) replicate(ctx context.Context, t *leaseTable, req *wire.ShardRequest) (
 	reply *wire.ShardReply, proposed bool, err error,
 ) {
 	size := int64(req.SizeVT())
@@ -205,7 +217,7 @@ func (s *Shard) replicate(ctx context.Context, term uint64, req *wire.ShardReque
 	if n, sum := s.changes.Add(1), s.bytes.Add(size); n > maxChanges || sum > maxChangeBytes {
 		return nil, false, busy("raftshard.Do")
 	}
-	reply, data, err := s.prepare(ctx, term, req)
+	reply, data, err := s.prepare(ctx, t, req)
 	if reply != nil {
 		return signReply(s.key, reply), false, nil
 	}

@@ -19,6 +19,7 @@ func withoutHolder(r *wire.ShardRequest) *wire.ShardRequest {
 	}
 	return &wire.ShardRequest{
 		Shard: r.Shard, Session: r.Session, Sequence: r.Sequence, Lowest: r.Lowest, Fence: r.Fence, Verbs: r.Verbs,
+		Client: r.Client, Registrations: r.Registrations,
 	}
 }
 
@@ -26,6 +27,11 @@ func withoutHolder(r *wire.ShardRequest) *wire.ShardRequest {
 func (s *Shard) doSteps(ctx context.Context, leases *leaseTable, req *wire.ShardRequest) (*wire.ShardReply, error) {
 	if err := leases.Ready(ctx, false); err != nil { // all of them have to wait
 		return nil, waitError(err)
+	}
+	for _, r := range req.Steps {
+		if err := s.clearWay(ctx, leases, r); err != nil {
+			return nil, err
+		}
 	}
 	changes := make([]*leaseChange, len(req.Steps))
 	for i, r := range req.Steps {
@@ -48,7 +54,7 @@ func (s *Shard) doSteps(ctx context.Context, leases *leaseTable, req *wire.Shard
 	if len(at) == 0 {
 		return reply, nil
 	}
-	done, _, err := s.replicate(ctx, leases.term, passed)
+	done, _, err := s.replicate(ctx, leases, passed)
 	for n, i := range at {
 		if err == nil && done.Error == nil {
 			reply.Steps[i] = done.Steps[n]
@@ -57,6 +63,9 @@ func (s *Shard) doSteps(ctx context.Context, leases *leaseTable, req *wire.Shard
 	}
 	if err != nil {
 		return nil, err
+	}
+	for _, i := range at {
+		s.recallObstacles(ctx, leases, req.Steps[i], reply.Steps[i])
 	}
 	reply.Error, reply.Time = done.Error, done.Time
 	return reply, nil

@@ -24,6 +24,8 @@ import (
 //	7  2026-12-26  shards index unsafe files and damaged blocks, and a span can be rewritten in any layout: see
 //	               packages raftshard and safety (since 02a5df4). The coordinator records which cluster key signed a
 //	               key with a role, and the host names of nodes
+//	8  2026-12-26  clients register in the directories in which they write or lock, and shards keep their delegations,
+//	               reserved names and locks: see package raftshard (since da9ecaf)
 //
 // A change that raises it adds a line, and follows these rules:
 //
@@ -36,7 +38,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 7
+const newest = 8
 
 // oldest is the version of the last release.
 const oldest = 2

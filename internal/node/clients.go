@@ -32,7 +32,8 @@ func connectionOf(p wire.Peer) *wire.ClientConnection {
 		switch method {
 		case wire.MethodWatchRoutes:
 			c.Watches = true
-		case wire.MethodPing, wire.MethodWatchRecalls, wire.MethodKeepLeases, wire.MethodRenewKey: // idle clients, too
+		case wire.MethodPing, wire.MethodWatchRecalls, wire.MethodKeepLeases, wire.MethodRenewKey,
+			wire.MethodHeartbeat: // idle clients, too
 		default:
 			c.LastRequest = max(c.LastRequest, at.UnixNano())
 		}

@@ -255,6 +255,9 @@ func (n *Node) seedGroup(
 	now := n.clock()
 	next := func() (k, v []byte, err error) {
 		k, v, err = in.Next()
+		for err == nil && raftshard.IsRegistrationKey(k) {
+			k, v, err = in.Next()
+		}
 		if err == nil {
 			v = raftshard.Revive(k, v, now)
 		}

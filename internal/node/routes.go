@@ -114,7 +114,7 @@ func withoutFree(p *wire.Routes) []byte {
 }
 
 func (r *router) build(view *gossip.View, facts *wire.Facts) *wire.Routes {
-	p := &wire.Routes{Cluster: uint64(r.n.identity.cluster())}
+	p := &wire.Routes{Cluster: uint64(r.n.identity.cluster()), Protocol: facts.GetProtocol()}
 	domain, gone := map[uint64]string{}, map[uint64]bool{}
 	for _, f := range facts.GetNodes() {
 		gone[f.Id] = f.Removed

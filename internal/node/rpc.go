@@ -62,6 +62,9 @@ func (n *Node) handle(s *wire.Server) {
 	unary(s, wire.MethodKeepLeases, func(ctx context.Context, r *wire.KeepLeases) (wire.Message, error) {
 		return n.local(ctx, wire.MethodKeepLeases, r)
 	})
+	unary(s, wire.MethodHeartbeat, func(ctx context.Context, r *wire.Heartbeat) (wire.Message, error) {
+		return n.local(ctx, wire.MethodHeartbeat, r)
+	})
 	unary(s, wire.MethodChangeKey, func(_ context.Context, r *wire.ChangeKey) (wire.Message, error) {
 		return &wire.ChangeKeyReply{Error: wire.ErrorOf(n.changeKey(r.Ring))}, nil
 	})
@@ -142,6 +145,8 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		return answered(s.EraseLeaked(ctx, r))
 	case *wire.KeepLeases:
 		return raftshard.KeepLeases(ctx, r, func(id eggs.ShardID) *raftshard.Shard { return n.shards[id].Load() }), nil
+	case *wire.Heartbeat:
+		return raftshard.Heartbeat(ctx, r, func(id eggs.ShardID) *raftshard.Shard { return n.shards[id].Load() }), nil
 	case *wire.GetNodeStatus:
 		return n.nodeStatus(), nil
 	case *wire.HostGroup:
