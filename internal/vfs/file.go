@@ -22,9 +22,9 @@ type file struct {
 	fs             *FS
 	node           eggs.InodeID
 	inode          *inode
-	opener         uint32 // the process that opened it first; 0: of another pid namespace
-	forksAtOpen    uint64 // Processes.Forks when it was opened
-	nodeIsFinished bool   // the node is that of a published write-once file with content
+	opener         uint32      // the process that opened it first; 0: of another pid namespace
+	forksAtOpen    uint64      // Processes.Forks when it was opened
+	nodeIsFinished atomic.Bool // the node is that of a published write-once file with content
 
 	// The following two may be read without a lock. Setting them takes io.
 

@@ -202,3 +202,23 @@ func TestLockOfOverwrittenVersion(t *testing.T) {
 		}
 	})
 }
+
+// TestOverwriteBeforeRelease: readers get the published version of a file that is overwritten under its own node, also
+// if the RELEASE of the handle that created it comes late. They got the unpublished content.
+func TestOverwriteBeforeRelease(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.ok(m.mem.SetPolicy(m.ctx, eggs.Root, &wire.Policies{Files: &wire.FilesPolicy{}}, 0))
+		creator := m.open("f", toAppend)
+		m.append(creator, "old")
+		m.ok(creator.Flush(Caller{}, 0))
+		if _, err := m.Open(m.ctx, Caller{}, creator.node, toAppend|unix.O_TRUNC); eggs.KindOf(err) != eggs.Stale {
+			m.t.Fatalf("first OPEN: %v, want Stale", err)
+		}
+		m.open("f", toAppend|unix.O_TRUNC)
+		m.append(m.open("f", toAppend|unix.O_TRUNC), "new") // a concurrent caller gets the old node
+		creator.Release()
+		if got := m.open("f", unix.O_RDONLY).Published(); got != creator.node {
+			m.t.Errorf("a reader gets version %v, want %v", got, creator.node)
+		}
+	})
+}

@@ -104,7 +104,7 @@ func (f *file) open(by origin) (ok bool, err error) {
 	switch {
 	case s.pending && truncates && f.firstOpen(by.h):
 		ok = true
-	case s.pending && !truncates, f.nodeIsFinished && !Mutates(by.h.flags) && !f.visibleTo(by.PID):
+	case s.pending && !truncates, f.nodeIsFinished.Load() && !Mutates(by.h.flags) && !f.visibleTo(by.PID):
 		return false, nil
 	default:
 		ok, err = f.join(by)

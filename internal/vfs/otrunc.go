@@ -201,11 +201,14 @@ func (fs *FS) reopen(by origin, at dentry, a *client.Attr, named bool) error {
 		f = fs.newFile(node, binding{at: at, state: clean, linked: named, replaces: true, id: a.ID})
 		f.setOpener(by.PID)
 		if a.Size > 0 {
-			f.state, f.nodeIsFinished = finished, true
+			f.state = finished
 			f.body.SetBase(&lazyReader{fs: fs, id: a.ID}, a.Size)
 		}
 		f.adoptAttr(a)
 		t.insert(f)
+	}
+	if a.Size > 0 { // also if an earlier handle's RELEASE is still to come
+		f.nodeIsFinished.Store(true)
 	}
 	t.mu.Unlock()
 	h.publishes = true
