@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/quota"
 	"eggsfs/internal/registration"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
@@ -86,7 +87,7 @@ type Client struct {
 	shortages shortages
 	reports   badReports
 	policy    policyCache
-	quotas    quotaCaches
+	quotas    *quota.Caches
 	budget    atomic.Int64 // bytes of read-ahead that may still be held
 	files     openFiles
 	reserved  reservations
@@ -182,7 +183,7 @@ func New(o Options) (*Client, error) {
 	c.reserved.c, c.reserved.byName = c, map[reservedName]*reservation{}
 	c.files.writers, c.files.readers = map[*writer]struct{}{}, map[*reader]struct{}{}
 	c.policy = policyCache{newLRU[eggs.InodeID, ownTags](maxPolicies), newLRU[eggs.InodeID, effective](maxPolicies)}
-	c.quotas.all = newLRU[eggs.InodeID, *quotaCache](maxPolicies)
+	c.quotas = c.newQuotaCaches()
 	c.reports.reported = newLRU[uint64, time.Time](maxReported)
 	c.small.contents = newLRU[eggs.InodeID, []byte](smallMemory/smallOverhead + 1)
 	c.rpc = rpc.New(rpc.Config{

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/quota"
 	"eggsfs/wire"
 )
 
@@ -130,7 +131,7 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	if err := eggs.CheckName(name); err != nil {
 		return Attr{}, failIn("Mkdir", dir, name, err)
 	}
-	if err := c.admit(ctx, dir, "", usage{files: 1}, nil); err != nil {
+	if err := c.admit(ctx, dir, "", quota.Usage{Files: 1}, nil); err != nil {
 		return Attr{}, fail("Mkdir", dir, name, err)
 	}
 	reply, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
@@ -196,7 +197,7 @@ func (c *Client) resurrect(ctx context.Context, target, dir eggs.InodeID, name s
 	case !a.Removed: // the coordinator would first wait for a concurrent removal
 		return eggs.E("", eggs.Conflict, "the directory is not removed")
 	}
-	if err := c.admit(ctx, dir, "", usage{files: 1}, nil); err != nil {
+	if err := c.admit(ctx, dir, "", quota.Usage{Files: 1}, nil); err != nil {
 		return err
 	}
 	_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_ResurrectDirectory{
@@ -227,7 +228,7 @@ func (c *Client) Symlink(ctx context.Context, dir eggs.InodeID, name, target str
 	case len(target) > eggs.MaxSymlink:
 		err = eggs.NameTooLong
 	default:
-		err = c.admit(ctx, dir, "", usage{int64(len(target)), 1}, nil)
+		err = c.admit(ctx, dir, "", quota.Usage{Bytes: int64(len(target)), Files: 1}, nil)
 	}
 	if err != nil {
 		return Attr{}, failIn("Symlink", dir, name, err)

@@ -9,6 +9,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/quota"
 	"eggsfs/wire"
 )
 
@@ -41,14 +42,14 @@ type policyCache struct {
 type ownTags struct {
 	tags  *wire.Policies
 	owner eggs.InodeID // the parent; of a removed directory, the last one
-	quota *quotaCache  // of its quota; nil: it has none
+	quota *quota.Cache // of its quota; nil: it has none
 	until time.Time
 }
 
 type effective struct {
 	p            eggs.Policies
-	defaultSpans bool          // no directory sets p.Span
-	quotas       []*quotaCache // of all quotas on the way up, nearest first
+	defaultSpans bool           // no directory sets p.Span
+	quotas       []*quota.Cache // of all quotas on the way up, nearest first
 	until        time.Time
 }
 
@@ -118,7 +119,7 @@ func (c *Client) ownTags(ctx context.Context, dir eggs.InodeID, now time.Time) (
 
 // fetchTags is ownTags without the cache.
 func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time) (ownTags, error) {
-	linked := c.quotas.linked(dir)
+	linked := c.quotas.Linked(dir)
 	a, err := c.Stat(ctx, dir) // usually cached
 	if err == nil && a.Policies.GetQuota() != nil {
 		a, err = c.direct.stat(ctx, dir) // usage changes without a recall
@@ -130,7 +131,7 @@ func (c *Client) fetchTags(ctx context.Context, dir eggs.InodeID, now time.Time)
 		return ownTags{}, eggs.NotDir
 	}
 	o := ownTags{
-		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.update(&a, linked),
+		tags: a.Policies, owner: cmp.Or(a.Owner, a.LastOwner), quota: c.quotas.Update(reportOf(&a), linked),
 		until: now.Add(PolicyKeep),
 	}
 	c.policy.own.Add(dir, o)

@@ -80,8 +80,8 @@ func (w *writer) Leave() {
 type Archiver interface {
 	Saver
 	// Archive ends the writer. What was written becomes an Unfinished version of the name that the file was to get. The
-	// name keeps its current target, so from protocol 8 on no quota, reservation or eviction refuses it. An empty file is
-	// discarded. After an error, as in a removed directory, the file remains as after Leave.
+	// name keeps its current target, so from protocol 8 on no quota, reservation or eviction refuses it. An empty file
+	// is discarded. After an error, as in a removed directory, the file remains as after Leave.
 	Archive(ctx context.Context) error
 }
 
@@ -127,7 +127,7 @@ func (w *writer) archiveAfter(done <-chan struct{}) bool {
 			err = w.archive(w.ctx)
 		}
 		if err != nil {
-			w.c.log.Warn("a refused file is not kept as an unfinished version", "dir", w.dir, "name", w.name, "err", err)
+			w.c.log.Warn("a refused file could not be archived", "dir", w.dir, "name", w.name, "err", err)
 		}
 	})
 }

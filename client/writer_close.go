@@ -23,7 +23,7 @@ func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
 		}
 		return 0, failIn("Close", w.ID(), w.name, err)
 	}
-	w.charged.linked(w.spans.size())
+	w.charged.file.Linked(w.spans.size())
 	if deferred {
 		w.finishReservation()
 		return replaced, nil

@@ -3,10 +3,10 @@ package client
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/quota"
 )
 
 // Charge is what a file that is being written counts in its quotas, beyond the file that it replaces. It is for callers
@@ -17,8 +17,7 @@ type Charge struct {
 	c        *Client
 	dir      eggs.InodeID
 	policies effective // of dir
-	replaces usage     // of the file that has the name, as far as that is known
-	held     usage     // counted as open in policies.quotas
+	file     quota.File
 }
 
 // NewCharge returns the charge of a file without content. The caller must Release it.
@@ -36,7 +35,7 @@ func (ch *Charge) Resize(ctx context.Context, dir eggs.InodeID, name string, siz
 		err = ch.checkDisks(size)
 	}
 	if err == nil {
-		err = ch.resize(ctx, ch.policies.quotas, name, size, false)
+		err = ch.file.Resize(ctx, size, ch.replaced(ctx, name))
 	}
 	return failIn("Resize", dir, name, err)
 }
@@ -44,22 +43,21 @@ func (ch *Charge) Resize(ctx context.Context, dir eggs.InodeID, name string, siz
 // Shrink returns what was charged beyond size bytes.
 func (ch *Charge) Shrink(size int64) {
 	if ch != nil {
-		ch.hold(usage{min(ch.held.bytes, ch.growth(size).bytes), ch.held.files})
+		ch.file.Shrink(size)
 	}
 }
 
 // Rebase ends the charge, and starts one for the next version of a published file of size bytes.
 func (ch *Charge) Rebase(size int64) {
 	if ch != nil {
-		ch.hold(usage{})
-		ch.replaces = usage{size, 1}
+		ch.file.Rebase(size)
 	}
 }
 
 // Release ends the charge.
 func (ch *Charge) Release() {
 	if ch != nil {
-		ch.hold(usage{})
+		ch.file.Release()
 	}
 }
 
@@ -71,7 +69,7 @@ func (ch *Charge) follow(ctx context.Context, dir eggs.InodeID) error {
 		return nil
 	}
 	if f, ok := c.policy.effective.Get(dir); dir == ch.dir && (!ok || !now.Before(f.until)) {
-		ch.policies.until = now.Add(quotaMaxAge)
+		ch.policies.until = now.Add(quota.MaxAge)
 		c.spawn(func() {
 			ctx, cancel := context.WithTimeout(c.ctx, PolicyKeep)
 			defer cancel()
@@ -88,10 +86,8 @@ func (ch *Charge) follow(ctx context.Context, dir eggs.InodeID) error {
 
 // setPolicies moves the charge to the quotas of a directory.
 func (ch *Charge) setPolicies(dir eggs.InodeID, f effective) {
-	held := ch.held
-	ch.hold(usage{})
 	ch.dir, ch.policies = dir, f
-	ch.hold(held)
+	ch.file.Move(f.quotas)
 }
 
 // checkDisks fails if the cluster map shows that not even the narrowest layout can store the file. Disks that are
@@ -121,46 +117,8 @@ func (ch *Charge) checkDisks(size int64) error {
 		usable, len(disks), class.Parity))
 }
 
-// growth returns what a file of size bytes adds to the usage. One no larger than what it replaces adds nothing.
-func (ch *Charge) growth(size int64) usage {
-	return usage{max(0, size-ch.replaces.bytes), max(0, 1-ch.replaces.files)}
-}
-
-// resize charges size bytes if quotas allow that. It checks only what is not held yet, unless again is set.
-func (ch *Charge) resize(ctx context.Context, quotas []*quotaCache, name string, size int64, again bool) error {
-	all := ch.growth(size)
-	if again || all.bytes > ch.held.bytes || all.files > ch.held.files {
-		err := ch.c.checkQuotas(ctx, quotas, all, ch.held, func() usage {
-			ch.replaces = ch.c.replacedUsage(ctx, ch.dir, name, ch.replaces)
-			return ch.growth(size)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	ch.hold(ch.growth(size))
-	return nil
-}
-
-// hold changes what the open file counts in its quotas.
-func (ch *Charge) hold(all usage) {
-	for _, m := range ch.policies.quotas {
-		m.mu.Lock()
-		m.open = m.open.plus(all).minus(ch.held)
-		m.mu.Unlock()
-	}
-	ch.held = all
-}
-
-// linked records that the file has got its name. It stays charged until the next refresh of each quota.
-func (ch *Charge) linked(size int64) {
-	added := usage{size, 1}.minus(ch.replaces)
-	for _, m := range ch.policies.quotas {
-		m.mu.Lock()
-		m.open, m.linked = m.open.minus(ch.held), m.linked.plus(added)
-		m.mu.Unlock()
-	}
-	ch.held, ch.replaces = usage{}, usage{size, 1}
+func (ch *Charge) replaced(ctx context.Context, name string) quota.Replaced {
+	return func(known quota.Usage) quota.Usage { return ch.c.replacedUsage(ctx, ch.dir, name, known) }
 }
 
 // writerCharge is the charge of a writer's file. It is guarded by writer.wmu.
@@ -185,14 +143,13 @@ func (w *writer) charge(ctx context.Context, size int64, last bool) error {
 	if w.charged.shared && !last {
 		return nil
 	}
-	asked := w.charged.policies.quotas
-	if last {
-		asked = slices.DeleteFunc(slices.Clone(asked), func(m *quotaCache) bool { return m.dir == w.dir })
-	}
 	w.mu.Lock()
 	name := w.name
 	w.mu.Unlock()
-	return w.charged.resize(ctx, asked, name, size, last)
+	if last {
+		return w.charged.file.BeforeLink(ctx, w.dir, size, w.charged.replaced(ctx, name))
+	}
+	return w.charged.file.Resize(ctx, size, w.charged.replaced(ctx, name))
 }
 
 // endCharge ends the charge of a writer, unless it is the caller's.

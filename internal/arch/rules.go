@@ -70,7 +70,7 @@ var Rules = []Rule{
 		"client",
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
-			"internal/health", "internal/rpc", "internal/blockio", "internal/registration",
+			"internal/health", "internal/rpc", "internal/blockio", "internal/registration", "internal/quota",
 		},
 		"knows no code of the servers",
 	},
@@ -92,6 +92,7 @@ var Rules = []Rule{
 	{"internal/health", []string{"eggs", "wire", "internal/safety", "internal/display"}, "pure; it sends no requests"},
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},
 	{"internal/lease", []string{"eggs", "wire"}, "promises only; it knows no network and no state"},
+	{"internal/quota", []string{"eggs"}, "counts what a client adds to quotas; it knows no network and no names"},
 	{"internal/backoff", nil, "pauses only; it does not know for what"},
 	{"internal/clusterfacts", []string{"eggs", "wire", "client"}, "reads what the coordinator owns"},
 	{

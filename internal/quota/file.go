@@ -1,0 +1,93 @@
+package quota
+
+import (
+	"context"
+	"slices"
+
+	"eggsfs/eggs"
+)
+
+// File is what an open file counts in its quotas: its growth beyond the file that it replaces. The zero value is an
+// empty file without quotas. It is not safe for concurrent use.
+type File struct {
+	quotas   []*Cache
+	replaces Usage // of the file that has the name, as far as that is known
+	held     Usage // counted as open in quotas
+}
+
+// Replaced looks up the usage of the file that has the name. It returns known if that fails.
+type Replaced func(known Usage) Usage
+
+// Move counts the file in other quotas, without a check.
+func (f *File) Move(quotas []*Cache) {
+	held := f.held
+	f.hold(Usage{})
+	f.quotas = quotas
+	f.hold(held)
+}
+
+// Resize counts the file with size bytes, or fails with Kind Quota. It checks nothing unless the file grows.
+func (f *File) Resize(ctx context.Context, size int64, replaced Replaced) error {
+	if all := f.growth(size); all.Bytes <= f.held.Bytes && all.Files <= f.held.Files {
+		f.hold(all)
+		return nil
+	}
+	return f.resize(ctx, f.quotas, size, replaced)
+}
+
+// BeforeLink checks the whole file again, since others may have used the space. It leaves the quota of the file's
+// directory to that shard.
+func (f *File) BeforeLink(ctx context.Context, dir eggs.InodeID, size int64, replaced Replaced) error {
+	above := slices.DeleteFunc(slices.Clone(f.quotas), func(c *Cache) bool { return c.Dir == dir })
+	return f.resize(ctx, above, size, replaced)
+}
+
+func (f *File) resize(ctx context.Context, quotas []*Cache, size int64, replaced Replaced) error {
+	err := check(ctx, quotas, f.growth(size), f.held, func() Usage {
+		f.replaces = replaced(f.replaces)
+		return f.growth(size)
+	})
+	if err == nil {
+		f.hold(f.growth(size))
+	}
+	return err
+}
+
+// Shrink stops counting what is beyond size bytes.
+func (f *File) Shrink(size int64) {
+	f.hold(Usage{min(f.held.Bytes, f.growth(size).Bytes), f.held.Files})
+}
+
+// Release stops counting the file.
+func (f *File) Release() { f.hold(Usage{}) }
+
+// Rebase is Release, after which the file is the next version of one of size bytes.
+func (f *File) Rebase(size int64) {
+	f.Release()
+	f.replaces = Usage{size, 1}
+}
+
+// Linked is Rebase for a file that has just got its name. Each quota counts it until its next report.
+func (f *File) Linked(size int64) {
+	added := Usage{size, 1}.Minus(f.replaces)
+	for _, c := range f.quotas {
+		c.mu.Lock()
+		c.open, c.linked = c.open.Minus(f.held), c.linked.Plus(added)
+		c.mu.Unlock()
+	}
+	f.held, f.replaces = Usage{}, Usage{size, 1}
+}
+
+// growth returns what a file of size bytes adds to the usage. One no larger than what it replaces adds nothing.
+func (f *File) growth(size int64) Usage {
+	return Usage{max(0, size-f.replaces.Bytes), max(0, 1-f.replaces.Files)}
+}
+
+func (f *File) hold(all Usage) {
+	for _, c := range f.quotas {
+		c.mu.Lock()
+		c.open = c.open.Plus(all).Minus(f.held)
+		c.mu.Unlock()
+	}
+	f.held = all
+}
