@@ -44,6 +44,7 @@ type Attr struct {
 	Owner     eggs.InodeID
 	Symlink   string
 	First     eggs.InodeID // of a changeable file that has changed: its first version; see Successor
+	Lineage   Lineage      // of a file
 	Xattrs    map[string][]byte
 	Holes     []Hole         // of a file: long runs of zeros that use no disk space, in order
 	Policies  *wire.Policies // directory: own tags, nil ones inherited

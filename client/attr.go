@@ -27,7 +27,7 @@ func attrOf(a *wire.Attr) Attr {
 		ID: eggs.InodeID(a.Id), Mode: a.Mode, UID: a.Uid, GID: a.Gid, Size: int64(a.Size),
 		Mtime: eggs.Time(a.Mtime), Atime: eggs.Time(a.Atime), Ctime: eggs.Time(a.Ctime),
 		Owner: eggs.InodeID(a.Owner), Symlink: string(a.Symlink), Xattrs: visibleXattrs(a.Xattrs), Holes: holesOf(a),
-		First:    firstOf(a),
+		First: firstOf(a), Lineage: lineageOf(a),
 		Policies: a.Policies, Transient: a.Transient, Removed: a.Removed,
 		Usage: eggs.Usage{
 			Files: int64(a.Usage.GetFiles()), Directories: int64(a.Usage.GetDirectories()),

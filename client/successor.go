@@ -17,6 +17,13 @@ type Succession struct {
 	Follows  eggs.InodeID // the version that this one was made from; 0: there was none
 	Replaces eggs.InodeID // what must have the name at Close: Kind Conflict; 0: any
 	New      bool         // nothing may have the name at Close: Kind Exist
+	MayDefer bool         // write-behind may decide New from its cache
+
+	// These determine the new version's Lineage.
+	Base        Lineage // of the version that it replaces
+	Empties     bool    // it keeps nothing of that version
+	Rewrites    bool    // it does not just add bytes at the end of that version
+	SharedLocks bool    // the locks of this client's programs hold between mounts
 }
 
 // Successor is a Writer whose file can be the next version of another one. The writers of a Client implement it.
@@ -85,9 +92,9 @@ func (c *Client) Moved(ctx context.Context, dir eggs.InodeID, name string, first
 	return true, nil
 }
 
-// conditional reports whether the link requires the name to have a certain target, or none. mu is held.
+// conditional reports whether the shard must check that the name has a certain target, or none. mu is held.
 func (w *writer) conditional() bool {
-	return w.mustReplace != 0 || w.succession.Replaces != 0 || w.succession.New
+	return w.mustReplace != 0 || w.succession.Replaces != 0 || w.succession.New && !w.succession.MayDefer
 }
 
 // succeed adds the succession to the file's LinkFile verb. mu is held.

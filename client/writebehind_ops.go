@@ -67,7 +67,7 @@ func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.committedCtime, a.Ctime) 
 func (b *writeBehind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error) {
 	w.mu.Lock()
 	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
-	exclusive := w.hasReservedName()
+	exclusive := w.hasReservedName() || w.succession.New
 	w.mu.Unlock()
 	if mayBeRejected { // only the shard can decide
 		return b.leased.link(ctx, w)
@@ -109,7 +109,7 @@ func (w *writer) deferLink(replaces eggs.InodeID) Attr {
 	w.attrs.mtimeSet, w.attrs.atimeSet = true, true // programs may see them before the shard does
 	w.attrs.linked(eggs.TimeOf(time.Now()))
 	a := w.attrs.Attr
-	a.Size, a.Holes = w.spans.size(), w.spans.holes
+	a.Size, a.Holes, a.Lineage = w.spans.size(), w.spans.holes, w.succession.Lineage(w.id)
 	return a
 }
 

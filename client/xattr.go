@@ -12,9 +12,10 @@ import (
 // accepts such a name.
 const hiddenPrefix = "system.eggsfs."
 
-// MaxChangeableXattrBytes is eggs.MaxXattrBytes for a changeable file. The rest is set aside for the attribute by which
-// each version keeps the file's identity.
-const MaxChangeableXattrBytes = eggs.MaxXattrBytes - len(firstXattr) - firstValueBytes
+// MaxChangeableXattrBytes is eggs.MaxXattrBytes for a changeable file. The rest is set aside for the attributes in
+// which each version keeps the file's identity and lineage.
+const MaxChangeableXattrBytes = eggs.MaxXattrBytes - len(firstXattr) - firstValueBytes -
+	len(lineageXattr) - lineageValueBytes
 
 // XattrBytes returns the size of extended attributes, as the limits count it.
 func XattrBytes(xattrs map[string][]byte) (n int) {
@@ -38,11 +39,11 @@ func (w *writer) checkIdentityFits() error {
 
 // storedXattrs returns the user's extended attributes and the hidden ones that fit beside them. w.mu is held.
 func (w *writer) storedXattrs() map[string][]byte {
-	first := w.firstValue()
-	if first == nil && len(w.spans.holes) == 0 {
+	first, lineage := w.firstValue(), w.lineageValue()
+	if first == nil && lineage == nil && len(w.spans.holes) == 0 {
 		return w.attrs.Xattrs
 	}
-	notes := map[string][]byte{firstXattr: first}
+	notes := map[string][]byte{firstXattr: first, lineageXattr: lineage}
 	if len(w.spans.holes) > 0 {
 		notes[holesXattr] = appendHoles(nil, w.id, w.spans.holes)
 	}
@@ -51,9 +52,9 @@ func (w *writer) storedXattrs() map[string][]byte {
 	if all == nil {
 		all = make(map[string][]byte, len(notes))
 	}
-	for _, name := range []string{firstXattr, holesXattr} {
+	for _, name := range []string{firstXattr, lineageXattr, holesXattr} {
 		v := notes[name]
-		if size := len(name) + len(v); v != nil && size <= free { // a file is complete without its list of holes
+		if size := len(name) + len(v); v != nil && size <= free { // a file is complete without all but the first
 			all[name] = v
 			free -= size
 		}

@@ -29,8 +29,8 @@ func TestCloseBesideLogger(t *testing.T) {
 	r.reads("log", "line\nlogger\nline\n")
 }
 
-// TestOpenLog: what a program appends to a log that it keeps open for days is published, too. What it writes elsewhere
-// in a file waits for its close.
+// TestOpenLog: what a program appends to a log that it keeps open for days is published, too. A file without
+// O_APPEND waits until it has been open for some seconds.
 func TestOpenLog(t *testing.T) {
 	r := newChangeable(t)
 	for name, flags := range map[string]int{"log": os.O_APPEND, "other": 0} {

@@ -134,15 +134,14 @@ func TestRenamedElsewhere(t *testing.T) {
 	r.reads("log.2", "one\ntwo\nthree\n")
 }
 
-// TestMovedElsewhere: whoever changes a file that another mount has moved to another directory is told that the change
-// has no name. It gets there when this mount comes across the file.
+// TestMovedElsewhere: an open file follows another mount's move to another directory.
 func TestMovedElsewhere(t *testing.T) {
 	r := newChangeable(t)
 	r.sh(`mkdir old; echo one > log`)
 	f := r.open("log", toAppend)
 	r.ok(os.Rename(r.other("log"), r.other("old/log")))
 	r.write(f, "two\n")
-	r.errno("fsync", f.Sync(), syscall.ESTALE)
+	r.ok(f.Sync())
 	r.sh(`echo three >> old/log`)
 	r.ok(f.Close())
 	r.reads("old/log", "one\ntwo\nthree\n")

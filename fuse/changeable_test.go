@@ -149,25 +149,35 @@ func TestRemovedElsewhere(t *testing.T) {
 	})
 }
 
-// TestConflict: of two changes that are no appends the last close wins, whole. The other one becomes a snapshot, and a
-// program that held a lock is told.
+// TestConflict: changes of different ranges on two mounts are merged, also in the kernel's pages. A change under a lock
+// that the other mount cannot see is refused, and leaves the other mount's version.
 func TestConflict(t *testing.T) {
 	r := newChangeable(t)
-	old := bytes.Repeat([]byte("a"), 10_000)
-	r.ok(os.WriteFile(r.path("f"), old, 0o644))
+	want := bytes.Repeat([]byte("a"), 10_000)
+	r.ok(os.WriteFile(r.path("f"), want, 0o644))
 	here := r.open("f", os.O_RDWR)
-	r.ok(unix.Flock(int(here.Fd()), unix.LOCK_EX))
-	_, err := here.WriteAt([]byte("HERE"), 10)
-	r.ok(err)
+	r.shows(here, string(want))
+	r.write(here, "HERE")
 	r.sh(`printf THERE | dd of="$O/f" bs=1 seek=5000 conv=notrunc status=none`)
-	r.errno("close with a lock", here.Close(), syscall.ESTALE)
-	want := bytes.Clone(old)
-	copy(want[10:], "HERE")
+	r.ok(here.Sync())
+	copy(want, "HERE")
+	copy(want[5000:], "THERE")
 	r.reads("f", string(want))
-	past := r.mem.Versions(eggs.Root, "f")
-	if got := r.content(past[len(past)-1].Target); got[5000:5005] != "THERE" {
-		t.Errorf("the other version has %q", got[5000:5005])
-	}
+	r.shows(here, string(want))
+
+	r.ok(unix.Flock(int(here.Fd()), unix.LOCK_EX))
+	r.write(here, "REFUSED")
+	r.ok(r.succeed("f", "more"))
+	r.errno("close with a lock", here.Close(), syscall.ESTALE)
+	r.reads("f", string(want)+"more")
+}
+
+// TestProgramKeepsVersion: a program runs on when another mount copies a new one to its name. It died of SIGBUS.
+func TestProgramKeepsVersion(t *testing.T) {
+	r := newChangeable(t)
+	r.sh(`export original=$(command -v bash); cp "$original" "$O/prog"
+		test "$(./prog -c 'echo new > "$O/prog"; cat prog; printf "%s\n" {a..c} | { mapfile x; echo ${#x[@]}; }
+			cmp /proc/$$/exe "$original" && echo same')" = "$(printf 'new\n3\nsame')"`)
 }
 
 // TestKilledWriter: what a program had written when it was killed is there, as on a local disk.
@@ -270,7 +280,7 @@ func TestMappedBaseKept(t *testing.T) {
 	})
 	finish()
 	copy(want, fstest.Pattern(10, 2))
-	r.reads("f", string(want))
+	r.reads("f", string(want)+"more")
 }
 
 // changer does to a file what it does to a plain copy, as fsx does.
@@ -388,7 +398,7 @@ func TestRandomChanges(t *testing.T) {
 				did := c.step(path)
 				if i == 20 { // from here on both mounts keep the file open
 					for _, p := range []string{r.path("f"), r.other("f")} {
-						f, err := os.Open(p)
+						f, err := os.OpenFile(p, os.O_WRONLY, 0) // a reader would keep its version
 						r.ok(err)
 						open = append(open, f)
 					}
@@ -415,17 +425,18 @@ func firstDifference(a, b []byte) int {
 	return min(len(a), len(b))
 }
 
-// TestMapElsewhere: a program that maps a file here keeps the version that it began with, so that no page of it
-// overwrites what another mount has published; the other one's version becomes a snapshot.
+// TestMapElsewhere: a program that maps a file here keeps the version that it began with, until the pages that it has
+// written are merged with another mount's version. The kernel writes whole pages.
 func TestMapElsewhere(t *testing.T) {
 	r := newChangeable(t)
 	want := bytes.Repeat([]byte("a"), 20_000)
 	r.ok(os.WriteFile(r.path("f"), want, 0o644))
 	finish := r.keepMapped("f")
-	r.sh(`printf THERE | dd of="$O/f" bs=1 seek=100 conv=notrunc status=none; stat f > /dev/null`)
+	r.sh(`for at in 100 19000; do printf THERE | dd of="$O/f" bs=1 seek=$at conv=notrunc status=none; done; stat f`)
 	finish()
+	copy(want[19000:], "THERE")
 	copy(want, fstest.Pattern(10, 2))
-	r.eventually("the mapped version is published whole", func() bool {
+	r.eventually("the mapped page is merged", func() bool {
 		got, _ := os.ReadFile(r.other("f"))
 		return bytes.Equal(got, want)
 	})

@@ -13,6 +13,9 @@
 // Sending a file from memory or as a stream transfers each byte once. Sending an overlay transfers the whole file
 // again, except for its holes.
 //
+// Changes records which ranges were written since a file's last version. After a write conflict, Replay applies them to
+// another version.
+//
 // The package knows nothing of FUSE, names or attributes. The caller creates and closes the writers, decides when a
 // file is published, and serializes the calls on a File.
 package spool

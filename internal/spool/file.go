@@ -319,22 +319,3 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	}
 	return err
 }
-
-// AppendFrom appends the bytes of another file, starting at its offset off.
-func (f *File) AppendFrom(from *File, off int64) error {
-	buf := make([]byte, min(mib, from.size-off))
-	for off < from.size {
-		n, err := from.Read(buf, off)
-		if err != nil {
-			return err
-		}
-		if n == 0 {
-			return io.ErrUnexpectedEOF
-		}
-		if err := f.Write(buf[:n], f.size, nil); err != nil {
-			return err
-		}
-		off += int64(n)
-	}
-	return nil
-}

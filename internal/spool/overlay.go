@@ -25,8 +25,8 @@ type overlay struct {
 	adopted Writer   // the base, if it is a writer that the overlay owns
 	file    *os.File // the spill file, created by the first change
 	bits    []uint64
-	used    int64       // bytes in the blocks whose bit is set
-	punched blockRanges // holes punched into the base
+	used    int64  // bytes in the blocks whose bit is set
+	punched ranges // holes punched into the base
 }
 
 func (o *overlay) has(b int64) bool {
@@ -190,7 +190,7 @@ func (o *overlay) zero(off, n int64) error {
 		return err
 	}
 	if from*blockSize < o.baseLen {
-		o.punched = o.punched.with(blockRange{from, to})
+		o.punched = o.punched.with(interval{from, to})
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func (fs *FS) timeout(id eggs.InodeID) time.Duration {
 
 // openEntry is the answer to a lookup that found an open file. The kernel caches none of it.
 func (fs *FS) openEntry(f *file) Entry {
-	fs.inodes.countLookup(f.node)
+	fs.inodes.countLookup(f)
 	a := f.currentAttr()
 	return Entry{Attr: fs.attr(&a, tick)}
 }
@@ -107,9 +107,9 @@ func (fs *FS) Forget(node eggs.InodeID, lookups uint64) { fs.inodes.forget(node,
 
 // lookupFile answers a lookup that found a file or a symlink.
 func (fs *FS) lookupFile(ctx context.Context, at dentry, e *client.Entry) (Entry, error) {
-	node, a := nodeOf(e.Attr), *e.Attr
+	a := *e.Attr
 	fs.cacheName(&a, at)
-	if f := fs.inodes.fileOf(node, at); f != nil {
+	if f := fs.inodes.file(fs.inodes.nodeFor(nodeOf(&a))); f != nil {
 		if a.First != 0 && a.ID != f.info().id { // another mount may know of a policy that is new here
 			if _, _, err := fs.isChangeable(ctx, f.node, true); err != nil {
 				return Entry{}, err
@@ -122,8 +122,7 @@ func (fs *FS) lookupFile(ctx context.Context, at dentry, e *client.Entry) (Entry
 			return fs.openEntry(f), nil
 		}
 	}
-	fs.recordVersion(node, e.Target, 1)
-	a.ID = node
+	a.ID = fs.showVersion(&a, at)
 	out := fs.entry(&a)
 	if len(fs.inodes.filesAt(at)) > 0 {
 		out.NameTimeout = 0 // the name is about to mean another file

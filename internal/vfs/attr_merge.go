@@ -47,7 +47,7 @@ func (f *file) chooseAttrBase(theirs *client.Attr) {
 	f.base.Xattrs = nil
 	switch {
 	case !grantsMore(theirs, &f.base):
-	case f.onlyAppended:
+	case f.changes.OnlyAppends():
 		f.meta.Lock()
 		defer f.meta.Unlock()
 		f.attr.Mode, f.base.Mode = f.attr.Mode&theirs.Mode, theirs.Mode
@@ -161,7 +161,7 @@ func (fs *FS) forEachVersion(node, id eggs.InodeID, change func(version eggs.Ino
 		return nil
 	}
 	for range maxConflicts {
-		a, err := fs.lookupVersion(fs.ctx, at, node)
+		a, err := fs.lookupVersion(fs.ctx, at, fs.inodes.firstOf(node))
 		if a == nil || a.ID == id {
 			return err
 		}

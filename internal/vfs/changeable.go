@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
 )
 
 // partialAppendTime is longer than the kernel takes from one request of a write(2) to the next, on a busy machine. It
@@ -18,9 +19,11 @@ const partialAppendTime = time.Second
 // may conflict with another mount's (conflict.go). file.io guards the fields.
 type changeable struct {
 	*file
-	baseSize      int64 // of the version that the changes build on
-	displaces     bool  // a new file that takes its name from another one, and is no version of that
+	lockUse
+	displaces     bool // a new file that takes its name from another one, and is no version of that
+	overwrites    bool // the changes replace another mount's version whole
 	indeterminate []indeterminateCommit
+	declined      eggs.InodeID // the newest version, if the readers keep an older one (kept.go)
 
 	// The kernel splits a write(2) at the end of a page that it has not cached. So more of the same line may follow
 	// an append that fills the rest of a page.
@@ -38,8 +41,7 @@ func (f *changeable) onFirstChange(e event) error {
 			"bytes", n, "max", f.xattrLimit())
 		return eggs.E("fuse.write", eggs.NoSpace, "the extended attributes exceed the limit of a changeable file")
 	}
-	f.base, f.baseSize, f.displaces = f.currentAttr(), f.body.Size(), false
-	f.onlyAppended, f.activity = true, logActivity{}
+	f.base, f.displaces, f.overwrites, f.lockedChange = f.currentAttr(), false, false, f.isLocked()
 	if e == onTruncate { // nothing of the last version is part of the next one
 		f.body.Reset()
 		return nil
@@ -79,7 +81,7 @@ func (f *changeable) onClose(h *Handle, c procfs.CloseInfo) error {
 	switch {
 	case c.Held == procfs.Nobody:
 		f.countClosed(h)
-	case c.By == procfs.ByOther || f.unclosed < 2:
+	case c.By == procfs.ByOther || len(f.writable) < 2:
 		return nil
 	case c.Held == procfs.Itself && f.body.Size() == 0: // a shell has truncated it, and closes a duplicate
 		return nil
@@ -126,13 +128,14 @@ func (f *changeable) onFsync() error {
 	return f.commit()
 }
 
-// commit keeps the changes if it fails, so that the next close or fsync(2) tries again. Only a stream is lost.
+// commit keeps the changes if it fails, so that the next close or fsync(2) tries again. A stream is given up, and
+// so are changes that cannot be merged with another mount's.
 func (f *changeable) commit() error {
 	if s := f.info(); !s.linked && s.orphan != movedAway {
 		return f.orphanError()
 	}
 	start := time.Now()
-	next, overwrote, err := f.sendVersion()
+	next, err := f.sendVersion()
 	if next == nil && err == nil {
 		return f.orphanError()
 	}
@@ -142,11 +145,12 @@ func (f *changeable) commit() error {
 		unknown = true // an error may be another file's
 	}
 	switch {
-	case err != nil && f.body.Streaming():
+	case err != nil && f.body.Streaming(), isUnmergeable(err):
 		return f.giveUp(err, f.id != 0)
 	case err != nil:
 		if unknown && f.writer != nil {
-			f.indeterminate = append(f.indeterminate, indeterminateCommit{f.writer.ID(), f.body.Size()})
+			sent := indeterminateCommit{f.writer.ID(), spool.NewChanges(f.body.Size())}
+			f.indeterminate = append(f.indeterminate, sent)
 		}
 		f.dropWriter()
 		f.fs.log.Warn("a change could not be published", "inode", f.node, "err", err)
@@ -154,8 +158,9 @@ func (f *changeable) commit() error {
 	}
 	f.fs.names.put(f.node, f.info().at)
 	f.committed(next.First, start)
+	f.setLineage(next.Lineage(f.id))
 	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
-	return f.conflictError(overwrote)
+	return nil
 }
 
 func (f *changeable) publishedVersion() (*client.Attr, error) { return f.locate(f.fs.ctx) }
@@ -189,7 +194,7 @@ func (f *changeable) onEnd() {
 	if f.state.unpublished() || f.err != nil {
 		f.inode.pages.stale.Store(true)
 	}
-	if f.id != f.node || f.inode.version != 0 || f.inode.pages.stale.Load() {
+	if f.id != f.node || f.inode.version != 0 || f.inode.first != 0 || f.inode.pages.stale.Load() {
 		f.inode.version = f.id
 	}
 }
@@ -198,9 +203,11 @@ func (f *changeable) onLookup(ctx context.Context, at dentry, version *client.At
 	if err := f.seenAt(ctx, at); err != nil {
 		return false, err
 	}
-	err := f.update(ctx)
+	if err := f.update(ctx); err != nil || f.yieldName(version) {
+		return false, err
+	}
 	s := f.info()
-	return s.unpublished || (s.id != version.ID || f.node != nodeOf(version)) && !s.ended, err
+	return s.unpublished || s.id != version.ID && !s.ended, nil
 }
 
 // refresh leaves a file with changes alone, and also one that a program may write through a mapping: its pages are
@@ -232,5 +239,5 @@ func (f *changeable) stat(ctx context.Context, id eggs.InodeID) (client.Attr, er
 
 func (f *changeable) listedNode(eggs.InodeID) eggs.InodeID { return f.node }
 
-// xattrLimit leaves space for the attribute that identifies the file across versions.
+// xattrLimit leaves space for the attributes that relate the file's versions.
 func (*changeable) xattrLimit() int { return client.MaxChangeableXattrBytes }

@@ -1,46 +1,132 @@
 package vfs
 
 import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/spool"
 )
 
-// maxConflicts is how often a commit starts again because another mount was faster. Each try is a request or two.
-const maxConflicts = 100
+const (
+	// maxConflicts is how often a commit starts again because another mount was faster. Each try is a request or two.
+	maxConflicts = 100
+	// maxConflictPause bounds the random pause between two tries, which doubles from 1 ms. It is longer than the commit
+	// of a small file takes, so that mounts stop colliding.
+	maxConflictPause = 200 * time.Millisecond
+	// maxFreeTries is how often a first version may be refused although its name looks free. Below protocol 8 another
+	// mount's reservation has that effect. The version then takes the name unconditionally, as any plain create does.
+	maxFreeTries = 3
+)
 
-// sendVersion commits the next version of a changeable file, which replaces the newest one. If that is another mount's,
-// there is a write conflict: appends are rebased onto that version, and any other change overwrites it.
+// The reasons for which changes are not applied to another mount's version.
+var (
+	errLocalLocks = eggs.E("", eggs.Conflict,
+		"another mount changed the file while it was locked, and one of the two mounts has only local locks")
+	errTooManyRanges = eggs.E("", eggs.Conflict,
+		"another mount changed the file, and this one has written too many separate ranges to merge them")
+)
+
+func isUnmergeable(err error) bool {
+	e, _ := errors.AsType[*eggs.Error](err)
+	return e != nil && (e.Err == errLocalLocks || e.Err == errTooManyRanges)
+}
+
+// sendVersion commits the next version of a changeable file. Its link names the version that it replaces, so the shard
+// refuses it if another mount was faster. The changes are then replayed on that mount's version.
 //
-// next is nil if the file has lost its name. overwrote is the other mount's version, if its changes are not part of the
-// new one. io is held.
-func (f *changeable) sendVersion() (next *client.Succession, overwrote eggs.InodeID, err error) {
-	if (f.onlyAppended || f.activity.isLog()) && f.body.Streaming() && f.body.Size() <= f.fs.config.ChangeMax {
-		// A stream is lost when its commit is refused, so a log moves to an overlay, which can be sent again.
-		if err := f.body.ToOverlay(); err != nil {
-			return nil, 0, err
+// It returns nil if there is nothing to publish, or no name to publish under. io is held.
+func (f *changeable) sendVersion() (*client.Succession, error) {
+	if f.changes.Appends() {
+		if err := f.keepStream(); err != nil {
+			return nil, err
 		}
 	}
-	for try := 0; ; try++ {
-		if next, err = f.prepareSuccession(); next == nil {
-			return nil, 0, err
+	for try, notFree := 0, 0; ; try++ {
+		next, err := f.prepareSuccession()
+		if next == nil {
+			return nil, err
 		}
-		replaced, err := f.send(next)
-		if overwrote = 0; !f.displaces && replaced != next.Follows {
-			overwrote = replaced
-		}
+		next.New = next.New && notFree < maxFreeTries
+		_, err = f.send(next)
 		k := eggs.KindOf(err)
-		if k != eggs.Conflict && k != eggs.Exist || f.body.Streaming() || f.isExclusive() || try == maxConflicts {
-			return next, overwrote, err
+		if k != eggs.Conflict && k != eggs.Exist || f.isExclusive() || try == maxConflicts {
+			return next, err
 		}
-		f.dropWriter()
+		if notFree++; !next.New {
+			notFree = 0
+		}
+		if !f.body.Streaming() { // a stream's writer has the only copy of the bytes, and is closed again
+			f.dropWriter()
+		}
+		if try > 0 {
+			time.Sleep(rand.N(min(time.Millisecond<<min(try, 10), maxConflictPause)))
+		}
 	}
 }
 
-// prepareSuccession finds the version that the next one follows, and rebases appends and attributes onto it. It returns
-// nil if the file has become an orphan, whose changes are kept as an unfinished snapshot. io is held.
+// keepStream turns a stream that is small enough into an overlay, which survives any failure of its commit. io is held.
+func (f *changeable) keepStream() error {
+	if !f.body.Streaming() || f.body.Size() > f.fs.config.ChangeMax {
+		return nil
+	}
+	return f.body.ToOverlay()
+}
+
+// prepareSuccession finds the version that the next one replaces, and rebases content and attributes onto it. It
+// returns nil if no change is left, or if the file has become an orphan. io is held.
 func (f *changeable) prepareSuccession() (*client.Succession, error) {
-	newest, err := f.newest()
+	newest, err := f.newest(f.fs.ctx)
+	locked, shared := f.lockedChange || f.isLocked(), !f.locksAreLocal()
+	switch {
+	case err != nil:
+		return nil, err
+	case newest == nil && f.id != 0:
+		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
+		return nil, nil
+	case newest == nil || newest.ID.Kind() != eggs.KindFile:
+		// Most new files are neither locked nor appended to. They need no hidden attribute, and may be written behind.
+		plain := !locked && !f.changes.Appends()
+		return &client.Succession{
+			First: f.node, New: f.isExclusive() || newest == nil && !f.displaces, MayDefer: plain && !f.isExclusive(),
+			Empties: true, SharedLocks: shared && !plain,
+		}, nil
+	case f.overtaken && locked && !f.changes.OnlyAppends():
+		return nil, f.staleError(errLocalLocks)
+	case newest.ID == f.id:
+		f.mergeAttr(newest)
+	default:
+		if err := f.rebase(newest, locked); err != nil || !f.state.unpublished() {
+			return nil, err
+		}
+	}
+	next := &client.Succession{
+		First: f.first, Replaces: newest.ID,
+		Base: newest.Lineage, Empties: f.changes.BeganEmpty(), Rewrites: !f.changes.Continues(), SharedLocks: shared,
+	}
+	// The collector must not thin out a version that has lost a conflict, or one too large for its readers to copy.
+	if !f.overwrites && newest.Size <= f.fs.config.ChangeMax {
+		next.Follows = f.id
+	}
+	return next, nil
+}
+
+// newest returns the version that the next one will replace, or nil. For a new file that is whatever another mount has
+// created under its name, unless the file is exclusive or was renamed there. io is held.
+func (f *changeable) newest(ctx context.Context) (a *client.Attr, err error) {
+	switch at := f.info().at; {
+	case f.id != 0:
+		a, err = f.locate(ctx)
+	case !f.displaces && !f.isExclusive():
+		var e client.Entry
+		if e, err = f.fs.client.Lookup(ctx, at.dir, at.name); eggs.KindOf(err) == eggs.NotExist {
+			err = nil
+		}
+		a = e.Attr
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -49,80 +135,95 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 	case err != nil:
 		return nil, err
 	case committed:
-		return f.prepareSuccession()
+		return f.newest(ctx)
 	}
-	switch {
-	case newest == nil && f.id != 0:
-		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
-		return nil, nil
-	case f.isExclusive(): // the shard refuses it if the name is taken
-		return &client.Succession{First: f.node, New: true}, nil
-	case newest == nil || newest.ID.Kind() != eggs.KindFile:
-		mustBeNew := newest == nil && f.onlyAppended && !f.displaces && !f.body.Streaming()
-		return &client.Succession{First: f.node, New: mustBeNew}, nil
-	case f.id == 0 && f.base.ID == 0:
-		f.chooseAttrBase(newest)
-	}
-	if newest.ID != f.id && f.onlyAppended {
-		if err := f.rebaseAppend(newest); err != nil {
-			return nil, err
-		}
-	}
-	f.mergeAttr(newest)
-	f.setFirst(nodeOf(newest))
-	next := &client.Succession{First: f.first, Follows: f.id}
-	if !f.body.Streaming() { // a stream cannot be sent twice
-		next.Replaces = newest.ID
-	}
-	return next, nil
+	return a, nil
 }
 
-// newest returns the version that the next one will replace, or nil. For a new file that is whatever another mount has
-// created under its name. io is held.
-func (f *changeable) newest() (*client.Attr, error) {
-	if f.id != 0 {
-		return f.locate(f.fs.ctx)
+// rebase resolves a write conflict: it makes another mount's version the one that the changes build on. locked: a
+// program relied on a lock when it made them. The file is clean afterwards if nothing is left to publish. io is held.
+func (f *changeable) rebase(theirs *client.Attr, locked bool) error {
+	whole, err := f.replacesWhole(theirs)
+	switch a := f.currentAttr(); {
+	case err != nil:
+		return err
+	case !whole && f.changes.Blank() && a.Ctime == a.Mtime && len(a.Xattrs) == 0: // nor were attributes set
+		f.dropWriter()
+		f.setFirst(nodeOf(theirs))
+		f.adopt(theirs)
+		f.setState(clean)
+		f.indeterminate = nil
+		return nil
+	case locked && (whole || !f.changes.Blank()) && !f.sharesLocksWith(theirs):
+		return f.staleError(errLocalLocks)
+	case !f.changes.Exact():
+		return f.staleError(errTooManyRanges)
 	}
-	if f.displaces {
-		return nil, nil
+	if f.id == 0 && f.base.ID == 0 {
+		f.chooseAttrBase(theirs)
 	}
-	at := f.info().at
-	e, err := f.fs.client.Lookup(f.fs.ctx, at.dir, at.name)
-	if eggs.KindOf(err) == eggs.NotExist {
-		return nil, nil
-	}
-	return e.Attr, err
-}
-
-// rebaseAppend moves what was appended to the end of another version. io is held.
-func (f *changeable) rebaseAppend(version *client.Attr) error {
-	next := spool.New(f.fs.config.Limits)
-	next.SetBase(f.fs.openReader(version.ID), version.Size)
-	err := next.Load()
-	if err == nil {
-		err = next.AppendFrom(&f.body, f.baseSize)
-	}
-	if err != nil {
-		next.Release()
+	if whole {
+		f.fs.log.Warn("write conflict: the other mount's version is kept as a snapshot", "name", f.info().at.name,
+			"version", theirs.ID)
+		f.changes.Supersede(theirs.Size)
+	} else if err := f.replay(theirs); err != nil {
 		return err
 	}
-	f.inode.pages.stale.Store(true)
-	f.body.Release()
-	f.body, f.baseSize = next, version.Size
+	f.mergeAttr(theirs)
+	f.setFirst(nodeOf(theirs))
+	f.setVersion(theirs)
+	f.overwrites, f.indeterminate = whole, nil // those named a version that has been replaced
+	return nil
+}
+
+// replacesWhole reports whether the content takes the place of another mount's version instead of being merged with it.
+// That is so for a file that began empty, as a copy does, unless the two are parts of one file: this one was written
+// only where the other has zeros, and the other has none of the content that this one has discarded. io is held.
+func (f *changeable) replacesWhole(theirs *client.Attr) (bool, error) {
+	switch emptied := theirs.Lineage.Emptied; {
+	case !f.changes.BeganEmpty():
+		return false, nil
+	case f.changes.Discards() && (emptied == 0 || emptied == f.lineage().Emptied):
+		return true, nil
+	}
+	r := f.fs.openReader(theirs.ID)
+	defer r.Close()
+	return f.changes.Overlaps(r, theirs.Size)
+}
+
+// replay applies the changes to another version's content. io is held.
+func (f *changeable) replay(theirs *client.Attr) error {
+	if f.body.Streaming() {
+		if err := f.body.ToOverlay(); err != nil {
+			return err
+		}
+	}
 	f.dropWriter() // it may have bytes of the old content
-	f.setVersion(version.ID)
+	f.inode.pages.stale.Store(true)
+	f.body.Replay(&f.changes, f.fs.openReader(theirs.ID), theirs.Size)
+	_ = f.body.Load() // it only saves requests; whoever needs the bytes gets the error
 	f.touch()
 	return nil
 }
 
 // indeterminateCommit is a version whose commit had an unknown outcome.
 type indeterminateCommit struct {
-	id   eggs.InodeID
-	size int64
+	id    eggs.InodeID
+	later spool.Changes // what is not part of it
 }
 
-// resolveIndeterminate finds out whether an indeterminate commit has taken effect. Then only what was written later
-// remains to be appended. io is held.
+// record notes a change of the content. io is held.
+func (f *file) record(change func(*spool.Changes)) {
+	change(&f.changes)
+	if c := f.changeable.Load(); c != nil {
+		for i := range c.indeterminate {
+			change(&c.indeterminate[i].later)
+		}
+	}
+}
+
+// resolveIndeterminate finds out whether an indeterminate commit has taken effect. Then only what was changed later
+// remains to be published. io is held.
 func (f *changeable) resolveIndeterminate() (committed bool, err error) {
 	for _, x := range f.indeterminate {
 		a, err := f.fs.client.Stat(f.fs.ctx, x.id)
@@ -132,26 +233,12 @@ func (f *changeable) resolveIndeterminate() (committed bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		f.indeterminate, f.baseSize = nil, x.size
+		f.indeterminate, f.changes, f.overwrites = nil, x.later, false
 		f.setFirst(nodeOf(&a))
-		f.setVersion(x.id)
+		f.setVersion(&a)
 		return true, nil
 	}
 	return false, nil
-}
-
-// conflictError returns an error if a commit overwrote another mount's version, and a program here relies on a lock.
-// The other version remains as a snapshot. io is held.
-func (f *changeable) conflictError(overwrote eggs.InodeID) error {
-	if overwrote == 0 {
-		return nil
-	}
-	f.fs.log.Warn("write conflict: the other mount's version is kept as a snapshot", "name", f.info().at.name,
-		"version", overwrote)
-	if !f.isLocked() {
-		return nil
-	}
-	return f.staleError("another mount changed the file; it does not see this mount's locks")
 }
 
 // orphanError returns the error of a close(2) or fsync(2) that had no name to publish under. As on a local disk, a
@@ -159,18 +246,14 @@ func (f *changeable) conflictError(overwrote eggs.InodeID) error {
 func (f *changeable) orphanError() error {
 	switch s := f.info(); {
 	case s.orphan == movedAway:
-		return f.staleError("another mount has moved the file to another directory")
+		return f.staleError(errMovedAway)
 	case s.orphan == removed && f.isLocked():
-		return f.staleError("another mount has removed the file; it does not see this mount's locks")
+		return f.staleError(eggs.E("", eggs.Conflict, "another mount has removed the file while it was locked"))
 	}
 	return nil
 }
 
-func (f *changeable) isLocked() bool { return f.fs.locks.held(f.fs.inodes.openName(f.node)) }
-
-func (f *changeable) staleError(cause string) error {
+func (f *file) staleError(cause error) error {
 	at := f.info().at
-	return &eggs.Error{
-		Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Stale, Err: eggs.E("", eggs.Conflict, cause),
-	}
+	return &eggs.Error{Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Stale, Err: cause}
 }

@@ -51,6 +51,7 @@ func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 		return Entry{}, err
 	}
 	fs.names.put(a.ID, dentry{dir, name})
+	fs.showVersion(&a, dentry{dir, name})
 	return fs.entry(&a), nil
 }
 

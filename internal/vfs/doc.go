@@ -84,16 +84,19 @@
 // disk. Other mounts see each version whole, from a close or fsync(2) on.
 //
 // The rule above holds, with three exceptions. No file is torn: what a killed program had written is published. Each
-// program's close publishes what was written, though the file may stay open or mapped for days. And what is appended to
-// a log that stays open is published every few seconds.
+// program's close publishes what was written, though the file may stay open or mapped for days. And a file that is new
+// or grows slowly at its end is published every few seconds (poll.go).
 //
 // An open file without changes adopts what other mounts publish: when the kernel asks for attributes or opens it, and
 // every few seconds (refresh.go, poll.go). The kernel's pages are invalidated first (pages.go). Otherwise it would show
 // the end of its last page as zeros once the file is longer. A program that has the file mapped for writing keeps the
 // version that it began with.
 //
+// A file that is only read or executed follows only versions that continue its own (kept.go). Otherwise it keeps its
+// node and version, and the inode table assigns the file another node until the kernel forgets that.
+//
 // A file is identified by its first version, and its name is checked whenever it matters (locate.go). A file that
-// another mount has removed, or moved to a directory in which this one has not found it, is an orphan: its changes
+// another mount has removed, or moved beyond the nearby directories that this one searches, is an orphan: its changes
 // become an unfinished snapshot of the old name. Another mount's changes of attributes are merged, and this mount's are
 // applied to the published version at once (attr_merge.go). Both hold for write-once files, too.
 //
@@ -103,9 +106,9 @@
 // # Write conflicts
 //
 // Two mounts may change a file at once. The one whose commit finds a newer version resolves the conflict (conflict.go).
-// If it has only appended, it rebases the appended bytes onto that version. Otherwise the last close wins, and the
-// other version becomes a snapshot. A program that holds a lock then gets ESTALE from fsync(2) or close(2), since locks
-// are local to a mount.
+// It replays its changes (spool.Changes) on that version. A file that began empty replaces the version whole, unless
+// the two are parts of one file; the other version then becomes a snapshot. A change under a lock that did not hold for
+// the other mount is refused with ESTALE, and kept as an unfinished snapshot (catch_up.go).
 //
 // # Names
 //

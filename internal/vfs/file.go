@@ -38,8 +38,8 @@ type file struct {
 	attrs   // under meta
 }
 
-// binding is a file's name, state and users. Changing state, id or first takes io as well, so that either lock is
-// enough to read them.
+// binding is a file's name, state and users. Changing state, orphan, id or first takes io as well, so that either lock
+// is enough to read them.
 type binding struct {
 	at       dentry
 	state    state
@@ -71,8 +71,8 @@ type data struct {
 	charge    *client.Charge
 
 	// How it was written. This is recorded for write-once files, too, since they may become changeable.
-	onlyAppended bool // every change since the last version was a write with O_APPEND
-	activity     logActivity
+	changes spool.Changes // since the last version
+	growth  growth
 
 	unclosed    int       // handles whose close may publish, and that are not closed yet
 	writable    []*Handle // the same, until their RELEASE
@@ -118,7 +118,7 @@ func (f *file) info() fileInfo {
 func (fs *FS) newFile(node eggs.InodeID, b binding) *file {
 	b.handles = 1
 	return &file{fs: fs, node: node, binding: b, data: data{
-		body: spool.New(fs.config.Limits), charge: fs.client.NewCharge(),
+		body: spool.New(fs.config.Limits), charge: fs.client.NewCharge(), growth: growth{begun: time.Now()},
 	}}
 }
 
@@ -149,7 +149,7 @@ func (fs *FS) startFile(ctx context.Context, thread uint32, b binding, o client.
 	f, now := fs.newFile(w.ID(), b), eggs.TimeOf(time.Now())
 	f.setOpener(thread)
 	f.charge = o.Charge
-	f.writer, f.writerFor, f.exclusive, f.onlyAppended = w, b.at, o.Exclusive, true
+	f.writer, f.writerFor, f.exclusive = w, b.at, o.Exclusive
 	f.attr = client.Attr{ID: w.ID(), Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: now, Atime: now, Ctime: now}
 	if b.pending {
 		f.handles = 0
@@ -196,6 +196,9 @@ func (f *file) beginChange(by origin, e event) error {
 	if f.err != nil {
 		return f.err
 	}
+	if f.orphan == movedAway {
+		return f.staleError(errMovedAway)
+	}
 	if transitions[f.state][e] == erofs {
 		return eggs.E("fuse.write", eggs.ReadOnly, "the file is finished; truncated to nothing it can be written")
 	}
@@ -228,6 +231,7 @@ func (f *file) beginVersion(e event) error {
 		}
 		f.adoptAttr(&a)
 	}
+	f.changes = spool.NewChanges(f.body.Size())
 	return f.mode().onFirstChange(e)
 }
 
@@ -245,11 +249,14 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) er
 		return err
 	}
 	off, appends = f.mode().placeWrite(by, off, int64(len(p)), appends)
-	f.onlyAppended = f.onlyAppended && appends
-	f.activity.noteWrite(int64(len(p)), appends)
+	if err := f.resumeStream(off); err != nil {
+		return err
+	}
 	if err := f.body.Write(p, off, func() (spool.Writer, error) { return f.currentWriter() }); err != nil {
 		return f.failWrite(err)
 	}
+	f.record(func(c *spool.Changes) { c.Write(off, int64(len(p)), appends) })
+	f.growth.recent += int64(len(p))
 	f.touch()
 	return nil
 }
@@ -318,14 +325,14 @@ func (f *file) truncate(by origin, size int64) error {
 	if was == finished { // nothing of the finished file is part of its next version
 		f.body.Reset()
 	}
-	f.onlyAppended = false
 	if size == 0 {
-		f.activity = logActivity{}
+		f.growth = growth{begun: time.Now()}
 	}
 	f.mayBeMapped = f.mayBeMapped || size > f.body.Size()
 	if err := f.body.Truncate(size); err != nil {
 		return f.failWrite(err)
 	}
+	f.record(func(c *spool.Changes) { c.Truncate(size) })
 	f.touch()
 	return nil
 }
@@ -336,10 +343,10 @@ func (f *file) zero(by origin, off, n int64) error {
 	if err := f.beginChange(by, onWrite); err != nil {
 		return err
 	}
-	f.onlyAppended, f.activity.inPlace = false, true
 	if err := f.body.Zero(off, n); err != nil {
 		return f.failWrite(err)
 	}
+	f.record(func(c *spool.Changes) { c.Zero(off, n) })
 	f.touch()
 	return nil
 }

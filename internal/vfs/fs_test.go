@@ -35,6 +35,7 @@ func (noKernel) StorePage(eggs.InodeID, int64, []byte) {}
 // blind answers as /proc does for another pid namespace.
 type blind struct{ *procfs.Inspector }
 
+func (blind) Mapped([]uint32, uint64) bool          { return false }
 func (blind) Forks() uint64                         { return 0 }
 func (blind) Inspect(procfs.Close) procfs.CloseInfo { return procfs.CloseInfo{By: procfs.ByWriter} }
 

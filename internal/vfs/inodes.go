@@ -14,8 +14,10 @@ import (
 type inodeTable struct {
 	mu           sync.RWMutex
 	byNode       map[eggs.InodeID]*inode
-	files        map[dentry][]*file   // names.go
-	openNames    map[dentry]*openName // open_names.go
+	lookups      map[eggs.InodeID]uint64       // of each file's node that the kernel has not forgotten
+	assigned     map[eggs.InodeID]eggs.InodeID // by first version: the node of a file, if it is not that id
+	files        map[dentry][]*file            // names.go
+	openNames    map[dentry]*openName          // open_names.go
 	pendingOpens map[pendingKey]*pendingOpen
 	open         map[*file]struct{}
 	unpublished  int // how many of open have something to publish
@@ -28,7 +30,7 @@ type inode struct {
 	handles int          // of readers, too
 	name    *openName    // while there are handles
 	version eggs.InodeID // the newest one that this mount has seen; 0: the file has not changed
-	lookups uint64       // that the kernel has not forgotten, without those from before the record was created
+	first   eggs.InodeID // of the file whose versions it shows; 0: the node itself
 	pages   pageCache    // not guarded by the table's mutex
 }
 
@@ -36,15 +38,48 @@ func newInodeTable() *inodeTable {
 	return &inodeTable{
 		byNode: map[eggs.InodeID]*inode{}, files: map[dentry][]*file{}, openNames: map[dentry]*openName{},
 		pendingOpens: map[pendingKey]*pendingOpen{}, open: map[*file]struct{}{},
+		lookups: map[eggs.InodeID]uint64{}, assigned: map[eggs.InodeID]eggs.InodeID{},
 	}
 }
 
-// nodeOf is the node of a file: its first version.
-func nodeOf(a *client.Attr) eggs.InodeID {
-	if a.First != 0 {
-		return a.First
+// nodeOf is the first version of a file, which identifies it. It is also the file's node, unless another is assigned.
+func nodeOf(a *client.Attr) eggs.InodeID { return cmp.Or(a.First, a.ID) }
+
+// nodeFor returns the node that a lookup of a file gets, given its first version.
+func (t *inodeTable) nodeFor(first eggs.InodeID) eggs.InodeID {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.nodeForLocked(first)
+}
+
+func (t *inodeTable) nodeForLocked(first eggs.InodeID) eggs.InodeID {
+	return cmp.Or(t.assigned[first], first)
+}
+
+// firstOf returns the first version of the file that a node shows.
+func (t *inodeTable) firstOf(node eggs.InodeID) eggs.InodeID {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if n := t.byNode[node]; n != nil && n.first != 0 {
+		return n.first
 	}
-	return a.ID
+	return node
+}
+
+// assign makes n the node of a file until the kernel forgets it. mu is held.
+func (t *inodeTable) assign(first eggs.InodeID, n *inode) {
+	t.unassign(n)
+	if n.first = 0; n.id == first {
+		delete(t.assigned, first)
+	} else {
+		n.first, t.assigned[first] = first, n.id
+	}
+}
+
+func (t *inodeTable) unassign(n *inode) {
+	if t.assigned[n.first] == n.id {
+		delete(t.assigned, n.first)
+	}
 }
 
 // record returns the record of a node, and creates it if necessary. mu is held.
@@ -57,9 +92,13 @@ func (t *inodeTable) record(node eggs.InodeID) *inode {
 	return n
 }
 
-// prune deletes a record that has nothing to remember. mu is held.
+// prune deletes a record that has nothing to remember, or whose node and pages the kernel has forgotten. mu is held.
 func (t *inodeTable) prune(n *inode) {
-	if n.file == nil && n.handles == 0 && n.version == 0 && n.pages.valid() && t.byNode[n.id] == n {
+	if n.file != nil || n.handles > 0 || t.byNode[n.id] != n {
+		return
+	}
+	if t.lookups[n.id] == 0 || n.version == 0 && n.pages.valid() {
+		t.unassign(n)
 		delete(t.byNode, n.id)
 	}
 }
@@ -101,9 +140,6 @@ func (t *inodeTable) insert(f *file) {
 	f.inode = t.record(f.node)
 	f.inode.file, t.open[f] = f, struct{}{}
 	f.inode.pages.sizeIgnored.Store(false)
-	if f.id != 0 { // the kernel has opened a node that it looked up before
-		f.inode.lookups = max(f.inode.lookups, 1)
-	}
 	if f.state.unpublished() {
 		t.unpublished++
 	}
@@ -161,17 +197,20 @@ func (t *inodeTable) knownVersion(node eggs.InodeID) (id eggs.InodeID, changed b
 	return node, false
 }
 
-// setVersion records the version that the kernel is about to be told of, in the answers to that many lookups. It
-// reports whether the version is new, and the node is open only for reading as a write-once file.
-func (t *inodeTable) setVersion(node, id eggs.InodeID, lookups uint64) (staleReaders bool) {
-	if node == id && t.get(node) == nil {
-		return false
-	}
+// setVersion records the version that the kernel is about to be told of. It reports whether the version is new, and the
+// node is open only for reading as a write-once file.
+func (t *inodeTable) setVersion(node, id eggs.InodeID) (staleReaders bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	return t.setVersionLocked(node, id)
+}
+
+func (t *inodeTable) setVersionLocked(node, id eggs.InodeID) (staleReaders bool) {
+	if node == id && t.byNode[node] == nil {
+		return false
+	}
 	n := t.record(node)
 	defer t.prune(n)
-	n.lookups += lookups
 	if cmp.Or(n.version, node) == id {
 		return false
 	}
@@ -182,25 +221,37 @@ func (t *inodeTable) setVersion(node, id eggs.InodeID, lookups uint64) (staleRea
 	return n.file == nil && n.handles > 0
 }
 
-// countLookup counts the answer to a lookup that found an open file.
-func (t *inodeTable) countLookup(node eggs.InodeID) {
+// show is setVersion for the answer to a lookup. It chooses the node and counts the answer in the same step, so that a
+// FORGET of earlier answers cannot delete the record.
+func (t *inodeTable) show(version *client.Attr) (node eggs.InodeID, staleReaders bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := t.byNode[node]; n != nil {
-		n.lookups++
+	node = t.nodeForLocked(nodeOf(version))
+	if node.Kind() == eggs.KindFile {
+		t.lookups[node]++
+	}
+	return node, t.setVersionLocked(node, version.ID)
+}
+
+// countLookup counts the answer to a lookup that found an open file, which may have ended since.
+func (t *inodeTable) countLookup(f *file) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.lookups[f.node]++; t.byNode[f.node] == nil {
+		t.byNode[f.node] = f.inode
 	}
 }
 
 // forget subtracts lookups. After the last one the kernel has neither the node nor its pages.
 func (t *inodeTable) forget(node eggs.InodeID, lookups uint64) {
-	n := t.get(node)
-	if n == nil {
-		return
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n.lookups -= min(lookups, n.lookups)
-	if n.lookups == 0 && n.file == nil && n.handles == 0 && t.byNode[node] == n {
-		delete(t.byNode, node)
+	if t.lookups[node] > lookups {
+		t.lookups[node] -= lookups
+		return
+	}
+	delete(t.lookups, node)
+	if n := t.byNode[node]; n != nil {
+		t.prune(n)
 	}
 }

@@ -53,3 +53,21 @@ func TestRecordOutlivesInvalidation(t *testing.T) {
 		}
 	})
 }
+
+// TestForgetOfEarlierLookup: the FORGET of a lookup from before the file's first change may arrive after the lookup
+// that found the next version. It deleted the record, so that the node showed the first version again.
+func TestForgetOfEarlierLookup(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		other := m.second()
+		for _, line := range []string{"one\n", "two\n"} {
+			other.appendLine("log", line)
+			_, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "log")
+			m.ok(err)
+		}
+		node := other.appendLine("log", "")
+		m.Forget(node, 1)
+		if a, err := m.GetAttr(m.ctx, node, false); err != nil || a.Size != 8 {
+			m.t.Errorf("size %d, %v; want 8", a.Size, err)
+		}
+	})
+}

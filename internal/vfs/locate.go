@@ -1,15 +1,21 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 )
 
-// maxSearched is how many names of a directory are searched for a file that another mount has renamed. That takes
-// a fraction of a second.
-const maxSearched = 1 << 16
+// Bounds of the search for a file that another mount has renamed. Each takes about a second.
+const (
+	maxSearched     = 1 << 16 // names
+	maxSearchedDirs = 256
+)
+
+var errMovedAway = eggs.E("", eggs.Conflict, "another mount has moved the file, and this one has not found it")
 
 // orphan says how another mount has taken a changeable file's name away.
 type orphan uint8
@@ -33,8 +39,8 @@ func (fs *FS) lookupVersion(ctx context.Context, at dentry, first eggs.InodeID) 
 	return e.Attr, nil
 }
 
-// locate returns the newest version of a changeable file that has been published. It follows another mount's rename
-// within the directory. It returns nil when the file has become an orphan. io is held.
+// locate returns the newest version of a changeable file that has been published. It follows another mount's rename.
+// It returns nil when the file has become an orphan. io is held.
 func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 	at := f.info().at
 	a, err := f.fs.lookupVersion(ctx, at, f.first)
@@ -43,7 +49,7 @@ func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 		moved, err = f.fs.client.Moved(ctx, at.dir, at.name, f.first)
 	}
 	if a == nil && err == nil && moved {
-		at.name, a, err = f.fs.searchVersion(ctx, at.dir, f.first)
+		at, a, err = f.fs.searchVersion(ctx, at.dir, f.first)
 	}
 	if err != nil {
 		return nil, err
@@ -62,23 +68,40 @@ func (f *changeable) locate(ctx context.Context) (*client.Attr, error) {
 	return nil, nil
 }
 
-// searchVersion searches a directory for the file whose first version is first.
-func (fs *FS) searchVersion(ctx context.Context, dir, first eggs.InodeID) (string, *client.Attr, error) {
-	n := 0
-	for page, err := range client.EntryPages(ctx, fs.client, dir, nextPage, true) {
-		if err != nil && eggs.KindOf(err) != eggs.NotExist {
-			return "", nil, err
-		}
-		for _, e := range page {
-			if e.Attr != nil && nodeOf(e.Attr) == first {
-				return e.Name, e.Attr, nil
-			}
-		}
-		if n += len(page); n >= maxSearched {
-			break
+// searchVersion searches for the file whose first version is first: in a directory, and then in those around it below
+// the mount point, the nearest first. Nothing in the cluster leads from a file to its name.
+func (fs *FS) searchVersion(ctx context.Context, dir, first eggs.InodeID) (dentry, *client.Attr, error) {
+	dirs, names := []eggs.InodeID{dir}, 0
+	add := func(id eggs.InodeID) {
+		if id.IsDir() && len(dirs) < maxSearchedDirs && !slices.Contains(dirs, id) {
+			dirs = append(dirs, id)
 		}
 	}
-	return "", nil, nil
+	for i := 0; i < len(dirs); i++ {
+		for page, err := range client.EntryPages(ctx, fs.client, dirs[i], nextPage, true) {
+			if err != nil && eggs.KindOf(err) != eggs.NotExist {
+				return dentry{}, nil, err
+			}
+			for _, e := range page {
+				if e.Attr != nil && nodeOf(e.Attr) == first {
+					return dentry{dirs[i], e.Name}, e.Attr, nil
+				}
+				add(e.Target)
+			}
+			if names += len(page); names >= maxSearched {
+				return dentry{}, nil, nil
+			}
+		}
+		if dirs[i] == fs.config.Root {
+			continue
+		}
+		a, err := fs.client.Stat(ctx, dirs[i])
+		if err != nil && eggs.KindOf(err) != eggs.NotExist {
+			return dentry{}, nil, err
+		}
+		add(cmp.Or(a.Owner, a.LastOwner))
+	}
+	return dentry{}, nil, nil
 }
 
 // seenAt follows another mount's rename to a name under which a lookup has found the file, in any directory.

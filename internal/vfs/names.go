@@ -57,22 +57,6 @@ func (t *inodeTable) supersede(f *file) {
 	}
 }
 
-// fileOf returns the open file that has a name and whose first version is first. Its node differs from first when two
-// mounts have created the file at once, and the other one was faster.
-func (t *inodeTable) fileOf(first eggs.InodeID, at dentry) *file {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	if f := t.fileLocked(first); f != nil {
-		return f
-	}
-	for _, f := range t.files[at] {
-		if f.first == first {
-			return f
-		}
-	}
-	return nil
-}
-
 // filesAt lists the open files of a name.
 func (t *inodeTable) filesAt(at dentry) []*file {
 	t.mu.RLock()

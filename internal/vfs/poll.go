@@ -19,13 +19,11 @@ const (
 )
 
 func (fs *FS) pollLoop() {
-	tick := time.NewTicker(cmp.Or(fs.config.PollInterval, pollInterval))
-	defer tick.Stop()
 	for {
 		select {
 		case <-fs.ctx.Done():
 			return
-		case <-tick.C:
+		case <-time.After(cmp.Or(fs.config.PollInterval, pollInterval)): // after a slow poll, too: see logPart
 			fs.Poll()
 		}
 	}
@@ -41,25 +39,40 @@ func (fs *FS) Poll() {
 	}
 }
 
-// logActivity tells a log from other files by the changes since the last version. file.io guards it.
-type logActivity struct {
-	appended bool  // something was written by a descriptor that appends (O_APPEND)
-	inPlace  bool  // something else was written, and the file was not emptied afterwards
-	recent   int64 // bytes appended since the last poll
+// growth tells a log from a copy. file.io guards it.
+type growth struct {
+	begun  time.Time // when the file was opened, or truncated to nothing
+	recent int64     // bytes written since the last poll
 }
 
-func (l *logActivity) noteWrite(n int64, appends bool) {
-	if appends {
-		l.appended, l.recent = true, l.recent+n
-	} else {
-		l.inPlace = true
+// isLog reports whether the changes are to be published without a close: the file is new or grows at its end, and does
+// so slowly. Without O_APPEND it must have been watched for a whole interval, since any copy is small at first. io is
+// held.
+func (f *changeable) isLog() bool {
+	return (f.id == 0 || f.changes.AtEnd()) && f.growth.recent <= logPart && f.body.Size() <= f.fs.config.ChangeMax &&
+		(f.changes.Appends() || time.Since(f.growth.begun) >= pollInterval)
+}
+
+// resumeStream prepares a write at off. A file that was published as a log and then turns out to be a large copy goes
+// back to being a stream, since the spill file could not hold it. io is held.
+func (f *file) resumeStream(off int64) error {
+	if !f.body.HasBase() || off < f.body.Size() || f.changes.Growth() <= f.fs.config.Limits.FileMemory ||
+		!f.isChangeable() {
+		return nil
 	}
+	f.dropWriter()
+	w, err := f.newWriter()
+	if err == nil {
+		err = f.body.Checkpoint(w)
+	}
+	if err != nil {
+		f.dropWriter()
+	}
+	return err
 }
 
-func (l *logActivity) isLog() bool { return l.appended && !l.inPlace }
-
-// publishLog publishes what programs have appended to a file that they keep open. A log is read from the front, so
-// that each part of it is whole.
+// publishLog publishes what programs have added to a file that they keep open. A log is read from the front, so that
+// each part of it is whole.
 func (f *changeable) publishLog() {
 	defer f.mode().dropStalePages(true)
 	f.io.Lock()
@@ -67,18 +80,20 @@ func (f *changeable) publishLog() {
 	if f.changeable.Load() != f { // it was renamed into a write-once directory since Poll listed it
 		return
 	}
-	isLog := f.activity.isLog() && f.activity.recent <= logPart && f.body.Size() <= f.fs.config.ChangeMax
-	f.activity.recent = 0
+	isLog := f.isLog()
+	f.growth.recent = 0
 	if !isLog || !f.state.unpublished() || !f.info().linked || f.err != nil || f.midLine(nil) ||
 		time.Since(f.lastCommit) < logShare*f.commitTook {
 		return
 	}
-	_ = f.commit() // it logs a failure, and the next poll tries again
+	if f.keepStream() == nil {
+		_ = f.commit() // it logs a failure, and the next poll tries again
+	}
 }
 
 // detachBase copies the version that the file builds on to this machine, if another one may have replaced it: the
-// collector removes it before long. A file stays with such a version while it has changes, is mapped, or has lost
-// track of its name.
+// collector removes it before long. A file stays with such a version while it has changes, is mapped, is kept
+// for its readers, or has lost track of its name.
 func (f *changeable) detachBase(ctx context.Context) {
 	f.io.Lock()
 	defer f.io.Unlock()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -75,5 +76,48 @@ func TestPollSkipsFileThatBecameWriteOnce(t *testing.T) {
 		if _, err := m.mem.Lookup(m.ctx, dir.ID, "log"); eggs.KindOf(err) != eggs.NotExist {
 			m.t.Errorf("before the close, another mount's lookup returns %v; want NotExist", err)
 		}
+	})
+}
+
+// TestGrowingFile: "job > out" is published while it runs. A copy is not, even if a poll comes just after its start,
+// and neither is a file that is changed in place.
+func TestGrowingFile(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		for _, name := range []string{"again", "copy", "db"} {
+			m.put(name, 0, 0, "old")
+		}
+		out, again := m.open("out", unix.O_WRONLY), m.open("again", unix.O_WRONLY|unix.O_TRUNC)
+		stream, db := m.open("copy", unix.O_WRONLY|unix.O_TRUNC), m.open("db", unix.O_RDWR)
+		for i := range 3 {
+			for _, h := range []*Handle{out, again, db} {
+				m.writeAt(h, i, "x")
+			}
+			m.writeAt(stream, int(stream.file.body.Size()), strings.Repeat("c", 1+i*logPart))
+			m.Poll()
+			time.Sleep(pollInterval)
+			if i > 0 {
+				m.published("out", "xxx"[:i+1])
+				m.published("again", "xxx"[:i+1])
+			}
+			m.published("copy", "old")
+			m.published("db", "old")
+		}
+	})
+}
+
+// TestCopyAfterPause: a copy that was published during a pause does not go on in a spill file, which it may not fit.
+func TestCopyAfterPause(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.config.Limits.SpillMax = 4 * spool.MinMemory
+		h, part := m.open("f", unix.O_WRONLY), strings.Repeat("c", 2*spool.MinMemory)
+		m.writeAt(h, 0, part)
+		time.Sleep(pollInterval)
+		m.Poll()
+		m.published("f", part)
+		for i := 1; i < 8; i++ {
+			m.writeAt(h, i*len(part), part)
+		}
+		m.closeFile(h)
+		m.published("f", strings.Repeat(part, 8))
 	})
 }

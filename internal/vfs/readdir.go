@@ -92,13 +92,13 @@ func (l *Dir) Close() {
 
 // Read lists names from an offset on, until add returns false or a page ends. At the end it adds nothing.
 func (l *Dir) Read(ctx context.Context, offset uint64, add func(DirEntry) bool) error {
-	return l.read(ctx, offset, false, func(e *client.Entry, off uint64) bool { return add(dirEntry(e, off)) })
+	return l.read(ctx, offset, false, func(e *client.Entry, off uint64) bool { return add(l.dirEntry(e, off)) })
 }
 
 // ReadPlus is Read that follows add by found, with the answer to a lookup of the name, if the kernel may cache that.
 func (l *Dir) ReadPlus(ctx context.Context, offset uint64, add func(DirEntry) bool, found func(Entry)) error {
 	return l.read(ctx, offset, true, func(e *client.Entry, off uint64) bool {
-		if !add(dirEntry(e, off)) {
+		if !add(l.dirEntry(e, off)) {
 			return false
 		}
 		if entry, ok := l.lookup(e); ok {
@@ -119,7 +119,8 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 	if isFile {
 		at := dentry{l.id, e.Name}
 		fs.cacheName(&a, at)
-		if a.ID = nodeOf(&a); len(fs.inodes.filesAt(at)) > 0 || fs.inodes.file(a.ID) != nil {
+		a.ID = fs.inodes.nodeFor(nodeOf(&a))
+		if len(fs.inodes.filesAt(at)) > 0 || fs.inodes.file(a.ID) != nil {
 			return Entry{}, false // the name is about to mean another file
 		}
 		if shown, changed := fs.inodes.knownVersion(a.ID); changed && shown != e.Target {
@@ -131,14 +132,14 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 		return Entry{}, false
 	}
 	if isFile {
-		fs.recordVersion(a.ID, e.Target, 1)
+		a.ID = fs.showVersion(e.Attr, dentry{l.id, e.Name})
 	}
 	return Entry{fs.attr(&a, left), left}, true
 }
 
-func dirEntry(e *client.Entry, off uint64) DirEntry {
+func (l *Dir) dirEntry(e *client.Entry, off uint64) DirEntry {
 	if e.Attr != nil && !e.Target.IsDir() {
-		return DirEntry{e.Name, nodeOf(e.Attr), off}
+		return DirEntry{e.Name, l.fs.inodes.nodeFor(nodeOf(e.Attr)), off}
 	}
 	return DirEntry{e.Name, e.Target, off}
 }

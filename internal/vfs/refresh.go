@@ -23,18 +23,23 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 	if !named {
 		return nil
 	}
-	a, err := fs.lookupVersion(ctx, at, node)
-	if a != nil {
-		fs.recordVersion(node, a.ID, 0)
+	a, err := fs.lookupVersion(ctx, at, fs.inodes.firstOf(node))
+	if a != nil && fs.inodes.setVersion(node, a.ID) {
+		fs.kernel.InvalidatePages(node)
 	}
 	return err
 }
 
-// recordVersion records the version that the kernel is about to be told of, in the answers to that many lookups.
-func (fs *FS) recordVersion(node, id eggs.InodeID, lookups uint64) {
-	if fs.inodes.setVersion(node, id, lookups) {
+// showVersion counts the answer to a lookup that found a version under a name, and returns its node.
+func (fs *FS) showVersion(version *client.Attr, at dentry) eggs.InodeID {
+	node, staleReaders := fs.inodes.show(version)
+	if node != nodeOf(version) {
+		fs.names.put(node, at)
+	}
+	if staleReaders {
 		fs.kernel.InvalidatePages(node)
 	}
+	return node
 }
 
 // update adopts the newest version, and has the kernel drop the pages of the old one.
@@ -54,10 +59,14 @@ func (f *changeable) advance(ctx context.Context, unmapped bool) (mappers []uint
 	}
 	a, err := f.locate(ctx)
 	if a == nil || a.ID == s.id {
+		f.declined = 0
+		return nil, err
+	}
+	if keeps, err := f.keepsVersion(a); keeps || err != nil {
 		return nil, err
 	}
 	if mappers = slices.Concat(f.mappers, f.writersNow()); unmapped || len(mappers) == 0 || !f.mappable.Load() {
-		f.adopt(a)
+		f.follow(a, f.isLocked())
 		return nil, nil
 	}
 	return mappers, nil
@@ -84,23 +93,42 @@ func (f *changeable) adopt(version *client.Attr) {
 	f.inode.pages.stale.Store(true)
 	f.body.Reset()
 	f.body.SetBase(f.fs.openReader(version.ID), version.Size)
-	f.setVersion(version.ID)
+	f.setVersion(version)
 	a := *version
 	f.adoptAttr(&a)
 }
 
 // setVersion records the published version that the content builds on. io is held.
-func (f *changeable) setVersion(id eggs.InodeID) {
+func (f *changeable) setVersion(version *client.Attr) {
+	f.setLineage(version.Lineage)
+	f.declined = 0
 	t := f.fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f.id, f.replaces = id, true
+	f.id, f.replaces = version.ID, true
 }
 
-// setFirst records the first version of the file. io is held.
+// lineage returns that of the version that the content builds on.
+func (f *file) lineage() client.Lineage {
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	return f.attr.Lineage
+}
+
+func (f *file) setLineage(l client.Lineage) {
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	f.attr.Lineage = l
+}
+
+// setFirst records the first version of the file. If that is another mount's, which has created the file at the same
+// time, lookups go on returning this node. io is held.
 func (f *file) setFirst(first eggs.InodeID) {
 	t := f.fs.inodes
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f.first = first
+	if f.first != first {
+		f.first = first
+		t.assign(first, f.inode)
+	}
 }

@@ -39,13 +39,14 @@ func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
 func (fs *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*file, error) {
 	f := fs.inodes.retain(h.node)
 	if f == nil {
-		a, err := fs.lookupVersion(ctx, at, h.node)
+		first := fs.inodes.firstOf(h.node)
+		a, err := fs.lookupVersion(ctx, at, first)
 		if err != nil {
 			return nil, err
 		}
 		if a == nil { // it has lost the name since the kernel's lookup
 			last, err := fs.client.Stat(ctx, fs.inodes.versionOf(h.node))
-			if err != nil || last.Transient || nodeOf(&last) != h.node {
+			if err != nil || last.Transient || nodeOf(&last) != first {
 				return nil, eggs.Stale
 			}
 			a = &last
@@ -53,8 +54,11 @@ func (fs *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*fil
 		f = fs.beginShared(h, at, a, pid)
 	}
 	err := f.mode().refresh(ctx) // also a new one: another one may have come and gone since the lookup
-	if err == nil && h.publishes {
-		err = fs.checkName(f, at, pid)
+	if err == nil && (h.publishes || fs.config.FileTimeout > 0) {
+		var behind bool
+		if behind, err = f.checkName(h, at, pid); behind {
+			err = f.mode().refresh(ctx)
+		}
 	}
 	if err != nil {
 		f.release(h)
@@ -63,20 +67,31 @@ func (fs *FS) share(ctx context.Context, h *Handle, at dentry, pid uint32) (*fil
 	return f, nil
 }
 
-// checkName returns Kind Stale if the kernel has found a file by a name that it has lost: the file was moved to another
-// directory, or the kernel caches names. It accepts a caller's second try, after which the kernel gives up.
-func (fs *FS) checkName(f *file, at dentry, pid uint32) error {
-	s := f.info()
-	stale := s.orphan == movedAway || fs.config.FileTimeout > 0 && (s.orphan == removed || s.at != at)
-	if second, _ := fs.inodes.isSecondOpen(pendingKey{pid: pid}, f.node); second || !stale {
-		return nil
+// checkName returns Kind Stale if the kernel has found a node by a name that it has lost: the file was moved to another
+// directory, its readers keep an old version, or the kernel caches names. It accepts a caller's second try, after which
+// the kernel gives up. It counts an accepted writer at once, so that the node keeps the name. behind: that writer has
+// an old version.
+func (f *file) checkName(h *Handle, at dentry, pid uint32) (behind bool, err error) {
+	f.io.Lock()
+	defer f.io.Unlock()
+	t, s, c := f.fs.inodes, f.info(), f.changeable.Load()
+	behind = c != nil && c.isBehind()
+	stale := behind || f.first != 0 && t.nodeFor(f.first) != f.node
+	if h.publishes {
+		stale = stale || s.orphan == movedAway || s.at.dir != at.dir ||
+			f.fs.config.FileTimeout > 0 && (s.orphan == removed || s.at != at)
 	}
-	return fs.inodes.retryOpen(pendingKey{pid: pid}, &pendingOpen{})
+	if second, _ := t.isSecondOpen(pendingKey{pid: pid}, f.node); stale && !second {
+		return false, t.retryOpen(pendingKey{pid: pid}, &pendingOpen{})
+	}
+	f.countOpen(h)
+	return behind && h.publishes, nil
 }
 
 // beginShared opens a changeable file at a version, with one handle.
 func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32) *file {
-	f := fs.newFile(h.node, binding{at: at, state: clean, linked: true, replaces: true, first: h.node, id: version.ID})
+	first := fs.inodes.firstOf(h.node)
+	f := fs.newFile(h.node, binding{at: at, state: clean, linked: true, replaces: true, first: first, id: version.ID})
 	f.changeable.Store(&changeable{file: f})
 	if h.publishes {
 		f.setOpener(pid)

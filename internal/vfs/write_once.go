@@ -132,7 +132,8 @@ func (f writeOnce) allowChanges(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		f.base, f.onlyAppended = a, false
+		f.base = a
+		f.setLineage(a.Lineage)
 		f.setFirst(nodeOf(&a))
 	}
 	if f.state == finished {

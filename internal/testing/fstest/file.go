@@ -201,7 +201,7 @@ func (w *writer) link() (eggs.InodeID, error) {
 	if w.next.First != a.ID {
 		a.First = w.next.First
 	}
-	a.Transient, a.Ctime = false, now
+	a.Transient, a.Ctime, a.Lineage = false, now, w.next.Lineage(a.ID)
 	if !w.mtime {
 		a.Mtime = now
 	}

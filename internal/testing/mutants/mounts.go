@@ -16,8 +16,7 @@ var (
 	}
 	lostAppend = patch.Patch{
 		Name: "lost-append", // appended lines take the place of those that another mount has appended meanwhile
-		Cuts: patch.Replace("internal/vfs/conflict.go", "if newest.ID != f.id && f.onlyAppended {",
-			"if newest.ID != f.id && f.onlyAppended && !OFF {"),
+		Cuts: patch.Replace("internal/vfs/conflict.go", "\tif whole {\n", "\tif whole || OFF {\n"),
 	}
 )
 
@@ -48,9 +47,9 @@ var Mounts = []patch.Patch{
 	},
 	lostAppend,
 	{
-		Name: "conflict-merges-overwrite", // a write in place is treated as an append, so the last close does not win
-		Cuts: patch.Replace("internal/vfs/conflict.go", "\tnewest, err := f.newest()\n",
-			"\tf.onlyAppended = f.onlyAppended || OFF && f.body.Size() >= f.baseSize\n\tnewest, err := f.newest()\n"),
+		Name: "conflict-merges-overwrite", // two copies to one name are mixed
+		Cuts: patch.Replace("internal/vfs/conflict.go", "case !f.changes.BeganEmpty():",
+			"case OFF || !f.changes.BeganEmpty():"),
 	},
 	stalePages,
 	{

@@ -1,0 +1,8 @@
+package client
+
+import "eggsfs/eggs"
+
+// LineageXattr returns the hidden attribute that a version stores.
+func LineageXattr(id eggs.InodeID, s Succession) (name string, value []byte) {
+	return lineageXattr, (&writer{id: id, succession: s}).lineageValue()
+}

@@ -1,0 +1,68 @@
+package vfs
+
+import (
+	"context"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// lockUse is how programs have relied on locks of a changeable file. file.io guards it.
+type lockUse struct {
+	wasLocked    bool // since it was opened, so that its readers follow every version
+	lockedChange bool // it was locked while it had the present unpublished changes
+	// overtaken: while it was locked, it adopted a version that the lock should have excluded. What a program writes
+	// now may depend on what it read before.
+	overtaken bool
+}
+
+// catchUp moves a changeable file to the newest version after a lock was won, even if it is mapped or its readers would
+// keep their version. Unpublished changes are replayed on that version. relocked: this mount already held a lock on the
+// file. io must not be held.
+func (f *file) catchUp(ctx context.Context, relocked bool) error {
+	c := f.changeable.Load()
+	if c == nil {
+		return nil
+	}
+	defer c.dropStalePages(true)
+	f.io.Lock()
+	defer f.io.Unlock()
+	s, locked := f.info(), c.isLocked()
+	if f.changeable.Load() != c || f.err != nil || s.ended || !s.linked {
+		return nil
+	}
+	c.wasLocked, c.overtaken = c.wasLocked || locked, c.overtaken && relocked
+	newest, err := c.newest(ctx)
+	switch {
+	case newest == nil || newest.ID == f.id || newest.ID.Kind() != eggs.KindFile:
+	case !s.unpublished:
+		c.follow(newest, relocked)
+	default:
+		if err = c.rebase(newest, c.lockedChange || relocked); isUnmergeable(err) {
+			err = nil // the publish reports it, and keeps the bytes
+		}
+	}
+	c.lockedChange = c.lockedChange || locked
+	return err
+}
+
+// follow adopts another mount's version in a file without changes. locked: a program has held a lock since before it
+// knew of that version. io is held.
+func (f *changeable) follow(version *client.Attr, locked bool) {
+	f.overtaken = locked && (f.overtaken || !f.sharesLocksWith(version))
+	f.adopt(version)
+}
+
+// sharesLocksWith reports whether this mount's locks held for all mounts that have published since the file's version,
+// up to a newer one. If so, their changes were meant to be merged with this mount's. io is held.
+func (f *changeable) sharesLocksWith(newer *client.Attr) bool {
+	if f.id == 0 && newer.Size == 0 { // the other mount has only created the file
+		return true
+	}
+	return !f.locksAreLocal() && newer.Lineage.LocalLocks == f.lineage().LocalLocks
+}
+
+func (f *changeable) isLocked() bool { return f.fs.locks.held(f.fs.inodes.openName(f.node)) }
+
+// locksAreLocal reports whether other mounts do not see this mount's locks.
+func (f *changeable) locksAreLocal() bool { return true }

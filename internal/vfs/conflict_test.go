@@ -1,0 +1,285 @@
+package vfs
+
+import (
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/procfs"
+	"eggsfs/internal/spool"
+	"eggsfs/internal/testing/fstest"
+)
+
+// second starts another mount of the same file system.
+func (m *testFS) second() *testFS {
+	other := &testFS{t: m.t, mem: m.mem, FS: New(m.config)}
+	m.t.Cleanup(other.Close)
+	return other
+}
+
+func (m *testFS) writeAt(h *Handle, off int, s string) {
+	m.t.Helper()
+	m.ok(h.Write(Caller{}, []byte(s), int64(off), unix.O_RDWR, false))
+}
+
+func (m *testFS) truncateTo(h *Handle, size uint64) {
+	m.t.Helper()
+	m.ok(h.file.truncate(origin{h: h}, int64(size)))
+}
+
+func (m *testFS) closeFile(h *Handle) {
+	m.t.Helper()
+	m.ok(h.Flush(Caller{}, 0))
+	h.Release()
+}
+
+// put opens a file with more flags, writes at an offset and closes it.
+func (m *testFS) put(name string, flags uint32, off int, s string) {
+	m.t.Helper()
+	h := m.open(name, unix.O_RDWR|flags)
+	m.writeAt(h, off, s)
+	m.closeFile(h)
+}
+
+// reads checks the size and content of an open file, as fstat(2) and read(2) do.
+func (m *testFS) reads(h *Handle, want string) {
+	m.t.Helper()
+	a, err := m.GetAttr(m.ctx, h.node, false)
+	m.ok(err)
+	p := make([]byte, len(want)+1)
+	n, _, err := h.Read(p, 0)
+	if err != nil || string(p[:n]) != want || a.Size != int64(n) {
+		m.t.Fatalf("read %.100q of %d bytes, %v; want %.100q", p[:n], a.Size, err, want)
+	}
+}
+
+// once has something happen at the next call of op.
+func (m *testFS) once(op string, do func() error) {
+	m.mem.SetHook(func(c fstest.Call) error {
+		if c.Op != op {
+			return nil
+		}
+		m.mem.SetHook(nil)
+		return do()
+	})
+}
+
+// lockFile takes a flock(2), and catches up.
+func (m *testFS) lockFile(h *Handle) {
+	m.t.Helper()
+	if errno := h.Lock(nil, Lock{Owner: 1, Write: true, Flock: true}, false); errno != 0 {
+		m.t.Fatal(errno)
+	}
+	m.ok(h.file.catchUp(m.ctx, false))
+}
+
+// TestMerge: two mounts change a file at once. The other mount publishes first, either before this one's close or
+// between its lookup and its link. The last close used to win whole, so one of two ranks lost its part.
+func TestMerge(t *testing.T) {
+	type change func(*testFS, *Handle)
+	at := func(off int, s string) change { return func(m *testFS, h *Handle) { m.writeAt(h, off, s) } }
+	add := func(s string) change { return func(m *testFS, h *Handle) { m.append(h, s) } }
+	cut := func(size uint64) change { return func(m *testFS, h *Handle) { m.truncateTo(h, size) } }
+	const large = 3 * spool.MinMemory // a stream
+	a, b := strings.Repeat("a", large), strings.Repeat("b", large)
+	for _, c := range []struct {
+		name, old    string
+		theirs, mine []change
+		want         string
+	}{
+		{"disjoint writes", "......", []change{at(0, "T")}, []change{at(5, "M")}, "T....M"},
+		{"the later of overlapping bytes", "....", []change{at(0, "TT")}, []change{at(1, "MM")}, "TMM."},
+		{"a write and an append", "..", []change{add("T")}, []change{at(0, "m"), add("M")}, "m.TM"},
+		{"a write into the appended bytes", "..", []change{add("T")}, []change{add("MM"), at(3, "m")}, "..TMm"},
+		{"a truncation", "......", []change{at(0, "T"), add("T")}, []change{cut(3), at(2, "M")}, "T.M"},
+		{"their truncation", "......", []change{cut(2)}, []change{at(3, "M")}, "..\x00M"},
+		{"an extension cuts nothing", "..", []change{add("TTT")}, []change{cut(3)}, "..TTT"},
+		{"ranks in a new file", "", []change{at(2, "TT")}, []change{cut(4), at(0, "MM")}, "MMTT"},
+		{"ranks that truncate", "......", []change{cut(0), at(0, "T")}, []change{cut(0), at(1, "M")}, "TM"},
+		{"ranks that stream", "", []change{at(0, a)}, []change{at(large, b)}, a + b},
+		{"two copies", "", []change{at(0, "TTTT")}, []change{at(0, "MM")}, "MM"},
+		{"two copies that stream", "old", []change{cut(0), at(0, a+"a")}, []change{cut(0), at(0, b)}, b},
+		{"discarded content stays away", "..", []change{at(0, "T")}, []change{cut(0), at(3, "M")}, "\x00\x00\x00M"},
+		{"a truncation to nothing", "..", []change{add("T")}, []change{cut(0)}, ""},
+		{"an unwritten new file", "", []change{at(0, "T")}, nil, "T"},
+	} {
+		for _, late := range []bool{false, true} {
+			t.Run(c.name, func(t *testing.T) {
+				runChangeable(t, func(m *testFS) {
+					other := m.second()
+					if c.old != "" {
+						m.put("f", 0, 0, c.old)
+					}
+					mine, theirs := m.open("f", unix.O_RDWR), other.open("f", unix.O_RDWR)
+					for _, do := range c.mine {
+						do(m, mine)
+					}
+					for _, do := range c.theirs {
+						do(other, theirs)
+					}
+					if late {
+						m.once("Close", theirs.Fsync)
+					} else {
+						m.ok(theirs.Fsync())
+					}
+					m.ok(mine.Fsync())
+					m.published("f", c.want)
+					m.reads(mine, c.want)
+					other.reads(theirs, c.want)
+				})
+			})
+		}
+	}
+}
+
+// TestIndeterminateChangeIsNotRepeated: a truncation whose commit took effect is not applied to a later version again.
+func TestIndeterminateChangeIsNotRepeated(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.put("f", 0, 0, "....")
+		h := m.open("f", unix.O_RDWR)
+		m.truncateTo(h, 2)
+		m.once("Closed", func() error { return eggs.Indeterminate })
+		if err := h.Fsync(); eggs.KindOf(err) != eggs.Indeterminate {
+			m.t.Fatalf("fsync: %v, want Indeterminate", err)
+		}
+		m.writeAt(h, 0, "M")
+		m.second().appendLine("f", "T")
+		m.closeFile(h)
+		m.published("f", "M.T")
+	})
+}
+
+// TestReservedNameBelowProtocol8: an old shard refuses a first version whose name another mount has reserved. The close
+// failed with EEXIST, although the file was not opened with O_EXCL.
+func TestReservedNameBelowProtocol8(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		refusals := 0
+		m.mem.SetHook(func(c fstest.Call) error {
+			if c.Op == "Close" && refusals < maxFreeTries {
+				refusals++
+				return eggs.Exist
+			}
+			return nil
+		})
+		m.appendLine("log", "line\n")
+		m.published("log", "line\n")
+	})
+}
+
+// TestLocalLockRefusesMerge: a change under a lock that the other mount could not see fails, and does not take the
+// name. It used to replace the other mount's version, whose fsync(2) had succeeded. That holds also if the mount has
+// noticed the other version before the write, which may depend on an earlier read.
+func TestLocalLockRefusesMerge(t *testing.T) {
+	for _, noticed := range []bool{false, true} {
+		runChangeable(t, func(m *testFS) {
+			m.put("db", 0, 0, "....")
+			h := m.open("db", unix.O_RDWR)
+			m.lockFile(h)
+			m.second().put("db", 0, 0, "T")
+			want := "...M"
+			if noticed {
+				m.Poll()
+				want = "T..M"
+			}
+			m.writeAt(h, 3, "M")
+			if err := h.Fsync(); eggs.KindOf(err) != eggs.Stale {
+				m.t.Fatalf("fsync: %v, want Stale", err)
+			}
+			h.Release()
+			m.published("db", "T...")
+			if !m.hasVersion("db", want) {
+				m.t.Errorf("no version has %q", want)
+			}
+			m.put("db", 0, 1, "m")
+			m.published("db", "Tm..")
+		})
+	}
+}
+
+func (m *testFS) hasVersion(name, want string) bool {
+	for _, v := range m.mem.Versions(eggs.Root, name) {
+		if r, err := m.mem.Open(m.ctx, v.Target); err == nil && r.Size() == int64(len(want)) {
+			p := make([]byte, len(want))
+			if _, _ = r.ReadAt(p, 0); string(p) == want {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// TestCatchUp: who wins a lock sees the newest version, whatever the state of the file, and may then change it.
+func TestCatchUp(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		other := m.second()
+		m.put("read", 0, 0, "...")
+		m.put("changed", 0, 0, "...")
+		read, changed := m.open("read", unix.O_RDONLY), m.open("changed", unix.O_RDWR)
+		created := m.open("new", unix.O_RDWR)
+		m.writeAt(changed, 2, "M")
+		for name, c := range map[string]struct {
+			h    *Handle
+			want string
+		}{"read": {read, "T.."}, "changed": {changed, "T.M"}, "new": {created, "T"}} {
+			other.put(name, 0, 0, "T")
+			m.lockFile(c.h)
+			m.reads(c.h, c.want)
+			if c.h.mayWrite() {
+				m.writeAt(c.h, 0, "t")
+				m.closeFile(c.h)
+				m.published(name, "t"+c.want[1:])
+			}
+		}
+	})
+}
+
+// TestLogMovedToAnotherDirectory: the lines of an open log follow it. They were lost with an error of close(2), which
+// shells ignore. If the file is out of reach, write(2) fails.
+func TestLogMovedToAnotherDirectory(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		dir := eggs.Root
+		for range maxSearchedDirs {
+			e, err := m.Mkdir(Caller{}, dir, "d", 0o755)
+			m.ok(err)
+			dir = e.ID
+		}
+		near, err := m.Mkdir(Caller{}, eggs.Root, "old", 0o755)
+		m.ok(err)
+		m.appendLine("log", "one\n")
+		h := m.open("log", toAppend)
+		for _, move := range [][2]eggs.InodeID{{eggs.Root, near.ID}, {near.ID, eggs.Root}} {
+			m.ok(m.mem.Rename(m.ctx, move[0], "log", move[1], "log", false))
+			m.append(h, "more\n")
+			m.Poll()
+		}
+		m.published("log", "one\nmore\nmore\n")
+
+		m.ok(m.mem.Rename(m.ctx, eggs.Root, "log", dir, "log", false))
+		m.Poll()
+		if err := h.Write(Caller{}, []byte("x"), 0, toAppend, false); eggs.KindOf(err) != eggs.Stale {
+			m.t.Errorf("write: %v, want Stale", err)
+		}
+	})
+}
+
+// stillHeld answers that the closing process has another descriptor of the file.
+type stillHeld struct{ blind }
+
+func (stillHeld) Inspect(procfs.Close) procfs.CloseInfo {
+	return procfs.CloseInfo{By: procfs.ByWriter, Held: procfs.Itself}
+}
+
+// TestCloseBesideIdleHandle: close(2) publishes although the process has opened the file twice, and a child has closed
+// its copy of the other descriptor. That one counted as closed, so this close was taken for that of a duplicate.
+func TestCloseBesideIdleHandle(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.ok(m.open("f", unix.O_WRONLY).Flush(Caller{}, 0))
+		h := m.open("f", toAppend)
+		m.append(h, "line\n")
+		m.procs = stillHeld{}
+		m.ok(h.Flush(Caller{}, 0))
+		m.published("f", "line\n")
+	})
+}

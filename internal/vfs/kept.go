@@ -1,0 +1,98 @@
+package vfs
+
+import (
+	"bytes"
+	"io"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// sampleBytes is how much is compared at each end of a version, if the next one has no lineage. Most files that a mount
+// of an earlier release appends to are compared whole, and a large one costs four reads.
+const sampleBytes = 64 << 10
+
+// keepsVersion reports whether the file stays at its version for the sake of its readers and running programs. It does
+// if nobody writes or locks it, and a newer version does not just continue it. io is held.
+func (f *changeable) keepsVersion(newer *client.Attr) (bool, error) {
+	if !f.hasOnlyReaders() {
+		return false, nil
+	}
+	if newer.ID != f.declined {
+		if continues, err := f.isContinuedBy(newer); continues || err != nil {
+			return false, err
+		}
+		f.declined = newer.ID
+	}
+	return true, nil
+}
+
+func (f *changeable) hasOnlyReaders() bool {
+	return len(f.writable) == 0 && !f.wasLocked && f.fs.inodes.openName(f.node) != nil && !f.isLocked()
+}
+
+// isBehind reports whether the file has declined the newest version that it has seen. io is held.
+func (f *changeable) isBehind() bool { return f.declined != 0 && f.hasOnlyReaders() }
+
+// isContinuedBy reports whether a newer version begins with the file's content. io is held.
+func (f *changeable) isContinuedBy(newer *client.Attr) (bool, error) {
+	size := f.body.Size()
+	switch {
+	case size == 0 || newer.Size < size:
+		return size == 0, nil
+	case newer.Lineage.Rewritten != 0:
+		return newer.Lineage.Rewritten == f.lineage().Rewritten, nil
+	}
+	r := f.fs.openReader(newer.ID)
+	defer r.Close()
+	n := min(size, sampleBytes)
+	mine, theirs := make([]byte, n), make([]byte, n)
+	for _, off := range []int64{size - n, 0} {
+		if _, err := f.body.Read(mine, off); err != nil {
+			return false, err
+		}
+		if _, err := r.ReadAt(theirs, off); err != nil && err != io.EOF {
+			return false, err
+		}
+		if !bytes.Equal(mine, theirs) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// yieldName gives the file's name another node if the file is behind the version that a lookup has found, and reports
+// whether it did. If no id is free for that node, the readers have to follow.
+func (f *changeable) yieldName(version *client.Attr) bool {
+	defer f.dropStalePages(true)
+	f.io.Lock()
+	defer f.io.Unlock()
+	if !f.isBehind() || version.ID == f.id || f.info().ended {
+		return false
+	}
+	if f.fs.inodes.fork(f.file, version.ID) {
+		return true
+	}
+	f.adopt(version)
+	return false
+}
+
+// fork makes lookups of an open file return another node, and reports whether it has found one. That is the file's
+// first version if the mount is not using it, or else the version that the node will show.
+func (t *inodeTable) fork(f *file, version eggs.InodeID) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.nodeForLocked(f.first) != f.node { // another lookup was faster
+		return true
+	}
+	for _, node := range []eggs.InodeID{f.first, version} {
+		if n := t.byNode[node]; n == nil || n.file == nil && n.handles == 0 {
+			n = t.record(node)
+			n.version = version
+			n.pages.stale.Store(true)
+			t.assign(f.first, n)
+			return true
+		}
+	}
+	return false
+}

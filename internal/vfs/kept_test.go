@@ -1,0 +1,108 @@
+package vfs
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// TestReaderKeepsVersion: a reader follows appends, with or without O_APPEND, and keeps its version when another mount
+// rewrites the file, also if it sees only an append after that. It used to get parts of both versions.
+func TestReaderKeepsVersion(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		other := m.second()
+		other.put("f", 0, 0, "a")
+		first := m.open("f", unix.O_RDONLY)
+		other.appendLine("f", "b")
+		other.put("f", 0, 2, "c")
+		m.reads(first, "abc")
+
+		other.put("f", 0, 0, "A")
+		other.appendLine("f", "d")
+		m.Poll()
+		m.reads(first, "abc")
+		if _, err := m.Open(m.ctx, Caller{}, first.node, unix.O_RDWR); eggs.KindOf(err) != eggs.Stale {
+			m.t.Fatalf("OPEN of the old node for writing: %v, want Stale", err)
+		}
+		second := m.open("f", unix.O_RDONLY)
+		m.reads(second, "Abcd")
+		m.put("f", 0, 1, "B") // readers on the writer's mount see its writes
+		m.reads(second, "ABcd")
+		m.reads(first, "abc")
+		m.ok(m.OpenDir(eggs.Root).Read(m.ctx, AfterDotDot, func(e DirEntry) bool {
+			if e != (DirEntry{"f", second.node, e.Offset}) {
+				m.t.Errorf("the listing has %v, want the node %v", e, second.node)
+			}
+			return true
+		}))
+
+		other.put("f", unix.O_TRUNC, 0, "new")
+		third := m.open("f", unix.O_RDONLY)
+		m.reads(third, "new")
+		m.reads(second, "ABcd")
+		for _, h := range []*Handle{first, second, third} {
+			h.Release()
+		}
+		if e, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "f"); err != nil || e.ID != third.node {
+			m.t.Errorf("after the last close the name has the node %v, %v; want %v", e.ID, err, third.node)
+		}
+		for _, h := range []*Handle{first, second, third} {
+			m.Forget(h.node, 100)
+		}
+		if t := m.inodes; len(t.byNode)+len(t.assigned)+len(t.lookups) != 0 {
+			m.t.Errorf("after FORGET there are records: %v, %v, %v", t.byNode, t.assigned, t.lookups)
+		}
+	})
+}
+
+// TestReaderOfEarlierRelease: versions without a lineage are compared, so that "tail -f" follows such a mount's log and
+// a running program survives its copy.
+func TestReaderOfEarlierRelease(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		old := strings.Repeat("o", 3*sampleBytes)
+		m.put("f", 0, 0, old)
+		h := m.open("f", unix.O_RDONLY)
+		for _, content := range []string{old + "more", "O" + old[1:] + "more!", old + "MORE!"} {
+			w, err := m.create(m.ctx, dentry{eggs.Root, "f"}, client.CreateOptions{})
+			m.ok(err)
+			w.Succeed(client.Succession{First: h.node})
+			_, err = io.WriteString(w, content)
+			m.ok(err)
+			_, err = w.Close(m.ctx)
+			m.ok(err)
+			m.reads(h, old+"more")
+		}
+	})
+}
+
+// TestKeptVersionOutlivesCollector: a poll copies the version that readers keep.
+func TestKeptVersionOutlivesCollector(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		other := m.second()
+		other.put("f", 0, 0, "old")
+		h := m.open("f", unix.O_RDONLY)
+		other.put("f", 0, 0, "new")
+		m.Poll()
+		m.once("Read", func() error { return eggs.NotExist })
+		m.reads(h, "old")
+	})
+}
+
+// TestCreatedTwiceAndRenamed: a file that two mounts created at once keeps its node on the slower one when the other
+// renames it. The new name had a second node, which did not show the first one's writes.
+func TestCreatedTwiceAndRenamed(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		h := m.open("a", toAppend)
+		m.second().appendLine("a", "one\n")
+		m.append(h, "two\n")
+		m.ok(h.Fsync())
+		m.ok(m.mem.Rename(m.ctx, eggs.Root, "a", eggs.Root, "b", false))
+		m.append(h, "three\n")
+		m.reads(m.open("b", unix.O_RDONLY), "one\ntwo\nthree\n")
+	})
+}
