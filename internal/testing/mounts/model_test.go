@@ -25,8 +25,9 @@ type model struct {
 
 // file is a published file. A changeable one keeps its identity from version to version.
 type file struct {
-	data string
-	ino  eggs.InodeID // 0 until a mount has shown it
+	version
+	ino        eggs.InodeID // 0 until a mount has shown it
+	renumbered bool         // a mount may show it under a number of its own, after a write conflict or for a reader
 }
 
 // draft is a file as the processes on one mount that have it open see it.
@@ -42,7 +43,8 @@ type draft struct {
 	reserves   bool        // and that name is still reserved
 	changedBy  []*openFile // who made the unpublished changes
 	opens      int         // open file descriptions
-	writers    int         // those that may write, and that their opener has not closed
+	mutators   int         // those that may write
+	writers    int         // those of them that their opener has not closed
 
 	// Write-once files only.
 	finished     bool // it is published and has content, so it can't be written
@@ -51,16 +53,12 @@ type draft struct {
 	failed       bool // close(2) has failed, and the content is lost
 
 	// Changeable files only.
-	from      int  // the size of the version that the changes build on
-	rewritten bool // a change was not an append
-	log       logState
+	from version // that the content builds on
+	changes
 	displaces bool // a new file that was renamed: it replaces the file of that name and is no version of it
 	renamed   bool // another mount has renamed the file
 	merged    bool // it was created on two mounts at once, and became a version of the other mount's file
 }
-
-// logState tells whether the writes since the last version or truncation were all appends.
-type logState struct{ appended, inPlace bool }
 
 // openFile is an open file description.
 type openFile struct{ *draft }
@@ -118,9 +116,12 @@ func (m *model) lookup(by *mount, p string) (*draft, *file) {
 	f := m.files[p]
 	for _, d := range m.drafts {
 		if f != nil && d.mount == by && d.base == f && (d.changeable || d.dirty) {
-			if d.changeable {
-				d.path = p
+			if d.changeable && d.path != "" {
 				m.refresh(d)
+			}
+			if d.keepsVersion() {
+				f.renumbered = true
+				continue
 			}
 			return d, f
 		}
@@ -128,10 +129,10 @@ func (m *model) lookup(by *mount, p string) (*draft, *file) {
 	return nil, f
 }
 
-// locate follows renames of a changeable file within its directory. It reports false if the file has left it.
+// locate follows renames of a changeable file. It reports false if the file has no name.
 func (m *model) locate(d *draft) bool {
 	p := m.pathOf(d.base)
-	if p == "" || d.path == "" || path.Dir(p) != path.Dir(d.path) {
+	if p == "" || d.path == "" {
 		return false
 	}
 	d.path = p
@@ -140,8 +141,8 @@ func (m *model) locate(d *draft) bool {
 
 // refresh switches a changeable file without changes to the newest version.
 func (m *model) refresh(d *draft) {
-	if d.changeable && !d.dirty && m.locate(d) {
-		d.data = d.base.data
+	if d.changeable && !d.dirty && m.locate(d) && !d.keepsVersion() {
+		d.data, d.from = d.base.data, d.base.version
 	}
 }
 
@@ -189,7 +190,7 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 		o.exclusive, o.reserves = exclusive, exclusive
 	case d != nil:
 	case o.changeable || f.data == "" || !mayWrite(flags):
-		o.data = f.data
+		o.data, o.from = f.data, f.version
 	case truncates:
 		o.base = nil
 		o.beginChange()
@@ -200,20 +201,20 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 	}
 	if exists && truncates && (o.dirty || o.data != "") {
 		o.beginChange()
-		o.data, o.rewritten, o.log = "", true, logState{}
+		o.data, o.changes = "", changes{truncated: true}
 	}
 	if d == nil {
 		m.drafts = append(m.drafts, o.draft)
 	}
 	if o.opens++; mayWrite(flags) {
-		o.writers++
+		o.mutators, o.writers = o.mutators+1, o.writers+1
 	}
 	return o, nil
 }
 
 func (o *openFile) beginChange() {
 	if !o.dirty {
-		o.from, o.rewritten, o.log, o.changedBy = len(o.data), false, logState{}, nil
+		o.changes, o.changedBy = changes{}, nil
 	}
 	o.dirty, o.torn, o.changedBy = true, false, append(o.changedBy, o)
 }
@@ -223,10 +224,10 @@ func (o *openFile) write(off int, p string, appends bool) error {
 		return eggs.ReadOnly
 	}
 	if o.beginChange(); appends {
-		o.data, o.log.appended = o.data+p, true
-	} else {
-		o.data, o.rewritten, o.log.inPlace = overwrite(o.data, off, p), true, true
+		off = len(o.data)
 	}
+	o.record(off, len(p), len(o.data), appends)
+	o.data = overwrite(o.data, off, p)
 	return nil
 }
 
@@ -251,7 +252,10 @@ func (o *openFile) close(flags uint32, killed bool) (publishes bool) {
 
 // release ends an open file description. Content that is unpublished after the last one becomes an unfinished version,
 // unless another mount has reserved the name.
-func (m *model) release(d *draft) {
+func (m *model) release(d *draft, flags uint32) {
+	if mayWrite(flags) {
+		d.mutators--
+	}
 	if d.opens--; d.opens > 0 {
 		return
 	}
@@ -269,22 +273,19 @@ func (m *model) publish(d *draft) error {
 		return m.orphanError(d)
 	}
 	f := m.files[d.path]
-	// The guide lets a plain create take a reserved name. The first version of a changeable file that was only appended
-	// to does not: it is linked only if the name is free, and a reserved name is not.
-	needsFreeName := d.exclusive || d.changeable && f == nil && !d.rewritten && !d.displaces
-	if needsFreeName && (f != nil || m.isReserved(d.path, d.mount)) {
+	if d.exclusive && (f != nil || m.isReserved(d.path, d.mount)) {
 		if d.reserves = false; !d.changeable {
 			d.fail()
 		}
 		return eggs.Exist
 	}
 	if m.observe(d.mount, d.path); d.changeable && f != nil && !d.displaces {
-		if !d.rewritten { // otherwise the last close wins
-			d.data = f.data + d.data[d.from:]
+		if d.from.number == f.number || d.rebase(f.version) {
+			f.version = d.next()
 		}
-		f.data, d.merged = d.data, d.merged || d.base == nil
+		d.merged, f.renumbered = d.merged || d.base == nil, f.renumbered || d.base == nil
 	} else {
-		f = &file{data: d.data}
+		f = &file{version: d.next()}
 		m.set(d.mount, d.path, f)
 	}
 	for _, other := range m.draftsAt(d.mount, d.path) {
@@ -293,19 +294,16 @@ func (m *model) publish(d *draft) error {
 		}
 	}
 	d.base, d.dirty, d.exclusive, d.reserves, d.displaces = f, false, false, false, false
-	m.kept[d.data] = true
+	d.from, m.kept[d.data] = f.version, true
 	return nil
 }
 
 // fail drops a write-once file whose close has failed.
 func (d *draft) fail() { d.path, d.dirty, d.reserves, d.failed = "", false, false, true }
 
-// orphanError is the result of publishing a file that another mount has removed or moved to another directory.
+// orphanError is the result of publishing a file that another mount has removed.
 func (m *model) orphanError(d *draft) error {
-	switch {
-	case m.pathOf(d.base) != "":
-		return eggs.Stale
-	case d.renamed: // and then removed, which a mount can't tell from a move unless it had noticed the rename
+	if d.renamed { // and then removed, which a mount can't tell from a move unless it had noticed the rename
 		return optional{eggs.Stale}
 	}
 	return nil

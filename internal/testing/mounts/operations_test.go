@@ -143,7 +143,7 @@ func (w *world) resolve(m *mount, p string) target {
 		data = t.file.data
 	}
 	w.require(e.Size == int64(len(data)), "the size is %d, want that of %q", e.Size, data)
-	if t.file != nil && (t.draft == nil || !t.draft.merged) {
+	if t.file != nil && !t.file.renumbered {
 		w.require(t.file.ino == 0 || t.file.ino == e.ID, "the inode number has changed from %v to %v", t.file.ino, e.ID)
 		t.file.ino = e.ID
 	}
@@ -207,7 +207,12 @@ func (w *world) writeSome(m *mount, d *descriptor) {
 	data, off := fmt.Sprintf("<%d>", w.next()), w.rng.IntN(len(d.open.data)+2)
 	appends := d.flags&unix.O_APPEND != 0
 	w.logf(m, "write %d: %q at %d, O_APPEND %t", d.pid, data, off, appends)
-	w.expect(m.write(d, off, data), d.open.write(off, data, appends))
+	err := m.write(d, off, data)
+	if o := d.open; err != nil && o.changeable && o.base != nil && !w.locate(o.draft) {
+		w.expect(err, w.orphanError(o.draft))
+	} else {
+		w.expect(err, o.write(off, data, appends))
+	}
 }
 
 func (w *world) read(m *mount, d *descriptor) {
@@ -307,7 +312,7 @@ func (w *world) flush(m *mount, d *descriptor) {
 	}
 	if last {
 		w.mayPublish(d, func() error { d.handle.Release(); return nil })
-		w.release(o.draft)
+		w.release(o.draft, d.flags)
 	}
 	if reserved || o.reserves {
 		time.Sleep(settleTime) // the name is released in the background
@@ -344,13 +349,11 @@ func (w *world) avoidRename(m *mount, from, to target) bool {
 	return w.anyDraft(func(d *draft) bool {
 		open := d == from.draft || from.file != nil && (d.base == from.file || d.path == from.path)
 		changesPolicy := isChangeable(from.path) != isChangeable(to.path)
-		// A mount that has lost track of a file may or may not notice that it is back.
-		returns := d.mount != m && path.Dir(d.path) != path.Dir(from.path) && path.Dir(d.path) == path.Dir(to.path)
 		// A mount would have two inodes for the file, which don't share their writes.
 		splits := d.mount != m && d.changeable && (d.merged || w.anyDraft(func(x *draft) bool {
 			return x.mount == d.mount && x.isNew() && x.path == to.path
 		}))
-		return open && (changesPolicy || returns || splits)
+		return open && (changesPolicy || splits)
 	})
 }
 
@@ -394,7 +397,7 @@ func (w *world) idle(m *mount) {
 	m.fs.Poll()
 	for _, d := range w.drafts {
 		if d.mount == m && d.changeable {
-			if w.refresh(d); d.log == (logState{appended: true}) {
+			if w.refresh(d); d.isLog() {
 				_ = w.publish(d) // no program sees the error
 			}
 		}

@@ -1,0 +1,92 @@
+package mounts
+
+import (
+	"slices"
+	"strings"
+)
+
+// version is a published content, and how it came from the earlier ones.
+type version struct {
+	data      string
+	number    int // counts the file's versions from 1
+	emptied   int // the last version that began empty
+	rewritten int // the last version that did not just continue its predecessor
+}
+
+// continues reports whether readers of an older version follow this one.
+func (v version) continues(old version) bool { return old.data == "" || v.rewritten == old.rewritten }
+
+// changes is what was done to a changeable file since the version that it builds on.
+type changes struct {
+	truncated bool
+	written   []span // outside the tail
+	inPlace   bool   // a write began before the end
+	appends   bool   // the bytes from the first O_APPEND write on are the tail
+	tail      int
+}
+
+type span struct{ from, to int }
+
+// record notes a write to a file of that size.
+func (c *changes) record(off, n, size int, appends bool) {
+	if appends && !c.appends {
+		c.appends, c.tail = true, size
+	}
+	s := span{off, off + n}
+	if c.inPlace = c.inPlace || off < size; c.appends {
+		s.to = min(s.to, c.tail)
+	}
+	if s.from < s.to {
+		c.written = append(c.written, s)
+	}
+}
+
+func (d *draft) beganEmpty() bool { return d.truncated || d.from.data == "" }
+
+// replacesWhole reports whether a draft takes the place of another mount's version instead of being merged with it.
+func (d *draft) replacesWhole(theirs version) bool {
+	if d.truncated && d.from.data != "" && theirs.emptied == d.from.emptied { // what it has discarded would come back
+		return true
+	}
+	return d.beganEmpty() && slices.ContainsFunc(d.written, func(s span) bool {
+		size := len(theirs.data)
+		return strings.Trim(theirs.data[min(s.from, size):min(s.to, size)], "\x00") != ""
+	})
+}
+
+// rebase resolves a write conflict. It reports false if the draft has no changes left.
+func (d *draft) rebase(theirs version) bool {
+	whole, mine := d.replacesWhole(theirs), d.data
+	if d.from, d.truncated = theirs, whole; whole {
+		return true
+	}
+	d.data = theirs.data
+	for _, s := range d.written {
+		d.data = overwrite(d.data, s.from, mine[s.from:s.to])
+	}
+	if d.appends {
+		d.data, d.tail = d.data+mine[d.tail:], len(d.data)
+	}
+	return mine != ""
+}
+
+// next returns the version that a draft becomes.
+func (d *draft) next() version {
+	v := d.from
+	v.data, v.number = d.data, v.number+1
+	if d.beganEmpty() {
+		v.emptied = v.number
+	}
+	if d.beganEmpty() || slices.ContainsFunc(d.written, func(s span) bool { return s.from < len(d.from.data) }) {
+		v.rewritten = v.number
+	}
+	return v
+}
+
+// isLog reports whether a poll publishes a draft that has been open for a while.
+func (d *draft) isLog() bool { return d.base == nil || !d.inPlace }
+
+// keepsVersion reports whether a draft stays with its version for the sake of its readers.
+func (d *draft) keepsVersion() bool {
+	return d.changeable && !d.dirty && d.base != nil && d.mutators == 0 && !d.base.continues(d.from)
+}
