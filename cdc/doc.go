@@ -163,6 +163,13 @@
 // The condition is checked in the apply that removes the edge, so an undelete that came first keeps its content. After
 // step 1 the file has no edge at all and only this transaction knows it, so step 3 can't be refused.
 //
+// # Registrations
+//
+// Each step names the request's client, so that its own delegations and reservations are not in its way. The steps
+// before the commit point also name the registrations that the request relies on in their directory; Evicted rolls the
+// transaction back like any refusal. A step that waits for a registered client is repeated like one that waits for a
+// lock, and the transaction then fails with Locked. CreateDirectory gives the delegation that a mkdir asks for.
+//
 // # Usage
 //
 // A move carries the usage of what it moves: LockEdge answers it, and CreateEdge gives it to the new parent, which

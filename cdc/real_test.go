@@ -27,6 +27,8 @@ type realShards struct {
 	key    *auth.Key
 	shards map[eggs.ShardID]*realShard
 	made   atomic.Uint64 // files
+
+	version func() uint32 // nil: the oldest
 }
 
 // realShard is a group of one.
@@ -56,7 +58,7 @@ func (s *realShards) at(id eggs.ShardID) *realShard {
 		x := &realShard{id: id, state: newMemory(), machine: raftshard.NewMachine(id, s.key)}
 		s.shards[id] = x
 		x.shard = raftshard.New(raftshard.Config{
-			Shard: id, Group: x, Machine: x.machine, Key: s.key, Clock: clock,
+			Shard: id, Group: x, Machine: x.machine, Key: s.key, Clock: clock, Version: s.version,
 		})
 	}
 	return s.shards[id]

@@ -11,7 +11,8 @@ import (
 // checkRegistrations refuses a request that relies on a registration which none of its steps would check.
 func checkRegistrations(r *wire.CdcRequest) *wire.Error {
 	for _, id := range r.Registrations {
-		if !slices.ContainsFunc(resources(r, 0), func(t resource) bool { return t.name != "" && t.dir == id.GetDir() }) {
+		changed := func(t resource) bool { return t.name != "" && t.dir == id.GetDir() }
+		if !slices.ContainsFunc(resources(r, 0), changed) {
 			return refusal("cdc.Do", eggs.Invalid, id.GetDir(), "",
 				"the registration is not in a directory whose names the operation changes")
 		}

@@ -160,7 +160,8 @@ func (g registrar) create(dir eggs.InodeID, client, number uint64, p *wire.Proce
 func (g registrar) store(r *registration) error {
 	if r.rec.Names > wire.MaxRegisteredNames {
 		return fail(eggs.TooLarge, r.dir, "", fmt.Sprintf(
-			"the client reserves, writes or locks %d names here; the limit is %d", r.rec.Names, wire.MaxRegisteredNames))
+			"the client reserves, writes or locks %d names here; the limit is %d",
+			r.rec.Names, wire.MaxRegisteredNames))
 	}
 	g.put(r)
 	return nil

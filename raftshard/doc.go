@@ -48,6 +48,14 @@
 //
 // A snapshot edge is removed only if it is still what the caller says. If that leaves two deletion markers in a row,
 // the later one is removed too.
+//
+// # Registrations
+//
+// A client registers in a directory before it writes or locks there (docs/adr/0032). apply_registrations.go and
+// apply_locks.go have the verbs and the fence, and registrations.go reads the records. Apply refuses with Locked what
+// needs a recall. The leader then finds the registrations in the way (obstacles.go), and recalls or evicts them
+// (eviction.go). What it knows about heartbeats is in memory, for one term (liveness.go).
+//
 // # Snapshots
 //
 // A snapshot of a directory at a time has, for each name, the newest edge that is not younger, unless that is a

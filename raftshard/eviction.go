@@ -98,6 +98,16 @@ func (s *Shard) evict(ctx context.Context, t *leaseTable, all []*registration) e
 	return nil
 }
 
+// logEvictions logs what an operator's request has evicted.
+func (s *Shard) logEvictions(req *wire.ShardRequest, reply *wire.ShardReply) {
+	for i, r := range reply.Results {
+		if n := r.GetEvicted().GetRegistrations(); n > 0 && i < len(req.Verbs) {
+			s.logger.Warn("evicted a client at an operator's request",
+				"client", fmt.Sprintf("%016x", req.Verbs[i].GetEvict().GetClient()), "shard", s.id, "registrations", n)
+		}
+	}
+}
+
 // evictObstacles evicts those of the obstacles that are overdue, and returns the others.
 func (s *Shard) evictObstacles(ctx context.Context, t *leaseTable, find func(*obstacles)) ([]obstacle, error) {
 	view := s.group.Local()

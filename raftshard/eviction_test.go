@@ -53,7 +53,8 @@ func TestEvictionAfterRecall(t *testing.T) {
 		b.link(eggs.Locked, &wire.LinkFile{Name: "n", IfAbsent: true})
 		a.update(eggs.Other, &wire.Register{Delegation: wire.Register_RETURN})
 		a.stayAlive(time.Minute)
-		if st := a.heartbeat(); st.Recall != 0 || !a.update(eggs.Other, &wire.Register{Delegation: wire.Register_WANT}).Delegated {
+		again := a.update(eggs.Other, &wire.Register{Delegation: wire.Register_WANT})
+		if st := a.heartbeat(); st.Recall != 0 || !again.Delegated {
 			t.Fatal("the answer has not ended the recall", st)
 		}
 		for range 6 {

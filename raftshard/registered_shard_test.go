@@ -221,7 +221,8 @@ type registeredClient struct {
 
 func (x *registeredShard) client(id uint64) *registeredClient {
 	c := &registeredClient{x: x, client: id}
-	c.session = c.do(eggs.Other, &wire.Verb{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{}}}).GetSessionOpened().Session
+	open := &wire.Verb{Verb: &wire.Verb_OpenSession{OpenSession: &wire.OpenSession{}}}
+	c.session = c.do(eggs.Other, open).GetSessionOpened().Session
 	return c
 }
 

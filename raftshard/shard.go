@@ -200,6 +200,7 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 	if proposed && err == nil {
 		leases.resolve(earlier)
 		change.fillReply(reply)
+		s.logEvictions(req, reply)
 	}
 	change.finish(err)
 	s.recallObstacles(ctx, leases, req, reply)

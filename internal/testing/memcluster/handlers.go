@@ -66,18 +66,7 @@ func (n *Node) handlers(s *wire.Server) {
 			return n.w.shards[id].Load()
 		}), nil
 	})
-	n.handle(s, wire.MethodHeartbeat, func(ctx context.Context, body []byte) (wire.Message, error) {
-		q := &wire.Heartbeat{}
-		if err := q.UnmarshalVT(body); err != nil {
-			return nil, err
-		}
-		return raftshard.Heartbeat(ctx, q, func(id eggs.ShardID) *raftshard.Shard {
-			if n.w.Leader(id.Group()) != n.index {
-				return nil
-			}
-			return n.w.Shard(id)
-		}), nil
-	})
+	n.handle(s, wire.MethodHeartbeat, n.heartbeat)
 	s.HandleStream(wire.MethodWatchRecalls, func(ctx context.Context, body []byte, _ *wire.Hello,
 		send func(wire.Message) error,
 	) error {
@@ -104,6 +93,19 @@ func (n *Node) handlers(s *wire.Server) {
 			}
 		}
 	})
+}
+
+func (n *Node) heartbeat(ctx context.Context, body []byte) (wire.Message, error) {
+	q := &wire.Heartbeat{}
+	if err := q.UnmarshalVT(body); err != nil {
+		return nil, err
+	}
+	return raftshard.Heartbeat(ctx, q, func(id eggs.ShardID) *raftshard.Shard {
+		if n.w.Leader(id.Group()) != n.index {
+			return nil
+		}
+		return n.w.Shard(id)
+	}), nil
 }
 
 // handle answers the requests of a method, with the faults that the test asked for.

@@ -34,6 +34,8 @@
 // Then everything is removed, and nothing may be left (empty.go). Finally, the history of the namesClient actors must
 // be linearizable.
 //
+// TestLockers is a smaller simulation of registrations: clients contend for a lock, stall, and are evicted.
+//
 // # Debugging a failing seed
 //
 //	make sim SEED=n      runs it again
