@@ -15,7 +15,7 @@ type Config struct {
 	Addrs    []string      // HOST:PORT of any nodes
 	KeyFile  string        // the cluster's key
 	Logger   *slog.Logger  // default: discard
-	Timeout  time.Duration // how long one call waits through failovers; default 30 s
+	Timeout  time.Duration // how long one call waits through failovers, or NoTimeout; default 30 s
 	BlockTLS string        // auto, on or off; default auto: off to loopback addresses
 	Network  wire.Network  // default: the machine's
 

@@ -28,6 +28,10 @@ import (
 // DefaultTimeout is how long one call waits through failovers: several times the slowest one.
 const DefaultTimeout = 30 * time.Second
 
+// NoTimeout as a Timeout makes calls wait for the cluster until their context is done, as on a hard NFS mount. Reads
+// and uploads wait for disks that are down. Content that is lost, and a request that is refused, still fail.
+const NoTimeout = rpc.NoTimeout
+
 // Limits of one client.
 const (
 	tickEvery   = 5 * time.Second  // idle connections and buffers, writers to keep alive
@@ -193,7 +197,8 @@ func New(o Options) (*Client, error) {
 		OnNodeChange: func(m *rpc.Map, n *wire.RouteNode) { c.blocks.NodeChanged(m, n) },
 	})
 	c.blocks = blockio.New(blockio.Config{
-		RPC: c.rpc, Dial: o.Dial, TLS: o.BlockTLS, Timeout: o.Timeout, Random: o.Random, Logger: o.Logger,
+		RPC: c.rpc, Dial: o.Dial, TLS: o.BlockTLS, Timeout: c.finiteTimeout(), Random: o.Random, Logger: o.Logger,
+		Facts: c.facts,
 	})
 	c.ctx = c.rpc.Context()
 	c.budget.Store(readAheadBudget)
@@ -260,6 +265,24 @@ func (c *Client) spawn(f func()) bool { return c.rpc.Go(f) }
 func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, c.o.Timeout)
 }
+
+// finiteTimeout is the client's timeout for a step that must end even with NoTimeout.
+func (c *Client) finiteTimeout() time.Duration {
+	if c.rpc.Hard() {
+		return DefaultTimeout
+	}
+	return c.o.Timeout
+}
+
+// Timeout returns how long one call waits for the cluster, or NoTimeout.
+func (c *Client) Timeout() time.Duration { return c.o.Timeout }
+
+// Stalled reports whether some call has been waiting for the cluster for a second or more.
+func (c *Client) Stalled() bool { return c.rpc.Stalled() }
+
+// Timeout and Stalled are those of the snapshot's client.
+func (p *timeView) Timeout() time.Duration { return p.c.Timeout() }
+func (p *timeView) Stalled() bool          { return p.c.Stalled() }
 
 // failIn is fail for a change of a name in a directory.
 func failIn(op string, dir eggs.InodeID, name string, err error) error {

@@ -149,12 +149,14 @@ func (r *reader) readUncached(ctx context.Context, p []byte, off int64) (int, er
 }
 
 // readSpan fills p from offset in of a span, and follows blocks that have moved. It waits for unreachable disks: until
-// ctx is done while a node is down, since they may return with it, and otherwise for goneAfter. It waits for busy disks
-// until ctx is done.
+// ctx is done while a node is down, since they may return with it, and otherwise for GoneAfter. It waits for busy disks
+// until ctx is done. With NoTimeout it waits for all disks that are not known to be lost.
 func (r *reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte) error {
 	pause := 20 * time.Millisecond
 	moved := 0
 	begin := time.Now()
+	outage := r.c.blocks.NewOutage()
+	defer outage.End()
 	for {
 		sr := r.c.blocks.NewSpanRead(r.id, s, (*spanOwner)(r))
 		err := sr.Read(ctx, p, in)
@@ -174,8 +176,14 @@ func (r *reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 		} else if eggs.KindOf(err) != eggs.Unavailable {
 			return err
 		}
+		if r.c.rpc.Hard() {
+			if ferr == nil && outage.RetryRead(ctx, sr, err) {
+				continue
+			}
+			return final
+		}
 		whole := r.c.rpc.Map().AllUpSince
-		if !whole.IsZero() && time.Since(whole) > goneAfter && time.Since(begin) > goneAfter {
+		if !whole.IsZero() && min(time.Since(whole), time.Since(begin)) > blockio.GoneAfter {
 			return final
 		}
 		select {
@@ -186,10 +194,6 @@ func (r *reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 		pause = min(2*pause, time.Second)
 	}
 }
-
-// goneAfter is how long a read waits for disks that no live node serves, while no node is down. A disk that moved to
-// another node, or whose node has just started, is announced within this time.
-const goneAfter = 3 * time.Second
 
 // sameCerts reports whether two spans have the same blocks and certificates. Those change when the cluster's key is
 // rotated.

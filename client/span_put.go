@@ -39,9 +39,10 @@ type blockPuts struct {
 
 // putFailures are the failed writes of one attempt at a span.
 type putFailures struct {
-	bad  []eggs.DiskID // they failed or stalled
-	busy []eggs.DiskID // they are overloaded, and may get the span again
-	err  error         // nil: all blocks were written
+	bad     []eggs.DiskID // they failed or stalled
+	refused []eggs.DiskID // those of bad that answered with an error
+	busy    []eggs.DiskID // they are overloaded, and may get the span again
+	err     error         // nil: all blocks were written
 }
 
 func (f *putFailures) add(d eggs.DiskID, err error) {
@@ -49,6 +50,9 @@ func (f *putFailures) add(d eggs.DiskID, err error) {
 		f.busy = append(f.busy, d)
 	} else {
 		f.bad = append(f.bad, d)
+	}
+	if !blockio.Transient(err) {
+		f.refused = append(f.refused, d)
 	}
 	f.err = errors.Join(f.err, err)
 }

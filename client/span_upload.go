@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
 	"eggsfs/wire"
 )
 
-// maxRelocations bounds how often new disks are chosen for one span.
+// maxRelocations bounds how often new disks are chosen for one span. With NoTimeout, only attempts count in which a
+// disk has answered with an error.
 const maxRelocations = 8
 
 // spanUpload is the upload of one span.
@@ -24,6 +26,9 @@ type spanUpload struct {
 	done      chan struct{}   // closed when it and all earlier spans are written, or have failed
 	written   chan struct{}   // closed when its blocks are written
 	buf       *erasure.Buffer // nil once the upload has ended; guarded by w.mu
+
+	outage  blockio.Outage
+	refused []eggs.DiskID // they answered a block of it with an error
 
 	// Where the span is stored until it is attached. Guarded by w.mu.
 	inScratch bool // because an earlier span is not attached yet
@@ -111,7 +116,9 @@ func (u *spanUpload) awaitTurn(prev *spanUpload) error {
 
 // transfer initiates the span and writes its blocks. When disks fail it retries on others.
 func (u *spanUpload) transfer() error {
-	ctx := u.w.ctx
+	ctx, relocations := u.w.ctx, 0
+	u.outage = u.w.c.blocks.NewOutage()
+	defer u.outage.End()
 	var failed, busy []eggs.DiskID
 	for try := 0; ; try++ {
 		certs, err := u.initiate(ctx, failed, busy, try > 0)
@@ -129,13 +136,19 @@ func (u *spanUpload) transfer() error {
 		if ctx.Err() != nil {
 			return &eggs.Error{Op: "client.Write", Kind: eggs.Canceled, Err: ctx.Err()}
 		}
-		if try == maxRelocations {
+		if !u.w.c.rpc.Hard() || len(failures.refused) > 0 {
+			relocations++
+		}
+		if relocations > maxRelocations || try >= maxRelocations && !u.outage.Pause(ctx, failures.err) {
 			return failures.final("client.Write")
 		}
 		u.w.c.replaced.Add(1)
-		u.w.c.log.Warn("a span's disks failed, others are chosen", "file", u.w.ID(),
-			"offset", u.off, "disks", failures.bad, "busy", failures.busy, "err", failures.err)
-		failed, busy = append(failed, failures.bad...), failures.busy
+		if try < maxRelocations {
+			u.w.c.log.Warn("a span's disks failed, others are chosen", "file", u.w.ID(),
+				"offset", u.off, "disks", failures.bad, "busy", failures.busy, "err", failures.err)
+		}
+		failed = slices.Compact(slices.Sorted(slices.Values(append(failed, failures.bad...))))
+		busy, u.refused = failures.busy, append(u.refused, failures.refused...)
 	}
 }
 
@@ -171,9 +184,14 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 		case !wide || u.shortageLasts(ctx):
 			if ok, nerr := u.narrow(own); nerr != nil {
 				return nil, nerr
-			} else if !ok {
+			} else if ok {
+				continue
+			}
+			want := blockio.Demand{Class: u.class, BlockSize: uint64(u.enc.Layout.BlockSize()), Refused: u.refused}
+			if !c.rpc.Hard() || !u.outage.RetryWrite(ctx, want, err) {
 				return nil, err
 			}
+			failed = u.refused // the others may be back
 		default:
 			select {
 			case <-ctx.Done():

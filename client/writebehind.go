@@ -396,7 +396,9 @@ func (b *writeBehind) takeLost(dir eggs.InodeID) error {
 
 // close commits the pending operations, and reports those that it could not commit.
 func (b *writeBehind) close() error {
-	err := b.sync(context.Background())
+	ctx, cancel := context.WithTimeout(context.Background(), b.c.finiteTimeout())
+	defer cancel()
+	err := b.sync(ctx)
 	if left := len(b.affecting(nil)); left > 0 {
 		err = fail("Close", 0, "", &eggs.Error{
 			Kind: eggs.IO, Err: fmt.Errorf("%d acknowledged changes are lost: %w", left, err),

@@ -1,6 +1,7 @@
 package blockio
 
 import (
+	"context"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,9 @@ type Config struct {
 	Timeout time.Duration // how long a request is retried while its disk is busy
 	Random  func() uint64 // for jitter
 	Logger  *slog.Logger
+
+	// Facts fetches the coordinator's facts, which tell an outage of disks from their loss.
+	Facts func(context.Context) (*wire.Facts, error)
 }
 
 // Client talks to the block services of one cluster. It is safe for concurrent use.
@@ -29,6 +33,7 @@ type Client struct {
 	latency latencies
 	timer   hedgeTimer
 	count   counters
+	facts   factsCache
 }
 
 // New returns a Client. It connects to block services on demand.

@@ -31,7 +31,7 @@ type Config struct {
 	Invalidate func()         // called when the Router's map appears to be stale
 	Cluster    eggs.ClusterID // 0: the cluster that the Router names
 	Dial       DialFunc
-	Timeout    time.Duration // of one call, including its retries
+	Timeout    time.Duration // of one call, including its retries; or NoTimeout
 	Random     func() uint64 // for the client's id and for jitter
 	Logger     *slog.Logger
 
@@ -65,6 +65,7 @@ type Client struct {
 	peers      peers
 	sessions   [eggs.Groups]groupSession
 	retries    atomic.Uint64
+	waits      waits
 }
 
 // New returns a Client. It connects to nodes on demand.

@@ -25,5 +25,8 @@
 //	Locked               a recorded result: back off, then retry with a new number
 //	deadline exceeded    Timeout if certainly not applied, otherwise Indeterminate
 //
+// With NoTimeout only the caller's context ends a call. Such a client logs when calls have waited for 30 s, and when
+// none waits any more (wait.go).
+//
 // Errors name their operation "client.…", since callers see them as errors of that package.
 package rpc

@@ -28,6 +28,7 @@ type retrier struct {
 	misses    int             // attempts that did not reach a leader
 	redirects int
 	pause     time.Duration
+	waiting   Wait
 }
 
 // attempt sends one request to the node that the retrier chooses.
@@ -83,6 +84,7 @@ func (c *Client) CallNode(ctx context.Context, node eggs.NodeID, m wire.Method, 
 // wait returns nil when the next attempt may begin, or an error when ctx is done.
 func (r *retrier) wait(ctx context.Context, err error) error {
 	r.c.retries.Add(1)
+	r.c.Retrying(&r.waiting, err)
 	var e *eggs.Error
 	if eggs.KindOf(err) == eggs.NotLeader && errors.As(err, &e) {
 		if e = findRedirect(err); e != nil && e.Node != r.lastNode && r.redirects < maxRedirects {
@@ -158,6 +160,7 @@ func (c *Client) Query(ctx context.Context, g eggs.GroupID, m wire.Method, req w
 ) (wire.Message, error) {
 	begin, limited := time.Now(), false
 	r := retrier{c: c, group: g}
+	defer r.waiting.End()
 	for {
 		msg, err := c.attempt(ctx, &r, m, req, reply)
 		if err == nil {
@@ -204,6 +207,7 @@ func (c *Client) Do(ctx context.Context, ch *Change) (wire.Message, error) {
 		defer cancel()
 	}
 	r := retrier{c: c, group: ch.Group}
+	defer r.waiting.End()
 	for {
 		s := ch.Session
 		if s == nil {
@@ -277,6 +281,7 @@ func (c *Client) CallIdempotent(ctx context.Context, g eggs.GroupID, m wire.Meth
 	reply func() wire.Message,
 ) (wire.Message, error) {
 	r := retrier{c: c, group: g}
+	defer r.waiting.End()
 	maybeApplied := false
 	for {
 		msg, err := c.attempt(ctx, &r, m, req, reply)
@@ -298,6 +303,7 @@ func (c *Client) CallIdempotent(ctx context.Context, g eggs.GroupID, m wire.Meth
 // starts no attempt after Config.Timeout, but does not limit how long f runs.
 func (c *Client) WithLeader(ctx context.Context, g eggs.GroupID, f func(leader eggs.NodeID) error) error {
 	r := retrier{c: c, group: g}
+	defer r.waiting.End()
 	for end := time.Now().Add(c.cfg.Timeout); ; {
 		r.changed = c.cfg.Router.Changed()
 		r.routedBy = c.Map()
