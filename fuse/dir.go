@@ -101,7 +101,7 @@ func (f *fileSystem) Rmdir(cancel <-chan struct{}, in *gofuse.InHeader, name str
 		}
 		ctx, done := f.interruptible(cancel, in.Pid)
 		defer done()
-		return statusOf(f.vfs.Rmdir(ctx, dir, name))
+		return statusOf(f.vfs.Rmdir(ctx, callerOf(in, false), dir, name))
 	})
 }
 

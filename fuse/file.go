@@ -35,6 +35,7 @@ func (f *fileSystem) Create(
 func (f *fileSystem) Open(cancel <-chan struct{}, in *gofuse.OpenIn, out *gofuse.OpenOut) gofuse.Status {
 	return f.gated(opOpen, func() gofuse.Status {
 		if !f.passthrough.begin(in.NodeId, in.Flags, in.Pid) {
+			f.vfs.BeforeRetry(callerOf(&in.InHeader, false), f.inode(in.NodeId))
 			return gofuse.Status(syscall.ESTALE)
 		}
 		h, err := f.open(cancel, in)

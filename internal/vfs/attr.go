@@ -74,6 +74,7 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 		return Entry{}, eggs.NameTooLong
 	}
 	at := dentry{dir, name}
+	fs.unsettled.settle(ctx, at)
 	if fs.inodes.count() > 0 {
 		f := fs.inodes.awaited(pendingKey{at, c.PID})
 		if f == nil {
@@ -89,7 +90,7 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 		a, err = fs.client.Stat(ctx, e.Target)
 		e.Attr = &a
 	}
-	if err != nil {
+	if err = fs.paths.staleIfRemoved(ctx, c.PID, dir, err); err != nil {
 		if eggs.KindOf(err) == eggs.NotExist && fs.config.NegativeTimeout > 0 {
 			return Entry{NameTimeout: fs.config.NegativeTimeout}, nil
 		}
@@ -97,6 +98,7 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 	}
 	if e.Target.IsDir() {
 		fs.names.put(e.Target, at) // for paths in the log
+		fs.paths.show(e.Target, at, c.PID)
 		return fs.entry(e.Attr), nil
 	}
 	return fs.lookupFile(ctx, at, &e)
@@ -218,6 +220,11 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 	if h != nil && h.file != nil {
 		f = h.file
 	}
+	if size != nil && h == nil {
+		if _, err := fs.paths.checkFile(fs.ctx, c.PID, node); err != nil {
+			return Attr{}, err
+		}
+	}
 	if size != nil {
 		if err := fs.truncate(origin{c, h}, f, node, *size); err != nil {
 			return Attr{}, err
@@ -248,7 +255,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		}
 	}
 	if err != nil {
-		return Attr{}, err
+		return Attr{}, fs.paths.attrError(node, err)
 	}
 	return fs.statAttr(&a), nil
 }

@@ -12,35 +12,45 @@ import (
 
 // Mkdir creates a directory.
 func (fs *FS) Mkdir(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry, error) {
+	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
+		return Entry{}, err
+	}
 	o := fs.options(c, dir, mode)
 	if fs.inherits(dir) {
 		o.Mode |= modeSetGID
 	}
 	a, err := fs.client.Mkdir(fs.ctx, dir, name, o)
 	if err != nil {
-		return Entry{}, err
+		return Entry{}, fs.paths.staleIfRemoved(fs.ctx, c.PID, dir, err)
 	}
 	fs.client.Prepare(a.ID)
+	fs.paths.show(a.ID, dentry{dir, name}, c.PID)
 	fs.names.put(a.ID, dentry{dir, name})
 	return fs.entry(&a), nil
 }
 
 // Symlink creates a symlink.
 func (fs *FS) Symlink(c Caller, dir eggs.InodeID, name, target string) (Entry, error) {
+	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
+		return Entry{}, err
+	}
 	a, err := fs.client.Symlink(fs.ctx, dir, name, target, fs.options(c, dir, 0o777))
 	if err != nil {
-		return Entry{}, err
+		return Entry{}, fs.paths.staleIfRemoved(fs.ctx, c.PID, dir, err)
 	}
 	return fs.entry(&a), nil
 }
 
 // Mknod creates an empty file, and publishes it at once, since there is no close to wait for.
 func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry, error) {
+	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
+		return Entry{}, err
+	}
 	o := fs.options(c, dir, mode)
 	o.Exclusive = true
 	w, err := fs.client.Create(fs.ctx, dir, name, o)
 	if err != nil {
-		return Entry{}, err
+		return Entry{}, fs.paths.staleIfRemoved(fs.ctx, c.PID, dir, err)
 	}
 	if _, err := w.Close(fs.ctx); err != nil {
 		w.Abort()
@@ -57,6 +67,9 @@ func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 
 // Unlink removes a name: that of an unpublished file, of a published one, or of both.
 func (fs *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
+	if err := fs.paths.check(fs.ctx, c.PID, dir); err != nil {
+		return err
+	}
 	at := dentry{dir, name}
 	f, over := fs.visible(at, c.PID)
 	locked, err := fs.lockFiles([]dentry{at}, f)
@@ -65,7 +78,7 @@ func (fs *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
 		return err
 	}
 	if f == nil || over || f.id != 0 {
-		err := fs.client.Unlink(fs.ctx, dir, name, 0)
+		err := fs.unsettled.commit(nameChange{from: at}, func() error { return fs.client.Unlink(fs.ctx, dir, name, 0) })
 		if err != nil && (f == nil || eggs.KindOf(err) != eggs.NotExist) {
 			return err
 		}
@@ -75,7 +88,10 @@ func (fs *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
 }
 
 // Rmdir removes an empty directory; one in which this mount is creating a file is not empty.
-func (fs *FS) Rmdir(ctx context.Context, dir eggs.InodeID, name string) error {
+func (fs *FS) Rmdir(ctx context.Context, c Caller, dir eggs.InodeID, name string) error {
+	if err := fs.paths.check(ctx, c.PID, dir); err != nil {
+		return err
+	}
 	if err := fs.checkNoNewFiles(ctx, dentry{dir, name}, dir); err != nil {
 		return err
 	}
@@ -103,6 +119,9 @@ func (fs *FS) Rename(
 	ctx context.Context, c Caller, oldDir eggs.InodeID, oldName string, newDir eggs.InodeID, newName string,
 	flags uint32,
 ) error {
+	if err := fs.paths.check(ctx, c.PID, oldDir, newDir); err != nil {
+		return err
+	}
 	from, to := dentry{oldDir, oldName}, dentry{newDir, newName}
 	noReplace := flags&unix.RENAME_NOREPLACE != 0
 	switch flags {
@@ -133,10 +152,13 @@ func (fs *FS) Rename(
 	if err := fs.checkNoNewFiles(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err // a directory that is not empty is not replaced
 	}
-	err = fs.client.Rename(fs.ctx, from.dir, oldName, to.dir, newName, noReplace)
+	err = fs.unsettled.commit(nameChange{from: from, to: to}, func() error {
+		return fs.client.Rename(fs.ctx, from.dir, oldName, to.dir, newName, noReplace)
+	})
 	if err != nil {
-		return err
+		return fs.paths.staleIfRemoved(fs.ctx, c.PID, to.dir, err)
 	}
+	fs.paths.renamed(from, to, false)
 	if fs.config.FileTimeout > 0 { // otherwise the kernel's next lookup notes the name
 		if e, err := fs.client.Lookup(fs.ctx, to.dir, to.name); err == nil && e.Attr != nil && !e.Target.IsDir() {
 			fs.cacheName(e.Attr, to)
@@ -162,13 +184,16 @@ func (fs *FS) exchange(a, b dentry, pid uint32) error {
 	locked, err := fs.lockFiles([]dentry{a, b})
 	defer locked.unlock()
 	if err == nil {
-		err = fs.client.Exchange(fs.ctx, a.dir, a.name, b.name)
+		err = fs.unsettled.commit(nameChange{from: a, to: b, exchange: true}, func() error {
+			return fs.client.Exchange(fs.ctx, a.dir, a.name, b.name)
+		})
 	}
 	if err != nil {
 		return err
 	}
 	if a != b {
 		fs.inodes.exchanged(a, b)
+		fs.paths.renamed(a, b, true)
 	}
 	return nil
 }
@@ -224,21 +249,30 @@ type lockedFiles []*file
 // lockFiles keeps files from being published while this mount changes their names: the changeable ones of these names,
 // and those in also that are not nil. Files that another mount has renamed get their new names. unlock must be called.
 func (fs *FS) lockFiles(names []dentry, also ...*file) (list lockedFiles, err error) {
+	fs.unsettled.settle(fs.ctx, names...)
 	list = slices.DeleteFunc(also, func(f *file) bool { return f == nil })
 	for _, at := range names {
 		for _, c := range changeableOf(fs.inodes.filesAt(at)) {
 			list = append(list, c.file)
 		}
 	}
-	slices.SortFunc(list, func(a, b *file) int { return cmp.Compare(a.node, b.node) })
-	list = slices.Compact(list)
+	list = lockInOrder(list)
 	for _, f := range list {
-		f.io.Lock()
 		if err == nil {
 			err = f.mode().beforeRename()
 		}
 	}
 	return list, err
+}
+
+// lockInOrder locks the io of files, each once.
+func lockInOrder(list []*file) lockedFiles {
+	slices.SortFunc(list, func(a, b *file) int { return cmp.Compare(a.node, b.node) })
+	list = slices.Compact(list)
+	for _, f := range list {
+		f.io.Lock()
+	}
+	return list
 }
 
 // unlock ends a change of names. Files that have lost theirs release their reservations.

@@ -129,6 +129,13 @@
 // to a lookup are valid for one tick of the kernel's clock, so that one stat(2) asks once. A repeated lookup costs no
 // request while the client leases the directory (internal/lease).
 //
+// A change by name, and an open for writing, first check that the names by which the kernel knows the directory and its
+// ancestors still lead to them. Otherwise they answer ESTALE, and the kernel walks the path anew (paths.go). Lookups,
+// creates and changes of attributes in a removed directory are always ESTALE.
+//
+// When the outcome of an unlink or a rename is unknown, open files follow it as soon as a lookup shows that it was
+// applied: at the latest before they are published (unsettled.go).
+//
 // With client.Config.WriteBehind, small files and changes of names are acknowledged before they are durable. The mount
 // waits for all of them at fsync(2) of a file or a directory, and at the close of a file for which fsync(2) was called.
 //

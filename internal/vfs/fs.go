@@ -104,6 +104,9 @@ type FS struct {
 	setgid  setgidDirs
 	outcome outcome
 
+	paths     *pathCheck
+	unsettled unsettled
+
 	cacheHits, cacheMisses atomic.Uint64
 }
 
@@ -115,6 +118,7 @@ func New(c Config) *FS {
 		inodes:  newInodeTable(),
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
+	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
 	go fs.pollLoop()
 	return fs
 }

@@ -151,6 +151,7 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 // machine for two hours: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version,
 // unless it is a stream that is too large to be sent again each time.
 func (h *Handle) Fsync() error {
+	h.fs.unsettled.settleFile(h.file)
 	switch f, err := h.fs.fileFor(h); {
 	case err != nil:
 		return err
@@ -168,6 +169,7 @@ func (h *Handle) Flush(c Caller, lockOwner uint64) error {
 	if !h.publishes {
 		return nil
 	}
+	h.fs.unsettled.settleFile(h.file)
 	err := h.file.flush(h, c.PID)
 	h.file.mode().dropStalePages(true)
 	return err
@@ -176,6 +178,7 @@ func (h *Handle) Flush(c Caller, lockOwner uint64) error {
 // Release ends the handle, after its last descriptor and mapping.
 func (h *Handle) Release() {
 	h.closed.Store(releasing)
+	h.fs.unsettled.settleFile(h.file)
 	if f := cmp.Or(h.file, h.joined.Load()); f != nil {
 		f.release(h)
 	}

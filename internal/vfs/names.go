@@ -77,6 +77,10 @@ func (fs *FS) visible(at dentry, pid uint32) (f *file, replaces bool) {
 	return nil, false
 }
 
+// isListed reports whether a listing needs the file: its name may have no entry in the cluster. That includes a
+// changeable file that was renamed over another one, which another mount may remove. inodeTable.mu is held.
+func (f *file) isListed() bool { return f.isNew() || f.mode().visibility() == toAll }
+
 // newIn lists the unpublished files with new names in a directory.
 func (t *inodeTable) newIn(dir eggs.InodeID) []*file {
 	t.mu.RLock()
@@ -87,7 +91,7 @@ func (t *inodeTable) newIn(dir eggs.InodeID) []*file {
 	var list []*file
 	for at, here := range t.files {
 		for _, f := range here {
-			if at.dir == dir && f.isNew() {
+			if at.dir == dir && f.isListed() {
 				list = append(list, f)
 				break
 			}
@@ -104,7 +108,7 @@ func (t *inodeTable) newOutside(a, b eggs.InodeID) bool {
 		return false
 	}
 	for at, here := range t.files {
-		if at.dir != a && at.dir != b && slices.ContainsFunc(here, (*file).isNew) {
+		if at.dir != a && at.dir != b && slices.ContainsFunc(here, (*file).isListed) {
 			return true
 		}
 	}

@@ -16,9 +16,12 @@ func (fs *FS) Create(
 	if len(name) > eggs.MaxName {
 		return Entry{}, nil, eggs.NameTooLong
 	}
+	if err := fs.paths.checkCreate(ctx, c.PID, dir); err != nil {
+		return Entry{}, nil, err
+	}
 	h := &Handle{fs: fs, flags: flags, opener: c.PID}
 	if err := fs.createFile(ctx, origin{c, h}, dentry{dir, name}, mode); err != nil {
-		return Entry{}, nil, err
+		return Entry{}, nil, fs.paths.staleIfRemoved(ctx, c.PID, dir, err)
 	}
 	return fs.openEntry(h.file), h, nil
 }
@@ -118,6 +121,9 @@ func (f *file) open(by origin) (ok bool, err error) {
 // Open opens a file with the flags of open(2). After Kind Stale the kernel looks the name up again, and calls Open once
 // more.
 func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint32) (*Handle, error) {
+	if err := fs.paths.checkOpen(ctx, c.PID, node, flags); err != nil {
+		return nil, err
+	}
 	h := &Handle{fs: fs, node: node, flags: flags, opener: c.PID}
 	at, changeable, err := fs.opensChangeable(ctx, h)
 	switch {

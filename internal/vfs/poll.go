@@ -33,6 +33,7 @@ func (fs *FS) pollLoop() {
 // logs that programs keep open. The FS calls it every Config.PollInterval.
 func (fs *FS) Poll() {
 	for _, f := range changeableOf(fs.inodes.all()) {
+		fs.unsettled.settleFile(f.file)
 		_ = f.update(fs.ctx) // the next poll tries again
 		f.publishLog()
 		f.detachBase(fs.ctx)

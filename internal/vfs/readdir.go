@@ -133,6 +133,8 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 	}
 	if isFile {
 		a.ID = fs.showVersion(e.Attr, dentry{l.id, e.Name})
+	} else {
+		fs.paths.show(a.ID, dentry{l.id, e.Name}, 0)
 	}
 	return Entry{fs.attr(&a, left), left}, true
 }

@@ -87,6 +87,7 @@ func (fs *FS) saveFiles(open map[*file]bool) {
 			if f.mappable.Load() {
 				fs.kernel.InvalidatePages(f.node)
 			}
+			fs.unsettled.settleFile(f)
 			f.save(wasOpen)
 		})
 	}

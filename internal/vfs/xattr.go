@@ -16,7 +16,7 @@ func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, rep
 		// A replacement without space for it keeps its own.
 		fs.forEachReplacement(node, func(f *file) { _ = f.setXattr(name, value, false, false) })
 	}
-	return err
+	return fs.paths.attrError(node, err)
 }
 
 // RemoveXattr removes an extended attribute.
@@ -28,7 +28,7 @@ func (fs *FS) RemoveXattr(node eggs.InodeID, name string) error {
 	if err == nil {
 		fs.forEachReplacement(node, func(f *file) { _ = f.removeXattr(name) }) // it may have none of that name
 	}
-	return err
+	return fs.paths.attrError(node, err)
 }
 
 // setXattr sets an attribute of the open file, and of what was published of it.

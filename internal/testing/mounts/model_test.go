@@ -159,7 +159,7 @@ func (m *model) draftsAt(by *mount, p string) (list []*draft) {
 func (m *model) readDir(by *mount, dir string) []string {
 	all := slices.Concat(slices.Collect(maps.Keys(m.files)), slices.Collect(maps.Keys(m.dirs)))
 	for _, d := range m.drafts {
-		if d.mount == by && d.isNew() && !d.replaces { // not even if another mount has removed the replaced file
+		if d.mount == by && d.isNew() && (!d.replaces || d.changeable) {
 			all = append(all, d.path)
 		}
 	}

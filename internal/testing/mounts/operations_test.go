@@ -338,7 +338,7 @@ func (w *world) renameSome(m *mount) {
 		return
 	}
 	w.logf(m, "rename %s %s, flags %d", from.path, to.path, flags)
-	w.change(m, w.isClosed(m, from) && w.isClosed(m, to), func() error {
+	w.change(m, true, func() error {
 		by := vfs.Caller{PID: w.newPID()}
 		return m.fs.Rename(m.fs.Context(), by, from.dir, path.Base(from.path), to.dir, path.Base(to.path), flags)
 	}, func() error { return w.rename(m, from.path, to.path, flags != 0) })
@@ -357,14 +357,10 @@ func (w *world) avoidRename(m *mount, from, to target) bool {
 	})
 }
 
-// isClosed reports whether a mount has no file open under a name. An open file does not follow a rename or unlink whose
-// outcome is unknown, so those meet no outage.
-func (w *world) isClosed(m *mount, t target) bool { return len(w.draftsAt(m, t.path)) == 0 }
-
 func (w *world) unlinkSome(m *mount) {
 	if t := w.someName(m); t.exists() {
 		w.logf(m, "unlink %s", t.path)
-		w.change(m, w.isClosed(m, t),
+		w.change(m, true,
 			func() error { return m.fs.Unlink(vfs.Caller{PID: w.newPID()}, t.dir, path.Base(t.path)) },
 			func() error { return w.unlink(m, t.path) })
 	}
@@ -384,7 +380,7 @@ func (w *world) toggleDir(m *mount) {
 	// A directory counts as empty although another mount is writing a file in it, and that file is then lost.
 	if len(w.readDir(m, p)) > 0 || !w.anyDraft(func(d *draft) bool { return path.Dir(d.path) == p }) {
 		w.logf(m, "rmdir %s", p)
-		w.change(m, true, func() error { return m.fs.Rmdir(m.fs.Context(), top, subdirName) },
+		w.change(m, true, func() error { return m.fs.Rmdir(m.fs.Context(), vfs.Caller{}, top, subdirName) },
 			func() error { return w.rmdir(m, p) })
 	}
 }

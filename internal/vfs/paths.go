@@ -1,0 +1,277 @@
+package vfs
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
+)
+
+// Limits of the path check.
+const (
+	// pathMargin is how long a directory's name is checked after the kernel's cache of it has expired. A thread may be
+	// stopped, or wait for a lookup, between its walk of a path and its change.
+	pathMargin = time.Minute
+	// formerNameMargin is the same for a name that the kernel has replaced by another one. It is short, since every
+	// change below the directory takes two tries meanwhile.
+	formerNameMargin = time.Second
+
+	maxShownDirs = 1 << 17          // more than the kernel is shown in a second; about 300 bytes each
+	maxRetries   = 4096             // threads between their two tries
+	maxPathDepth = unix.PathMax / 2 // renames by other mounts can leave a cycle among the names
+)
+
+// pathCheck keeps changes out of directories that have lost the path by which the kernel found them.
+//
+// The kernel caches directories for Config.DirTimeout, and does not learn of other mounts' changes. So before a change
+// the names by which it knows the directory and its ancestors are looked up again, which costs no request while they
+// are leased. After Kind Stale the kernel walks the path anew, without its cache, and tries once more.
+type pathCheck struct {
+	fs *FS
+
+	mu      sync.Mutex
+	dirs    *simplelru.LRU[eggs.InodeID, shownDir] // in the order in which they were shown
+	byName  map[dentry]eggs.InodeID
+	retries *simplelru.LRU[uint32, retry] // by thread
+}
+
+// shownDir is how the kernel knows a directory.
+type shownDir struct {
+	at    dentry
+	shown time.Time
+
+	// Until formerUntil, a thread other than movedBy may have come by a former name.
+	formerUntil time.Time
+	movedBy     uint32
+}
+
+// retry says that a thread was answered ESTALE, so that its next change may be its last try.
+type retry struct {
+	since time.Time
+	spent bool           // no change has followed yet
+	moved []eggs.InodeID // the directories that had lost their names
+}
+
+func newPathCheck(fs *FS) *pathCheck {
+	p := &pathCheck{fs: fs, byName: map[dentry]eggs.InodeID{}}
+	p.dirs, _ = simplelru.NewLRU(maxShownDirs, p.dropName) // the sizes are positive
+	p.retries, _ = simplelru.NewLRU[uint32, retry](maxRetries, nil)
+	return p
+}
+
+// dropName removes a directory from byName. mu is held.
+func (p *pathCheck) dropName(dir eggs.InodeID, s shownDir) {
+	if p.byName[s.at] == dir {
+		delete(p.byName, s.at)
+	}
+}
+
+func (p *pathCheck) expired(s shownDir) bool {
+	return time.Since(s.shown)-p.fs.config.DirTimeout > pathMargin
+}
+
+// show records that a thread's request tells the kernel a directory's name.
+func (p *pathCheck) show(dir eggs.InodeID, at dentry, thread uint32) {
+	timeout := p.fs.config.DirTimeout
+	if timeout == 0 {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, oldest, ok := p.dirs.GetOldest(); ok && p.expired(oldest); _, oldest, ok = p.dirs.GetOldest() {
+		p.dirs.RemoveOldest()
+	}
+	now := time.Now()
+	s, known := p.dirs.Peek(dir)
+	if known && s.at != at && now.Sub(s.shown)-timeout < formerNameMargin {
+		s.formerUntil, s.movedBy = now.Add(formerNameMargin), thread
+	}
+	s.shown = now
+	p.rename(dir, s, at)
+}
+
+// rename stores a directory under a name. mu is held.
+func (p *pathCheck) rename(dir eggs.InodeID, s shownDir, to dentry) {
+	p.dropName(dir, s)
+	s.at, p.byName[to] = to, dir
+	p.dirs.Add(dir, s)
+}
+
+// renamed follows a rename by this mount, as the kernel does.
+func (p *pathCheck) renamed(from, to dentry, exchange bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	moved, other := p.byName[from], p.byName[to]
+	if s, ok := p.dirs.Peek(moved); ok {
+		p.rename(moved, s, to)
+	}
+	if s, ok := p.dirs.Peek(other); ok && exchange {
+		p.rename(other, s, from)
+	}
+}
+
+// shownAs reports false for a directory that the kernel cannot have found by a cached name.
+func (p *pathCheck) shownAs(dir eggs.InodeID) (shownDir, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s, ok := p.dirs.Peek(dir)
+	return s, ok && !p.expired(s)
+}
+
+// refuse returns Kind Stale, and remembers that the thread will try again.
+func (p *pathCheck) refuse(thread uint32, dir eggs.InodeID, moved []eggs.InodeID) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.retries.Add(thread, retry{time.Now(), true, moved})
+	return staleDir(dir)
+}
+
+func staleDir(dir eggs.InodeID) error {
+	err := eggs.E("fuse.checkPath", eggs.Stale, "the directory was moved or removed")
+	err.Inode = dir
+	return err
+}
+
+// takeRetry ends a thread's retry, and returns it or the zero value. The threads of other pid namespaces cannot be told
+// apart, so none of them uses up the moved directories.
+func (p *pathCheck) takeRetry(thread uint32) retry {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r, ok := p.retries.Peek(thread)
+	if !ok {
+		return retry{}
+	}
+	p.retries.Remove(thread)
+	if time.Since(r.since) > reopenTimeout {
+		return retry{}
+	}
+	if thread == 0 {
+		p.retries.Add(thread, retry{since: r.since, moved: r.moved})
+	}
+	return r
+}
+
+// walk is the state of one check.
+type walk struct {
+	thread  uint32
+	last    retry
+	moved   []eggs.InodeID
+	refused bool
+}
+
+// ascend checks the names from a directory upwards. named: its own name leads to it, so it is not removed.
+//
+// A directory that had lost its name at the thread's first try is accepted at the second. The kernel has then reached
+// it without that name: from a working directory or a descriptor.
+func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (named bool, err error) {
+	for depth := range maxPathDepth {
+		s, ok := p.shownAs(dir)
+		if !ok {
+			break
+		}
+		switch e, err := p.fs.client.Lookup(ctx, s.at.dir, s.at.name); {
+		case err != nil && eggs.KindOf(err) != eggs.NotExist:
+			return false, err
+		case err != nil || e.Target != dir:
+			w.moved = append(w.moved, dir)
+			w.refused = w.refused || !slices.Contains(w.last.moved, dir)
+		default:
+			named = named || depth == 0
+			w.refused = w.refused || !w.last.spent && s.movedBy != w.thread && time.Now().Before(s.formerUntil)
+		}
+		dir = s.at.dir
+	}
+	return named, nil
+}
+
+// check precedes a change of names in some directories.
+func (p *pathCheck) check(ctx context.Context, thread uint32, dirs ...eggs.InodeID) error {
+	w := walk{thread: thread, last: p.takeRetry(thread)}
+	return p.checkAll(ctx, &w, slices.Compact(dirs)...)
+}
+
+func (p *pathCheck) checkAll(ctx context.Context, w *walk, dirs ...eggs.InodeID) error {
+	for _, dir := range dirs {
+		if _, err := p.ascend(ctx, w, dir); err != nil {
+			return err
+		}
+	}
+	if w.refused {
+		return p.refuse(w.thread, dirs[0], w.moved)
+	}
+	return nil
+}
+
+// checkCreate is check for a new name. It refuses a removed directory at every try.
+func (p *pathCheck) checkCreate(ctx context.Context, thread uint32, dir eggs.InodeID) error {
+	w := walk{thread: thread, last: p.takeRetry(thread)}
+	named, err := p.ascend(ctx, &w, dir)
+	if err == nil && (w.refused || !named && p.isRemoved(ctx, dir)) {
+		return p.refuse(thread, dir, w.moved)
+	}
+	return err
+}
+
+// checkFile precedes a change of a file that the kernel has found by a path. lastTry: the kernel will not try again.
+func (p *pathCheck) checkFile(ctx context.Context, thread uint32, node eggs.InodeID) (lastTry bool, err error) {
+	w := walk{thread: thread, last: p.takeRetry(thread)}
+	at, named := p.fs.names.get(node)
+	if f := p.fs.inodes.file(node); f != nil {
+		s := f.info()
+		at, named = s.at, s.linked && !s.pending // a pending file's path was checked at its first OPEN
+	}
+	if named {
+		err = p.checkAll(ctx, &w, at.dir)
+	}
+	return w.last.spent, err
+}
+
+// checkOpen precedes an OPEN. An ESTALE that it has already caused counts as the one that otrunc.go needs.
+func (p *pathCheck) checkOpen(ctx context.Context, thread uint32, node eggs.InodeID, flags uint32) error {
+	if !Mutates(flags) {
+		p.takeRetry(thread)
+		return nil
+	}
+	lastTry, err := p.checkFile(ctx, thread, node)
+	if lastTry && err == nil {
+		_ = p.fs.inodes.retryOpen(pendingKey{pid: thread}, &pendingOpen{}) // it returns Kind Stale
+	}
+	return err
+}
+
+// BeforeRetry must be called when the mount answers an OPEN for writing with ESTALE without calling Open. The kernel's
+// second try then passes the path check as if that had refused the first.
+func (fs *FS) BeforeRetry(c Caller, node eggs.InodeID) {
+	_, _ = fs.paths.checkFile(fs.ctx, c.PID, node) // the second try meets the same error
+}
+
+// isRemoved reports whether a directory is known to be removed.
+func (p *pathCheck) isRemoved(ctx context.Context, dir eggs.InodeID) bool {
+	if dir == eggs.Root || !dir.IsDir() {
+		return false
+	}
+	a, err := p.fs.client.Stat(ctx, dir)
+	return err == nil && a.Removed || eggs.KindOf(err) == eggs.NotExist
+}
+
+// staleIfRemoved turns Kind NotExist into Stale if the reason is that a directory is removed. Its path may lead to a
+// new one.
+func (p *pathCheck) staleIfRemoved(ctx context.Context, thread uint32, dir eggs.InodeID, err error) error {
+	if eggs.KindOf(err) == eggs.NotExist && p.isRemoved(ctx, dir) {
+		return p.refuse(thread, dir, nil)
+	}
+	return err
+}
+
+// attrError is staleIfRemoved for a change of attributes, which a shard refuses with Kind ReadOnly.
+func (p *pathCheck) attrError(node eggs.InodeID, err error) error {
+	if k := eggs.KindOf(err); (k == eggs.ReadOnly || k == eggs.NotExist) && p.isRemoved(p.fs.ctx, node) {
+		return staleDir(node)
+	}
+	return err
+}

@@ -1,0 +1,182 @@
+package vfs
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"eggsfs/eggs"
+)
+
+// lateChangeTime is how long after the cluster answers again a request from before the outage may still be applied. A
+// node drops a request when it notices that its connection has ended.
+const lateChangeTime = time.Minute
+
+// nameChange is an unlink, a rename or an exchange.
+type nameChange struct {
+	from, to dentry // to is zero for an unlink
+	exchange bool
+	node     eggs.InodeID // what from led to before; 0: not known
+	answered time.Time    // when a lookup first showed that it was not applied
+}
+
+func (c *nameChange) concerns(names []dentry) bool {
+	return slices.Contains(names, c.from) || c.to.name != "" && slices.Contains(names, c.to)
+}
+
+// unsettled are the changes of open files' names whose outcome is unknown. Before such a name is used again, a lookup
+// finds out whether the open files have to follow. Otherwise a close would bring a removed name back.
+type unsettled struct {
+	fs    *FS
+	count atomic.Int32 // len(list), for a check without the lock
+	mu    sync.Mutex   // locked after file.io, and before inodeTable.mu
+	list  []*nameChange
+}
+
+// commit sends a change, and remembers it if its outcome is unknown. The io of files may be held.
+func (u *unsettled) commit(c nameChange, send func() error) (err error) {
+	fs := u.fs
+	defer func() {
+		if err == nil {
+			u.supersede(c.from, c.to)
+		}
+	}()
+	if c.from == c.to || !fs.inodes.isOpenAt(c.from, c.to) {
+		return send()
+	}
+	if c.to.name != "" {
+		if c.node, err = u.nodeAt(fs.ctx, c.from); err != nil {
+			return err
+		}
+	}
+	if err = send(); eggs.KindOf(err) == eggs.Indeterminate {
+		u.add(c)
+	}
+	return err
+}
+
+func (u *unsettled) add(c nameChange) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.list = append(u.list, &c)
+	u.count.Add(1)
+}
+
+// nodeAt returns what a name leads to, or 0.
+func (u *unsettled) nodeAt(ctx context.Context, at dentry) (eggs.InodeID, error) {
+	switch e, err := u.fs.client.Lookup(ctx, at.dir, at.name); {
+	case eggs.KindOf(err) == eggs.NotExist:
+		return 0, nil
+	case err != nil || e.Attr == nil:
+		return e.Target, err
+	default:
+		return nodeOf(e.Attr), nil
+	}
+}
+
+// concerning lists the changes of some names.
+func (u *unsettled) concerning(names []dentry) (list []*nameChange) {
+	if u.count.Load() == 0 {
+		return nil
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, c := range u.list {
+		if c.concerns(names) {
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// settleFile is settle for the name of an open file, which may be nil.
+func (u *unsettled) settleFile(f *file) {
+	if f != nil && u.count.Load() > 0 {
+		u.settle(u.fs.ctx, f.info().at)
+	}
+}
+
+// settle has open files follow those changes of some names that were applied. While the cluster does not answer it
+// leaves them for later. No file's io may be held.
+func (u *unsettled) settle(ctx context.Context, names ...dentry) {
+	for _, c := range u.concerning(names) {
+		at := c.to
+		if at.name == "" {
+			at = c.from
+		}
+		if node, err := u.nodeAt(ctx, at); err == nil {
+			u.conclude(c, node == c.node && (node != 0 || at == c.from))
+		}
+	}
+}
+
+// conclude applies a change to the open files, or forgets it once it cannot be applied any more.
+func (u *unsettled) conclude(c *nameChange, applied bool) {
+	t := u.fs.inodes
+	var locked lockedFiles
+	if applied {
+		locked = lockInOrder(append(t.filesAt(c.from), t.filesAt(c.to)...))
+		defer locked.unlock()
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if c.answered.IsZero() {
+		c.answered = time.Now()
+	}
+	if !applied {
+		if time.Since(c.answered) > lateChangeTime {
+			u.remove(c)
+		}
+		return
+	}
+	if !u.remove(c) {
+		return
+	}
+	for _, other := range slices.Clone(u.list) { // such as a repetition, which must not be applied again
+		if other.concerns([]dentry{c.from, c.to}) {
+			u.remove(other)
+		}
+	}
+	switch f := t.file(c.node); {
+	case c.to.name == "":
+		t.unlinked(c.from)
+	case f != nil && f.info().at == c.to: // a changeable file has found its new name itself
+	case c.exchange:
+		t.exchanged(c.from, c.to)
+	default:
+		t.renamed(c.from, c.to, locked)
+	}
+}
+
+// remove reports false if a change is not in the list any more. mu is held.
+func (u *unsettled) remove(c *nameChange) bool {
+	i := slices.Index(u.list, c)
+	if i >= 0 {
+		u.list = slices.Delete(u.list, i, i+1)
+		u.count.Add(-1)
+	}
+	return i >= 0
+}
+
+// supersede forgets the changes of names that a later change has succeeded on, and those of names that are closed.
+func (u *unsettled) supersede(names ...dentry) {
+	if u.count.Load() == 0 {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, c := range slices.Clone(u.list) {
+		if c.concerns(names) || !u.fs.inodes.isOpenAt(c.from, c.to) {
+			u.remove(c)
+		}
+	}
+}
+
+// isOpenAt reports whether a file is open by one of two names.
+func (t *inodeTable) isOpenAt(a, b dentry) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return len(t.files[a])+len(t.files[b]) > 0 || t.openNames[a] != nil || t.openNames[b] != nil
+}
