@@ -144,14 +144,21 @@ func (f *fileSystem) ReadDir(cancel <-chan struct{}, in *gofuse.ReadIn, out *gof
 	return f.readDir(cancel, in, out.AddDirEntry, nil)
 }
 
-// ReadDirPlus lists names with their attributes, except in a snapshot, where each would cost a lookup.
-func (f *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList) gofuse.Status {
+// readDirPlus lists names with their attributes, except in a snapshot, where each would cost a lookup. It returns the
+// entries that count as lookups.
+func (f *fileSystem) readDirPlus(
+	cancel <-chan struct{}, in *gofuse.ReadIn, out *gofuse.DirEntryList,
+) (found []*gofuse.EntryOut, st gofuse.Status) {
 	var last *gofuse.EntryOut
 	add := func(e gofuse.DirEntry) bool {
 		last = out.AddDirLookupEntry(e)
 		return last != nil
 	}
-	return f.readDir(cancel, in, add, func(e vfs.Entry) { f.replyEntry(last, &e, nil) })
+	st = f.readDir(cancel, in, add, func(e vfs.Entry) {
+		f.replyEntry(last, &e, nil)
+		found = append(found, last)
+	})
+	return found, st
 }
 
 func (f *fileSystem) readDir(

@@ -5,6 +5,12 @@
 // later versions of a changeable file share the node of the first one, entries below a .snapshot directory have nodes
 // of their own, and a file that is read by passthrough has a second node for writers.
 //
+// # Waiting
+//
+// A request waits for the cluster as long as the client does, which may be without limit. Only mounting and statfs(2)
+// always have one. When the process of a waiting request is dying, a request that changes nothing is canceled
+// (interrupt.go). Any other is answered with EINTR and goes on in the background (requests.go, killable.go).
+//
 // # Shutdown
 //
 // Mounted.Unmount does not wait for programs or for the kernel's connection, which a bind mount keeps alive. It

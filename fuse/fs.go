@@ -4,9 +4,11 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/filecache"
 	"eggsfs/internal/procfs"
@@ -20,6 +22,7 @@ type fileSystem struct {
 
 	vfs    *vfs.FS
 	client vfs.Backend
+	waiter waiter
 	config Config
 	log    *slog.Logger
 	limits spool.Limits
@@ -28,6 +31,7 @@ type fileSystem struct {
 
 	handles        handles
 	interruptibles interruptibles
+	requests       requests
 	snapshots      snapshotNodes
 	cache          *filecache.Cache // nil: the mount has none
 	cacheErr       error            // why not, if Config.CacheDir asks for one
@@ -36,6 +40,26 @@ type fileSystem struct {
 
 	gate     gate
 	shutdown func() error // vfs.Shutdown, run once
+}
+
+// waiter tells how a client waits for the cluster. A *client.Client is one, and so are its snapshots.
+type waiter interface {
+	Timeout() time.Duration
+	Stalled() bool
+}
+
+// neverStalled is the waiter of any other client.
+type neverStalled struct{}
+
+func (neverStalled) Timeout() time.Duration { return client.DefaultTimeout }
+func (neverStalled) Stalled() bool          { return false }
+
+// finiteTimeout limits mounting and statfs(2), which must not hang a boot or df(1) even if other requests wait.
+func (f *fileSystem) finiteTimeout() time.Duration {
+	if timeout := f.waiter.Timeout(); timeout < client.NoTimeout {
+		return timeout
+	}
+	return client.DefaultTimeout
 }
 
 // handle is an open file or directory. One field is set, or none if the kernel names an unknown handle.
@@ -69,16 +93,21 @@ func (t *handles) remove(fh uint64) handle {
 }
 
 func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
+	w, ok := backend.(waiter)
+	if !ok {
+		w = neverStalled{}
+	}
 	if c.Debug {
 		backend = traced{backend, c.Logger}
 	}
 	f := &fileSystem{
 		RawFileSystem: gofuse.NewDefaultRawFileSystem(),
-		client:        backend, config: c, log: c.Logger, procs: procfs.NewInspector(),
+		client:        backend, waiter: w, config: c, log: c.Logger, procs: procfs.NewInspector(),
 		limits: spool.Limits{
 			FileMemory: c.FileMemory, TotalMemory: c.TotalMemory, SpillDir: c.SpillDir, SpillMax: c.SpillMax,
 		},
 	}
+	f.requests.active, f.requests.procs = map[*request]struct{}{}, f.procs
 	f.openCache()
 	f.vfs = vfs.New(vfs.Config{
 		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,

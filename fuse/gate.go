@@ -31,7 +31,11 @@ func (g *gate) run(request func() gofuse.Status) gofuse.Status {
 	g.active.Add(1)
 	g.mu.Unlock()
 	defer g.active.Done()
-	return request()
+	st := request()
+	if st == gofuse.EINTR && g.closed.Load() { // the shutdown has canceled it, and close(2) may not pass for done
+		return refused
+	}
+	return st
 }
 
 // close refuses further requests. The channel is closed when those in progress have returned.

@@ -11,7 +11,7 @@ import (
 // interruptibles are the requests in progress that may be given up. A process that was killed waits in the kernel for
 // the answer to its request. Only requests that change nothing are given up, and only for a process that is dying,
 // since ordinary signals interrupt too, and few programs expect EINTR of stat(2). A process that waits in open(2) is
-// also let go when it has a handler for Ctrl-C.
+// also let go when it has a handler for Ctrl-C. Other requests go on without their process (requests.go).
 type interruptibles struct {
 	mu   sync.Mutex
 	list map[*pendingRequest]struct{}

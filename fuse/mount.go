@@ -39,9 +39,11 @@ type Mounted struct {
 	fs     *fileSystem
 	server *gofuse.Server
 	path   string
-	served chan struct{} // closed when the kernel has ended the connection
 	end    sync.Once
 	endErr error
+
+	served     chan struct{} // closed when the kernel has ended the connection
+	endServing func()        // closes served, once
 
 	abortFile *os.File // aborts the connection; nil if abortErr says why not
 	abortErr  error
@@ -76,6 +78,7 @@ func Mount(c Config) (*Mounted, error) {
 	}
 	f.server = server
 	m := &Mounted{fs: f, server: server, path: path, served: make(chan struct{})}
+	m.endServing = sync.OnceFunc(func() { close(m.served) })
 	if f.cache != nil && !c.noPassthrough {
 		f.passthrough.log, f.passthrough.nodes = c.Logger, map[uint64]*openNode{}
 		f.passthrough.server = server
@@ -87,16 +90,31 @@ func Mount(c Config) (*Mounted, error) {
 	m.abortFile, m.abortErr = m.openAbortFile()
 	readAheadErr := f.setReadAhead(c.ReadAhead)
 	go f.cancelDying()
+	var deviceErr error
+	if f.requests.device, deviceErr = deviceOf(server); deviceErr == nil {
+		go m.watchRequests()
+	}
 	go func() {
 		server.Serve()
 		f.procs.Close()
-		close(m.served)
+		m.endServing()
 	}()
-	if err := cmp.Or(server.WaitMount(), readAheadErr); err != nil {
+	if err := cmp.Or(m.awaitReady(), readAheadErr, deviceErr); err != nil {
 		m.Unmount()
 		return nil, &eggs.Error{Op: "fuse.Mount", Name: path, Kind: eggs.IO, Err: err}
 	}
 	return m, nil
+}
+
+// awaitReady waits for the kernel's first requests, which need the cluster.
+func (m *Mounted) awaitReady() error {
+	limit := m.fs.finiteTimeout()
+	cancel := time.AfterFunc(limit, m.fs.vfs.Close)
+	err := m.server.WaitMount()
+	if !cancel.Stop() {
+		return fmt.Errorf("the cluster has not answered within %v", limit)
+	}
+	return err
 }
 
 // serve opens the connection to the kernel: directly as root, else by fusermount3.
@@ -141,7 +159,7 @@ func newServer(f *fileSystem, path string, o *gofuse.MountOptions) (*gofuse.Serv
 	newServerMu.Lock()
 	defer newServerMu.Unlock()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(readers))
-	return gofuse.NewServer(f, path, o)
+	return gofuse.NewServer(killable{f}, path, o)
 }
 
 func options(c *Config) gofuse.MountOptions {
@@ -149,6 +167,8 @@ func options(c *Config) gofuse.MountOptions {
 	if c.DebugKernel {
 		level = slog.LevelInfo
 	}
+	logger := slog.NewLogLogger(c.Logger.Handler(), level)
+	logger.SetOutput(withoutLateReplies{logger.Writer()})
 	// ATOMIC_O_TRUNC: an OPEN says that it truncates. HANDLE_KILLPRIV_V2: no request for capabilities with each
 	// write. EXPORT_SUPPORT is not offered: a node's name would be asked for.
 	extra := uint64(gofuse.CAP_ATOMIC_O_TRUNC | gofuse.CAP_HANDLE_KILLPRIV_V2 | gofuse.CAP_READDIRPLUS_AUTO)
@@ -161,7 +181,7 @@ func options(c *Config) gofuse.MountOptions {
 		FsName:                   c.FsName,
 		Name:                     strings.TrimPrefix(FSType, "fuse."),
 		Debug:                    c.DebugKernel,
-		Logger:                   slog.NewLogLogger(c.Logger.Handler(), level),
+		Logger:                   logger,
 		DisableSplice:            true, // what is read lies in memory anyway
 		EnableLocks:              true, // the kernel would keep locks by inode
 		EnableSymlinkCaching:     true, // a symlink's target never changes

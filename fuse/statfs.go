@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"context"
 	"time"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -27,6 +28,8 @@ func (f *fileSystem) StatFs(cancel <-chan struct{}, in *gofuse.InHeader, out *go
 	defer f.observe(opStatFS, time.Now())
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
+	ctx, stop := context.WithTimeout(ctx, f.finiteTimeout())
+	defer stop()
 	s, err := f.client.StatFS(ctx)
 	if err != nil {
 		return statusOf(err)

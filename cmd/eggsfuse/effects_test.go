@@ -1,25 +1,35 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
+
+	"eggsfs/client"
+	"eggsfs/internal/testing/fstest"
 )
 
 // readOptions reads a list of options as a new mount does.
 func readOptions(list string) error {
-	var s settings
+	_, err := settingsOf(list)
+	return err
+}
+
+func settingsOf(list string) (*settings, error) {
+	s := &settings{}
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	s.addFlags(f)
 	if err := f.Parse([]string{"-o", list, "host", "/m"}); err != nil {
-		return err
+		return nil, err
 	}
-	return s.read(f, f.Args())
+	return s, s.read(f, f.Args())
 }
 
 // An option that cannot have its effect is refused by an error that names it.
@@ -29,6 +39,7 @@ func TestOptionsWithoutEffectAreRefused(t *testing.T) {
 		"iversion": "iversion", "uid=5": "uid=5", "gid=5": "gid=5", "umask=022": "umask", "allow_root": "allow_root",
 		"subtype=other": "subtype", "max_read=4096": "max_read", "blksize=512": "blksize", "rootmode=100000": "rootmode",
 		"user_id=54321": "user_id", "group_id=54321": "group_id",
+		"hard,timeout=5": "-o hard", "timeout=0": "--timeout",
 		"sync,write_behind": "-o sync", "write_behind,dirsync": "dirsync",
 		"attr_timeout=0,entry_timeout=5": "entry_timeout",
 		"read_ahead=0":                   "read-ahead", "max_background=0": "max-background", "file_memory=0": "file-memory",
@@ -38,6 +49,28 @@ func TestOptionsWithoutEffectAreRefused(t *testing.T) {
 		if err := readOptions(list); err == nil || !strings.Contains(err.Error(), named) {
 			t.Errorf("-o %s: %v, want an error that names %s", list, err, named)
 		}
+	}
+}
+
+// A mount waits without limit, unless it is given a timeout. Mounting has a limit in any case.
+func TestTimeoutOptions(t *testing.T) {
+	defer func(old func(context.Context, client.Config) (client.API, error)) { connect = old }(connect)
+	for list, want := range map[string]time.Duration{
+		"defaults": client.NoTimeout, "hard": client.NoTimeout, "soft,hard": client.NoTimeout,
+		"soft": 30 * time.Second, "hard,soft": 30 * time.Second, "timeout=5m": 5 * time.Minute,
+		"timeout=7,soft": 7 * time.Second, "soft,timeout=7": 7 * time.Second,
+	} {
+		s, err := settingsOf(list)
+		must(t, err)
+		connect = func(ctx context.Context, c client.Config) (client.API, error) {
+			deadline, _ := ctx.Deadline()
+			if c.Timeout != want || deadline.IsZero() || time.Until(deadline) > min(want, 5*time.Minute) {
+				t.Errorf("-o %s: timeout %v, mounting until %v; want %v", list, c.Timeout, deadline, want)
+			}
+			return fstest.NewMemory(), nil
+		}
+		_, err = s.reach()
+		must(t, err)
 	}
 }
 
@@ -97,6 +130,8 @@ func TestRemountEffects(t *testing.T) {
 		{plain, "write_behind", "write-behind", "shown ro,"},
 		{plain, "user_id=5", "user_id", "shown ro,"},
 		{plain, "fsname=other", "fsname", "shown ro,"},
+		{plain, "hard", "", "shown ro,"},
+		{plain, "soft", "timeout", "shown ro,"},
 		{behind, "sync", "sync", "host rw,nosuid,"},
 		{snapshot, "rw", "snapshot", "host ro,"},
 	} {

@@ -34,6 +34,10 @@ creates a new version that replaces the old one on close.
 The key is searched for in --key-file, $EGGS_KEY_FILE,
 $XDG_CONFIG_HOME/eggsfs/cluster.key and /etc/eggsfs/cluster.key.
 
+While the cluster is unreachable, programs wait and then go on, as on a hard NFS mount
+(-o hard). They can be killed. With --timeout, or -o soft for 30 s, a request fails after
+that time instead, and a file that is being written may be lost.
+
 umount(8), "fusermount3 -u", SIGTERM, SIGINT and SIGHUP unmount. After a signal eggsfuse
 exits within 60 s, even if the mount is in use. It publishes open changeable files, and
 keeps other files that are open for writing as unfinished versions ("eggs undelete").
@@ -67,6 +71,7 @@ type settings struct {
 	foreground, debug, debugFuse      bool
 	writeBehind                       bool
 	timeout, wait                     time.Duration
+	recovery                          string   // "hard" or "soft", whichever -o names last
 	helper                            bool     // started by mount(8)
 	remount                           bool     // only change what a mount allows, by words
 	words                             []string // of mount(8) about that
@@ -113,9 +118,10 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&m.CacheDir, "cache-dir", "",
 		"local directory for caching files that are read repeatedly (default: none)")
 	f.Var(size(&m.CacheSize, 16<<30), "cache-size", "size limit of the cache")
-	f.DurationVar(&s.timeout, "timeout", connectTime, "timeout of each request, including retries during a failover")
+	f.DurationVar(&s.timeout, "timeout", 0,
+		"fail a request that has waited this long for the cluster (default: wait without limit)")
 	f.DurationVar(&s.wait, "wait", 0,
-		"how long mounting waits for the cluster (default: as --timeout; from mount(8) 5m)")
+		"how long mounting waits for the cluster (default: --timeout or 30s; from mount(8) 5m)")
 	f.StringVar(&s.blockTLS, "block-tls", "auto", "TLS for blocks: auto (all but loopback), on, off")
 	f.StringVar(&s.logFile, "log-file", "", "log file of the daemon (default: syslog)")
 	f.StringVar(&s.metrics, "metrics", "", "HOST:PORT for Prometheus and \"eggs top --mount\" (default: none)")
@@ -133,6 +139,9 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 		}
 	}
 	s.mount.ReadOnly = s.mount.ReadOnly || readOnly
+	if err := s.readTimeout(f); err != nil {
+		return err
+	}
 	source := strings.Trim(os.Getenv("EGGS_CLUSTER"), "\"' \r") // as files of variables leave it
 	switch len(words) {
 	case 1:
@@ -158,16 +167,13 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 	if s.mount.DirTimeout == 0 {
 		s.mount.DirTimeout = -1 // for Config, 0 is the default and this none
 	}
-	if s.timeout <= 0 {
-		return fmt.Errorf("--timeout %v: must be more than 0", s.timeout)
-	}
 	switch {
 	case s.wait < 0:
 		return fmt.Errorf("--wait %v: must be more than 0", s.wait)
 	case s.wait == 0 && s.helper:
 		s.wait = bootTime
 	case s.wait == 0:
-		s.wait = s.timeout
+		s.wait = s.connectTimeout()
 	}
 	if err := s.readMetrics(); err != nil {
 		return err
@@ -194,6 +200,21 @@ func (s *settings) read(f *pflag.FlagSet, words []string) error {
 		return err
 	}
 	s.mount.Logger, s.mount.Debug, s.mount.DebugKernel = s.log, s.debug, s.debugFuse
+	return nil
+}
+
+// readTimeout applies -o hard and -o soft. Afterwards s.timeout is 0 if the mount waits without limit.
+func (s *settings) readTimeout(f *pflag.FlagSet) error {
+	switch given := f.Changed("timeout"); {
+	case given && s.timeout <= 0:
+		return fmt.Errorf("--timeout %v: must be more than 0; -o hard waits without limit", s.timeout)
+	case given && s.recovery == "hard":
+		return fmt.Errorf("-o hard: not supported with --timeout %v", s.timeout)
+	case !given && s.recovery == "soft":
+		return f.Set("timeout", client.DefaultTimeout.String())
+	case s.recovery == "hard":
+		return f.Set("timeout", "0") // so that a remount compares it with the daemon's
+	}
 	return nil
 }
 

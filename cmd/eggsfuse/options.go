@@ -59,6 +59,8 @@ func (s *settings) option(f *pflag.FlagSet, word string) error {
 		fmt.Fprintln(os.Stderr, "eggsfuse: -o acl has no effect: EggsFS does not store ACLs, and setfacl(1) fails")
 	case word == "remount":
 		s.remount = true
+	case word == "hard", word == "soft":
+		s.recovery = word
 	case name == "fsname" && value != "":
 		s.fsName = value
 	case name == "user_id", name == "group_id":

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,7 @@ func (s *settings) reach() (client.API, error) {
 			return c, nil
 		}
 		k := eggs.KindOf(err)
-		if s.wait <= s.timeout || k != eggs.Unavailable && k != eggs.Timeout && k != eggs.NotLeader {
+		if s.wait <= s.connectTimeout() || k != eggs.Unavailable && k != eggs.Timeout && k != eggs.NotLeader {
 			return nil, err
 		}
 		if !said {
@@ -50,13 +51,16 @@ func (s *settings) reach() (client.API, error) {
 	}
 }
 
+// connectTimeout limits one attempt to reach the cluster.
+func (s *settings) connectTimeout() time.Duration { return cmp.Or(s.timeout, connectTime) }
+
 // try is one attempt to reach the cluster.
 func (s *settings) try(ctx context.Context) (client.API, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.connectTimeout())
 	defer cancel()
 	c, err := connect(ctx, client.Config{
-		Addrs: s.addrs, KeyFile: s.keyFile, Logger: s.log, Timeout: s.timeout, BlockTLS: s.blockTLS,
-		Lease: true, WriteBehind: s.writeBehind, MountPoint: s.mount.Mountpoint,
+		Addrs: s.addrs, KeyFile: s.keyFile, Logger: s.log, Timeout: cmp.Or(s.timeout, client.NoTimeout),
+		BlockTLS: s.blockTLS, Lease: true, WriteBehind: s.writeBehind, MountPoint: s.mount.Mountpoint,
 	})
 	if err != nil {
 		return nil, err

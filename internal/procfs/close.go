@@ -57,15 +57,23 @@ type CloseInfo struct {
 // process waits for the answer to that very close, and is abandoned. So it may still read c after Inspect has returned.
 func (in *Inspector) Inspect(c Close) CloseInfo {
 	s := search{c, File{in.Major, in.Minor, c.Ino, c.Writes}, c.PID == 0 || in.Blind}
-	if info, ok := s.fast(in.forks); ok {
+	info := s.inspect(in.forks)
+	if d := in.departed.find(c.PID); d != nil { // afterwards, since the thread may exit during the search
+		return d.inspect(s)
+	}
+	return info
+}
+
+func (s search) inspect(forks *ForkCounter) CloseInfo {
+	if info, ok := s.fast(forks); ok {
 		return info
 	}
-	if InExec(c.PID) {
+	if InExec(s.PID) {
 		return CloseInfo{Held: Unknown}
 	}
 	info, ok := Query(closeTimeout, s.run)
 	if !ok {
-		return CloseInfo{Held: Unknown, Retry: !InExec(c.PID)}
+		return CloseInfo{Held: Unknown, Retry: !InExec(s.PID)}
 	}
 	return info
 }

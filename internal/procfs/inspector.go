@@ -14,7 +14,8 @@ type Inspector struct {
 	Major, Minor uint32 // the mount's device
 	Blind        bool   // the device is unknown, so descriptors cannot be searched
 
-	forks *ForkCounter
+	forks    *ForkCounter
+	departed departures
 }
 
 // NewInspector returns an Inspector, which must be closed.
@@ -35,9 +36,16 @@ func (in *Inspector) Mapped(pids []uint32, ino uint64) bool {
 	return mapped || !ok
 }
 
+// ProcessOf is the function of the same name, but also knows the threads of Remember.
+func (in *Inspector) ProcessOf(thread uint32) uint32 {
+	if d := in.departed.find(thread); d != nil {
+		return d.process
+	}
+	return ProcessOf(thread)
+}
+
 // These methods call the functions of the same name.
 
-func (*Inspector) ProcessOf(thread uint32) uint32       { return ProcessOf(thread) }
 func (*Inspector) SameProcess(a, b uint32) bool         { return SameProcess(a, b) }
 func (*Inspector) Related(pid uint32, to []uint32) bool { return Related(pid, to) }
 func (*Inspector) Gone(pid uint32) bool                 { return Gone(pid) }

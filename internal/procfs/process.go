@@ -142,13 +142,7 @@ func TerminationPending(pid uint32) bool {
 	if err != nil {
 		return false
 	}
-	var pending uint64
-	for _, field := range []string{"SigPnd:", "ShdPnd:"} {
-		_, rest, _ := bytes.Cut(text, []byte(field))
-		line, _, _ := bytes.Cut(rest, []byte("\n"))
-		n, _ := strconv.ParseUint(string(bytes.TrimSpace(line)), 16, 64)
-		pending |= n
-	}
+	pending := signalSet(text, "SigPnd:") | signalSet(text, "ShdPnd:")
 	const terminating = 1<<(syscall.SIGINT-1) | 1<<(syscall.SIGTERM-1) | 1<<(syscall.SIGHUP-1)
 	return pending&terminating != 0
 }

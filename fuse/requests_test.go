@@ -1,0 +1,139 @@
+package fuse
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/vfs"
+)
+
+// stalling is a client that reports a stall when the test says so.
+type stalling struct {
+	vfs.Backend
+	stalled *atomic.Bool
+}
+
+func (stalling) Timeout() time.Duration { return client.NoTimeout }
+func (s stalling) Stalled() bool        { return s.stalled.Load() }
+
+// outageMount is a mount whose cluster stops answering some calls.
+type outageMount struct {
+	*testMount
+	stalled atomic.Bool
+	resume  func()
+}
+
+func newOutageMount(t *testing.T) *outageMount {
+	r := &outageMount{}
+	r.testMount = newTestMount(t, func(c *Config) { c.Client = stalling{c.Client.(vfs.Backend), &r.stalled} })
+	return r
+}
+
+func (r *outageMount) stall(op string) {
+	r.resume = r.block(func(c fstest.Call) bool {
+		if c.Op == op {
+			r.stalled.Store(true)
+		}
+		return c.Op == op
+	})
+}
+
+// start runs a Python program until it has printed a line.
+func (r *outageMount) start(program string) *exec.Cmd {
+	c := exec.Command("python3", "-uSc", "import os, signal\n"+program)
+	r.enter(c)
+	_, out := r.startPiped(c)
+	_, err := fmt.Fscanln(out)
+	r.ok(err)
+	return c
+}
+
+// kill returns when the process has exited, although its request is still in progress.
+func (r *outageMount) kill(c *exec.Cmd, sig syscall.Signal) {
+	r.ok(c.Process.Signal(sig))
+	var exited atomic.Bool
+	go func() { _ = c.Wait(); exited.Store(true) }()
+	r.eventually("the process has exited", exited.Load)
+}
+
+// TestKilledDuringChange: the change goes on, and later requests in its directory stay behind it.
+func TestKilledDuringChange(t *testing.T) {
+	t.Parallel()
+	r := newOutageMount(t)
+	r.stall("Mkdir")
+	c := r.start("print(); os.mkdir('d')")
+	r.eventually("the change waits", r.stalled.Load)
+	r.kill(c, syscall.SIGQUIT) // it stays pending, unlike signals that dump no core
+	found := make(chan error)
+	go func() { _, err := os.Stat(r.path("d")); found <- err }()
+	r.eventually("the lookup waits", func() bool { list, _ := r.m.fs.requests.olderThan(0); return len(list) > 0 })
+	r.resume()
+	r.ok(<-found)
+	r.ok(r.m.Unmount())
+	if log := r.log.String(); strings.Contains(log, "Writev failed") {
+		t.Errorf("the late reply is logged:\n%s", log)
+	}
+}
+
+// TestTerminatedDuringLastClose: a signal ends a program, whose exit then publishes its file.
+func TestTerminatedDuringLastClose(t *testing.T) {
+	t.Parallel()
+	r := newOutageMount(t)
+	r.stall("Close")
+	c := r.start("os.write(os.open('f', os.O_WRONLY | os.O_CREAT), b'all'); print(); signal.pause()")
+	r.kill(c, syscall.SIGTERM)
+	r.absent("f")
+	r.resume()
+	r.appears("the file", r.other("f"))
+	r.reads("f", "all")
+}
+
+// TestKilledWriterIsRemembered: its close is looked at after it has left /proc, and must still count as a crash.
+func TestKilledWriterIsRemembered(t *testing.T) {
+	t.Parallel()
+	r := newOutageMount(t)
+	r.stall("Save")
+	c := r.start("f = os.open('f', os.O_WRONLY | os.O_CREAT); os.write(f, b'half'); print(); os.fsync(f)")
+	r.eventually("fsync waits", r.stalled.Load)
+	r.kill(c, syscall.SIGKILL)
+	r.resume()
+	r.eventually("the file is released", r.allClosed)
+	r.absent("f")
+}
+
+// TestKilledDuringCreate: the kernel never learns of the handle, so the mount has to release it.
+func TestKilledDuringCreate(t *testing.T) {
+	t.Parallel()
+	r := newOutageMount(t)
+	r.stall("Create")
+	c := r.start("print(); os.open('f', os.O_WRONLY | os.O_CREAT)")
+	r.eventually("the create waits", r.stalled.Load)
+	r.kill(c, syscall.SIGKILL)
+	r.resume()
+	r.eventually("no request is left", func() bool { _, busy := r.m.fs.requests.olderThan(0); return !busy })
+	if !r.allClosed() {
+		t.Error("the file is still open")
+	}
+	r.absent("f")
+}
+
+// TestUmountWithAbandonedRequest: go-fuse calls OnUnmount only when all handlers have returned, which may be never.
+func TestUmountWithAbandonedRequest(t *testing.T) {
+	t.Parallel()
+	r := newOutageMount(t)
+	r.stall("Mkdir")
+	c := r.start("print(); os.mkdir('d')")
+	r.eventually("the change waits", r.stalled.Load)
+	r.kill(c, syscall.SIGKILL)
+	r.ok(syscall.Unmount(r.dir, syscall.MNT_DETACH))
+	r.eventually("the shutdown has begun", r.m.fs.gate.closed.Load)
+	r.resume()
+}
