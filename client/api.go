@@ -83,10 +83,16 @@ type CreateOptions struct {
 	Mode, UID, GID uint32
 	Mtime          eggs.Time
 	Exclusive      bool // O_EXCL, decided now, cluster-wide: Kind Exist
+	// IfAbsent makes Close fail with Kind Exist if the name is taken or reserved. Unlike Exclusive it reserves nothing,
+	// so the first writer to finish wins.
+	IfAbsent bool
+	// Unregistered saves the request that keeps the directory from being removed while the file is written. It is for
+	// callers that have the whole content, or change an existing file. Exclusive overrides it.
+	Unregistered bool
 	// Replaces is the file that must have the name when Close gives it to this one: Kind Conflict. 0: any.
 	Replaces eggs.InodeID
-	// Continues is an open writer of the same client that this one takes over from. If it has reserved this name, both
-	// share the reservation until one of them is closed or both are aborted.
+	// Continues is an open writer of the same client that this one takes over from. Both share its registration and
+	// its reservation of this name, until one of them is closed or both are aborted.
 	Continues Writer
 	// Charge is the file's charge, if the caller resizes one before it accepts content. The writer then checks quotas
 	// only at Close. The caller must not use the charge during Create and Close.
@@ -141,8 +147,8 @@ type API interface {
 	// Quotas returns the quotas of dir and of all directories above it, nearest first, with their usage.
 	Quotas(ctx context.Context, dir eggs.InodeID) ([]Quota, error)
 
-	// Create starts a file that gets its name at Writer.Close. For a small file no request is sent until then, except
-	// to lease ids and for Exclusive.
+	// Create starts a file that gets its name at Writer.Close. Until then its directory is not empty. That takes one
+	// request for a burst of files in a directory, and the content of a small file takes none before Close.
 	Create(ctx context.Context, dir eggs.InodeID, name string, o CreateOptions) (Writer, error)
 	// Prepare prefetches, on a best-effort basis, what the first file in dir needs: a session with its shard, and file
 	// ids.

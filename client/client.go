@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/lease"
 	"eggsfs/internal/quota"
 	"eggsfs/internal/registration"
 	"eggsfs/internal/rpc"
@@ -62,8 +63,8 @@ type Options struct {
 	// replace it.
 	Random func() uint64
 
-	// Clock measures the validity of leases, and must keep running while the machine is suspended. Default: the
-	// system's. Simulations replace it.
+	// Clock measures the validity of leases and registrations, and must keep running while the machine is suspended.
+	// Default: the system's. Simulations replace it.
 	Clock func() time.Duration
 
 	// Dial connects and speaks TLS with that ALPN, or plain TCP when alpn is empty. Default: Network and Key. Tests
@@ -94,7 +95,6 @@ type Client struct {
 	quotas    *quota.Caches
 	budget    atomic.Int64 // bytes of read-ahead that may still be held
 	files     openFiles
-	reserved  reservations
 	small     smallFiles
 	streams   atomic.Int64  // writers whose spans are large
 	replaced  atomic.Uint64 // see Counters
@@ -181,10 +181,9 @@ func New(o Options) (*Client, error) {
 		o.Random = rand.Uint64
 	}
 	if o.Clock == nil {
-		o.Clock = bootClock()
+		o.Clock = lease.BootClock()
 	}
 	c := &Client{o: o, log: o.Logger}
-	c.reserved.c, c.reserved.byName = c, map[reservedName]*reservation{}
 	c.files.writers, c.files.readers = map[*writer]struct{}{}, map[*reader]struct{}{}
 	c.policy = policyCache{newLRU[eggs.InodeID, ownTags](maxPolicies), newLRU[eggs.InodeID, effective](maxPolicies)}
 	c.quotas = c.newQuotaCaches()
@@ -229,11 +228,10 @@ func (c *Client) tick() {
 	}
 }
 
-// Close ends the client. Open writers are aborted and their reserved names released; open readers fail.
+// Close ends the client. Open writers are aborted, reserved names and locks are released, and open readers fail.
 func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
 		err = c.meta.close()
-		c.reserved.releaseAll()
 		c.registrations.Close()
 		c.reports.flush()
 		c.rpc.Close()

@@ -174,6 +174,9 @@ func (c *Client) rmdir(ctx context.Context, op *wire.Rmdir) error {
 	if err := eggs.CheckName(op.Name); err != nil {
 		return err
 	}
+	if err := c.vacate(ctx, eggs.InodeID(op.Dir), op.Name); err != nil {
+		return err
+	}
 	_, err := c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Rmdir{Rmdir: op}})
 	return err
 }

@@ -133,6 +133,9 @@ func (d *direct) tryRename(ctx context.Context, r *wire.RenameFile) (retry bool,
 	case err != nil:
 		return false, err
 	case source.Target.IsDir():
+		if err := d.c.vacate(ctx, eggs.InodeID(r.ToDir), r.To); err != nil {
+			return false, err
+		}
 		_, err = d.c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_RenameDirectory{
 			RenameDirectory: &wire.RenameDirectory{
 				FromDir: r.FromDir, From: r.From, Target: uint64(source.Target),
@@ -179,6 +182,7 @@ func (d *direct) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, 
 			return &wire.ShardRequest{
 				Shard: uint32(ch.shard), Session: session, Sequence: sequence, Lowest: lowest, Verbs: ch.verbs,
 				Holder: ch.local.holderID(), Answered: acknowledged,
+				Client: d.c.registrations.Client(), Registrations: ch.fence,
 			}
 		},
 		Reply: func() wire.Message { ch.local.sending(); return newShardReply() }, Refusal: shardRefusal,
@@ -196,7 +200,7 @@ func (d *direct) transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRep
 		Build: func(session, sequence, lowest uint64) wire.Message {
 			return &wire.CdcRequest{
 				Session: session, Sequence: sequence, Lowest: lowest, Op: r.Op, IfVersion: r.IfVersion,
-				Holder: r.Holder,
+				Holder: r.Holder, Client: r.Client, Registrations: r.Registrations,
 			}
 		},
 		Reply: newCdcReply, Refusal: cdcRefusal,

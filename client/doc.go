@@ -16,8 +16,11 @@
 // With Config.WriteBehind, changes under an exclusive lease are acknowledged first and committed in batches
 // (writebehind.go).
 //
-// No lease decides an exclusive create: the shard has committed the reservation of the name before Create returns
-// (reservations.go).
+// # Registrations
+//
+// A client registers in a directory before it creates a file or takes a lock there (registrations.go,
+// writer_claim.go; package registration has the rules). No lease decides an exclusive name: the shard has committed its
+// reservation before Create returns, or else the delegation under which a client with Config.Lease decides it.
 //
 // # Routing and retries
 //

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
-	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
@@ -35,19 +34,6 @@ func newHolder(l *leased) *holder {
 		c: l.c, layer: l, id: l.c.o.Random() | 1, nodes: map[eggs.NodeID]*leaseNode{},
 		misses: newLRU[eggs.InodeID, *missedDir](maxMissedDirs),
 		cache:  lease.NewCache(l.c.o.Clock, func(a *Attr) int64 { return int64(a.orderTime()) }),
-	}
-}
-
-// bootClock returns a monotonic clock that keeps running while the machine is suspended.
-func bootClock() func() time.Duration {
-	begin := time.Now()
-	return func() time.Duration {
-		var running, all unix.Timespec // in this order, so that a pause in between makes it later, never earlier
-		if unix.ClockGettime(unix.CLOCK_MONOTONIC, &running) != nil ||
-			unix.ClockGettime(unix.CLOCK_BOOTTIME, &all) != nil {
-			return time.Since(begin)
-		}
-		return time.Since(begin) + time.Duration(all.Nano()-running.Nano())
 	}
 }
 
@@ -100,7 +86,7 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 	if err := h.layer.dirty.beforeBrowse(ctx, b); err != nil {
 		return nil, err
 	}
-	b.Holder = h.id
+	b.Holder, b.Client = h.id, h.c.registrations.Client()
 	q := h.cache.Begin()
 	answer := func() wire.Message {
 		h.cache.Resend(&q)

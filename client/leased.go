@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
+	"eggsfs/internal/registration"
 	"eggsfs/wire"
 )
 
@@ -226,6 +227,7 @@ func (l *leased) transact(ctx context.Context, r *wire.CdcRequest) (*wire.CdcRep
 type localChange struct {
 	holder *holder
 	*lease.LocalChange[Attr]
+	ack *registration.Acknowledgement // nil unless write-behind has applied it
 }
 
 // beginChange must be called before a change is sent. It returns nil if that touches nothing that can be leased.
@@ -234,7 +236,7 @@ func (l *leased) beginChange(touched []lease.Touch) *localChange {
 		return nil
 	}
 	h := l.holder.Load()
-	return &localChange{h, h.cache.Change(touched)}
+	return &localChange{h, h.cache.Change(touched), nil}
 }
 
 func (o *localChange) holderID() uint64 {

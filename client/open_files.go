@@ -38,8 +38,7 @@ func (o *openFiles) removeReader(r *reader) {
 	delete(o.readers, r)
 }
 
-// keepWriters starts the keep-alives that are due. Active writers need them too, since writing does not renew a
-// reservation.
+// keepWriters starts the keep-alives that are due. Active writers need them too, since they may only fill a buffer.
 func (o *openFiles) keepWriters(now time.Time) {
 	for _, w := range o.dueWriters(now) {
 		w.c.spawn(w.keepAlive)

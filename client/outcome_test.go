@@ -79,7 +79,7 @@ func TestNamesInARemovedDirectory(t *testing.T) {
 	w, c := newCluster(t, memcluster.Config{})
 	d, e := mkdir(t, c, eggs.Root, "d"), mkdir(t, c, eggs.Root, "e")
 	put(t, c, e, "f", nil)
-	open, err := c.Create(bg, d, "open", client.CreateOptions{})
+	open, err := c.Create(bg, d, "open", client.CreateOptions{Unregistered: true})
 	must(t, err)
 	must(t, w.Client().Rmdir(bg, eggs.Root, "d"))
 	_, mkdirErr := c.Mkdir(bg, d, "x", client.CreateOptions{})

@@ -114,6 +114,18 @@ func (c *Client) EndRegistrations(ctx context.Context, id ClientID) error {
 	return fail("EndRegistrations", 0, id.String(), c.registrations.Unregister(ctx, id, c.Shard))
 }
 
+// vacate ends this client's idle registration in the directory that has a name, before that is removed.
+func (c *Client) vacate(ctx context.Context, dir eggs.InodeID, name string) error {
+	if c.registrations.Empty() {
+		return nil
+	}
+	e, err := c.meta.lookupName(ctx, dir, name)
+	if err != nil || !e.Target.IsDir() {
+		return ignoreNotExist(err)
+	}
+	return c.registrations.Vacate(ctx, e.Target)
+}
+
 func newRegistrations(c *Client) *registration.Table {
 	return registration.New(registration.Config{
 		RPC: c.rpc, Namespace: layers{c}, ID: ClientID(c.o.Random() | 1), Process: c.o.process,

@@ -6,6 +6,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/lease"
+	"eggsfs/internal/registration"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
@@ -42,18 +43,38 @@ type shardChange struct {
 	// does not wait for other pending operations, and has no timeout because it was already acknowledged.
 	pending *pendingOp
 
-	touched []lease.Touch // what the verbs modify; set by Client.commit
-	local   *localChange  // tracks the change in the lease cache; set by the layers
+	claim *registration.Claim // of the exclusive name that it links; may be nil
+
+	touched []lease.Touch          // what the verbs modify; set by Client.commit
+	fence   []*wire.RegistrationId // what it relies on; set by Client.commit
+	local   *localChange           // tracks the change in the lease cache; set by the layers
 }
 
-// commit sends a change through all layers, exactly once.
-func (c *Client) commit(ctx context.Context, ch shardChange, verbs ...*wire.Verb) (*wire.ShardReply, error) {
+// commit sends a change through all layers, exactly once. It fences a change of names, unless that only archives.
+func (c *Client) commit(ctx context.Context, ch shardChange, verbs ...*wire.Verb) (reply *wire.ShardReply, err error) {
 	ch.verbs, ch.touched = verbs, lease.Touched(verbs)
-	return c.meta.commit(ctx, ch)
+	if len(ch.touched) == 0 || verbs[len(verbs)-1].GetLinkFile().GetArchive() {
+		return c.meta.commit(ctx, ch)
+	}
+	fenced := registration.Change{Touched: ch.touched, Claim: ch.claim}
+	if ch.pending != nil {
+		fenced.Acknowledged = ch.pending.local.ack
+	}
+	err = c.registrations.Fence(ctx, fenced, func(fence []*wire.RegistrationId) (_ eggs.Time, err error) {
+		ch.fence = fence
+		reply, err = c.meta.commit(ctx, ch)
+		return eggs.Time(reply.GetTime()), err
+	})
+	return reply, err
 }
 
 // Shard sends verbs in this client's session, exactly once.
 func (c *Client) Shard(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error) {
+	end, err := c.registrations.ExcludeVerbs(ctx, verbs)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
 	return c.commit(ctx, shardChange{shard: shard}, verbs...)
 }
 
@@ -74,7 +95,9 @@ func (c *Client) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnsw
 // CDC sends one operation in this client's session with the coordinator, exactly once. It ignores the fields Session,
 // Sequence and Lowest of r.
 func (c *Client) CDC(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
-	return c.meta.transact(ctx, &wire.CdcRequest{Op: r.Op, IfVersion: r.IfVersion}) // a copy, which layers may modify
+	return c.registrations.Transact(ctx, r, func(r *wire.CdcRequest) (*wire.CdcReply, error) {
+		return c.meta.transact(ctx, r)
+	})
 }
 
 // QueryCDC reads from the coordinator.

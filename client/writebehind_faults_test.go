@@ -201,12 +201,12 @@ func TestOneShardStuck(t *testing.T) {
 		x.put("first")
 		x.ok(x.wb.Sync(bg))
 		stuck, g := x.dir, x.dir.Shard().Group()
+		memcluster.Apart(t, x.w.Client(), stuck) // the next directory is in another shard
 		leader := x.w.Leader(g)
 		x.w.Lead(g, memcluster.Nobody)
 		for i := range 50 { // fewer than the ids that are leased
 			x.put(fmt.Sprint("stuck", i))
 		}
-		memcluster.Apart(t, x.wb, stuck) // the next directory is in another shard
 		for d := range 10 {
 			x.dir = mkdir(t, x.wb, eggs.Root, fmt.Sprint("dir", d))
 			for i := range 300 {

@@ -20,12 +20,16 @@ func (b *writeBehind) applyLocally(
 	if ok, err := b.admit(ctx, dir.Shard().Group()); !ok {
 		return nil, err
 	}
+	ack := b.c.registrations.Acknowledge(dir, nil)
+	if ack == nil {
+		return nil, nil
+	}
 	for range lookupTries {
 		h := b.holder.Load()
 		b.mu.Lock()
 		o, state := apply(h)
 		if o != nil {
-			return &localChange{h, o}, nil // b.mu stays locked
+			return &localChange{h, o, ack}, nil // b.mu stays locked
 		}
 		b.mu.Unlock()
 		if state == lease.Hit || state == lease.Expired && !h.renew(ctx, dir.Shard().Group()) ||
@@ -67,6 +71,7 @@ func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.committedCtime, a.Ctime) 
 func (b *writeBehind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error) {
 	w.mu.Lock()
 	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
+	mayBeRejected = mayBeRejected || w.hasReservedName() && b.c.registrations.Acknowledge(w.dir, w.claim) == nil
 	exclusive := w.hasReservedName() || w.succession.New
 	w.mu.Unlock()
 	if mayBeRejected { // only the shard can decide
@@ -123,12 +128,11 @@ func (w *writer) commitLink(ctx context.Context, op *pendingOp) error {
 		if reply == nil || eggs.KindOf(err) == eggs.BadSession || !w.archiveAfter(op.done) {
 			w.end(aborted)
 		}
-		if r := w.reservation(); r != nil && r.dir == w.dir { // the next Reserve in the directory waits for this
-			r.sendRelease(ctx, op, w.sess)
-		}
+		w.currentClaim().Release(ctx) // the next reservation in the directory waits for this
 		return err
 	}
 	w.end(closed)
+	w.currentClaim().Linked(ctx, w.dir, w.name)
 	return nil
 }
 
@@ -197,7 +201,7 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 		what: "rename " + from, dir: dir, file: file, local: local, name: to, to: file,
 		run: b.verb(dir, renameVerb(&wire.Rename{
 			Dir: uint64(dir), From: from, To: to, Target: uint64(file),
-			NoReplace: replaced == 0, Replaces: uint64(replaced),
+			NoReplace: replaced == 0, AssumesFree: b.c.registrations.Supported(), Replaces: uint64(replaced),
 		})),
 	}, lease.Touch{Inode: uint64(dir), Name: from}, lease.Touch{Inode: uint64(dir), Name: to},
 		lease.Touch{Inode: uint64(file)})

@@ -2,27 +2,27 @@ package client
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/registration"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
 // Limits of writers.
 const (
-	// keepAliveAfter is less than the idle time after which shards expire files under construction and reserved names
-	// (2 h), and sessions (1 h).
+	// keepAliveAfter is less than the idle time after which shards expire files under construction (2 h)
+	// and sessions (1 h).
 	keepAliveAfter = 20 * time.Minute
 	scrapTimeout   = 5 * time.Second // if the request fails, the file expires at its deadline
 )
 
-// writer implements Writer. Its content is a spanStream, its attributes are pendingAttrs, and a reservation holds its
-// name if it was created exclusively.
+// writer implements Writer. Its content is a spanStream, its attributes are pendingAttrs, and a claim keeps its
+// directory and, if it was created exclusively, its name.
 type writer struct {
 	c           *Client
 	dir         eggs.InodeID
@@ -48,7 +48,8 @@ type writer struct {
 	pinned      bool   // no other file may get id
 	name        string
 	attrs       pendingAttrs
-	res         *reservation // of its name, or of an earlier or later one; may be nil
+	claim       *registration.Claim // of its name, or of an earlier or later one; may be nil
+	ifAbsent    bool                // see CreateOptions.IfAbsent
 	succession  Succession
 	replacing   eggs.InodeID // in state linkPending: the file that has the name until the link is committed
 	keptAlive   time.Time    // time of the last keepAlive
@@ -89,21 +90,22 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	}
 	w := &writer{
 		c: c, dir: dir, shard: dir.Shard(), name: name, keepOpen: o.KeepOpen, keptAlive: time.Now(),
-		mustReplace: o.Replaces,
+		mustReplace: o.Replaces, ifAbsent: o.IfAbsent,
 	}
 	if err := w.beginCharge(ctx, f, o.Charge); err != nil {
 		return nil, err
 	}
 	w.spans = newSpanStream(w, f)
 	w.attrs = newPendingAttrs(o)
-	w.shareReservation(o.Continues)
+	w.shareClaim(o.Continues)
 	if err := w.renew(ctx); err != nil {
-		w.leaveReservation()
+		w.claim.Leave()
 		w.endCharge()
 		return nil, err
 	}
-	if o.Exclusive && w.res == nil {
-		if err := w.reserve(ctx, reservedName{dir, name}); err != nil {
+	if o.Exclusive && !w.hasReservedName() || w.claim == nil && !o.Unregistered {
+		if err := w.register(ctx, registration.Target{Dir: dir, Name: name, Exclusive: o.Exclusive}); err != nil {
+			w.claim.Leave()
 			returnID(w.sess, w.id)
 			w.endCharge()
 			return nil, err
@@ -146,16 +148,14 @@ func (w *writer) renew(ctx context.Context) error {
 	}
 }
 
-// nextSession returns the session for the file's next request. A new writer that shares a reservation uses the
-// reservation's session, since the shard refuses the name to all others.
+// nextSession returns the session for the file's next request. A new writer that shares a name which is reserved in a
+// session uses that one, since the shard refuses the name to all others.
 func (w *writer) nextSession(ctx context.Context) (*rpc.Session, error) {
 	w.mu.Lock()
-	r, first := w.res, w.sess == nil
+	c, first := w.claim, w.sess == nil
 	w.mu.Unlock()
-	if r != nil && first {
-		if s := r.session(); s != nil && !s.Dead() {
-			return s, nil
-		}
+	if first && c != nil && c.Session != nil && !c.Session.Dead() {
+		return c.Session, nil
 	}
 	return w.c.rpc.Session(ctx, w.shard.Group())
 }
@@ -171,10 +171,12 @@ func (w *writer) request(ctx context.Context, verbs func() []*wire.Verb) (*wire.
 func (w *writer) requestFor(ctx context.Context, op *pendingOp, verbs func() []*wire.Verb) (*wire.ShardReply, error) {
 	for try := 0; ; try++ {
 		w.mu.Lock()
-		s := w.sess
-		v := verbs()
+		ch, v := shardChange{shard: w.shard, session: w.sess, pending: op}, verbs()
+		if len(v) > 0 && v[len(v)-1].GetLinkFile() != nil && w.hasReservedName() {
+			ch.claim = w.claim
+		}
 		w.mu.Unlock()
-		reply, err := w.c.commit(ctx, shardChange{shard: w.shard, session: s, pending: op}, v...)
+		reply, err := w.c.commit(ctx, ch, v...)
 		if err != nil && !notApplied(reply, err) {
 			w.mu.Lock()
 			w.idMaybeUsed = true
@@ -195,7 +197,7 @@ func notApplied(reply *wire.ShardReply, err error) bool {
 	case eggs.Indeterminate, eggs.Corrupt:
 		return false
 	default:
-		return reply != nil || rpc.Retryable(k) || k == eggs.BadSession
+		return reply != nil || rpc.Retryable(k) || k == eggs.BadSession || k == eggs.Evicted || k == eggs.Exist
 	}
 }
 
@@ -316,7 +318,7 @@ func (w *writer) Rename(name string) {
 	w.name = name
 }
 
-// keepAlive sends a small request, so that the file, its session and the reservation of its name do not expire.
+// keepAlive sends a small request, so that the file and its session do not expire.
 func (w *writer) keepAlive() {
 	ctx, cancel := context.WithTimeout(w.ctx, w.c.o.Timeout)
 	defer cancel()
@@ -334,7 +336,7 @@ func (w *writer) keepAlive() {
 			Id: uint64(w.id), Cookie: w.cookie, Set: setMode, Mode: w.attrs.Mode,
 		})}
 	})
-	if err = errors.Join(err, w.renewReservation()); err != nil {
+	if err != nil {
 		w.c.log.Warn("an open file may expire", "file", w.ID(), "err", err)
 	}
 }

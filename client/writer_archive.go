@@ -134,7 +134,7 @@ func (w *writer) archiveAfter(done <-chan struct{}) bool {
 
 // archive makes the saved file a snapshot of its name. wmu is held.
 func (w *writer) archive(ctx context.Context) error {
-	if w.c.rpc.Map().Routes.Protocol < wire.RegistrationVersion {
+	if !w.c.registrations.Supported() {
 		return w.archiveByRelink(ctx)
 	}
 	_, err := w.request(ctx, func() []*wire.Verb { return w.unfinishedVerbs(&wire.LinkFile{Archive: true}) })
@@ -180,8 +180,8 @@ func (w *writer) relinkVerbs(now Entry) []*wire.Verb {
 	if now.Target == 0 {
 		verbs = append(verbs, unlinkVerb(w.dir, w.name, w.id))
 		// LinkFile has ended the reservation of the name, which another writer may still need.
-		if r := w.c.reserved.inUse(reservedName{w.dir, w.name}); r != nil && r != w.res {
-			verbs = append(verbs, r.reserveVerb())
+		if v := w.c.registrations.Renewal(w.dir, w.name, w.claim); v != nil {
+			verbs = append(verbs, v)
 		}
 		return verbs
 	}

@@ -187,7 +187,7 @@ func TestArchiveFails(t *testing.T) {
 	if versions, err := c.Versions(bg, dir, "empty"); err != nil || len(versions) != 0 {
 		t.Fatalf("of an empty file are left %+v, %v", versions, err)
 	}
-	f, err := c.Create(bg, dir, "f", client.CreateOptions{})
+	f, err := c.Create(bg, dir, "f", client.CreateOptions{Unregistered: true})
 	if err == nil {
 		_, err = f.Write([]byte("half"))
 	}

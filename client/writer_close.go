@@ -25,11 +25,11 @@ func (w *writer) Close(ctx context.Context) (replaced eggs.InodeID, err error) {
 	}
 	w.charged.file.Linked(w.spans.size())
 	if deferred {
-		w.finishReservation()
+		w.currentClaim().Deferred()
 		return replaced, nil
 	}
 	w.end(closed)
-	w.finishReservation()
+	w.currentClaim().Linked(ctx, w.dir, w.name)
 	return replaced, nil
 }
 
@@ -55,7 +55,7 @@ func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, deferred b
 	if err := w.charge(ctx, w.spans.size(), true); err != nil {
 		return 0, false, err
 	}
-	return w.c.meta.link(ctx, w)
+	return w.link(ctx)
 }
 
 // contentVerbs construct the file if necessary, attach the uploaded spans, and add the buffered bytes as an inline
@@ -82,18 +82,14 @@ func (w *writer) linkVerbs() []*wire.Verb {
 	}
 	verbs = append(verbs, xattrVerbs(file, w.cookie, w.storedXattrs())...)
 	link := &wire.LinkFile{
-		File: file, Cookie: w.cookie, Dir: uint64(w.dir), Name: w.name,
-		IfAbsent: w.hasReservedName(), Replaces: uint64(w.mustReplace),
+		File: file, Cookie: w.cookie, Dir: uint64(w.dir), Name: w.name, Replaces: uint64(w.mustReplace),
 	}
 	if w.state == linkPending {
 		link.IfAbsent, link.Replaces, link.Ctime = w.replacing == 0, uint64(w.replacing), int64(w.attrs.Ctime)
 	}
 	w.succeed(link)
-	verbs = append(verbs, linkVerb(link))
-	if r := w.res; r != nil && r.dir == w.dir && r.name != w.name {
-		verbs = append(verbs, r.releaseVerb())
-	}
-	return verbs
+	w.markExclusive(link)
+	return append(verbs, linkVerb(link))
 }
 
 // linked records that the shard has linked the file at t.
@@ -149,7 +145,7 @@ func (w *writer) abandon(scrap bool) {
 		<-w.spans.last.done
 	}
 	w.end(aborted)
-	w.leaveReservation()
+	w.currentClaim().Leave()
 	if verbs := w.scrapVerbs(scrap); len(verbs) > 0 {
 		w.scrapInBackground(verbs)
 	}

@@ -276,9 +276,9 @@ var leaseRaces = []Race{
 	},
 	{
 		"two clients reserve a name, and the first one's lease has lapsed", "client", "TestExclusiveOutlivesLease",
-		"writer.reserve returns when the shard has the reservation",
-		cut("client/writer_reserve.go", "if r.dir.Shard() == w.shard {",
-			"if OFF {\n\t\treturn nil\n\t}\n\tif r.dir.Shard() == w.shard {"),
+		"Claim.obtain returns when the shard has the reservation or the delegation",
+		cut("internal/registration/claim.go", "if c.Session != nil {\n\t\treturn c.reserveInSession",
+			"if OFF {\n\t\treturn nil\n\t}\n\tif c.Session != nil {\n\t\treturn c.reserveInSession"),
 	},
 	{
 		"change under the lease of the last leader, after the next one has asked for all", "internal/lease",
@@ -292,8 +292,8 @@ var leaseRaces = []Race{
 	},
 	{
 		"name reserved again while its release is on its way", "client", "TestReserveAfterAbort",
-		"reservations.add waits for the release",
-		cut("client/reservations.go", "if !ending {", "if !ending || OFF {"),
+		"Claim.note waits for the release of a name in a session",
+		cut("internal/registration/claim.go", "other.granted && !other.ended", "other.granted && (!other.ended || OFF)"),
 	},
 	{
 		"released client cut off with a name that it reserved without asking", "client", "TestLinkOfReleasedClient",

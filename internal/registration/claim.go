@@ -78,7 +78,11 @@ func (c *Claim) obtain(ctx context.Context) error {
 		return err
 	}
 	d.claims[c], d.wanted[c] = struct{}{}, struct{}{}
-	return c.await(ctx, c.held)
+	err := c.await(ctx, c.held)
+	if err != nil && c.sending { // the name may be reserved, until the sender releases it
+		return &eggs.Error{Kind: eggs.Indeterminate, Err: err}
+	}
+	return err
 }
 
 // await waits until done reports true, or the claim has failed. mu is held.

@@ -213,19 +213,17 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 		return eggs.Exist
 	}
 	mayChange, err := fs.mayChange(ctx, to.dir)
-	if err == nil && noReplace {
-		if err := f.reserve(ctx, to); err != nil {
-			return err
-		}
+	if err == nil {
+		err = f.retarget(ctx, to, noReplace)
 	}
-	if s := f.info(); err == nil && s.replaces && f.isChangeable() { // what it had displaced must not come back
+	if err != nil {
+		return err
+	}
+	if s := f.info(); s.replaces && f.isChangeable() { // what it had displaced must not come back
 		err = fs.client.Unlink(fs.ctx, s.at.dir, s.at.name, 0)
 	}
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err
-	}
-	if !noReplace {
-		f.unreserve()
 	}
 	t := fs.inodes
 	t.mu.Lock()

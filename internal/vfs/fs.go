@@ -29,6 +29,7 @@ type Backend interface {
 type Writer interface {
 	spool.Writer
 	client.Archiver
+	client.Mover
 	client.Pinner
 	client.Reserver
 	client.Successor

@@ -20,14 +20,15 @@ func (f *file) currentWriter() (Writer, error) {
 	return w, err
 }
 
-// newWriter creates another writer for the same name, which shares the reservation of the current one. io is held.
+// newWriter creates another writer for the same name, which shares the registration and the reservation of the
+// current one. Otherwise the file has been published, and its name keeps the directory. io is held.
 func (f *file) newWriter() (Writer, error) {
 	s := f.info()
 	a := f.currentAttr()
 	w, err := f.fs.create(f.fs.ctx, s.at, client.CreateOptions{
 		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Continues: f.writer, Charge: f.charge,
-		// A failed close ends the reservation. prepareSuccession then protects the name of a changeable file.
-		Exclusive: f.isExclusive() && !f.isChangeable(),
+		// An indeterminate close ends the reservation, and may yet link the first version of a changeable file.
+		Exclusive: f.isExclusive() && !f.isChangeable(), IfAbsent: f.isExclusive(), Unregistered: true,
 	})
 	if err == nil {
 		f.writer, f.writerFor = w, s.at
@@ -55,29 +56,39 @@ func (f *file) retireWriter(w Writer) {
 // isExclusive reports whether the file must not replace or continue another file. io is held.
 func (f *file) isExclusive() bool { return f.exclusive && f.id == 0 }
 
-// reserve reserves the name that RENAME_NOREPLACE is about to give the file, in place of any other. io is held.
-func (f *file) reserve(ctx context.Context, at dentry) error {
+// retarget registers in the directory that a rename is about to move the file to. It reserves the new name for
+// RENAME_NOREPLACE, and releases the old one. io is held.
+func (f *file) retarget(ctx context.Context, to dentry, noReplace bool) error {
 	if f.writer == nil {
 		if _, err := f.newWriter(); err != nil {
 			return err
 		}
 	}
-	if err := f.writer.Reserve(ctx, at.dir, at.name); err != nil {
+	move := f.writer.Move
+	if noReplace {
+		move = f.writer.Reserve
+	}
+	if err := move(ctx, to.dir, to.name); err != nil {
 		return err
 	}
-	f.exclusive = true
+	f.exclusive = noReplace
+	f.detachAdopted()
 	return nil
 }
 
-// unreserve releases the name that the file has reserved. The writer stays, since the kernel knows the open file by
-// its id. io is held.
+// unreserve releases the name and the directory of a file that has lost its name. The writer stays, since the kernel
+// knows the open file by its id. io is held.
 func (f *file) unreserve() {
 	f.exclusive = false
 	if f.writer != nil {
-		f.writer.Unreserve()
+		f.writer.Detach()
 	}
-	if w := f.body.AdoptedWriter(); w != nil {
-		w.Unreserve()
+	f.detachAdopted()
+}
+
+func (f *file) detachAdopted() {
+	if w, ok := f.body.AdoptedWriter().(Writer); ok && w != f.writer {
+		w.Detach()
 	}
 }
 

@@ -17,6 +17,7 @@ type writer struct {
 	dir   eggs.InodeID
 	name  string
 	attr  client.Attr
+	first bool // see CreateOptions.IfAbsent
 	mtime bool // the user has set it
 	next  client.Succession
 	data  []byte
@@ -42,7 +43,7 @@ func (m *Memory) Create(
 	if !dir.IsDir() {
 		return nil, fail("Create", dir, name, eggs.NotDir)
 	}
-	w := &writer{m: m, dir: dir, name: name}
+	w := &writer{m: m, dir: dir, name: name, first: o.IfAbsent}
 	if earlier, ok := o.Continues.(*writer); ok {
 		w.share(earlier.res)
 	}
@@ -177,6 +178,9 @@ func (w *writer) link() (eggs.InodeID, error) {
 	d, err := s.live("Close", w.dir)
 	if err != nil {
 		return 0, err
+	}
+	if w.first && (d.find(w.name) != nil || d.reserved[w.name] != nil && d.reserved[w.name] != w.res) {
+		return 0, fail("Close", w.dir, w.name, eggs.Exist)
 	}
 	var replaced eggs.InodeID
 	if e := d.find(w.name); e != nil {

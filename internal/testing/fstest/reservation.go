@@ -15,7 +15,10 @@ type reservation struct {
 	writers int // that share it
 }
 
-var _ client.Reserver = (*writer)(nil)
+var (
+	_ client.Reserver = (*writer)(nil)
+	_ client.Mover    = (*writer)(nil)
+)
 
 func (r *reservation) isFor(dir eggs.InodeID, name string) bool {
 	return r != nil && r.dir == dir && r.name == name
@@ -63,6 +66,15 @@ func (w *writer) Unreserve() {
 	defer w.m.s.mu.Unlock()
 	w.release()
 }
+
+// Move releases the reserved name. A Memory has no registrations.
+func (w *writer) Move(context.Context, eggs.InodeID, string) error {
+	w.Unreserve()
+	return nil
+}
+
+// Detach releases the reserved name.
+func (w *writer) Detach() { w.Unreserve() }
 
 // release ends the reservation for all writers that share it.
 func (w *writer) release() {
