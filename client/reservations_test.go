@@ -36,6 +36,38 @@ func (x *writeBehindTest) wantFree(dir eggs.InodeID, name string) {
 	w.Abort()
 }
 
+// oldRouter shows a cluster as one before protocol 8.
+type oldRouter struct{ routes *wire.Routes }
+
+func (r oldRouter) Routes() *wire.Routes   { return r.routes }
+func (oldRouter) Changed() <-chan struct{} { return nil }
+
+// bothProtocols runs a test with names that are reserved in registrations, and with names reserved in sessions.
+func bothProtocols(t *testing.T, test func(*testing.T, *writeBehindTest)) {
+	t.Run("registrations", func(t *testing.T) {
+		bubble.Run(t, func(t *testing.T) { test(t, newWriteBehindTest(t)) })
+	})
+	t.Run("sessions", func(t *testing.T) {
+		bubble.Run(t, func(t *testing.T) {
+			x := newWriteBehindTest(t)
+			x.ok(x.wb.Close())
+			now := x.w.Routes()
+			c, err := client.New(client.Options{
+				Router: oldRouter{&wire.Routes{
+					Cluster: now.Cluster, Version: now.Version, Nodes: now.Nodes, Leaders: now.Leaders, Terms: now.Terms,
+				}},
+				Key: x.w.Key, Network: x.w.Network, WriteBehind: true,
+			})
+			x.ok(err)
+			defer c.Close()
+			x.wb = c
+			_, err = c.SetLocks(bg, x.dir, "db", client.Flock, []client.LockRange{wholeFile})
+			wantKind(t, err, eggs.Unsupported)
+			test(t, x)
+		})
+	})
+}
+
 // TestExclusiveOutlivesLease: a client that has a directory to itself stalls right after an exclusive create, and loses
 // its lease. No other client gets the name.
 func TestExclusiveOutlivesLease(t *testing.T) {
@@ -91,8 +123,7 @@ func TestWriteBehindBesideReservation(t *testing.T) {
 
 // TestReserveAfterAbort: Abort releases a name in the background. The same client can reserve it again at once.
 func TestReserveAfterAbort(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		x := newWriteBehindTest(t)
+	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
 		for range 20 {
 			x.create("lock", exclusively).Abort()
 		}
@@ -103,8 +134,7 @@ func TestReserveAfterAbort(t *testing.T) {
 
 // TestCloseReleasesNames: the names of a client's open and aborted files are free when its Close has returned.
 func TestCloseReleasesNames(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		x := newWriteBehindTest(t)
+	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
 		x.create("open", exclusively)
 		x.create("aborted", exclusively).Abort()
 		x.ok(x.wb.Close())
@@ -116,8 +146,7 @@ func TestCloseReleasesNames(t *testing.T) {
 // TestContinuedReservation: a reservation passes from writer to writer without a gap, also when the client has begun
 // another session.
 func TestContinuedReservation(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		x := newWriteBehindTest(t)
+	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
 		first := x.create("lock", exclusively)
 		x.wb.RetireSession(x.dir.Shard().Group())
 		x.create("lock", client.CreateOptions{Continues: first}).Abort()
@@ -135,8 +164,7 @@ func TestContinuedReservation(t *testing.T) {
 
 // TestMovedReservation: a writer reserves another name, in its own directory or in another one.
 func TestMovedReservation(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		x := newWriteBehindTest(t)
+	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
 		elsewhere := memcluster.Mkdir(t, x.other, eggs.Root, "elsewhere")
 		_, err := x.other.Create(bg, x.dir, "taken", exclusively)
 		x.ok(err)
