@@ -250,8 +250,7 @@ func (o *openFile) close(flags uint32, killed bool) (publishes bool) {
 	return o.writers == 0 && !o.torn
 }
 
-// release ends an open file description. Content that is unpublished after the last one becomes an unfinished version,
-// unless another mount has reserved the name.
+// release ends an open file description. Content that is unpublished after the last one becomes an unfinished version.
 func (m *model) release(d *draft, flags uint32) {
 	if mayWrite(flags) {
 		d.mutators--
@@ -260,7 +259,12 @@ func (m *model) release(d *draft, flags uint32) {
 		return
 	}
 	m.drafts = slices.DeleteFunc(m.drafts, func(x *draft) bool { return x == d })
-	if d.dirty && d.path != "" && d.data != "" && !m.isReserved(d.path, d.mount) {
+	m.keep(d)
+}
+
+// keep notes that unpublished content has become an unfinished version of its name.
+func (m *model) keep(d *draft) {
+	if d.dirty && d.path != "" && d.data != "" {
 		m.kept[d.data] = true
 	}
 }
@@ -275,6 +279,7 @@ func (m *model) publish(d *draft) error {
 	f := m.files[d.path]
 	if d.exclusive && (f != nil || m.isReserved(d.path, d.mount)) {
 		if d.reserves = false; !d.changeable {
+			m.keep(d)
 			d.fail()
 		}
 		return eggs.Exist
@@ -357,7 +362,7 @@ func (m *model) mkdir(p string) error {
 }
 
 func (m *model) rmdir(by *mount, p string) error {
-	if len(m.readDir(by, p)) > 0 {
+	if len(m.readDir(by, p)) > 0 || m.anyDraft(func(d *draft) bool { return path.Dir(d.path) == p }) {
 		return eggs.NotEmpty
 	}
 	delete(m.dirs, p)

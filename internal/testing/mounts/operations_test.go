@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/vfs"
+	"eggsfs/wire"
 )
 
 const (
@@ -266,25 +267,13 @@ func (w *world) dup(m *mount, d *descriptor) {
 	m.descriptors = append(m.descriptors, &dup)
 }
 
-// closeInherited closes the children's copies of a descriptor if other processes write the same write-once file. The
-// mount would otherwise not publish the file before the children close it, although the guide says that it does.
-func (w *world) closeInherited(m *mount, d *descriptor) {
-	for _, child := range slices.Clone(m.descriptors) {
-		if child.parent == d.pid && !d.open.changeable && d.open.writers > 1 {
-			w.close(m, child)
-		}
-	}
-}
-
 func (w *world) close(m *mount, d *descriptor) {
-	w.closeInherited(m, d)
 	w.logf(m, "close %d", d.pid)
 	m.remove(func(x *descriptor) bool { return x == d })
 	w.flush(m, d)
 }
 
 func (w *world) killProcess(m *mount, d *descriptor) {
-	w.closeInherited(m, d)
 	w.logf(m, "kill %d", d.pid)
 	m.killed = d.pid
 	m.remove(func(x *descriptor) bool { return x.pid == d.pid })
@@ -303,8 +292,8 @@ func (w *world) flush(m *mount, d *descriptor) {
 	case publishes && o.changeable:
 		w.expect(flush(), publish())
 	case publishes:
-		// No outage where it may leave the name reserved for an hour, or other open files unaware that it is taken.
-		if w.change(m, !o.exclusive && len(w.draftsAt(m, o.path)) < 2, flush, publish) {
+		// No outage where it may leave other open files unaware that the name is taken.
+		if w.change(m, len(w.draftsAt(m, o.path)) < 2, flush, publish) {
 			o.fail()
 		}
 	default:
@@ -377,8 +366,10 @@ func (w *world) toggleDir(m *mount) {
 		}, func() error { return w.mkdir(p) })
 		return
 	}
-	// A directory counts as empty although another mount is writing a file in it, and that file is then lost.
-	if len(w.readDir(m, p)) > 0 || !w.anyDraft(func(d *draft) bool { return path.Dir(d.path) == p }) {
+	// A file that was published, and then removed by another mount, may or may not keep the directory while it is open.
+	// A stalled mount makes the call wait for its eviction.
+	unclear := func(d *draft) bool { return path.Dir(d.path) == p && (d.base != nil || d.mount.stalled) }
+	if len(w.readDir(m, p)) > 0 || !w.anyDraft(unclear) {
 		w.logf(m, "rmdir %s", p)
 		w.change(m, true, func() error { return m.fs.Rmdir(m.fs.Context(), vfs.Caller{}, top, subdirName) },
 			func() error { return w.rmdir(m, p) })
@@ -418,7 +409,12 @@ func (w *world) syncAll() {
 
 // stall disconnects a mount that holds leases, while the others go on. Write-behind that is pending at that moment must
 // survive. It is committed first, since conflicting changes by others may discard it.
+//
+// It has no delegation and no reserved name, whose fate depends on how long it is silent. TestSharing covers those.
 func (w *world) stall(m *mount) {
+	if w.anyDraft(func(d *draft) bool { return d.mount == m && d.reserves }) {
+		return
+	}
 	if len(w.earlier[m]) > 0 {
 		w.logf(m, "a short partition")
 		w.partition(m, true)
@@ -427,6 +423,7 @@ func (w *world) stall(m *mount) {
 		w.partition(m, false)
 		w.sync(m)
 	}
+	time.Sleep(settleTime)
 	w.stat(m)
 	w.logf(m, "stall")
 	w.partition(m, true)
@@ -445,13 +442,11 @@ func (w *world) resume(m *mount) {
 	m.stalled = false
 }
 
-// killMount replaces a mount with a new one. Its open files and its pending write-behind are lost.
+// killMount replaces a mount with a new one. Its open files, registrations and pending write-behind are lost.
 func (w *world) killMount(m *mount) {
-	if w.anyDraft(func(d *draft) bool { return d.mount == m && d.reserves }) {
-		return // the name would stay reserved for an hour
-	}
 	w.logf(m, "kill the mount")
 	w.stop(m)
+	time.Sleep(wire.RegistrationOverdue + settleTime)
 	w.drafts = slices.DeleteFunc(w.drafts, func(d *draft) bool { return d.mount == m })
 	for p, earlier := range w.earlier[m] {
 		for _, f := range append(earlier, w.files[p]) {

@@ -329,8 +329,7 @@ func (w *world) change(m *mount, mayFail bool, call, effect func() error) (faile
 	if !isOutage(err) {
 		w.expect(err, effect())
 	} else if w.history.Printf("\t= %v; took effect: %t", err, changed); changed {
-		// With write-behind, a close after fsync(2) reports a time-out while its file is still queued.
-		w.require(errors.Is(err, eggs.Indeterminate) || m.writeBehind, "the error says that the call had no effect")
+		w.require(errors.Is(err, eggs.Indeterminate), "the error says that the call had no effect")
 		w.expect(nil, effect())
 	}
 	w.checkTree()
