@@ -14,14 +14,15 @@ import (
 
 // Limits of the path check.
 const (
-	// pathMargin is how long a directory's name is checked after the kernel's cache of it has expired. A thread may be
-	// stopped, or wait for a lookup, between its walk of a path and its change.
+	// pathMargin is how long a lost name is refused after its loss was noticed, and the kernel's cache of it has
+	// expired. The age of the name alone says nothing: a thread may wait through an outage between its walk of a path
+	// and its change.
 	pathMargin = time.Minute
 	// formerNameMargin is the same for a name that the kernel has replaced by another one. It is short, since every
 	// change below the directory takes two tries meanwhile.
 	formerNameMargin = time.Second
 
-	maxShownDirs = 1 << 17          // more than the kernel is shown in a second; about 300 bytes each
+	maxShownDirs = 1 << 16          // those shown longest ago are not checked; about 300 bytes each
 	maxRetries   = 4096             // threads between their two tries
 	maxPathDepth = unix.PathMax / 2 // renames by other mounts can leave a cycle among the names
 )
@@ -44,6 +45,7 @@ type pathCheck struct {
 type shownDir struct {
 	at    dentry
 	shown time.Time
+	lost  time.Time // when a check first found that at leads elsewhere; zero: never
 
 	// Until formerUntil, a thread other than movedBy may have come by a former name.
 	formerUntil time.Time
@@ -71,27 +73,19 @@ func (p *pathCheck) dropName(dir eggs.InodeID, s shownDir) {
 	}
 }
 
-func (p *pathCheck) expired(s shownDir) bool {
-	return time.Since(s.shown)-p.fs.config.DirTimeout > pathMargin
-}
-
 // show records that a thread's request tells the kernel a directory's name.
 func (p *pathCheck) show(dir eggs.InodeID, at dentry, thread uint32) {
-	timeout := p.fs.config.DirTimeout
-	if timeout == 0 {
+	if p.fs.config.DirTimeout == 0 {
 		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, oldest, ok := p.dirs.GetOldest(); ok && p.expired(oldest); _, oldest, ok = p.dirs.GetOldest() {
-		p.dirs.RemoveOldest()
-	}
 	now := time.Now()
 	s, known := p.dirs.Peek(dir)
-	if known && s.at != at && now.Sub(s.shown)-timeout < formerNameMargin {
+	if known && s.at != at {
 		s.formerUntil, s.movedBy = now.Add(formerNameMargin), thread
 	}
-	s.shown = now
+	s.shown, s.lost = now, time.Time{}
 	p.rename(dir, s, at)
 }
 
@@ -120,7 +114,20 @@ func (p *pathCheck) shownAs(dir eggs.InodeID) (shownDir, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s, ok := p.dirs.Peek(dir)
-	return s, ok && !p.expired(s)
+	if !s.lost.IsZero() && min(time.Since(s.lost), time.Since(s.shown)-p.fs.config.DirTimeout) > pathMargin {
+		return s, false
+	}
+	return s, ok
+}
+
+// markLost records that a directory has lost the name by which it was shown, unless it has been shown again since.
+func (p *pathCheck) markLost(dir eggs.InodeID, was shownDir) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s, ok := p.dirs.Peek(dir); ok && s == was && s.lost.IsZero() {
+		s.lost = time.Now()
+		p.dirs.Add(dir, s)
+	}
 }
 
 // refuse returns Kind Stale, and remembers that the thread will try again.
@@ -158,16 +165,23 @@ func (p *pathCheck) takeRetry(thread uint32) retry {
 
 // walk is the state of one check.
 type walk struct {
-	thread  uint32
-	last    retry
-	moved   []eggs.InodeID
-	refused bool
+	thread uint32
+	last   retry
+
+	moved  []eggs.InodeID // the directories that have lost their names
+	again  bool           // the thread's last try had found one of them
+	walked bool           // another one of them was shown after that try
+	former bool           // the thread may have come by a former name
 }
 
-// ascend checks the names from a directory upwards. named: its own name leads to it, so it is not removed.
+// refused reports whether the kernel may have used a name that is lost.
 //
-// A directory that had lost its name at the thread's first try is accepted at the second. The kernel has then reached
-// it without that name: from a working directory or a descriptor.
+// A second try that meets the same moved directory has reached it without its name: from a working directory or a
+// descriptor. It has looked up each name that it used, so the others do not count. A try that meets only other moved
+// directories may be another system call, since a second try can end before it makes a change.
+func (w *walk) refused() bool { return w.former || w.walked || len(w.moved) > 0 && !w.again }
+
+// ascend checks the names from a directory upwards. named: its own name leads to it, so it is not removed.
 func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (named bool, err error) {
 	for depth := range maxPathDepth {
 		s, ok := p.shownAs(dir)
@@ -178,11 +192,13 @@ func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (name
 		case err != nil && eggs.KindOf(err) != eggs.NotExist:
 			return false, err
 		case err != nil || e.Target != dir:
-			w.moved = append(w.moved, dir)
-			w.refused = w.refused || !slices.Contains(w.last.moved, dir)
+			p.markLost(dir, s)
+			known := slices.Contains(w.last.moved, dir)
+			w.moved, w.again = append(w.moved, dir), w.again || known
+			w.walked = w.walked || !known && s.shown.After(w.last.since)
 		default:
 			named = named || depth == 0
-			w.refused = w.refused || !w.last.spent && s.movedBy != w.thread && time.Now().Before(s.formerUntil)
+			w.former = w.former || !w.last.spent && s.movedBy != w.thread && time.Now().Before(s.formerUntil)
 		}
 		dir = s.at.dir
 	}
@@ -201,7 +217,7 @@ func (p *pathCheck) checkAll(ctx context.Context, w *walk, dirs ...eggs.InodeID)
 			return err
 		}
 	}
-	if w.refused {
+	if w.refused() {
 		return p.refuse(w.thread, dirs[0], w.moved)
 	}
 	return nil
@@ -211,7 +227,7 @@ func (p *pathCheck) checkAll(ctx context.Context, w *walk, dirs ...eggs.InodeID)
 func (p *pathCheck) checkCreate(ctx context.Context, thread uint32, dir eggs.InodeID) error {
 	w := walk{thread: thread, last: p.takeRetry(thread)}
 	named, err := p.ascend(ctx, &w, dir)
-	if err == nil && (w.refused || !named && p.isRemoved(ctx, dir)) {
+	if err == nil && (w.refused() || !named && p.isRemoved(ctx, dir)) {
 		return p.refuse(thread, dir, w.moved)
 	}
 	return err

@@ -93,6 +93,28 @@ func TestRetryCoversOnlyItsDirectory(t *testing.T) {
 	})
 }
 
+// TestPathIsCheckedAfterOutage: a thread had walked the path before a long outage, and its change passed unchecked.
+func TestPathIsCheckedAfterOutage(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		dir := m.mkdir(eggs.Root, "out")
+		m.ok(m.mem.Rename(m.ctx, eggs.Root, "out", eggs.Root, "old", false))
+		time.Sleep(10 * pathMargin)
+		m.kind("create", m.createIn(thread, dir, "f"), eggs.Stale)
+	})
+}
+
+// TestSecondMoveBetweenTries: a thread that used only its working directory got ESTALE twice.
+func TestSecondMoveBetweenTries(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		job := m.mkdir(eggs.Root, "job")
+		out := m.mkdir(job, "out")
+		m.ok(m.mem.Rename(m.ctx, job, "out", job, "old", false))
+		m.kind("create", m.createIn(thread, out, "f"), eggs.Stale)
+		m.ok(m.mem.Rename(m.ctx, eggs.Root, "job", eggs.Root, "aside", false))
+		m.ok(m.createIn(thread, out, "f"))
+	})
+}
+
 // TestFormerNameIsChecked: one thread has walked the old path when another one looks the new name up.
 func TestFormerNameIsChecked(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
