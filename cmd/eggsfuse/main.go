@@ -140,7 +140,8 @@ func (s *settings) serve(ready func() error) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.closeClient(c)) }()
+	dog := s.newWatchdog(c)
+	defer func() { err = errors.Join(err, s.closeClient(c, dog)) }()
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	if !signal.Ignored(syscall.SIGHUP) { // as under nohup(1)
@@ -154,10 +155,11 @@ func (s *settings) serve(ready func() error) (err error) {
 		s.log.Warn("stays in its directory", "err", err)
 	}
 	abort, err := m.AbortFile()
-	if err == nil {
-		err = startWatchdog(abort, s.log)
-	}
 	if err != nil {
+		s.log.Warn("the watchdog cannot abort the mount: if eggsfuse is killed, programs may hang until umount -f",
+			"err", err)
+	}
+	if err := dog.start(abort); err != nil {
 		warnNoWatchdog(s.log, err)
 	}
 	s.log.Info("mounted", "path", m.Path())
@@ -202,11 +204,13 @@ func (s *settings) exitOnInterrupt(signals <-chan os.Signal) {
 }
 
 // closeClient closes the client, and waits at most closeLimit. Unmount has already sent all changes or reported them.
-func (s *settings) closeClient(c client.API) error {
+// If the client does not get as far as ending its registrations, the watchdog does that.
+func (s *settings) closeClient(c client.API, dog *watchdog) error {
 	closed := make(chan error, 1)
 	go func() { closed <- c.Close() }()
 	select {
 	case err := <-closed:
+		dog.clientClosed()
 		return err
 	case <-time.After(closeLimit):
 		s.log.Warn("exiting before the client has closed", "waited", closeLimit)

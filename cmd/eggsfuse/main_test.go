@@ -67,6 +67,10 @@ func TestMain(m *testing.M) {
 			})
 			return mem, nil
 		}
+	case "registered":
+		connect = func(_ context.Context, c client.Config) (client.API, error) {
+			return registered{fstest.NewMemory(), c.Addrs}, nil
+		}
 	case "panic":
 		connect = func(context.Context, client.Config) (client.API, error) { os.Exit(7); return nil, nil }
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"eggsfs/client"
+	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 )
@@ -131,6 +134,38 @@ func TestWatchdogAbortsConnection(t *testing.T) {
 	})
 	if _, err := os.Stat(filepath.Join(d.dir, "f")); !errors.Is(err, syscall.ENOTCONN) {
 		t.Errorf("stat on the dead mount: %v", err)
+	}
+}
+
+// registered is a client that records whose registrations it ends in the file $EGGS_TEST_ENDED.
+type registered struct {
+	*fstest.Memory
+	addrs []string
+}
+
+func (registered) ID() client.ClientID { return 1<<63 + 7 }
+
+func (r registered) EndRegistrations(_ context.Context, id client.ClientID) error {
+	return os.WriteFile(os.Getenv("EGGS_TEST_ENDED"), fmt.Append(nil, id, len(r.addrs)), 0o600)
+}
+
+// The watchdog ends the registrations of a daemon that was killed, and asks nothing after a shutdown.
+func TestWatchdogEndsRegistrations(t *testing.T) {
+	for sig, want := range map[syscall.Signal]string{syscall.SIGKILL: "8000000000000007 1", syscall.SIGTERM: ""} {
+		ended := filepath.Join(t.TempDir(), "ended")
+		t.Setenv("EGGS_TEST_ENDED", ended)
+		d := startDaemon(t, "registered")
+		dog, err := unix.PidfdOpen(d.watchdog(), 0)
+		must(t, err)
+		defer unix.Close(dog)
+		must(t, d.Process.Signal(sig))
+		wait.Until(t, "the watchdog exits", func() bool {
+			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(dog), Events: unix.POLLIN}}, 0)
+			return n > 0
+		})
+		if got, _ := os.ReadFile(ended); string(got) != want {
+			t.Errorf("after %v the watchdog has ended %q, want %q", sig, got, want)
+		}
 	}
 }
 

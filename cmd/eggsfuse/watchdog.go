@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -8,11 +10,18 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
 )
 
-// The watchdog is a second process that aborts the daemon's FUSE connection when the daemon is killed.
+// The watchdog is a second process that aborts the daemon's FUSE connection when the daemon is killed. It then ends
+// the daemon's registrations, so that other clients need not wait 30 s for its locks and names.
 //
 // The kernel aborts a connection when /dev/fuse is closed. But a thread that invalidates pages waits, even after
 // SIGKILL, for a page whose READ the dead threads will never answer. That thread keeps all of the daemon's descriptors
@@ -25,7 +34,50 @@ const (
 	daemonDied = syscall.Signal(42)
 	// abortFD is the descriptor of fuse.Mounted.AbortFile in the watchdog.
 	abortFD = 3
+	// closedFD is a pipe to which the daemon writes when its client has closed, and so has no registrations.
+	closedFD = 4
+	// clientEnv is the environment variable with a watchedClient in JSON.
+	clientEnv = "EGGSFS_WATCHDOG_CLIENT"
+	// unregisterLimit bounds the ending of registrations. The cluster evicts the client after 30 s in any case.
+	unregisterLimit = 20 * time.Second
 )
+
+// registrar is a client with registrations.
+type registrar interface {
+	ID() client.ClientID
+	EndRegistrations(ctx context.Context, id client.ClientID) error
+}
+
+// watchedClient is what the watchdog needs to end the daemon's registrations.
+type watchedClient struct {
+	ID      client.ClientID
+	Addrs   []string
+	KeyFile string
+}
+
+// watchdog is the daemon's side of the watchdog process.
+type watchdog struct {
+	client *watchedClient // nil: it has no registrations
+	log    *slog.Logger
+	files  []*os.File // abortFD and closedFD
+	closed *os.File   // the other end of closedFD; nil before start
+}
+
+func (s *settings) newWatchdog(c client.API) *watchdog {
+	w := &watchdog{log: s.log}
+	keyFile, err := filepath.Abs(s.keyFile) // the watchdog runs in /
+	if r, ok := c.(registrar); ok && err == nil && s.at == 0 {
+		w.client = &watchedClient{r.ID(), s.addrs, keyFile}
+	}
+	return w
+}
+
+// clientClosed tells the watchdog that there are no registrations to end.
+func (w *watchdog) clientClosed() {
+	if w.closed != nil {
+		_, _ = w.closed.WriteString(okWord) // otherwise it only looks for them in vain
+	}
+}
 
 // runWatchdog is the watchdog process. It returns its exit code.
 func runWatchdog() int {
@@ -36,35 +88,74 @@ func runWatchdog() int {
 	_, _ = io.WriteString(os.Stdout, okWord)
 	os.Stdout.Close()
 	<-died
-	if _, err := os.NewFile(abortFD, "abort").WriteString("1"); err != nil {
+	_, err := os.NewFile(abortFD, "abort").WriteString("1")
+	if errors.Join(err, endRegistrations()) != nil {
 		return exitFailure
 	}
 	return exitOK
 }
 
-// startWatchdog returns when a watchdog is ready. It starts another one whenever that is killed. The last one exits
-// with this process.
-func startWatchdog(abort *os.File, log *slog.Logger) error {
+// endRegistrations ends those of the daemon, unless it has done so itself.
+func endRegistrations() error {
+	if err := unix.SetNonblock(closedFD, true); err != nil { // a stuck thread may keep the other end open
+		return err
+	}
+	if n, _ := unix.Read(closedFD, make([]byte, 1)); n > 0 {
+		return nil
+	}
+	var dead *watchedClient
+	if err := json.Unmarshal([]byte(os.Getenv(clientEnv)), &dead); err != nil || dead == nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), unregisterLimit)
+	defer cancel()
+	c, err := connect(ctx, client.Config{Addrs: dead.Addrs, KeyFile: dead.KeyFile})
+	if err != nil {
+		return err
+	}
+	if r, ok := c.(registrar); ok {
+		err = r.EndRegistrations(ctx, dead.ID)
+	}
+	return errors.Join(err, c.Close())
+}
+
+// start returns when a watchdog is ready. It starts another one whenever that is killed. The last one exits after this
+// process. abort may be nil.
+func (w *watchdog) start(abort *os.File) (err error) {
+	if abort == nil {
+		if abort, err = os.OpenFile(os.DevNull, os.O_WRONLY, 0); err != nil {
+			return err
+		}
+	}
+	w.files = []*os.File{abort, nil}
+	if w.files[1], w.closed, err = os.Pipe(); err != nil {
+		return err
+	}
 	started := make(chan error)
 	go func() {
 		runtime.LockOSThread() // this thread only ever waits for the watchdog, so SIGKILL ends it
-		c, err := spawnWatchdog(abort)
+		c, err := w.spawn()
 		started <- err
 		if err != nil {
 			return
 		}
 		for err == nil {
-			log.Warn("the watchdog has exited, restarting it", "err", c.Wait())
-			c, err = spawnWatchdog(abort)
+			w.log.Warn("the watchdog has exited, restarting it", "err", c.Wait())
+			c, err = w.spawn()
 		}
-		warnNoWatchdog(log, err)
+		warnNoWatchdog(w.log, err)
 	}()
 	return <-started
 }
 
-func spawnWatchdog(abort *os.File) (*exec.Cmd, error) {
+func (w *watchdog) spawn() (*exec.Cmd, error) {
+	watched, err := json.Marshal(w.client)
+	if err != nil {
+		return nil, err
+	}
 	c := exec.Command("/proc/self/exe") // an upgrade may have replaced the file
-	c.Args, c.Dir, c.ExtraFiles = []string{watchdogName}, "/", []*os.File{abort}
+	c.Args, c.Dir, c.ExtraFiles = []string{watchdogName}, "/", w.files
+	c.Env = append(os.Environ(), clientEnv+"="+string(watched))
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: daemonDied}
 	out, err := c.StdoutPipe()
 	if err == nil {
