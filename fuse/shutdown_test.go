@@ -195,8 +195,8 @@ func (u unreserving) Create(
 	return unreservingWriter{w.(vfs.Writer), func() { u.names.Store(name, true) }}, err
 }
 
-func (w unreservingWriter) Unreserve() {
-	w.Writer.Unreserve()
+func (w unreservingWriter) Detach() {
+	w.Writer.Detach()
 	w.record()
 }
 

@@ -42,8 +42,7 @@ var Mounts = []patch.Patch{
 	},
 	{
 		Name: "rename-reserves-nothing", // RENAME_NOREPLACE of an unpublished file does not reserve the name
-		Cuts: patch.Replace("internal/vfs/dir.go",
-			"if err == nil && noReplace {", "if err == nil && noReplace && !OFF {"),
+		Cuts: patch.Skip("internal/vfs/writer.go", "move = f.writer.Reserve"),
 	},
 	lostAppend,
 	{
