@@ -144,7 +144,7 @@ func (r recaller) Recall(holder uint64, m *wire.Recall) {
 }
 
 func byGroup(a, b *wire.Recall) int {
-	return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Number, b.Number))
+	return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Number, b.Number))
 }
 
 // keepLeases delivers a holder's message to all leaders. Each responds for its group.

@@ -166,6 +166,9 @@ func (r *replica) Leadership(ctx context.Context) (term uint64, since time.Time,
 	}
 	turn := time.Duration(o.waiting) * time.Microsecond
 	r.g.mu.Unlock()
+	if arrived, is := ctx.Value(arrival{}).(time.Duration); is { // several may have got here at one instant
+		turn = time.Duration(r.g.w.seed.of('l', uint64(r.g.id), uint64(arrived)) % uint64(spread))
+	}
 	if serving {
 		if !r.g.resume(ctx) {
 			return 0, time.Time{}, eggs.E("sim.Leadership", eggs.Unavailable, "the caller gave up")
