@@ -120,25 +120,17 @@ func (g *Gateway) createBucket(ctx context.Context, name string, owner auth.Acco
 	return err
 }
 
-// DeleteBucket removes a bucket in which there is nothing but unfinished uploads, and these with it. Versions do not
-// keep it, as S3 can't delete them: eggs undelete brings the directory back with them.
+// DeleteBucket removes a bucket in which there is nothing but unfinished uploads and empty directories, and these with
+// it. Versions do not keep it, as S3 can't delete them: eggs undelete brings the directory back with them.
 func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 	bucket, err := g.bucket(ctx, name)
 	if err != nil {
 		return err
 	}
-	entries, _, end, err := g.c.ReadDir(ctx, bucket, 0, 2, false)
-	if err != nil {
-		return g.fail(err)
-	}
-	other := func(e client.Entry) bool { return e.Name != hidden || !e.Target.IsDir() }
-	if !end || slices.ContainsFunc(entries, other) {
+	if err := g.emptyBucket(ctx, name, bucket); errors.Is(err, eggs.NotEmpty) || errors.Is(err, eggs.Conflict) {
 		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, name)
-	}
-	if len(entries) > 0 {
-		if err := g.removeUploads(ctx, name, bucket, entries[0].Target); err != nil {
-			return g.fail(err)
-		}
+	} else if err != nil {
+		return g.fail(err)
 	}
 	top, err := g.topDir(ctx)
 	if err == nil {

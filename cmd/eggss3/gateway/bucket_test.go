@@ -132,10 +132,10 @@ func TestBuckets(t *testing.T) {
 		}
 	}
 
-	_, err = c.Mkdir(bg, id, "dir", client.CreateOptions{})
-	require.NoError(t, err)
+	sub := memcluster.Mkdir(t, c, id, "dir")
+	put(t, c, sub, "object", "x")
 	wantCode(t, g.DeleteBucket(bg, "first"), s3err.ErrBucketNotEmpty)
-	require.NoError(t, c.Rmdir(bg, id, "dir"))
+	require.NoError(t, c.Unlink(bg, sub, "object", 0))
 	uploads, err := c.Mkdir(bg, id, hidden, client.CreateOptions{})
 	require.NoError(t, err)
 	_, err = c.Mkdir(bg, uploads.ID, "019b5757-0000-7000-8000-000000000000", client.CreateOptions{})

@@ -13,6 +13,9 @@ import (
 	"eggsfs/eggs"
 )
 
+// dirMode is the mode of the directories that lead to an object.
+const dirMode = 0o755
+
 // putFolder makes a directory an object. Kind NotExist or ReadOnly when it was removed meanwhile.
 func (g *Gateway) putFolder(ctx context.Context, o *newObject) (*client.Attr, error) {
 	bucket, err := g.bucket(ctx, o.bucket)
@@ -27,7 +30,7 @@ func (g *Gateway) putFolder(ctx context.Context, o *newObject) (*client.Attr, er
 		return nil, err
 	}
 	path := place{dirs: append(slices.Clone(o.at.dirs), o.at.name)}
-	dir, err := g.makeParent(ctx, bucket, path, owned(ctx, 0o755))
+	dir, err := g.makeParent(ctx, bucket, path, owned(ctx, dirMode))
 	if err != nil {
 		return nil, err
 	}
@@ -73,21 +76,25 @@ func (g *Gateway) replaceXattrs(ctx context.Context, a *client.Attr, x map[strin
 }
 
 // prune removes the last of some directories below a bucket, and those above it, as long as they are empty: S3 knows no
-// empty directories.
+// empty directories. It keeps one with another owner or mode than the next put of this account would give it.
 func (g *Gateway) prune(ctx context.Context, bucket eggs.InodeID, dirs []string) {
+	o := owned(ctx, dirMode)
 	for n := len(dirs) - 1; n >= 0; n-- {
-		dir, err := g.parent(ctx, bucket, place{dirs: dirs[:n]})
-		if err != nil || !g.removeEmpty(ctx, dir, dirs[n]) {
+		dir, e, err := g.at(ctx, bucket, place{dirs: dirs[:n], name: dirs[n]})
+		if a := e.Attr; err != nil || a == nil || a.Mode != o.Mode || a.UID != o.UID || a.GID != o.GID {
+			return
+		}
+		if !g.removeEmpty(ctx, dir, dirs[n]) {
 			return
 		}
 	}
 }
 
 // removeEmpty removes a directory if it is empty, is not an object, and has no settings of its own. It reports whether
-// it did.
+// it did. A directory in which a file is being written is not empty.
 func (g *Gateway) removeEmpty(ctx context.Context, dir eggs.InodeID, name string) bool {
 	e, err := g.c.Lookup(ctx, dir, name)
-	if err != nil || !e.Target.IsDir() || len(e.Attr.Xattrs) > 0 || e.Attr.Policies.SizeVT() > 0 {
+	if err != nil || !isPlainDir(e) {
 		return false
 	}
 	some, _, _, err := g.c.ReadDir(ctx, e.Target, 0, 1, false)

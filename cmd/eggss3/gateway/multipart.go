@@ -171,7 +171,7 @@ func like[T any](*T) *T { return new(T) }
 // writeSmall writes a file of a few bytes, unless there is one: Kind Exist.
 func (g *Gateway) writeSmall(ctx context.Context, dir eggs.InodeID, name string, b []byte, x map[string][]byte) error {
 	o := owned(ctx, 0o644)
-	o.Exclusive = true
+	o.IfAbsent, o.Unregistered = true, true
 	w, err := g.c.Create(ctx, dir, name, o)
 	if err != nil {
 		return err

@@ -157,7 +157,7 @@ func (g *Gateway) publish(ctx context.Context, u *upload, p place, in *s3.Comple
 	if err != nil {
 		return nil, err
 	}
-	dir, err := g.makeParent(ctx, u.bucket, p, owned(ctx, 0o755))
+	dir, err := g.makeParent(ctx, u.bucket, p, owned(ctx, dirMode))
 	switch {
 	case err != nil:
 		return nil, err

@@ -95,7 +95,9 @@ func (g *Gateway) storePart(
 		return unlessGone(err)
 	})
 	o := &newObject{at: place{name: partName(number)}, xattrs: map[string][]byte{}, body: b}
-	a, err := g.writeIn(ctx, u.dir, o, io.MultiReader(b, last), owned(ctx, 0o644))
+	options := owned(ctx, 0o644)
+	options.Unregistered = true // a part that is on its way must not keep its upload from being aborted
+	a, err := g.writeIn(ctx, u.dir, o, io.MultiReader(b, last), options)
 	switch {
 	case isGone(err):
 		return nil, checksum{}, s3err.GetNoSuchUploadErr(u.id)

@@ -21,7 +21,8 @@ import (
 	"eggsfs/internal/backoff"
 )
 
-// Limits of putting an object whose directory is removed meanwhile, since its last object was deleted.
+// Limits of putting a small object, whose directory may be removed meanwhile, since its last object was deleted. A
+// larger one registers in its directory, which prevents that.
 const (
 	heldBody = 1 << 20              // bytes of a body that is held in memory, so that it can be written again
 	putTries = 20                   // of such a body: half of them fail while others delete all the time
@@ -45,6 +46,7 @@ type newObject struct {
 	xattrs               map[string][]byte // without those that describe the contents
 	ifMatch, ifNoneMatch *string
 	body                 *body
+	read                 bool // the request's body was read from, and cannot be written again
 }
 
 // PutObject stores an object. It appears whole, with all that belongs to it, or not at all.
@@ -131,7 +133,7 @@ func (g *Gateway) put(ctx context.Context, o *newObject) (a *client.Attr, err er
 			a, err = g.write(ctx, o, o.body)
 		}
 		removed := errors.Is(err, eggs.NotExist) || errors.Is(err, eggs.ReadOnly)
-		if !removed && !errors.Is(err, errPutting) || held == nil || try == putTries {
+		if !removed && !errors.Is(err, errPutting) || held == nil && o.read || try == putTries {
 			if removed { // the client sends it again
 				err = eggs.Busy
 			}
@@ -158,7 +160,7 @@ func (g *Gateway) write(ctx context.Context, o *newObject, from io.Reader) (*cli
 	if err != nil {
 		return nil, err
 	}
-	parent, err := g.makeParent(ctx, bucket, o.at, owned(ctx, 0o755))
+	parent, err := g.makeParent(ctx, bucket, o.at, owned(ctx, dirMode))
 	if err == nil {
 		var a *client.Attr
 		if a, err = g.writeIn(ctx, parent, o, from, options); err == nil {
@@ -180,7 +182,7 @@ func (o *newObject) options(ctx context.Context, old client.Entry) (client.Creat
 		etag = etagOf(old.Attr)
 	}
 	options := owned(ctx, 0o644)
-	options.Exclusive = o.ifNoneMatch != nil
+	options.IfAbsent, options.Unregistered = o.ifNoneMatch != nil, o.body.length <= heldBody
 	if o.ifMatch != nil {
 		options.Replaces = old.Target
 	}
@@ -192,12 +194,10 @@ func (g *Gateway) writeIn(
 	ctx context.Context, dir eggs.InodeID, o *newObject, from io.Reader, options client.CreateOptions,
 ) (*client.Attr, error) {
 	w, err := g.c.Create(ctx, dir, o.at.name, options)
-	if errors.Is(err, eggs.Exist) {
-		return nil, g.nameTaken(ctx, dir, o.at.name)
-	}
 	if err != nil {
 		return nil, err
 	}
+	o.read = true
 	buf := copyBuffers.Get().(*[copySize]byte)
 	_, err = io.CopyBuffer(w, from, buf[:])
 	copyBuffers.Put(buf)
@@ -209,8 +209,8 @@ func (g *Gateway) writeIn(
 	if err != nil {
 		w.Abort()
 		switch {
-		case options.Exclusive && errors.Is(err, eggs.Exist):
-			err = s3err.GetPreconditionFailedErr(s3err.ConditionIfNoneMatch)
+		case options.IfAbsent && errors.Is(err, eggs.Exist):
+			err = g.nameTaken(ctx, dir, o.at.name)
 		case options.Replaces != 0 && errors.Is(err, eggs.Conflict):
 			err = s3err.GetPreconditionFailedErr(s3err.ConditionIfMatch)
 		}
@@ -228,7 +228,8 @@ func (g *Gateway) writeIn(
 	return &a, nil
 }
 
-// nameTaken is the error of an exclusive put when the name is taken: by an object, or by another put that may yet fail.
+// nameTaken is the error of a put with If-None-Match whose name is taken: by an object, or by an O_EXCL on a mount
+// whose file may never appear.
 func (g *Gateway) nameTaken(ctx context.Context, dir eggs.InodeID, name string) error {
 	if _, err := g.c.Lookup(ctx, dir, name); errors.Is(err, eggs.NotExist) {
 		return errPutting

@@ -19,6 +19,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
+	"eggsfs/client"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 )
@@ -103,11 +104,7 @@ func TestConditionalPutRace(t *testing.T) {
 			all.Go(func() {
 				in := putting(key, fmt.Sprint(i))
 				in.IfMatch, in.IfNoneMatch = match, noneMatch
-				began := time.Now()
 				_, errs[i] = g.PutObject(s.ctx, in)
-				if errors.Is(errs[i], errPutting) && time.Since(began) > (putTries-3)*putPause<<3 {
-					errs[i] = s3err.GetAPIError(s3err.ErrPreconditionFailed) // the winner took longer than all tries
-				}
 			})
 		}
 		all.Wait()
@@ -221,20 +218,66 @@ func TestFolders(t *testing.T) {
 	}
 }
 
-// TestDirectoryRemoved: a long put whose directory is removed meanwhile fails so that clients repeat it.
-func TestDirectoryRemoved(t *testing.T) {
+// TestDeleteSparesLongPut: deleting the last object of a directory does not remove it under a long put, which then
+// failed at its end.
+func TestDeleteSparesLongPut(t *testing.T) {
 	s := newStore(t)
-	s.put("a/b", "x")
-	in := putting("a/c", contentsOf(t, heldBody+1))
-	in.Body = io.MultiReader(in.Body, readerFunc(func([]byte) (int, error) {
-		s.delete("a/b")
-		return 0, io.EOF
-	}))
-	_, err := s.PutObject(s.ctx, in)
-	wantCode(t, err, s3err.ErrSlowDown)
-	if got := s.tree(); got != "" {
+	other := &store{TB: t, Gateway: gatewayTo(s.w, "/"), ctx: s.ctx}
+	for _, deleter := range []*store{s, other} {
+		s.put("a/b", "x")
+		contents := contentsOf(t, heldBody+1)
+		in := putting("a/c", contents)
+		in.Body = io.MultiReader(in.Body, readerFunc(func([]byte) (int, error) {
+			deleter.delete("a/b")
+			return 0, io.EOF
+		}))
+		_, err := s.PutObject(s.ctx, in)
+		require.NoError(t, err)
+		s.holds("a/c", contents)
+		deleter.delete("a/c")
+		if got := s.tree(); got != "" {
+			t.Error(got)
+		}
+	}
+}
+
+// TestPruneKeepsForeignDirectories: a directory with another owner or mode outlives its last object. It came back with
+// those of the account. It is removed with its bucket, and not before.
+func TestPruneKeepsForeignDirectories(t *testing.T) {
+	s := newStore(t)
+	for name, o := range map[string]client.CreateOptions{
+		"same": {Mode: 0o755, UID: 7, GID: 8}, "mode": {Mode: 0o700, UID: 7, GID: 8},
+		"uid": {Mode: 0o755, UID: 9, GID: 8}, "gid": {Mode: 0o755, UID: 7, GID: 9},
+	} {
+		_, err := s.c.Mkdir(bg, s.bucket, name, o)
+		require.NoError(t, err)
+		s.put(name+"/sub/object", "x")
+		s.delete(name + "/sub/object")
+	}
+	s.put("uid/sub/object", "x")
+	wantCode(t, s.DeleteBucket(s.ctx, "bkt"), s3err.ErrBucketNotEmpty)
+	s.delete("uid/sub/object")
+	if got := s.tree(); got != "gid/ mode/ uid/" {
 		t.Error(got)
 	}
+	memcluster.Mkdir(t, s.c, memcluster.Mkdir(t, s.c, s.bucket, "nested"), "empty")
+	require.NoError(t, s.DeleteBucket(s.ctx, "bkt"))
+}
+
+// TestStalledPutBlocksNobody: of two puts with If-None-Match the first to finish wins. The first to begin reserved the
+// key for as long as its body took.
+func TestStalledPutBlocksNobody(t *testing.T) {
+	s := newStore(t)
+	slow, fast := putting("a", contentsOf(t, heldBody+1)), putting("a", "fast")
+	slow.IfNoneMatch, fast.IfNoneMatch = pointer("*"), pointer("*")
+	slow.Body = io.MultiReader(slow.Body, readerFunc(func([]byte) (int, error) {
+		_, err := s.PutObject(s.ctx, fast)
+		require.NoError(t, err)
+		return 0, io.EOF
+	}))
+	_, err := s.PutObject(s.ctx, slow)
+	wantCode(t, err, s3err.ErrPreconditionFailed)
+	s.holds("a", "fast")
 }
 
 type readerFunc func(p []byte) (int, error)

@@ -172,7 +172,7 @@ func (g *Gateway) writeSettings(ctx context.Context, dir, bucket eggs.InodeID, s
 		return &eggs.Error{Op: "gateway.settings", Inode: bucket, Kind: eggs.Invalid, Err: err}
 	}
 	w, err := g.c.Create(ctx, dir, bucket.String(), client.CreateOptions{
-		Mode: 0o600, Exclusive: old == 0, Replaces: old,
+		Mode: 0o600, IfAbsent: old == 0, Unregistered: true, Replaces: old,
 	})
 	if err != nil {
 		return err

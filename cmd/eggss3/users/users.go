@@ -141,7 +141,7 @@ func (s *Store) Add(ctx context.Context, u User) error {
 	if err != nil {
 		return err
 	}
-	w, err := s.c.Create(ctx, dir, u.Access, client.CreateOptions{Mode: 0o600, Exclusive: true})
+	w, err := s.c.Create(ctx, dir, u.Access, client.CreateOptions{Mode: 0o600, IfAbsent: true, Unregistered: true})
 	if err != nil {
 		return err
 	}
