@@ -37,8 +37,8 @@ type Writer struct {
 var _ io.WriteCloser = (*Writer)(nil)
 
 // Create begins a file. If there is one of that name, [Writer.Close] replaces its content, and the file keeps its
-// permissions and owner. A new file has the permissions 0644.
-func (f *FS) Create(name string) (*Writer, error) { return f.create(name, 0o644) }
+// permissions and owner. A new file has the permissions 0644. Until Close or Abort its directory is not empty.
+func (f *FS) Create(name string) (*Writer, error) { return f.create(name, options(0o644)) }
 
 // CreateExclusive is Create that fails with [fs.ErrExist] if the name is taken, also by a file that another caller has
 // begun with CreateExclusive. So of many callers one succeeds.
@@ -54,7 +54,9 @@ func (f *FS) CreateExclusive(name string) (*Writer, error) {
 
 // WriteFile writes a file as [FS.Create] does. A new file has the permissions perm.
 func (f *FS) WriteFile(name string, data []byte, perm fs.FileMode) error {
-	w, err := f.create(name, perm)
+	o := options(perm)
+	o.Unregistered = true // the content is complete, and is linked at once
+	w, err := f.create(name, o)
 	if err != nil {
 		return err
 	}
@@ -65,12 +67,11 @@ func (f *FS) WriteFile(name string, data []byte, perm fs.FileMode) error {
 	return w.Close()
 }
 
-func (f *FS) create(name string, perm fs.FileMode) (*Writer, error) {
+func (f *FS) create(name string, o client.CreateOptions) (*Writer, error) {
 	dir, last, old, err := f.resolve(name)
 	if err != nil {
 		return nil, f.fail("create", name, err)
 	}
-	o := options(perm)
 	if old != nil {
 		o.Mode, o.UID, o.GID = old.Mode&^(syscall.S_ISUID|syscall.S_ISGID), old.UID, old.GID
 	}

@@ -65,6 +65,7 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 				// Package eggsfs would follow a symlink that has the name, and keep the permissions of a file.
 				w, err := c.Create(ctx, dir.ID, path.Base(name), client.CreateOptions{
 					Mode: mode, UID: uint32(os.Getuid()), GID: uint32(os.Getgid()), Exclusive: exclusive,
+					Unregistered: isSmall(size),
 				})
 				if err == nil {
 					err = o.put(ctx, w, in, path.Base(name), size)
@@ -77,6 +78,13 @@ To resume or repeat a copy, use "put -r DIR/. PATH", which always copies to PATH
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "copy directories recursively")
 	return cmd
 }
+
+// smallFile is the size in bytes up to which a file is uploaded without a registration in its directory. That would
+// cost as much as the upload, which is too brief to need the protection.
+const smallFile = 1 << 20
+
+// isSmall reports whether a file of that size needs no registration. A negative size is unknown.
+func isSmall(size int64) bool { return size >= 0 && size <= smallFile }
 
 // checkSources fails for what can't be one of several local sources.
 func checkSources(sources []string, recursive bool) error {

@@ -211,6 +211,7 @@ func (t *putTree) put(ctx context.Context, from, name string, to target) error {
 			return nil
 		}
 	}
+	o.Unregistered = isSmall(st.Size())
 	w, err := t.c.Create(ctx, to.id, name, o)
 	if err != nil {
 		return errorAt(at, err)
