@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/spool"
 	"eggsfs/wire"
 )
 
@@ -110,6 +111,33 @@ func TestOpenFileFollowsQuota(t *testing.T) {
 		time.Sleep(time.Second)
 		m.fails("write", tryWrite(h, 1, 100), eggs.Quota)
 	})
+}
+
+// TestRefusedPublishKeepsBytes: another machine fills the quota before the close. The content becomes an unfinished
+// version, wherever the mount had it, and restoring that needs space in the quota.
+func TestRefusedPublishKeepsBytes(t *testing.T) {
+	const quota = 3 * spool.MinMemory
+	for _, changeable := range []bool{false, true} {
+		runInCluster(t, client.Options{}, quotaOf(2*quota, changeable), func(m *clusterFS) {
+			sizes, open := map[string]int{"memory": 10, "stream": quota / 2, "overlay": quota / 2}, map[string]*Handle{}
+			for name, size := range sizes {
+				open[name] = m.open(name, unix.O_WRONLY)
+				m.ok(tryWrite(open[name], 0, size))
+			}
+			m.ok(tryWrite(open["overlay"], 0, 1))
+			m.put("filler", strings.Repeat("f", 2*quota))
+			for name, h := range open {
+				m.fails("close of "+name, h.Flush(Caller{}, 0), eggs.Quota)
+				if changeable { // its RELEASE tries again
+					h.Release()
+				} else {
+					defer h.Release()
+				}
+				m.has(name, "", strings.Repeat("x", sizes[name]))
+			}
+			m.fails("undelete", m.other.Restore(m.ctx, "/memory", client.Restore{}), eggs.Quota)
+		})
+	}
 }
 
 // TestFullDisksFailWrite: a write fails if the file needs blocks and no disk accepts them. Disks that are down may come
