@@ -30,6 +30,9 @@ const (
 	logQuota      = 120 // lines per log
 	placeQuota    = 40  // versions per file
 	maxRounds     = 3   // changes between open(2) and close(2)
+
+	// growingAfter is how long a file must be open before a mount may publish it between two writes, as a growing file.
+	growingAfter = 5 * time.Second
 )
 
 // changes is the workload for changeable files. All mounts append lines to logs concurrently. They modify other files
@@ -250,11 +253,14 @@ func (s *session) edit(f *place) {
 	rounds := 1 + s.rng.IntN(maxRounds)
 	for i := range rounds {
 		q := request{Op: "edit", Seed: s.rng.Uint64(), Size: len(plain)}
+		var steps []history.Event // the content after each edit
 		for _, x := range editsOf(q.Seed, q.Size) {
 			plain = x.plain(plain)
+			ev := s.event("change", f.key)
+			ev.Size, ev.Sum = int64(len(plain)), crc64.Checksum(plain, table)
+			steps = append(steps, ev)
 		}
-		ev := s.event("change", f.key)
-		ev.Size, ev.Sum = int64(len(plain)), crc64.Checksum(plain, table)
+		ev, begin := steps[len(steps)-1], s.e.Recorder.Now()
 		err := s.e.record(ev, func(_ context.Context, ev *history.Event) error {
 			_, err := s.ask(q)
 			ev.Flag = err != nil && !mountDied(err)
@@ -265,6 +271,12 @@ func (s *session) edit(f *place) {
 			ev.Flag = ev.Flag || err != nil && s.e.StoppedSince(s.mount, opened)
 			return err
 		})
+		if time.Since(opened) >= growingAfter {
+			for _, step := range steps[:len(steps)-1] {
+				step.Begin, step.Outcome = begin, history.Unknown
+				s.e.Recorder.Add(step)
+			}
+		}
 		if err != nil {
 			s.close()
 			f.left.Store(0) // this change may still be published, and would overwrite later ones
