@@ -38,6 +38,9 @@ func (r *run) checkFinalState(ctx context.Context) {
 			r.expect(w.Name()+": final state", "", err)
 		}
 	}
+	if r.onlySharing() { // the clients of other workloads may die without a watchdog, and keep theirs for an hour
+		r.expect("registrations", "none is left", r.noRegistrations(fctx))
+	}
 	r.expect("fsck", "metadata and disks fit together", r.fsck(fctx))
 	r.phase("final", begin)
 	r.expect("panics", "no node has panicked", r.panics())

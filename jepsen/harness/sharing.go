@@ -1,7 +1,10 @@
 package harness
 
 import (
+	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"eggsfs/jepsen/check"
 	"eggsfs/jepsen/history"
@@ -15,6 +18,23 @@ func (r *run) onlySharing() bool {
 }
 
 func (r *run) writesBehind(mount int) bool { return r.o.WriteBehind || r.o.OneBehind && mount == 0 }
+
+// unregisterLimit is how long mounts have to end their registrations after the last program has ended. They do that
+// after a second, and find forgotten ones by a heartbeat every 5 s.
+const unregisterLimit = 30 * time.Second
+
+// noRegistrations waits until no client is registered in any directory.
+func (r *run) noRegistrations(ctx context.Context) error {
+	for end := time.Now().Add(unregisterLimit); ; time.Sleep(time.Second) {
+		left, err := r.clients[0].Registrations(ctx)
+		if err != nil || len(left) == 0 {
+			return err
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("%d are left %s after the last program has ended: %+v", len(left), unregisterLimit, left)
+		}
+	}
+}
 
 // faultEvents describes faults to the checkers, by their effect on the mounts.
 func faultEvents(faults []nemesis.Injected) []history.Event {
