@@ -26,12 +26,12 @@ const unregisterLimit = 30 * time.Second
 // noRegistrations waits until no client is registered in any directory.
 func (r *run) noRegistrations(ctx context.Context) error {
 	for end := time.Now().Add(unregisterLimit); ; time.Sleep(time.Second) {
-		left, err := r.clients[0].Registrations(ctx)
+		left, err := r.clients[0].Registrations(ctx, 0, 0)
 		if err != nil || len(left) == 0 {
 			return err
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("%d are left %s after the last program has ended: %+v", len(left), unregisterLimit, left)
+			return fmt.Errorf("%d are left %s after the last program has ended: %v", len(left), unregisterLimit, left)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import errno
 import fcntl
 import json
 import os
+import re
 import sys
 import time
 
@@ -372,6 +373,8 @@ class Tail(Program):
     """Writes a file as `job > out` does, or follows one with tail(1)."""
 
     tail = None
+    # A message that is not about the file's first appearance.
+    failure = re.compile(r"^tail: (?!.*(--retry|No such file|has appeared)).*\n", re.MULTILINE)
 
     def open(self, q):
         fd = os.open(q["name"], os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
@@ -391,12 +394,16 @@ class Tail(Program):
 
             self.exit()
             command = ["tail", "-n", "+1", "-f", "--retry", q["to"]]
-            self.tail = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0)
+            env = {"PATH": os.environ["PATH"], "LC_ALL": "C"}
+            self.tail = subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0)
             os.set_blocking(self.tail.stdout.fileno(), False)
+            os.set_blocking(self.tail.stderr.fileno(), False)
             self.printed = b""
-        if self.tail.poll() is not None:
-            raise OSError(errno.EIO, self.tail.stderr.read().decode())
         self.printed += self.tail.stdout.readall() or b""
+        # After an error tail opens the file again, and prints it from the start.
+        said = (self.tail.stderr.readall() or b"").decode()
+        if self.tail.poll() is not None or self.failure.search(said):
+            raise OSError(errno.EIO, said)
         return parse(self.printed[: len(self.printed) // LINE * LINE])
 
     def exit(self):
