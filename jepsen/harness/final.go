@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"eggsfs/jepsen/cluster"
@@ -31,13 +32,7 @@ func (r *run) checkFinalState(ctx context.Context) {
 	begin = r.rec.Now()
 	fctx, cancel := context.WithTimeout(ctx, finalLimit)
 	defer cancel()
-	for i, w := range r.loads {
-		r.say("final state of %s", w.Name())
-		r.envs[i].Faults = faultEvents(r.rep.Faults)
-		if err := w.Final(fctx, r.envs[i]); err != nil {
-			r.expect(w.Name()+": final state", "", err)
-		}
-	}
+	r.recordFinalStates(fctx)
 	if r.onlySharing() { // the clients of other workloads may die without a watchdog, and keep theirs for an hour
 		r.expect("registrations", "none is left", r.noRegistrations(fctx))
 	}
@@ -53,6 +48,25 @@ func (r *run) checkFinalState(ctx context.Context) {
 	}
 	r.expect("nothing left", "after removal and collection nothing is left, in shards or on disks", r.empty(ctx))
 	r.phase("empty", begin)
+}
+
+// recordFinalStates calls Final of each workload. The sharing workloads mostly wait in it, so they do that together.
+func (r *run) recordFinalStates(ctx context.Context) {
+	errs := make([]error, len(r.loads))
+	var wg sync.WaitGroup
+	for i, w := range r.loads {
+		r.say("final state of %s", w.Name())
+		r.envs[i].Faults = faultEvents(r.rep.Faults)
+		if wg.Go(func() { errs[i] = w.Final(ctx, r.envs[i]) }); !workload.Shares(w.Name()) {
+			wg.Wait()
+		}
+	}
+	wg.Wait()
+	for i, err := range errs {
+		if err != nil {
+			r.expect(r.loads[i].Name()+": final state", "", err)
+		}
+	}
 }
 
 // panics looks for a panic in the nodes' logs: after a restart nothing else would show it.
