@@ -44,16 +44,17 @@ func (r *testMount) content(id eggs.InodeID) string {
 }
 
 // TestChangeInPlace: what a local disk allows with a finished file works, the inode stays, and the other mount sees
-// each close.
+// each close. That mount opens the file for writing, since a reader would keep its version until its late RELEASE.
 func TestChangeInPlace(t *testing.T) {
 	r := newChangeable(t)
 	r.sh(`echo one > f; stat -c %i f > /tmp/ino.$$; i=$(cat /tmp/ino.$$); rm /tmp/ino.$$
 		echo two >> f; test "$(cat f)" = "$(printf 'one\ntwo')"
 		sed -i s/one/ONE/ f; printf XY | dd of=f bs=1 seek=1 conv=notrunc status=none
-		test "$(cat "$O/f")" = "$(printf 'OXY\ntwo')"
+		test "$(cat <> "$O/f")" = "$(printf 'OXY\ntwo')"
 		i=$(stat -c %i f); echo three >> f; test $i = $(stat -c %i f); test $i = $(stat -c %i "$O/f")
-		echo new > f; test $i = $(stat -c %i f); test "$(cat "$O/f")" = new
-		truncate -s 2 f; test "$(cat "$O/f")" = ne; truncate -s 0 f; test ! -s "$O/f"; test $i = $(stat -c %i "$O/f")
+		echo new > f; test $i = $(stat -c %i f); test "$(cat <> "$O/f")" = new
+		truncate -s 2 f; test "$(cat <> "$O/f")" = ne; truncate -s 0 f; test ! -s "$O/f"
+		test $i = $(stat -c %i "$O/f")
 		chmod 600 f; echo x >> f; test $(stat -c %a "$O/f") = 600; setfattr -n user.a -v b f; echo y >> f
 		getfattr -d "$O/f" | grep -q 'user.a="b"'`)
 	if got := r.sh(`getfattr -d -m - "$O/f"`); strings.Contains(got, "system") {

@@ -48,7 +48,9 @@ func (f *changeable) isContinuedBy(newer *client.Attr) (bool, error) {
 	n := min(size, sampleBytes)
 	mine, theirs := make([]byte, n), make([]byte, n)
 	for _, off := range []int64{size - n, 0} {
-		if _, err := f.body.Read(mine, off); err != nil {
+		if _, err := f.body.Read(mine, off); eggs.KindOf(err) == eggs.NotExist {
+			return false, nil // the collector has removed the readers' version, which must not block the name
+		} else if err != nil {
 			return false, err
 		}
 		if _, err := r.ReadAt(theirs, off); err != nil && err != io.EOF {

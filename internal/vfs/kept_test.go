@@ -77,6 +77,11 @@ func TestReaderOfEarlierRelease(t *testing.T) {
 			m.ok(err)
 			m.reads(h, old+"more")
 		}
+
+		// The name stays usable when the collector has removed the reader's version.
+		m.second().appendLine("f", "")
+		m.once("Read", func() error { return eggs.NotExist })
+		m.reads(m.open("f", unix.O_RDONLY), old+"MORE!")
 	})
 }
 
