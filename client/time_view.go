@@ -251,3 +251,16 @@ func (p *timeView) SetPolicy(_ context.Context, dir eggs.InodeID, _ *wire.Polici
 func (p *timeView) Create(_ context.Context, dir eggs.InodeID, name string, _ CreateOptions) (Writer, error) {
 	return nil, fail("Create", dir, name, eggs.ReadOnly)
 }
+
+// SharesLocks reports false: nothing in a snapshot changes.
+func (p *timeView) SharesLocks() bool { return false }
+
+func (p *timeView) SetLocks(context.Context, eggs.InodeID, string, LockKind, []LockRange) (*LockConflict, error) {
+	return nil, errLocalLocks
+}
+
+func (p *timeView) TestLock(context.Context, eggs.InodeID, string, LockKind, LockRange) (*LockConflict, error) {
+	return nil, errLocalLocks
+}
+
+func (p *timeView) CheckLocks(context.Context, eggs.InodeID) error { return nil }

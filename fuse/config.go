@@ -36,6 +36,9 @@ type Config struct {
 	// Settings are whatever the caller wants ReadSettings to report about the mount.
 	Settings map[string]string
 
+	// LocalLocks keeps the locks of flock(2) and fcntl(2) within the mount, so that they need no requests.
+	LocalLocks bool
+
 	NoSymFollow bool     // do not follow symlinks on the mount; as root only
 	Labels      []string // options for SELinux, such as context=…; left out where it is not in use
 

@@ -113,6 +113,7 @@ func newFileSystem(c Config, backend vfs.Backend) *fileSystem {
 		Backend: backend, Kernel: f, Processes: f.procs, Logger: c.Logger, Root: c.Root,
 		Limits: &f.limits, ChangeMax: c.ChangeMax, Cache: f.cache,
 		FileTimeout: c.FileTimeout, NegativeTimeout: c.NegativeTimeout, DirTimeout: c.DirTimeout,
+		LocalLocks: c.LocalLocks, ReadOnly: f.isReadOnly,
 		PollInterval: c.pollInterval, ShutdownLimit: c.shutdownLimit,
 	})
 	f.shutdown = sync.OnceValue(func() error { return f.vfs.Shutdown(f.gate.close) })

@@ -1,6 +1,8 @@
 package fuse
 
 import (
+	"slices"
+	"strings"
 	"syscall"
 
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
@@ -15,20 +17,29 @@ func lockOf(in *gofuse.LkIn) vfs.Lock {
 	}
 }
 
+// lockStatus is statusOf for the errors of locks, some of which are an errno already.
+func lockStatus(err error) gofuse.Status {
+	if errno, ok := err.(syscall.Errno); ok {
+		return gofuse.Status(errno)
+	}
+	return statusOf(err)
+}
+
 // GetLk answers fcntl(2) with F_GETLK: which lock conflicts.
-func (f *fileSystem) GetLk(_ <-chan struct{}, in *gofuse.LkIn, out *gofuse.LkOut) gofuse.Status {
+func (f *fileSystem) GetLk(cancel <-chan struct{}, in *gofuse.LkIn, out *gofuse.LkOut) gofuse.Status {
 	h := f.handles.get(in.Fh).file
 	if h == nil {
 		return gofuse.EBADF
 	}
 	out.Lk = gofuse.FileLock{Typ: syscall.F_UNLCK}
-	if l, ok := h.TestLock(lockOf(in)); ok {
+	l, found, err := h.TestLock(cancel, lockOf(in))
+	if found {
 		out.Lk = gofuse.FileLock{Start: l.Start, End: l.End, Typ: syscall.F_RDLCK, Pid: l.PID}
 		if l.Write {
 			out.Lk.Typ = syscall.F_WRLCK
 		}
 	}
-	return gofuse.OK
+	return lockStatus(err)
 }
 
 // SetLk locks or unlocks without waiting.
@@ -41,14 +52,25 @@ func (f *fileSystem) SetLkw(cancel <-chan struct{}, in *gofuse.LkIn) gofuse.Stat
 	return f.setLock(cancel, in, true)
 }
 
+// setLock does not count as a request in progress while it waits for a lock: the shutdown would wait for it.
 func (f *fileSystem) setLock(cancel <-chan struct{}, in *gofuse.LkIn, wait bool) gofuse.Status {
 	h := f.handles.get(in.Fh).file
 	switch {
 	case h == nil:
 		return gofuse.EBADF
 	case in.Lk.Typ == syscall.F_UNLCK:
-		h.Unlock(lockOf(in))
-		return gofuse.OK
+		return f.gated(unmeasured, func() gofuse.Status { return lockStatus(h.Unlock(lockOf(in))) })
+	case f.gate.closed.Load():
+		return refused
 	}
-	return gofuse.Status(h.Lock(cancel, lockOf(in), wait))
+	return lockStatus(h.Lock(cancel, lockOf(in), wait))
+}
+
+// isReadOnly reports whether the mount was started read-only, and has not been remounted for writing.
+func (f *fileSystem) isReadOnly() bool {
+	if !f.config.ReadOnly {
+		return false
+	}
+	top := topMount(f.config.Mountpoint)
+	return top == nil || slices.Contains(strings.Split(top.VFSOptions, ","), "ro")
 }

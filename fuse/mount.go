@@ -68,6 +68,7 @@ func Mount(c Config) (*Mounted, error) {
 	if err := clearDead(path, c.Logger); err != nil {
 		return nil, err
 	}
+	c.Mountpoint = path
 	f := newFileSystem(c, backend)
 	server, err := serve(f, path, &c)
 	if err != nil {

@@ -101,6 +101,7 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&s.snapshot, "snapshot", "", "show the tree as it was at this TIME, read-only")
 	f.BoolVar(&s.writeBehind, "write-behind", false,
 		"acknowledge metadata changes and small files before they are durable; fsync(2) waits")
+	f.BoolVar(&m.LocalLocks, "local-locks", false, "keep flock(2) and fcntl(2) locks within this mount")
 	f.DurationVar(&m.FileTimeout, "file-timeout", 0,
 		"how long the kernel caches names and attributes of files")
 	f.DurationVar(&m.NegativeTimeout, "negative-timeout", 0, "how long the kernel caches failed lookups")

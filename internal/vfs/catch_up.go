@@ -65,4 +65,4 @@ func (f *changeable) sharesLocksWith(newer *client.Attr) bool {
 func (f *changeable) isLocked() bool { return f.fs.locks.held(f.fs.inodes.openName(f.node)) }
 
 // locksAreLocal reports whether other mounts do not see this mount's locks.
-func (f *changeable) locksAreLocal() bool { return true }
+func (f *changeable) locksAreLocal() bool { return f.fs.locks.areLocal() }

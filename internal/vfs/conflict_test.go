@@ -66,13 +66,10 @@ func (m *testFS) once(op string, do func() error) {
 	})
 }
 
-// lockFile takes a flock(2), and catches up.
+// lockFile takes a flock(2).
 func (m *testFS) lockFile(h *Handle) {
 	m.t.Helper()
-	if errno := h.Lock(nil, Lock{Owner: 1, Write: true, Flock: true}, false); errno != 0 {
-		m.t.Fatal(errno)
-	}
-	m.ok(h.file.catchUp(m.ctx, false))
+	m.tryLock(h, flock(1, true), nil)
 }
 
 // TestMerge: two mounts change a file at once. The other mount publishes first, either before this one's close or

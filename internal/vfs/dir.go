@@ -118,7 +118,7 @@ func (fs *FS) checkNoNewFiles(ctx context.Context, at dentry, other eggs.InodeID
 func (fs *FS) Rename(
 	ctx context.Context, c Caller, oldDir eggs.InodeID, oldName string, newDir eggs.InodeID, newName string,
 	flags uint32,
-) error {
+) (err error) {
 	if err := fs.paths.check(ctx, c.PID, oldDir, newDir); err != nil {
 		return err
 	}
@@ -127,13 +127,18 @@ func (fs *FS) Rename(
 	switch flags {
 	case 0, unix.RENAME_NOREPLACE:
 	case unix.RENAME_EXCHANGE:
-		return fs.exchange(from, to, c.PID)
+		return fs.exchange(ctx, from, to, c.PID)
 	default:
 		return eggs.Invalid
 	}
 	if len(newName) > eggs.MaxName {
 		return eggs.NameTooLong
 	}
+	renamed, err := fs.locks.beforeRename(ctx, from, to)
+	if err != nil {
+		return err
+	}
+	defer func() { renamed(err) }()
 	f, over := fs.visible(from, c.PID)
 	other, _ := fs.visible(to, c.PID)
 	if noReplace && other != nil && other != f {
@@ -172,7 +177,7 @@ func (fs *FS) Rename(
 
 // exchange swaps what two names have. Between two directories that would have to be atomic over two shards, which is
 // not supported; and a file that is still unpublished cannot be exchanged.
-func (fs *FS) exchange(a, b dentry, pid uint32) error {
+func (fs *FS) exchange(ctx context.Context, a, b dentry, pid uint32) (err error) {
 	if a.dir != b.dir {
 		return eggs.CrossDir
 	}
@@ -180,6 +185,13 @@ func (fs *FS) exchange(a, b dentry, pid uint32) error {
 		if f, _ := fs.visible(at, pid); f != nil && f.info().unpublished {
 			return eggs.Busy
 		}
+	}
+	for _, move := range [][2]dentry{{a, b}, {b, a}} {
+		renamed, failed := fs.locks.beforeRename(ctx, move[0], move[1])
+		if failed != nil {
+			return failed
+		}
+		defer func() { renamed(err) }()
 	}
 	locked, err := fs.lockFiles([]dentry{a, b})
 	defer locked.unlock()

@@ -141,9 +141,14 @@
 //
 // # File locks
 //
-// The locks of flock(2) and fcntl(2) are local to a mount (locks.go). They belong to a name and not to an inode
-// (open_names.go), since a lock file that is overwritten gets another inode. So all versions that are open by one name
-// have the same locks. A rename takes them along. A file that is renamed over another one has its own.
+// The locks of flock(2) and fcntl(2) belong to a name and not to an inode (open_names.go), since a lock file that is
+// overwritten gets another inode. So all versions that are open by one name have the same locks. A rename takes them
+// along. A file that is renamed over another one has its own.
+//
+// The mount has the table of its processes (locks.go). The cluster has a share for each file, which covers its locks at
+// all times (lock_share.go), as the union for each name (lock_cluster.go). Before a lock for writing ends, the file and
+// the others of its directory are published, and after a lock is won they catch up (lock_data.go). After an eviction
+// the handles that had locks fail until they are closed (lock_eviction.go).
 //
 // A lock of fcntl(2) ends with the FLUSH of its process, after what was written is published. So every close sends a
 // FLUSH, also of a file that is only read. A lock of flock(2) ends with RELEASE, which comes after close(2) has
@@ -161,6 +166,7 @@
 //
 // # Lock order
 //
+// fileLocks.turn (held while a file's locks change; across the network), then
 // pageCache.mu (held while the kernel drops pages), then file.io (content and publishing; held across the network; of
 // several files in the order of their nodes), then inodeTable.mu (names and states; held briefly), then file.meta
 // (attributes; held briefly). A lock that is held across the network is an ioMutex.

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -19,6 +20,7 @@ type Backend interface {
 	client.API
 	client.Syncer
 	client.Tracker
+	client.Locker
 	// FreshPolicies is Policies without the client's cache.
 	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
 	// NewCharge returns the charge of a file in its quotas, which may be nil.
@@ -72,6 +74,9 @@ type Config struct {
 	ChangeMax int64            // the largest changeable file that may be opened for a change, in bytes
 	Cache     *filecache.Cache // published files are read through it; default none
 
+	LocalLocks bool        // locks exclude only the processes of this mount; default: those of all mounts
+	ReadOnly   func() bool // the mount is read-only now, and so has local locks; default: it is not
+
 	// How long the kernel may cache files, absent names and directories; default not at all.
 	FileTimeout, NegativeTimeout, DirTimeout time.Duration
 
@@ -120,6 +125,7 @@ func New(c Config) *FS {
 		outcome: outcome{unsaved: map[*file]bool{}, losses: map[*file]error{}},
 	}
 	fs.paths, fs.unsettled.fs = newPathCheck(fs), fs
+	fs.locks.init(fs)
 	go fs.pollLoop()
 	return fs
 }
@@ -131,7 +137,7 @@ func (fs *FS) Context() context.Context { return fs.ctx }
 func (fs *FS) Close() { fs.cancel() }
 
 // Sync waits until all changes that write-behind has acknowledged are durable.
-func (fs *FS) Sync() error { return fs.client.Sync(fs.ctx) }
+func (fs *FS) Sync() error { return cmp.Or(fs.client.Sync(fs.ctx), fs.locks.takeLoss()) }
 
 // Stats are the counters of an FS.
 type Stats struct {

@@ -192,7 +192,7 @@ func TestLockOfOverwrittenVersion(t *testing.T) {
 		}
 		first := m.appendLine("L", "pid")
 		holder := m.open("L", unix.O_RDONLY)
-		if errno := holder.Lock(nil, Lock{Owner: 1, Write: true, Flock: true}, false); errno != 0 {
+		if errno := holder.Lock(nil, Lock{Owner: 1, Write: true, Flock: true}, false); errno != nil {
 			m.t.Fatal(errno)
 		}
 		second := overwrite(first)

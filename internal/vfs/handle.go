@@ -24,6 +24,8 @@ type Handle struct {
 	inode     *inode
 	name      *openName
 	keepCache bool
+	snapshot  bool        // it reads a file of a snapshot
+	hasLocked atomic.Bool // a lock was asked for through it
 	direct    atomic.Bool
 	closed    atomic.Int64 // when one of its descriptors was last closed, in ns since 1970; or releasing
 
@@ -80,6 +82,9 @@ func (h *Handle) Published() eggs.InodeID {
 // Read reads at an offset, and returns fewer bytes than p holds at the end of the file. They are in p[:n], unless
 // there is a view, which the caller must release.
 func (h *Handle) Read(p []byte, off int64) (n int, view *client.View, err error) {
+	if err := h.checkLocks(); err != nil {
+		return 0, nil, err
+	}
 	switch f, err := h.fs.fileFor(h); {
 	case err != nil:
 		return 0, nil, err
@@ -102,6 +107,9 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	f := h.file
 	if f == nil {
 		return ErrNotWritable
+	}
+	if err := h.checkLocks(); err != nil {
+		return err
 	}
 	if err := f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback, writeback); err != nil {
 		if writeback {
@@ -130,6 +138,9 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 	case mode&^(zeroes|unix.FALLOC_FL_KEEP_SIZE) != 0 || off < 0 || n < 0 || off+n < 0:
 		return eggs.Unsupported
 	}
+	if err := h.checkLocks(); err != nil {
+		return err
+	}
 	if err := f.admitRange(mode, off+n); err != nil {
 		return err
 	}
@@ -151,6 +162,9 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 // machine for two hours: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version,
 // unless it is a stream that is too large to be sent again each time.
 func (h *Handle) Fsync() error {
+	if err := h.checkLocks(); err != nil {
+		return err
+	}
 	h.fs.unsettled.settleFile(h.file)
 	switch f, err := h.fs.fileFor(h); {
 	case err != nil:
@@ -163,14 +177,14 @@ func (h *Handle) Fsync() error {
 
 // Flush is the close(2) of one descriptor. It publishes the file if the rule says so, and then releases the fcntl(2)
 // locks of lockOwner.
-func (h *Handle) Flush(c Caller, lockOwner uint64) error {
+func (h *Handle) Flush(c Caller, lockOwner uint64) (err error) {
 	h.closed.Store(time.Now().UnixNano())
-	defer h.fs.locks.closed(h.name, lockOwner)
+	defer func() { err = cmp.Or(err, h.fs.locks.closed(h, c, lockOwner)) }()
 	if !h.publishes {
 		return nil
 	}
 	h.fs.unsettled.settleFile(h.file)
-	err := h.file.flush(h, c.PID)
+	err = h.file.flush(h, c.PID)
 	h.file.mode().dropStalePages(true)
 	return err
 }

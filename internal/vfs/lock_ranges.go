@@ -1,6 +1,15 @@
 package vfs
 
-import "slices"
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"eggsfs/client"
+)
+
+// lastByte is the end of a lock of a whole file.
+const lastByte = math.MaxInt64
 
 // Lock is an advisory lock on a range of bytes.
 type Lock struct {
@@ -64,4 +73,70 @@ func (r lockRanges) with(l fileLock) lockRanges {
 		return true
 	})
 	return append(next, l)
+}
+
+func (l Lock) bytes() client.LockRange {
+	return client.LockRange{Start: l.Start, End: l.End, Write: l.Write}
+}
+
+// union returns what the locks are to another mount.
+func (r lockRanges) union() lockUnion {
+	list := make(lockUnion, len(r))
+	for i, x := range r {
+		list[i] = x.bytes()
+	}
+	return list.plus()
+}
+
+// lockUnion is locks without their owners: sorted, disjoint, and as few as possible.
+type lockUnion []client.LockRange
+
+// wholeFile excludes every other lock of its kind.
+var wholeFile = client.LockRange{End: lastByte, Write: true}
+
+// plus returns the union with more ranges, in any order. A lock for writing prevails.
+func (u lockUnion) plus(more ...client.LockRange) (union lockUnion) {
+	type edge struct {
+		at           uint64
+		locks, write int // how many begin here; negative: have ended
+	}
+	var edges []edge
+	for _, r := range slices.Concat(u, more) {
+		write := 0
+		if r.Write {
+			write = 1
+		}
+		edges = append(edges, edge{r.Start, 1, write}, edge{r.End + 1, -1, -write})
+	}
+	slices.SortFunc(edges, func(a, b edge) int { return cmp.Compare(a.at, b.at) })
+	var open edge
+	for _, e := range edges {
+		if open.locks > 0 && e.at > open.at {
+			if n := len(union) - 1; n >= 0 && union[n].End+1 == open.at && union[n].Write == (open.write > 0) {
+				union[n].End = e.at - 1
+			} else {
+				union = append(union, client.LockRange{Start: open.at, End: e.at - 1, Write: open.write > 0})
+			}
+		}
+		open = edge{e.at, open.locks + e.locks, open.write + e.write}
+	}
+	return union
+}
+
+// covers reports whether the union is at least as strong as all of the ranges.
+func (u lockUnion) covers(ranges ...client.LockRange) bool { return slices.Equal(u, u.plus(ranges...)) }
+
+// writes returns the locks for writing.
+func (u lockUnion) writes() lockUnion {
+	return slices.DeleteFunc(slices.Clone(u), func(r client.LockRange) bool { return !r.Write })
+}
+
+// against returns the first of the ranges that conflicts with another mount's lock.
+func (u lockUnion) against(other client.LockRange) client.LockRange {
+	for _, r := range u {
+		if (r.Write || other.Write) && r.Start <= other.End && other.Start <= r.End {
+			return r
+		}
+	}
+	return wholeFile
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"eggsfs/client"
 	"eggsfs/internal/testing/seed"
 )
 
@@ -93,6 +94,40 @@ func TestRangesByByte(t *testing.T) {
 		}
 		if r.show() != want.show() {
 			t.Fatalf("step %d: %s, want %s", step, r.show(), want.show())
+		}
+	}
+}
+
+// TestUnion compares unions with one flag for each byte.
+func TestUnion(t *testing.T) {
+	rng := seed.Rand(t, 0)
+	for range 500 {
+		var u lockUnion
+		var want [24]int // 1: read, 2: write
+		for range rng.IntN(6) {
+			r := client.LockRange{Start: rng.Uint64N(24), Write: rng.IntN(2) == 0}
+			r.End = r.Start + rng.Uint64N(24-r.Start)
+			covered, level := true, map[bool]int{false: 1, true: 2}[r.Write]
+			for i := r.Start; i <= r.End; i++ {
+				covered, want[i] = covered && want[i] >= level, max(want[i], level)
+			}
+			if u.covers(r) != covered {
+				t.Fatalf("%v covers %v: got %t", u, r, !covered)
+			}
+			u = u.plus(r)
+		}
+		var minimal lockUnion
+		for i, level := range want {
+			switch {
+			case level == 0:
+			case i > 0 && want[i-1] == level:
+				minimal[len(minimal)-1].End++
+			default:
+				minimal = append(minimal, client.LockRange{Start: uint64(i), End: uint64(i), Write: level == 2})
+			}
+		}
+		if !slices.Equal(u, minimal) {
+			t.Fatalf("got %v, want %v", u, minimal)
 		}
 	}
 }

@@ -2,42 +2,74 @@ package vfs
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 // The kernel sends RELEASE, which ends a flock(2), after close(2) has returned. So a request that does not wait, and
-// meets a lock of a file that was closed recently, waits some ticks: that may have been the last close.
+// meets a lock of a file that was closed recently, waits some ticks: that may have been the last close. Whether another
+// mount's file was closed is unknown, and its RELEASE has to reach the cluster.
 const (
-	closeTime  = time.Second           // for so long a close is recent; RELEASE comes sooner, even on a busy machine
-	closeTick  = 10 * time.Millisecond // how often the request checks whether the file was closed
-	closeTicks = 10                    // ticks take longer on a busy machine, as RELEASE does
+	closeTime       = time.Second            // for so long a close is recent; RELEASE comes sooner, even under load
+	closeTick       = 10 * time.Millisecond  // how often the request checks whether the file was closed
+	closeTicks      = 10                     // ticks take longer on a busy machine, as RELEASE does
+	remoteCloseTime = 250 * time.Millisecond // a RELEASE and the few commits that it causes
 )
 
-// locks are those of flock(2) and fcntl(2). The kernel would keep them by inode, but a file that is overwritten gets
-// another inode. Here they belong to the name by which a file was opened (openName).
+// signalDelay is how long a request to the cluster may go on after a signal. Otherwise a program with a fast timer
+// would never get a lock.
+const signalDelay = time.Second
+
+// locks are those of flock(2) and fcntl(2) that the processes of this mount hold. The kernel would keep them by inode,
+// but a file that is overwritten gets another inode. Here they belong to the name by which a file was opened
+// (openName). The two kinds do not see each other, as on a local disk.
 type locks struct {
+	fs      *FS
 	mu      sync.Mutex
-	waiting []*lockWait // in the order in which they came
+	waiting []*lockWait            // requests that have met a lock of this mount
+	shared  map[*openName]struct{} // files that have a share
+	cluster clusterLocks
+	loss    atomic.Pointer[error] // of write-behind, which an unlock has met and no fsync(2) has reported
 }
 
-// lockKind is how a lock was asked for. The two kinds do not see each other, as on a local disk.
-type lockKind uint8
+func (t *locks) init(fs *FS) {
+	t.fs, t.shared = fs, map[*openName]struct{}{}
+	t.cluster.fs, t.cluster.names = fs, map[lockedName]*nameLocks{}
+}
 
-const (
-	byFlock lockKind = iota // of an open file description
-	byFcntl                 // of a process, or of an open file description (F_OFD_SETLK)
-)
+// fileLocks are the locks of one openName. locks.mu guards the fields. Changing locks or share takes the turn as well,
+// so that either is enough to read them.
+type fileLocks struct {
+	locks   [2]lockRanges // by kind
+	share   lockShare
+	won     bool          // a request has its lock as soon as the files have caught up
+	turn    chan struct{} // has an element while the locks change, which may take requests to the cluster
+	changed chan struct{} // closed at the next change of locks; nil: nobody waits
+
+	lastLocker uint32 // the process that asked for a lock last; only the turn guards it
+}
 
 // lockWait is a request for a lock.
 type lockWait struct {
 	fileLock
-	file *openName
-	kind lockKind
-	done chan struct{} // closed when it has the lock
+	file    *openName
+	kind    client.LockKind
+	isFirst bool // of its handle
+}
+
+// obstacle is a lock that keeps a request from its own.
+type obstacle struct {
+	changed <-chan struct{}  // for a lock of this mount: closed when it may be gone
+	at      lockedName       // for another mount's: its name
+	wanted  client.LockRange // and what this mount needs there
 }
 
 // closing is how near an open file is to its end.
@@ -62,144 +94,172 @@ func (h *Handle) closing() closing {
 	return staysOpen
 }
 
-// take gives a request its lock, unless another lock conflicts. mu is held.
-func (t *locks) take(w *lockWait) bool {
-	if w.kind == byFlock { // its old lock ends first; otherwise two readers that both want to write would wait forever
-		t.drop(w.file, w.kind, func(x fileLock) bool { return x.Owner == w.Owner && x.Write != w.Write })
+// takeTurn waits until no other request changes the locks of a file. endTurn must follow, unless it fails.
+func (t *locks) takeTurn(ctx context.Context, file *openName) error {
+	t.mu.Lock()
+	if file.turn == nil {
+		file.turn = make(chan struct{}, 1)
 	}
-	all := w.file.locks[w.kind]
-	if len(all.conflicts(w.fileLock)) > 0 {
-		return false
-	}
-	t.keep(w.file, w.kind, all.with(w.fileLock)) // a lock for writing that becomes one for reading lets others read
-	return true
-}
-
-// drop ends locks of a file. mu is held.
-func (t *locks) drop(file *openName, kind lockKind, which func(fileLock) bool) {
-	before := len(file.locks[kind])
-	left := slices.DeleteFunc(file.locks[kind], which)
-	if len(left) < before {
-		t.keep(file, kind, left)
+	t.mu.Unlock()
+	select {
+	case file.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return eggs.Canceled
 	}
 }
 
-// keep sets a file's locks, which are fewer than before, and gives what is free to those that wait for it. mu is held.
-func (t *locks) keep(file *openName, kind lockKind, left lockRanges) {
-	if len(left) == 0 {
-		left = nil
+func (n *openName) endTurn() { <-n.turn }
+
+// set replaces a file's locks of one kind, and wakes the requests that wait. The caller has the turn.
+func (t *locks) set(file *openName, kind client.LockKind, list lockRanges) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(list) == 0 {
+		list = nil
 	}
-	file.locks[kind] = left
-	for {
-		i := slices.IndexFunc(t.waiting, func(w *lockWait) bool {
-			return w.file == file && w.kind == kind && len(file.locks[kind].conflicts(w.fileLock)) == 0
-		})
-		if i < 0 {
-			return
-		}
-		w := t.waiting[i]
-		t.waiting = slices.Delete(t.waiting, i, i+1)
-		file.locks[kind] = file.locks[kind].with(w.fileLock)
-		close(w.done)
+	file.locks[kind] = list
+	if file.changed != nil {
+		close(file.changed)
+		file.changed = nil
 	}
 }
 
-// held reports whether a program has locked a part of a file, which may be nil.
+// drop ends some locks of a file. The caller has the turn.
+func (t *locks) drop(file *openName, kind client.LockKind, which func(fileLock) bool) {
+	if all := file.locks[kind]; slices.ContainsFunc(all, which) {
+		t.set(file, kind, slices.DeleteFunc(slices.Clone(all), which))
+	}
+}
+
+// held reports whether a program has locked a part of a file, which may be nil, or has won a lock of it just now.
 func (t *locks) held(file *openName) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return file != nil && len(file.locks[byFlock])+len(file.locks[byFcntl]) > 0
+	return file != nil && (file.won || file.hasLocks())
 }
 
-// unlock ends an owner's locks of a range.
-func (t *locks) unlock(w *lockWait) {
+// heldBefore is held without a lock that was won just now.
+func (t *locks) heldBefore(file *openName) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.keep(w.file, w.kind, w.file.locks[w.kind].without(w.Owner, w.Start, w.End))
+	return file != nil && file.hasLocks()
 }
 
-// closed ends what a process has locked by fcntl(2). Any close(2) of the file does that.
-func (t *locks) closed(file *openName, owner uint64) {
+func (l *fileLocks) hasLocks() bool { return len(l.locks[client.Flock])+len(l.locks[client.Fcntl]) > 0 }
+
+func (t *locks) setWon(file *openName, won bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.drop(file, byFcntl, func(x fileLock) bool { return x.Owner == owner })
+	file.won = won
 }
 
-// released ends the locks of an open file description that has ended.
-func (t *locks) released(h *Handle) {
+// has reports whether a file has such a lock.
+func (t *locks) has(file *openName, kind client.LockKind, which func(fileLock) bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for kind := range h.name.locks {
-		t.drop(h.name, lockKind(kind), func(x fileLock) bool { return x.by == h })
-	}
-}
-
-// conflict returns the first lock that conflicts with a request.
-func (t *locks) conflict(w *lockWait) (fileLock, bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	list := w.file.locks[w.kind].conflicts(w.fileLock)
-	if len(list) == 0 {
-		return fileLock{}, false
-	}
-	return slices.MinFunc(list, func(a, b fileLock) int { return cmp.Compare(a.Start, b.Start) }), true
+	return slices.ContainsFunc(file.locks[kind], which)
 }
 
 // lock gives a request its lock: at once, or when it is free if the request waits.
-func (t *locks) lock(cancel <-chan struct{}, w *lockWait, waits bool) syscall.Errno {
-	t.mu.Lock()
-	switch {
-	case t.take(w):
-		t.mu.Unlock()
-		return 0
-	case !waits && t.closing(w) == staysOpen:
-		t.mu.Unlock()
-		return syscall.EAGAIN
-	case waits && w.kind == byFcntl && t.deadlocks(w):
-		t.mu.Unlock()
-		return syscall.EDEADLK
-	}
-	w.done = make(chan struct{})
-	t.waiting = append(t.waiting, w)
-	t.mu.Unlock()
-	var tick <-chan time.Time
-	if !waits {
-		ticker := time.NewTicker(closeTick)
-		defer ticker.Stop()
-		tick = ticker.C
-	}
-	for n := 1; ; n++ {
-		select {
-		case <-w.done:
-			return 0
-		case <-cancel:
-			return t.leave(w, syscall.EINTR)
-		case <-tick:
+func (t *locks) lock(signal <-chan struct{}, w *lockWait, waits bool) error {
+	ctx, cancel := t.fs.untilSignal(signal, signalDelay)
+	defer cancel()
+	defer t.leave(w)
+	for start := time.Now(); ; {
+		in, err := t.attempt(ctx, w, waits)
+		switch {
+		case in == nil:
+		case in.changed != nil:
+			err = t.awaitLocal(signal, w, in.changed, waits)
+		case waits:
+			err = t.cluster.await(signal, in, 0)
+		case w.kind == client.Flock && time.Since(start) < remoteCloseTime:
+			err = t.cluster.await(signal, in, remoteCloseTime)
+		default:
+			err = syscall.EAGAIN
 		}
-		t.mu.Lock()
-		p := t.closing(w)
-		t.mu.Unlock()
-		if p == staysOpen || p == mayClose && n >= closeTicks {
-			return t.leave(w, syscall.EAGAIN)
+		if in == nil || err != nil {
+			return err
 		}
 	}
 }
 
-// leave gives up a request, unless it has got its lock meanwhile.
-func (t *locks) leave(w *lockWait, why syscall.Errno) syscall.Errno {
+// attempt gives a request its lock, or returns what is in the way.
+func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle, error) {
+	if err := t.takeTurn(ctx, w.file); err != nil {
+		return nil, err
+	}
+	defer w.file.endTurn()
+	if err := t.checkShare(ctx, w.file); err != nil {
+		return nil, err
+	}
+	w.file.lastLocker = w.PID
+	// A lock may have become weaker, or have failed halfway. The next unlock reports what could not be published.
+	defer func() { _ = t.settle(w.by, w.file, w.PID) }()
+	if w.kind == client.Flock && w.Write { // otherwise two readers that both want to write would wait forever
+		t.drop(w.file, w.kind, func(x fileLock) bool { return x.Owner == w.Owner && !x.Write })
+	}
+	if len(w.file.locks[w.kind].conflicts(w.fileLock)) > 0 {
+		return t.enqueue(w, waits)
+	}
+	defer t.setWon(w.file, false)
+	if in, err := t.acquire(ctx, w); in != nil || err != nil {
+		return in, err
+	}
+	t.set(w.file, w.kind, w.file.locks[w.kind].with(w.fileLock))
+	return nil, nil
+}
+
+// enqueue notes that a request has met a lock of this mount.
+func (t *locks) enqueue(w *lockWait, waits bool) (*obstacle, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	i := slices.Index(t.waiting, w)
-	if i < 0 {
-		return 0
+	if waits && w.kind == client.Fcntl && t.deadlocks(w) {
+		return nil, syscall.EDEADLK
 	}
-	t.waiting = slices.Delete(t.waiting, i, i+1)
-	return why
+	if waits && !slices.Contains(t.waiting, w) {
+		t.waiting = append(t.waiting, w)
+	}
+	if w.file.changed == nil {
+		w.file.changed = make(chan struct{})
+	}
+	return &obstacle{changed: w.file.changed}, nil
 }
 
-// closing returns how near their end all files are whose locks a request waits for: the value of the farthest. mu is
-// held.
+func (t *locks) leave(w *lockWait) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.waiting = slices.DeleteFunc(t.waiting, func(x *lockWait) bool { return x == w })
+}
+
+// awaitLocal returns nil when a request may try again. One that does not wait gives up, unless the files whose locks
+// are in its way are being closed.
+func (t *locks) awaitLocal(signal <-chan struct{}, w *lockWait, changed <-chan struct{}, waits bool) error {
+	for n := 0; ; n++ {
+		var tick <-chan time.Time
+		if !waits {
+			if p := t.closing(w); p == staysOpen || p == mayClose && n >= closeTicks {
+				return syscall.EAGAIN
+			}
+			tick = time.After(closeTick)
+		}
+		select {
+		case <-changed:
+			return nil
+		case <-signal:
+			return syscall.EINTR
+		case <-t.fs.ctx.Done():
+			return errShutDown
+		case <-tick:
+		}
+	}
+}
+
+// closing returns how near their end all files are whose locks a request waits for: the value of the farthest.
 func (t *locks) closing(w *lockWait) closing {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	p := isClosed
 	for _, x := range w.file.locks[w.kind].conflicts(w.fileLock) {
 		p = min(p, x.by.closing())
@@ -214,7 +274,7 @@ func (t *locks) deadlocks(w *lockWait) bool {
 	for next := []*lockWait{w}; len(next) > 0; {
 		last := next[len(next)-1]
 		next = next[:len(next)-1]
-		for _, x := range last.file.locks[byFcntl].conflicts(last.fileLock) {
+		for _, x := range last.file.locks[client.Fcntl].conflicts(last.fileLock) {
 			if x.Owner == w.Owner {
 				return true
 			}
@@ -223,7 +283,7 @@ func (t *locks) deadlocks(w *lockWait) bool {
 			}
 			asked[x.Owner] = true
 			for _, other := range t.waiting {
-				if other.kind == byFcntl && other.Owner == x.Owner {
+				if other.kind == client.Fcntl && other.Owner == x.Owner {
 					next = append(next, other)
 				}
 			}
@@ -232,24 +292,99 @@ func (t *locks) deadlocks(w *lockWait) bool {
 	return false
 }
 
-func (h *Handle) lockWait(l Lock) *lockWait {
-	w := &lockWait{file: h.name, kind: byFcntl, fileLock: fileLock{l, h}}
-	if l.Flock {
-		w.kind = byFlock
+// untilSignal returns a context that ends some time after signal is closed.
+func (fs *FS) untilSignal(signal <-chan struct{}, delay time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(fs.ctx)
+	go func() {
+		select {
+		case <-signal:
+			waitFor(ctx.Done(), delay)
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}
+
+// unlock calls change, which ends locks through a handle for a process, and tells the cluster.
+func (t *locks) unlock(h *Handle, pid uint32, change func()) error {
+	if t.takeTurn(t.fs.ctx, h.name) != nil {
+		return errShutDown
 	}
-	return w
+	defer h.name.endTurn()
+	t.isEvicted(h.name) // notes an eviction while the handle still has its locks
+	change()
+	err := t.settle(h, h.name, pid)
+	return cmp.Or(h.checkLocks(), err)
 }
 
-// Lock acquires a lock. It returns 0, EAGAIN, EDEADLK, or EINTR after cancel was closed.
-func (h *Handle) Lock(cancel <-chan struct{}, l Lock, wait bool) syscall.Errno {
-	return h.fs.locks.lock(cancel, h.lockWait(l), wait)
+// closed ends what a process has locked by fcntl(2). Any close(2) of the file does that.
+func (t *locks) closed(h *Handle, c Caller, owner uint64) error {
+	its := func(x fileLock) bool { return x.Owner == owner }
+	if !t.has(h.name, client.Fcntl, its) {
+		return h.checkLocks()
+	}
+	return t.unlock(h, c.PID, func() { t.drop(h.name, client.Fcntl, its) })
 }
 
-// Unlock releases the owner's locks in the range of l.
-func (h *Handle) Unlock(l Lock) { h.fs.locks.unlock(h.lockWait(l)) }
+// released ends the locks of an open file description that has ended. Nobody waits for an error.
+func (t *locks) released(h *Handle) {
+	if !h.hasLocked.Load() {
+		return
+	}
+	_ = t.unlock(h, 0, func() {
+		for kind := range h.name.locks {
+			t.drop(h.name, client.LockKind(kind), func(x fileLock) bool { return x.by == h })
+		}
+		t.forgetEvicted(h)
+	})
+}
 
-// TestLock returns the first lock that conflicts with l.
-func (h *Handle) TestLock(l Lock) (conflict Lock, found bool) {
-	x, found := h.fs.locks.conflict(h.lockWait(l))
-	return x.Lock, found
+// conflict returns the first lock of this mount that conflicts with a request.
+func (t *locks) conflict(w *lockWait) (fileLock, bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	list := w.file.locks[w.kind].conflicts(w.fileLock)
+	if len(list) == 0 {
+		return fileLock{}, false
+	}
+	return slices.MinFunc(list, func(a, b fileLock) int { return cmp.Compare(a.Start, b.Start) }), true
+}
+
+func (h *Handle) lockWait(l Lock) *lockWait {
+	kind := client.Fcntl
+	if l.End = min(l.End, lastByte); l.Flock {
+		kind, l.Start, l.End = client.Flock, 0, lastByte
+	}
+	return &lockWait{file: h.name, kind: kind, fileLock: fileLock{l, h}}
+}
+
+// Lock acquires a lock. signal is closed when the caller gets one. The error is of the cluster, or is a syscall.Errno:
+// EAGAIN, EDEADLK, EINTR or ENOLCK.
+func (h *Handle) Lock(signal <-chan struct{}, l Lock, wait bool) error {
+	w := h.lockWait(l)
+	w.isFirst = !h.hasLocked.Swap(true)
+	return h.fs.locks.lock(signal, w, wait)
+}
+
+// Unlock releases the owner's locks in the range of l. If what they protect cannot be published, it fails, and other
+// mounts remain locked out until Poll succeeds.
+func (h *Handle) Unlock(l Lock) error {
+	t, w := &h.fs.locks, h.lockWait(l)
+	if !t.has(w.file, w.kind, func(x fileLock) bool { return x.Owner == l.Owner }) {
+		return h.checkLocks()
+	}
+	h.hasLocked.Store(true)
+	return t.unlock(h, l.PID, func() { t.set(w.file, w.kind, w.file.locks[w.kind].without(w.Owner, w.Start, w.End)) })
+}
+
+// TestLock returns a lock that conflicts with l. That of another mount has PID 0.
+func (h *Handle) TestLock(signal <-chan struct{}, l Lock) (conflict Lock, found bool, err error) {
+	t, w := &h.fs.locks, h.lockWait(l)
+	if x, found := t.conflict(w); found {
+		return x.Lock, true, nil
+	}
+	ctx, cancel := h.fs.untilSignal(signal, signalDelay)
+	defer cancel()
+	return t.remoteConflict(ctx, w)
 }

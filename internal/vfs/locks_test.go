@@ -1,123 +1,107 @@
 package vfs
 
 import (
+	"errors"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"eggsfs/internal/testing/wait"
+	"golang.org/x/sys/unix"
 )
 
-// lockTest is a table of locks without a mount.
-type lockTest struct {
-	*testing.T
-	locks
-	file openName
+func flock(owner uint64, write bool) Lock {
+	return Lock{End: lastByte, Owner: owner, Write: write, Flock: true}
 }
 
-func (t *lockTest) want(kind lockKind, owner uint64, by *Handle, writes bool) *lockWait {
-	return &lockWait{file: &t.file, kind: kind, fileLock: fileLock{Lock: Lock{End: 9, Owner: owner, Write: writes}, by: by}}
+func byteLock(owner, start, end uint64, write bool) Lock {
+	return Lock{Start: start, End: end, Owner: owner, Write: write}
 }
 
-func (t *lockTest) lock(w *lockWait, want syscall.Errno) {
-	t.Helper()
-	if got := t.locks.lock(nil, w, false); got != want {
-		t.Errorf("owner %d: %v, want %v", w.Owner, got, want)
+// tryLock asks for a lock without waiting.
+func (m *testFS) tryLock(h *Handle, l Lock, want error) {
+	m.t.Helper()
+	if err := h.Lock(nil, l, false); !errors.Is(err, want) {
+		m.t.Fatalf("lock %+v: %v, want %v", l, err, want)
 	}
 }
 
-// later asks for a lock that another owner has, and returns when the request waits.
-func (t *lockTest) later(w *lockWait, cancel chan struct{}) <-chan syscall.Errno {
-	t.Helper()
-	got := make(chan syscall.Errno, 1)
-	go func() { got <- t.locks.lock(cancel, w, true) }()
-	wait.Until(t, "the request waits", func() bool {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		return len(t.waiting) > 0 && t.waiting[len(t.waiting)-1] == w
-	})
-	return got
-}
-
-func (t *lockTest) empty() {
-	t.Helper()
-	if t.file.locks[0] != nil || t.file.locks[1] != nil || len(t.waiting) > 0 {
-		t.Errorf("left: %v, waiting %v", t.file.locks, t.waiting)
+// awaitLock asks for a lock that another owner has, and returns when the request waits.
+func (m *testFS) awaitLock(h *Handle, l Lock, signal chan struct{}) (result func(want error)) {
+	m.t.Helper()
+	got := make(chan error, 1)
+	go func() { got <- h.Lock(signal, l, true) }()
+	time.Sleep(time.Second)
+	if len(got) > 0 {
+		m.t.Fatalf("lock %+v: %v, want it to wait", l, <-got)
+	}
+	return func(want error) {
+		m.t.Helper()
+		if err := <-got; !errors.Is(err, want) {
+			m.t.Fatalf("lock %+v: %v, want %v", l, err, want)
+		}
 	}
 }
 
+func (m *testFS) noLocksLeft() {
+	m.t.Helper()
+	synctest.Wait()
+	if t := &m.locks; len(t.waiting)+len(t.shared)+len(t.cluster.names) > 0 {
+		m.t.Errorf("left: waiting %v, shares %v, names %v", t.waiting, t.shared, t.cluster.names)
+	}
+}
+
+// TestLocks: the processes of one mount.
 func TestLocks(t *testing.T) {
-	a := &Handle{}
-	b := &Handle{}
-	for name, test := range map[string]func(t *lockTest){
-		"the two kinds": func(t *lockTest) {
-			t.lock(t.want(byFlock, 1, a, true), 0)
-			t.lock(t.want(byFcntl, 2, b, true), 0)
-			t.lock(t.want(byFlock, 3, b, false), syscall.EAGAIN)
-			t.closed(&t.file, 2)
-			t.released(a)
+	for name, test := range map[string]func(m *testFS, a, b *Handle){
+		"the two kinds": func(m *testFS, a, b *Handle) {
+			m.tryLock(a, flock(1, true), nil)
+			m.tryLock(b, byteLock(2, 0, 9, true), nil)
+			m.tryLock(b, flock(3, false), syscall.EAGAIN)
 		},
-		"readers that want to write": func(t *lockTest) {
-			t.lock(t.want(byFlock, 1, a, false), 0)
-			t.lock(t.want(byFlock, 2, b, false), 0)
-			one := t.later(t.want(byFlock, 1, a, true), nil)
-			t.lock(t.want(byFlock, 2, b, true), syscall.EAGAIN) // and loses what it had
-			if got := <-one; got != 0 {
-				t.Error(got)
-			}
-			t.released(a)
+		"readers that want to write": func(m *testFS, a, b *Handle) {
+			m.tryLock(a, flock(1, false), nil)
+			m.tryLock(b, flock(2, false), nil)
+			result := m.awaitLock(a, flock(1, true), nil)
+			m.tryLock(b, flock(2, true), nil) // the other has lost what it had
+			m.ok(b.Unlock(flock(2, true)))
+			result(nil)
 		},
-		"a signal": func(t *lockTest) {
-			t.lock(t.want(byFlock, 1, a, true), 0)
-			cancel := make(chan struct{})
-			got := t.later(t.want(byFlock, 2, b, true), cancel)
-			close(cancel)
-			if got := <-got; got != syscall.EINTR {
-				t.Error(got)
-			}
-			t.released(a)
+		"a signal": func(m *testFS, a, b *Handle) {
+			m.tryLock(a, flock(1, true), nil)
+			signal := make(chan struct{})
+			result := m.awaitLock(b, flock(2, true), signal)
+			close(signal)
+			result(syscall.EINTR)
 		},
-		"the end of the file that has it": func(t *lockTest) {
-			t.lock(t.want(byFlock, 1, a, true), 0)
-			a.closed.Store(releasing)
-			got := make(chan syscall.Errno)
-			go func() { got <- t.locks.lock(nil, t.want(byFlock, 2, b, true), false) }()
-			time.Sleep(2 * closeTicks * closeTick) // however long RELEASE takes
-			t.released(a)
-			if got := <-got; got != 0 {
-				t.Error(got)
-			}
-			a.closed.Store(time.Now().UnixNano()) // but a child has it open still
-			t.unlock(t.want(byFlock, 2, b, true))
-			t.lock(t.want(byFlock, 1, a, true), 0)
-			t.lock(t.want(byFlock, 2, b, true), syscall.EAGAIN)
-			t.released(a)
+		"the end of the file that has it": func(m *testFS, a, b *Handle) {
+			c := m.open("L", unix.O_RDWR)
+			m.tryLock(c, flock(3, true), nil)
+			c.closed.Store(releasing)
+			time.AfterFunc(2*closeTicks*closeTick, c.Release) // however long RELEASE takes
+			m.tryLock(a, flock(1, true), nil)
+			m.ok(a.Flush(Caller{}, 0)) // but a child has it open still
+			m.tryLock(b, flock(2, true), syscall.EAGAIN)
 		},
-		"two that wait for each other": func(t *lockTest) {
-			first, second := t.want(byFcntl, 1, a, true), t.want(byFcntl, 2, b, true)
-			second.Start, second.End = 10, 19
-			t.lock(first, 0)
-			t.lock(second, 0)
-			more := *second
-			more.Owner = 1
-			got := t.later(&more, nil)
-			less := *first
-			less.Owner = 2
-			if got := t.locks.lock(nil, &less, true); got != syscall.EDEADLK {
-				t.Error(got)
+		"two that wait for each other": func(m *testFS, a, b *Handle) {
+			m.tryLock(a, byteLock(1, 0, 9, true), nil)
+			m.tryLock(b, byteLock(2, 10, 19, true), nil)
+			result := m.awaitLock(a, byteLock(1, 10, 19, true), nil)
+			if err := b.Lock(nil, byteLock(2, 0, 9, true), true); err != syscall.EDEADLK {
+				m.t.Errorf("got %v, want EDEADLK", err)
 			}
-			t.closed(&t.file, 2)
-			if got := <-got; got != 0 {
-				t.Error(got)
-			}
-			t.closed(&t.file, 1)
+			m.ok(b.Flush(Caller{}, 2))
+			result(nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := &lockTest{T: t}
-			a.name = &l.file
-			test(l)
-			l.empty()
+			runChangeable(t, func(m *testFS) {
+				a, b := m.open("L", unix.O_RDWR), m.open("L", unix.O_RDWR)
+				test(m, a, b)
+				a.Release()
+				b.Release()
+				m.noLocksLeft()
+			})
 		})
 	}
 }

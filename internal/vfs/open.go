@@ -144,7 +144,7 @@ func (fs *FS) OpenSnapshot(node, id eggs.InodeID, flags uint32) (*Handle, error)
 	if Mutates(flags) {
 		return nil, eggs.ReadOnly
 	}
-	h := &Handle{fs: fs, node: node, flags: flags, keepCache: true, reader: fs.openReader(id)}
+	h := &Handle{fs: fs, node: node, flags: flags, keepCache: true, snapshot: true, reader: fs.openReader(id)}
 	fs.inodes.addHandle(h, node, dentry{}, false)
 	return h, nil
 }

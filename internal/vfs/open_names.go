@@ -1,7 +1,7 @@
 package vfs
 
 import (
-	"cmp"
+	"slices"
 
 	"eggsfs/eggs"
 )
@@ -12,8 +12,19 @@ import (
 type openName struct {
 	at    dentry
 	nodes int
-	gone  bool          // the name was removed, or given to another file
-	locks [2]lockRanges // by lockKind; under locks.mu
+	gone  bool  // the name was removed, or given to another file
+	first *file // the file that was opened first; nil: a write-once one, for reading
+
+	openers []uint32 // threads that opened it, the newest last
+
+	fileLocks // not guarded by inodeTable.mu
+}
+
+// isOther reports whether f is known to be another file than the one that was opened by the name. Changeable files keep
+// their first version, so that it shows when another mount has removed one and a new one has its name. mu is held.
+func (n *openName) isOther(f *file) bool {
+	old := n.first
+	return old != nil && f != nil && old.isChangeable() && f.isChangeable() && old.first != 0 && old.first != f.first
 }
 
 // addHandle counts a handle of a node. named: at is its name, as far as that is known.
@@ -22,14 +33,54 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 	defer t.mu.Unlock()
 	n := t.record(node)
 	if n.handles++; n.handles == 1 {
-		n.name = &openName{at: at}
-		if named {
-			n.name = cmp.Or(t.openNames[at], n.name)
+		n.name = &openName{at: at, first: n.file}
+		if old := t.openNames[at]; named && old != nil && !old.isOther(n.file) {
+			n.name = old
+		} else if named {
 			t.openNames[at] = n.name
 		}
 		n.name.nodes++
 	}
 	h.inode, h.name = n, n.name
+	h.name.addOpener(h)
+}
+
+// execFlag is the kernel's FMODE_EXEC: the flag of an OPEN by execve(2).
+const execFlag = 0x20
+
+// addOpener remembers the thread that opens a handle, unless it executes the file. mu is held.
+func (n *openName) addOpener(h *Handle) {
+	if h.flags&execFlag != 0 || slices.Contains(n.openers, h.opener) {
+		return
+	}
+	if len(n.openers) == maxWriters {
+		n.openers = slices.Delete(n.openers, 1, 2)
+	}
+	n.openers = append(n.openers, h.opener)
+}
+
+// openersOf returns the threads that opened a name, which may be nil.
+func (t *inodeTable) openersOf(n *openName) []uint32 {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if n == nil {
+		return nil
+	}
+	return slices.Clone(n.openers)
+}
+
+// openAt returns what is open under a name, or nil.
+func (t *inodeTable) openAt(at dentry) *openName {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.openNames[at]
+}
+
+// nameOf returns the last name of an open file, and whether this mount has removed it.
+func (t *inodeTable) nameOf(n *openName) (at dentry, gone bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return n.at, n.gone
 }
 
 func (t *inodeTable) removeHandle(h *Handle) {

@@ -32,6 +32,7 @@ func (fs *FS) pollLoop() {
 // Poll updates open changeable files to what other mounts have published, for programs that only wait, and publishes
 // logs that programs keep open. The FS calls it every Config.PollInterval.
 func (fs *FS) Poll() {
+	defer fs.locks.poll()
 	for _, f := range changeableOf(fs.inodes.all()) {
 		fs.unsettled.settleFile(f.file)
 		_ = f.update(fs.ctx) // the next poll tries again

@@ -1,0 +1,180 @@
+package vfs
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// A request that waits for another mount's lock asks again after pauses that double. The shortest is about the time of
+// a commit, and the longest bounds the delay that a program sees.
+const (
+	minLockPause = 5 * time.Millisecond
+	maxLockPause = 200 * time.Millisecond
+)
+
+// clusterLocks gives the cluster the union of this mount's locks for each name. Several files may have locks at one
+// name: one that was removed, and its successor.
+type clusterLocks struct {
+	fs       *FS
+	writable atomic.Bool // Config.ReadOnly has been false
+	logged   atomic.Bool // that locks are local
+
+	mu    sync.Mutex
+	names map[lockedName]*nameLocks
+}
+
+type lockedName struct {
+	dentry
+	kind client.LockKind
+}
+
+type nameLocks struct {
+	users int     // requests that use or wait for it; under clusterLocks.mu
+	mu    ioMutex // guards parts
+	parts map[*openName]lockUnion
+}
+
+// whyLocal returns why other mounts do not see this one's locks, or "" if they do. It asks nobody.
+func (c *clusterLocks) whyLocal() string {
+	switch config := &c.fs.config; {
+	case config.LocalLocks:
+		return "it has the option local_locks"
+	case c.isReadOnly():
+		return "it is read-only"
+	case !c.fs.client.SharesLocks():
+		return "the cluster's protocol is older than 8, or the key has the role reader"
+	}
+	return ""
+}
+
+// isReadOnly reports whether the mount has always been read-only.
+func (c *clusterLocks) isReadOnly() bool {
+	if readOnly := c.fs.config.ReadOnly; !c.writable.Load() && readOnly != nil && readOnly() {
+		return true
+	}
+	c.writable.Store(true)
+	return false
+}
+
+// areLocal reports whether other mounts do not see this one's locks.
+func (t *locks) areLocal() bool { return t.cluster.whyLocal() != "" }
+
+// inUse reports whether locks go to the cluster. The first time that they do not, it logs why.
+func (c *clusterLocks) inUse() bool {
+	why := c.whyLocal()
+	if why != "" && !c.logged.Swap(true) {
+		c.fs.log.Warn("locks are local to this mount, and do not exclude programs on other mounts", "cause", why)
+	}
+	return why == ""
+}
+
+// set replaces the part that a file has in the locks of a name. After a conflict or an error it has the old one.
+func (c *clusterLocks) set(
+	ctx context.Context, at lockedName, file *openName, part lockUnion,
+) (*client.LockConflict, error) {
+	n := c.use(at)
+	defer c.endUse(at, n)
+	old := n.parts[file]
+	if slices.Equal(old, part) {
+		return nil, nil
+	}
+	conflict, err := c.fs.client.SetLocks(ctx, at.dir, at.name, at.kind, c.unionWith(n, at.kind, file, part))
+	// A removed directory has nothing to protect, and the client sends weaker locks in the background.
+	if k := eggs.KindOf(err); k == eggs.NotExist || k != eggs.TooLarge && old.covers(part...) {
+		err = nil
+	}
+	if conflict != nil || err != nil {
+		return conflict, err
+	}
+	n.parts[file] = part
+	maps.DeleteFunc(n.parts, func(_ *openName, u lockUnion) bool { return len(u) == 0 })
+	return nil, nil
+}
+
+// unionWith returns the union if a file had another part. Each range names a process that holds it, for "eggs locks".
+func (c *clusterLocks) unionWith(n *nameLocks, kind client.LockKind, file *openName, part lockUnion) lockUnion {
+	t := &c.fs.locks
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	union, holders := part.plus(), slices.Clone(file.locks[kind])
+	for other, its := range n.parts {
+		if other != file {
+			union, holders = union.plus(its...), append(holders, other.locks[kind]...)
+		}
+	}
+	for i, r := range union {
+		union[i].PID = file.lastLocker
+		for _, x := range holders {
+			if x.Write == r.Write && x.Start <= r.End && r.Start <= x.End {
+				union[i].PID = x.PID
+			}
+		}
+	}
+	return union
+}
+
+// use returns the locks of a name, with their mutex held until endUse.
+func (c *clusterLocks) use(at lockedName) *nameLocks {
+	c.mu.Lock()
+	n := c.names[at]
+	if n == nil {
+		n = &nameLocks{parts: map[*openName]lockUnion{}}
+		c.names[at] = n
+	}
+	n.users++
+	c.mu.Unlock()
+	n.mu.Lock()
+	return n
+}
+
+func (c *clusterLocks) endUse(at lockedName, n *nameLocks) {
+	defer n.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n.users--; n.users == 0 && len(n.parts) == 0 {
+		delete(c.names, at)
+	}
+}
+
+// await waits until another mount's lock is gone. It returns EINTR after a signal, and EAGAIN after the limit unless
+// that is 0.
+func (c *clusterLocks) await(signal <-chan struct{}, in *obstacle, limit time.Duration) error {
+	signaled, cancel := c.fs.untilSignal(signal, 0)
+	defer cancel()
+	ctx := signaled
+	if limit > 0 {
+		ctx, cancel = context.WithTimeout(ctx, limit)
+		defer cancel()
+	}
+	for pause := minLockPause; ; pause = min(2*pause, maxLockPause) {
+		waitFor(ctx.Done(), pause)
+		conflict, err := c.test(ctx, in.at, in.wanted)
+		switch {
+		case c.fs.ctx.Err() != nil:
+			return errShutDown
+		case signaled.Err() != nil:
+			return syscall.EINTR
+		case ctx.Err() != nil:
+			return syscall.EAGAIN
+		case conflict == nil:
+			return err
+		}
+	}
+}
+
+// test returns a lock of another mount that conflicts with a range, or nil.
+func (c *clusterLocks) test(ctx context.Context, at lockedName, r client.LockRange) (*client.LockConflict, error) {
+	conflict, err := c.fs.client.TestLock(ctx, at.dir, at.name, at.kind, r)
+	if eggs.KindOf(err) == eggs.NotExist {
+		return nil, nil
+	}
+	return conflict, err
+}

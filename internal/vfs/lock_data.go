@@ -1,0 +1,225 @@
+package vfs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// maxPublishedAtUnlock is the size in bytes up to which an unlock publishes a file that is perhaps far from complete:
+// one that is write-once, or belongs to another program. Each publish sends the whole file.
+const maxPublishedAtUnlock = 4 << 20
+
+// lockScope is what the locks of a file may protect: that file, and the other open files of its directory, unless
+// the locks are local. A counter lies beside its lock file, and SQLite's journal beside the database.
+type lockScope struct {
+	fs      *FS
+	locked  *openName
+	files   []*file
+	threads []uint32 // that use the lock: they opened the file, or are locking or unlocking it
+}
+
+// scopeOf returns the scope of a file's locks for a request of a process, which may be 0. The caller has the turn.
+func (t *locks) scopeOf(locked *openName, pid uint32) lockScope {
+	s := lockScope{fs: t.fs, locked: locked, threads: t.fs.inodes.openersOf(locked)}
+	if pid != 0 {
+		s.threads = append(s.threads, pid)
+	}
+	for _, f := range t.fs.inodes.all() {
+		i := f.info()
+		beside := slices.ContainsFunc(locked.share.names, func(at dentry) bool { return at.dir == i.at.dir })
+		if !i.pending && (beside || s.isLocked(f)) {
+			s.files = append(s.files, f)
+		}
+	}
+	slices.SortFunc(s.files, func(a, b *file) int { return cmp.Compare(a.node, b.node) })
+	return s
+}
+
+func (s lockScope) isLocked(f *file) bool { return s.fs.inodes.openName(f.node) == s.locked }
+
+// usesLock reports whether one of the threads belongs to a process that uses the lock, to a descendant, or to an
+// ancestor: a shell has flock(1) lock a descriptor for it. Of another pid namespace that is assumed.
+func (s lockScope) usesLock(threads []uint32) bool {
+	related := func(a, b []uint32) bool {
+		return slices.ContainsFunc(a, func(pid uint32) bool { return pid == 0 || s.fs.procs.Related(pid, b) })
+	}
+	return len(threads) > 0 && (related(threads, s.threads) || related(s.threads, threads))
+}
+
+// catchUp makes the files in the scope of a lock that is won show what its last holder has published. A program that
+// only reads another file, and has nothing to do with the lock, keeps its version.
+func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
+	t.setWon(w.file, true)
+	s := t.scopeOf(w.file, w.PID)
+	for _, f := range s.files {
+		var err error
+		switch name := t.fs.inodes.openName(f.node); {
+		case !f.isChangeable() && name == w.file:
+			err = writeOnce{f}.adoptNewest(ctx, name)
+		case !f.isChangeable():
+		case name == w.file, f.hasWriters(), s.usesLock(t.fs.inodes.openersOf(name)):
+			if f.isMapped() {
+				t.fs.kernel.InvalidatePages(f.node) // this writes them back, as changes of the old version
+			}
+			err = f.catchUp(ctx, t.heldBefore(name))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// changed returns the files with unpublished changes that the lock may protect.
+func (s lockScope) changed() (list []*file) {
+	for _, f := range s.files {
+		locked := s.isLocked(f)
+		if f.isChangeable() && f.isMapped() {
+			s.fs.kernel.InvalidatePages(f.node) // this writes them back
+		}
+		f.io.RLock()
+		c, size := f.changeable.Load(), f.body.Size()
+		due := f.err == nil && f.state.unpublished() && f.info().linked
+		harmless := size <= maxPublishedAtUnlock && (c == nil || !c.midLine(nil))
+		if c == nil { // a program that locks an empty new file may only be finding out whether locks work
+			due = due && locked && harmless && f.state != torn && (size > 0 || f.info().replaces)
+		}
+		f.io.RUnlock()
+		if due && (locked || harmless || s.usesLock(f.writersNow())) {
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+// publish makes all that a file's locks may protect visible to other mounts. After err that can be tried again. lost
+// says that some of it will never be published.
+func (t *locks) publish(file *openName, pid uint32) (lost, err error) {
+	for _, f := range t.scopeOf(file, pid).changed() {
+		f.io.Lock()
+		if f.err == nil && f.state.unpublished() && f.on(onRelease) {
+			if failed := f.mode().commit(); f.err == nil && f.info().linked {
+				err = cmp.Or(err, failed)
+			} else {
+				lost = cmp.Or(lost, failed)
+			}
+		}
+		f.io.Unlock()
+		f.mode().dropStalePages(true)
+	}
+	if err != nil {
+		return lost, err
+	}
+	lostBehind, err := t.sendWriteBehind()
+	return cmp.Or(lost, lostBehind), err
+}
+
+// sendWriteBehind waits until the changes that write-behind has acknowledged are durable. lost: one never will be. The
+// client reports that only once, so it is kept for the next fsync(2) as well.
+func (t *locks) sendWriteBehind() (lost, err error) {
+	if err = t.fs.client.Sync(t.fs.ctx); eggs.KindOf(err) != eggs.IO {
+		return nil, err
+	}
+	t.loss.Store(new(err))
+	return err, nil
+}
+
+// takeLoss returns the loss that sendWriteBehind has met, once.
+func (t *locks) takeLoss() error {
+	if err := t.loss.Swap(nil); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// hasWriters reports whether the file is open for writing.
+func (f *file) hasWriters() bool {
+	f.io.RLock()
+	defer f.io.RUnlock()
+	return len(f.writable) > 0
+}
+
+// isMapped reports whether a program has the file mapped for writing. io must not be held: it may be waiting for it.
+func (f *file) isMapped() bool {
+	if !f.mappable.Load() {
+		return false
+	}
+	f.io.RLock()
+	pids := slices.Concat(f.mappers, f.writersNow())
+	f.io.RUnlock()
+	return f.fs.procs.Mapped(pids, uint64(f.node))
+}
+
+// adoptNewest makes a file that is open for writing, and has no changes, the one that has its name. Otherwise a program
+// that opened it while another held the lock would replace what that one wrote.
+func (f writeOnce) adoptNewest(ctx context.Context, name *openName) error {
+	at, gone := f.fs.inodes.nameOf(name)
+	f.io.Lock()
+	isEmptyDraft := f.id == 0 && f.base.ID == 0 && f.body.Size() == 0 && !f.isExclusive() && f.replaced == 0
+	if gone || f.err != nil || f.isChangeable() || f.info().ended || f.state.unpublished() && !isEmptyDraft {
+		f.io.Unlock()
+		return nil
+	}
+	e, err := f.fs.client.Lookup(ctx, at.dir, at.name)
+	adopts := err == nil && e.Attr != nil && e.Target != f.id && e.Target.Kind() == eggs.KindFile
+	if adopts {
+		f.adopt(at, *e.Attr)
+	}
+	f.io.Unlock()
+	if adopts {
+		f.fs.kernel.InvalidatePages(f.node)
+	}
+	if eggs.KindOf(err) == eggs.NotExist {
+		return nil
+	}
+	return err
+}
+
+// adopt makes a finished file the content, as if that had been opened. io is held.
+func (f writeOnce) adopt(at dentry, a client.Attr) {
+	f.dropWriter()
+	f.inode.pages.stale.Store(true) // for readers of the file that the node was
+	f.body.Reset()
+	next := clean
+	if a.Size > 0 {
+		next = finished
+		f.body.SetBase(&lazyReader{fs: f.fs, id: a.ID}, a.Size)
+	}
+	t := f.fs.inodes
+	t.relink(f.file, at)
+	t.mu.Lock()
+	f.id, f.replaces = a.ID, true
+	t.setState(f.file, next)
+	t.mu.Unlock()
+	f.adoptAttr(&a)
+}
+
+// SQLite's file format.
+const (
+	sqliteMagic      = "SQLite format 3\x00"
+	sqliteVersionAt  = 19      // the offset of the format version for readers
+	sqliteWAL        = 2       // that version in WAL mode
+	sqliteLocksAt    = 1 << 30 // the offset of the bytes that it locks
+	sqliteLocksBytes = 512
+)
+
+// needsWholeFile reports whether a request has to lock all other mounts out of the file, because the programs that lock
+// it share memory, which machines cannot. That is so if it is mapped for writing. It is also so for an SQLite database
+// in WAL mode, whose index is: SQLite waits for a locked database, but takes a locked index for a fault.
+func (w *lockWait) needsWholeFile() bool {
+	f := w.by.file
+	if f == nil || !f.isChangeable() {
+		return false
+	}
+	if !w.Flock && w.Start >= sqliteLocksAt && w.End < sqliteLocksAt+sqliteLocksBytes {
+		var head [sqliteVersionAt + 1]byte
+		if n, _ := f.read(head[:], 0, false); n == len(head) && string(head[:len(sqliteMagic)]) == sqliteMagic {
+			return head[sqliteVersionAt] == sqliteWAL
+		}
+	}
+	return f.isMapped()
+}

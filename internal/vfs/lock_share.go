@@ -1,0 +1,257 @@
+package vfs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"syscall"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// lockShare is what the cluster knows of the locks of one file. It covers them at all times: it grows before a request
+// gets its lock, and shrinks after what the lock protected is published. Its slices are replaced, never changed.
+type lockShare struct {
+	names  []dentry     // each has all of the ranges; a file keeps its old names until it has no locks
+	ranges [2]lockUnion // by kind
+	whole  [2]bool      // the locks of that kind count as one of the whole file, for writing, until the last one ends
+
+	overdue  bool      // it could not shrink
+	eviction error     // the cluster has ended it
+	evicted  []*Handle // those that had locks then, and are still open
+}
+
+// setShare records a file's share. The caller has the turn.
+func (t *locks) setShare(file *openName, change func(*lockShare)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	change(&file.share)
+	if len(file.share.names) > 0 {
+		t.shared[file] = struct{}{}
+	} else {
+		delete(t.shared, file)
+	}
+}
+
+// acquire makes the share of a file cover a request, and brings up to date what the lock protects. It returns the lock
+// of another mount that is in the way. The caller has the turn, and calls settle afterwards.
+func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
+	file, s := w.file, &w.file.share
+	switch {
+	case w.by.snapshot:
+		return nil, nil
+	case len(s.names) == 0 && !t.cluster.inUse():
+		return nil, t.catchUp(ctx, w)
+	}
+	// Catching up may show that the file has another name, or is a database in WAL mode.
+	// An overdue share may be left of a request that failed to catch up, and a new handle may read another node.
+	for stale := s.overdue || w.isFirst; ; stale = false {
+		names, err := t.namesOf(ctx, w.by)
+		if err != nil {
+			return nil, err
+		}
+		wanted := w.bytes()
+		whole := s.whole[w.kind] || wanted != wholeFile && w.needsWholeFile()
+		if whole {
+			wanted = wholeFile
+		}
+		if len(names) == len(s.names) && s.ranges[w.kind].covers(wanted) && !stale {
+			t.setShare(file, func(s *lockShare) { s.whole[w.kind] = whole })
+			return nil, nil
+		}
+		ranges := s.ranges
+		ranges[w.kind] = ranges[w.kind].plus(wanted)
+		if in, err := t.extend(ctx, file, names, ranges); in != nil || err != nil {
+			return in, err
+		}
+		if err := t.catchUp(ctx, w); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// namesOf returns the names at which a handle's file has to be locked: those of its share first.
+func (t *locks) namesOf(ctx context.Context, h *Handle) ([]dentry, error) {
+	t.mu.Lock()
+	names := slices.Clone(h.name.share.names)
+	t.mu.Unlock()
+	if at, _ := t.fs.inodes.nameOf(h.name); at != (dentry{}) && !slices.Contains(names, at) {
+		names = append(names, at)
+	}
+	// An open write-once file does not follow another mount's rename, but a lookup may have found its new name.
+	if at, ok := t.fs.names.get(h.node); ok && !slices.Contains(names, at) {
+		a, err := t.fs.lookupVersion(ctx, at, h.node)
+		if err != nil {
+			return nil, err
+		}
+		if a != nil {
+			names = append(names, at)
+		}
+	}
+	if len(names) == 0 {
+		t.fs.log.Warn("a file with an unknown name cannot be locked: open it again by its name", "inode", h.node)
+		return nil, syscall.ENOLCK
+	}
+	return names, nil
+}
+
+// extend gives a file's share more names or stronger ranges, all or nothing. The caller has the turn.
+func (t *locks) extend(ctx context.Context, file *openName, names []dentry, ranges [2]lockUnion) (*obstacle, error) {
+	for kind := range ranges { // the file may have been locked while the cluster's protocol was older
+		ranges[kind] = ranges[kind].plus(file.locks[kind].union()...)
+	}
+	for _, at := range names {
+		for kind, part := range ranges {
+			c, err := t.cluster.set(ctx, lockedName{at, client.LockKind(kind)}, file, part)
+			if c == nil && err == nil {
+				continue
+			}
+			_ = t.shrink(file, names, file.share.names, file.share.ranges) // they have had these ranges before
+			if eggs.KindOf(err) == eggs.TooLarge {
+				t.fs.log.Warn("a lock exceeds a limit of the cluster", "path", t.fs.describe(at), "err", err)
+				return nil, syscall.ENOLCK
+			}
+			if err != nil {
+				return nil, err
+			}
+			return &obstacle{at: lockedName{at, client.LockKind(kind)}, wanted: part.against(c.LockRange)}, nil
+		}
+	}
+	t.setShare(file, func(s *lockShare) { s.names, s.ranges = names, ranges })
+	return nil, nil
+}
+
+// shrink leaves a file only these ranges at the names in keep, and none at the others.
+func (t *locks) shrink(file *openName, names, keep []dentry, ranges [2]lockUnion) (err error) {
+	for _, at := range names {
+		for kind, part := range ranges {
+			if !slices.Contains(keep, at) {
+				part = nil
+			}
+			_, failed := t.cluster.set(t.fs.ctx, lockedName{at, client.LockKind(kind)}, file, part)
+			err = cmp.Or(err, failed)
+		}
+	}
+	return err
+}
+
+// settle shrinks a file's share to its locks, after a process has changed them through a handle, which may be nil.
+// Before a lock for writing ends, what it protects is published. The caller has the turn.
+func (t *locks) settle(by *Handle, file *openName, pid uint32) error {
+	s := &file.share
+	if len(s.names) == 0 {
+		return nil
+	}
+	if t.isEvicted(file) {
+		t.settleEvicted(by, file, pid)
+		return nil
+	}
+	var next [2]lockUnion
+	whole, ends := s.whole, false
+	for kind, list := range file.locks {
+		if whole[kind] = whole[kind] && len(list) > 0; whole[kind] {
+			next[kind] = lockUnion{wholeFile}
+		} else {
+			next[kind] = list.union()
+		}
+		ends = ends || !next[kind].covers(s.ranges[kind].writes()...)
+	}
+	var lost error
+	if ends {
+		var err error
+		if lost, err = t.publish(file, pid); t.isEvicted(file) {
+			t.settleEvicted(by, file, pid)
+			return cmp.Or(err, lost)
+		}
+		if err != nil {
+			if !s.overdue {
+				t.fs.log.Warn("a file stays locked for other mounts until what the lock protects is published",
+					"path", t.fs.describe(s.names[0]), "err", err)
+			}
+			t.setShare(file, func(s *lockShare) { s.overdue, s.whole = true, whole })
+			return err
+		}
+	}
+	if t.shrink(file, s.names, s.names, next) != nil { // an unlock has split the ranges into too many
+		t.setShare(file, func(s *lockShare) { s.overdue = true })
+		return lost
+	}
+	t.setShare(file, func(s *lockShare) {
+		if s.ranges, s.whole, s.overdue = next, whole, false; len(next[0])+len(next[1]) == 0 {
+			s.names = nil
+		}
+	})
+	return lost
+}
+
+// remoteConflict returns a lock of another mount that conflicts with a request.
+func (t *locks) remoteConflict(ctx context.Context, w *lockWait) (Lock, bool, error) {
+	if w.by.snapshot || !t.cluster.inUse() {
+		return Lock{}, false, nil
+	}
+	names, err := t.namesOf(ctx, w.by)
+	for _, at := range names {
+		switch c, err := t.cluster.test(ctx, lockedName{at, w.kind}, w.bytes()); {
+		case err != nil:
+			return Lock{}, false, err
+		case c != nil:
+			return Lock{Start: c.Start, End: min(c.End, lastByte), Write: c.Write, Flock: w.Flock}, true, nil
+		}
+	}
+	return Lock{}, false, err
+}
+
+// beforeRename adds the locks of the file that has the name from to the name to, and keeps them from changing until
+// done is called with the result of the rename. No file's io may be held.
+func (t *locks) beforeRename(ctx context.Context, from, to dentry) (done func(error), err error) {
+	file := t.fs.inodes.openAt(from)
+	if file == nil || from == to {
+		return func(error) {}, nil
+	}
+	if err := t.takeTurn(ctx, file); err != nil {
+		return nil, err
+	}
+	old := file.share.names
+	if len(old) == 0 || slices.Contains(old, to) {
+		return func(error) { file.endTurn() }, nil
+	}
+	in, err := t.extend(ctx, file, append(slices.Clone(old), to), file.share.ranges)
+	if in != nil || err == syscall.ENOLCK {
+		err = &eggs.Error{
+			Op: "fuse.rename", Inode: to.dir, Name: to.name, Kind: eggs.Busy,
+			Err: fmt.Errorf("the locks of %q cannot move to that name: another mount may have locked it", from.name),
+		}
+		t.fs.log.Warn("a locked file cannot be renamed", "err", err)
+	}
+	if err != nil {
+		file.endTurn()
+		return nil, err
+	}
+	return func(err error) {
+		defer file.endTurn()
+		if err != nil && eggs.KindOf(err) != eggs.Indeterminate {
+			_ = t.shrink(file, []dentry{to}, nil, [2]lockUnion{})
+			t.setShare(file, func(s *lockShare) { s.names = old })
+		}
+	}, nil
+}
+
+// poll notices evictions, and shrinks the shares that could not shrink before.
+func (t *locks) poll() {
+	t.mu.Lock()
+	files := slices.Collect(maps.Keys(t.shared))
+	t.mu.Unlock()
+	for _, file := range files {
+		evicted := t.isEvicted(file)
+		t.mu.Lock()
+		due := evicted || file.share.overdue
+		t.mu.Unlock()
+		if due && t.takeTurn(t.fs.ctx, file) == nil {
+			_ = t.settle(nil, file, 0) // it logs a failure
+			file.endTurn()
+		}
+	}
+}

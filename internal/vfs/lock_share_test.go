@@ -1,0 +1,400 @@
+package vfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/spool"
+	"eggsfs/internal/testing/bubble"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
+)
+
+// lockMount is one of two mounts of a cluster in memory.
+type lockMount struct {
+	*testFS
+	api       *client.Client
+	net       *memnet.Network
+	host      string
+	processes *lockProcesses
+	logged    *strings.Builder
+}
+
+// lockProcesses are unrelated processes.
+type lockProcesses struct {
+	blind
+	mapped eggs.InodeID
+}
+
+func (p *lockProcesses) Mapped(_ []uint32, ino uint64) bool { return ino == uint64(p.mapped) }
+func (*lockProcesses) ProcessOf(thread uint32) uint32       { return thread }
+
+func (*lockProcesses) Related(pid uint32, to []uint32) bool {
+	return len(to) > 0 && pid == to[len(to)-1]
+}
+
+// runMounts runs a test with two mounts of the root, on a fake clock. The first one has write-behind.
+func runMounts(t *testing.T, changeable bool, test func(a, b *lockMount)) {
+	bubble.Run(t, func(t *testing.T) {
+		net, begun := memnet.New(1), time.Now()
+		w := memcluster.New(t, memcluster.Config{Network: net.Host(clusterHost)})
+		policy := &wire.Policies{Files: &wire.FilesPolicy{Changeable: changeable}}
+		require.NoError(t, w.Client().SetPolicy(t.Context(), eggs.Root, policy, 0))
+		var mounts [2]*lockMount
+		for i := range mounts {
+			m := &lockMount{net: net, host: fmt.Sprint("10.0.0.", i+1), processes: &lockProcesses{}, logged: &strings.Builder{}}
+			m.api = w.ClientWith(client.Options{
+				Network: net.Host(m.host), Lease: true, WriteBehind: i == 0, Timeout: 5 * time.Minute,
+				Clock: func() time.Duration { return time.Since(begun) },
+			})
+			m.testFS = &testFS{t: t, FS: New(Config{
+				Backend: m.api, Kernel: noKernel{}, Processes: m.processes,
+				Logger: slog.New(slog.NewTextHandler(m.logged, nil)), Root: eggs.Root, ChangeMax: 1 << 30,
+				PollInterval: time.Hour,
+				Limits:       &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30},
+			})}
+			defer m.Close()
+			mounts[i] = m
+		}
+		test(mounts[0], mounts[1])
+	})
+}
+
+func (m *lockMount) cut(cut bool) {
+	m.net.Set(m.host, clusterHost, memnet.Path{Cut: cut})
+	m.net.Set(clusterHost, m.host, memnet.Path{Cut: cut})
+}
+
+func (m *lockMount) write(h *Handle, s string) {
+	m.t.Helper()
+	m.ok(h.Write(Caller{}, []byte(s), 0, unix.O_RDWR, false))
+}
+
+// put creates or changes a file, and closes it.
+func (m *lockMount) put(name, s string) {
+	m.t.Helper()
+	h := m.open(name, unix.O_RDWR)
+	m.write(h, s)
+	m.close(h)
+}
+
+func (m *lockMount) close(h *Handle) {
+	m.t.Helper()
+	m.ok(h.Flush(Caller{}, 1))
+	h.Release()
+}
+
+func (m *lockMount) reads(h *Handle, want string) {
+	m.t.Helper()
+	p := make([]byte, 100)
+	n, view, err := h.Read(p, 0)
+	m.ok(err)
+	got := string(p[:n])
+	if view != nil {
+		for _, s := range view.Slices {
+			got += string(s)
+		}
+		view.Release()
+	}
+	if got != want {
+		m.t.Fatalf("read %q, want %q", got, want)
+	}
+}
+
+func (m *lockMount) has(name, want string) {
+	m.t.Helper()
+	h := m.open(name, unix.O_RDONLY)
+	defer h.Release()
+	m.reads(h, want)
+}
+
+func TestLocksExcludeOtherMounts(t *testing.T) {
+	runMounts(t, false, func(a, b *lockMount) {
+		x, y, other := a.open("L", unix.O_RDWR), a.open("L", unix.O_RDWR), b.open("L", unix.O_RDWR) // two drafts
+		a.tryLock(x, byteLock(1, 0, 9, false), nil)
+		a.tryLock(y, byteLock(2, 5, 19, false), nil)
+		a.tryLock(y, byteLock(2, 30, 39, true), nil)
+		b.tryLock(other, byteLock(1, 0, 29, false), nil)
+		b.tryLock(other, byteLock(1, 39, 50, false), syscall.EAGAIN)
+		b.tryLock(other, flock(3, true), nil) // the kinds do not see each other
+		l, found, err := other.TestLock(nil, byteLock(1, 25, 99, false))
+		if want := byteLock(0, 30, 39, true); l != want || !found || err != nil {
+			t.Errorf("F_GETLK: %+v, %t, %v; want %+v", l, found, err, want)
+		}
+		a.ok(x.Unlock(byteLock(1, 0, lastByte, false)))
+		b.tryLock(other, byteLock(1, 0, 4, true), nil)
+		result := b.awaitLock(other, byteLock(1, 5, 5, true), nil) // the other process still has it
+		a.ok(y.Flush(Caller{}, 2))
+		result(nil)
+
+		signal := make(chan struct{})
+		result = a.awaitLock(x, flock(4, false), signal)
+		close(signal)
+		result(syscall.EINTR)
+		a.tryLock(x, flock(4, false), syscall.EAGAIN)
+		time.AfterFunc(remoteCloseTime/4, other.Release) // close(2) has returned
+		a.tryLock(x, flock(4, true), nil)
+		x.Release()
+		y.Release()
+		a.noLocksLeft()
+		b.noLocksLeft()
+	})
+}
+
+// TestDataFollowsLock: all files stay open, and both mounts create them.
+func TestDataFollowsLock(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		lock, counter := map[*lockMount]*Handle{}, map[*lockMount]*Handle{}
+		for _, m := range []*lockMount{a, b} {
+			lock[m], counter[m] = m.open("lock", unix.O_RDWR), m.open("counter", unix.O_RDWR)
+		}
+		last := ""
+		for i, m := range []*lockMount{a, b, a, a, b} {
+			m.tryLock(lock[m], flock(1, true), nil)
+			m.reads(lock[m], last)
+			m.reads(counter[m], last)
+			last = fmt.Sprint(i)
+			m.write(lock[m], last)
+			m.write(counter[m], last)
+			if i%2 == 0 {
+				m.ok(lock[m].Unlock(flock(1, true)))
+			} else { // a lock for reading publishes, too
+				m.tryLock(lock[m], flock(1, false), nil)
+				m.ok(lock[m].Unlock(flock(1, false)))
+			}
+		}
+	})
+}
+
+// TestLockAndOtherReaders: of the programs that only read a file beside the lock, those that use the lock catch up.
+func TestLockAndOtherReaders(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		open := func(name string, pid uint32) *Handle {
+			a.put(name, "old")
+			e, err := b.Lookup(b.ctx, Caller{PID: pid}, eggs.Root, name)
+			b.ok(err)
+			h, err := b.Open(b.ctx, Caller{PID: pid}, e.ID, unix.O_RDONLY)
+			b.ok(err)
+			a.put(name, "new")
+			return h
+		}
+		lock, data, unrelated := open("lock", 7), open("data", 7), open("checkpoint", 8)
+		b.tryLock(lock, flock(1, false), nil)
+		b.reads(data, "new")
+		b.reads(unrelated, "old")
+	})
+}
+
+// TestLockedWriteOnceFile: a descriptor that was opened before another mount replaced the file builds on the new one.
+func TestLockedWriteOnceFile(t *testing.T) {
+	runMounts(t, false, func(a, b *lockMount) {
+		handles := map[*lockMount]*Handle{a: a.open("counter", unix.O_RDWR), b: b.open("counter", unix.O_RDWR)}
+		last := ""
+		for i, m := range []*lockMount{a, b, a, b} {
+			h := handles[m]
+			m.tryLock(h, flock(1, true), nil)
+			m.reads(h, last)
+			_, err := m.SetAttr(Caller{}, h.node, h, new(uint64(0)), client.SetAttr{})
+			m.ok(err)
+			last = fmt.Sprint(i)
+			m.write(h, last)
+			m.ok(h.Unlock(flock(1, true)))
+		}
+		b.close(handles[b])
+		a.close(handles[a])
+		a.has("counter", last)
+	})
+}
+
+// TestUnlockSendsWriteBehind: what the holder has closed survives its machine.
+func TestUnlockSendsWriteBehind(t *testing.T) {
+	runMounts(t, false, func(a, _ *lockMount) {
+		a.put("lock", "x")
+		lock := a.open("lock", unix.O_RDONLY)
+		a.tryLock(lock, flock(1, true), nil)
+		a.put("result", "1")
+		if a.api.Pending() == 0 {
+			t.Fatal("nothing was written behind")
+		}
+		a.ok(lock.Unlock(flock(1, true)))
+		if n := a.api.Pending(); n > 0 {
+			t.Errorf("%d changes are not durable after the unlock", n)
+		}
+	})
+}
+
+// failingCreates is a backend that cannot publish.
+type failingCreates struct{ Backend }
+
+func (failingCreates) Create(context.Context, eggs.InodeID, string, client.CreateOptions) (client.Writer, error) {
+	return nil, eggs.Timeout
+}
+
+func TestLockOutlastsFailedPublish(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		a.put("db", "old")
+		x, y := a.open("db", unix.O_RDWR), b.open("db", unix.O_RDWR)
+		a.tryLock(x, flock(1, true), nil)
+		a.write(x, "new")
+		a.client = failingCreates{a.api}
+		a.fails("unlock", x.Unlock(flock(1, true)), eggs.Timeout)
+		b.tryLock(y, flock(1, true), syscall.EAGAIN)
+		a.client = a.api
+		a.Poll()
+		b.tryLock(y, flock(1, true), nil)
+		b.reads(y, "new")
+	})
+}
+
+// TestEvictedHolder: a mount that was cut off while it had a lock publishes nothing that it wrote under that lock, even
+// after the locked descriptor is closed.
+func TestEvictedHolder(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		a.put("db", "old")
+		a.put("journal", "old")
+		db, journal, other := a.open("db", unix.O_RDWR), a.open("journal", unix.O_RDWR), b.open("db", unix.O_RDWR)
+		a.tryLock(db, flock(1, true), nil)
+		a.write(db, "AAA")
+		a.write(journal, "AAA")
+		a.cut(true)
+		b.ok(other.Lock(nil, flock(1, true), true))
+		b.write(other, "BBB")
+		b.close(other)
+		a.cut(false)
+
+		_, _, err := db.Read(make([]byte, 3), 0)
+		a.fails("read", err, eggs.Evicted)
+		a.fails("write", db.Write(Caller{}, []byte("x"), 0, unix.O_RDWR, false), eggs.Evicted)
+		a.fails("fsync", db.Fsync(), eggs.Evicted)
+		a.fails("unlock", db.Unlock(flock(1, true)), eggs.Evicted)
+		a.tryLock(db, flock(1, true), eggs.Evicted)
+		a.fails("unlink", a.Unlink(Caller{}, eggs.Root, "journal"), eggs.Evicted)
+		a.fails("close", db.Flush(Caller{}, 1), eggs.Evicted)
+		db.Release()
+		a.fails("close of the journal", journal.Flush(Caller{}, 1), eggs.Evicted)
+		journal.Release()
+
+		b.has("journal", "old")
+		db = a.open("db", unix.O_RDWR)
+		a.tryLock(db, flock(1, true), nil)
+		a.reads(db, "BBB")
+		a.write(db, "CCC")
+		a.close(db)
+		b.has("db", "CCC")
+		a.noLocksLeft()
+	})
+}
+
+func TestSharedMemoryIsHeldWhole(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		for _, c := range []struct {
+			name, content string
+			mapped        bool
+			want          error
+		}{
+			{"mapped", "x", true, syscall.EAGAIN},
+			{"wal.db", sqliteMagic + "\x10\x00\x02\x02", false, syscall.EAGAIN},
+			{"rollback.db", sqliteMagic + "\x10\x00\x01\x01", false, nil},
+		} {
+			a.put(c.name, c.content)
+			x, y := a.open(c.name, unix.O_RDWR), b.open(c.name, unix.O_RDWR)
+			if c.mapped {
+				a.processes.mapped = x.node
+			}
+			first, second := byteLock(1, sqliteLocksAt, sqliteLocksAt, false), byteLock(1, 5, 5, false)
+			a.tryLock(x, first, nil)
+			a.tryLock(x, second, nil)
+			a.tryLock(x, byteLock(2, 5, 5, false), nil) // the processes of one mount share memory
+			a.ok(x.Unlock(first))
+			b.tryLock(y, first, c.want)
+			a.close(x)
+			b.tryLock(y, first, nil)
+			b.close(y)
+		}
+	})
+}
+
+func TestRenameTakesLocksAlong(t *testing.T) {
+	runMounts(t, false, func(a, b *lockMount) {
+		rename := func(from, to string) error { return a.Rename(a.ctx, Caller{}, eggs.Root, from, eggs.Root, to, 0) }
+		a.put("tmp", "x")
+		a.put("busy", "x")
+		x, busy := a.open("tmp", unix.O_RDONLY), b.open("busy", unix.O_RDONLY)
+		a.tryLock(x, flock(1, true), nil)
+		b.tryLock(busy, flock(1, true), nil)
+		a.fails("rename over another mount's lock", rename("tmp", "busy"), eggs.Busy)
+		a.ok(rename("tmp", "final"))
+		y := b.open("final", unix.O_RDONLY)
+		b.tryLock(y, flock(1, true), syscall.EAGAIN)
+		a.ok(x.Unlock(flock(1, true)))
+		a.noLocksLeft()
+
+		// The other mount has had it open since before the rename.
+		a.ok(rename("final", "moved"))
+		a.tryLock(x, flock(1, true), nil)
+		b.tryLock(b.open("moved", unix.O_RDONLY), flock(2, true), syscall.EAGAIN)
+	})
+}
+
+// TestSuccessorOfLockedFile: another mount removes a locked file and creates a new one, which is not locked here.
+func TestSuccessorOfLockedFile(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		a.put("L", "old")
+		old := a.open("L", unix.O_RDWR)
+		a.tryLock(old, flock(1, true), nil)
+		b.ok(b.Unlink(Caller{}, eggs.Root, "L"))
+		b.put("L", "new")
+		x, y := a.open("L", unix.O_RDWR), b.open("L", unix.O_RDWR)
+		a.tryLock(x, flock(2, true), nil)
+		old.Release()
+		b.tryLock(y, flock(1, true), syscall.EAGAIN)
+		x.Release()
+		b.tryLock(y, flock(1, true), nil)
+	})
+}
+
+func TestLocalLocks(t *testing.T) {
+	runMounts(t, false, func(a, b *lockMount) {
+		readOnly := true
+		b.config.ReadOnly = func() bool { return readOnly }
+		a.put("L", "x")
+		a.tryLock(a.open("L", unix.O_RDONLY), flock(1, true), nil)
+		h := b.open("L", unix.O_RDONLY)
+		check := func(want error) {
+			t.Helper()
+			b.tryLock(h, flock(1, true), want)
+			b.ok(h.Unlock(flock(1, true)))
+		}
+		check(nil)
+		readOnly = false // a remount
+		check(syscall.EAGAIN)
+		b.config.LocalLocks = true
+		check(nil)
+		if got := b.logged.String(); strings.Count(got, "locks are local") != 1 || !strings.Contains(got, "read-only") {
+			t.Errorf("the log has %q, want one line that says why locks are local", got)
+		}
+	})
+}
+
+// TestLockOfUnknownName: a lock that other mounts cannot see is refused.
+func TestLockOfUnknownName(t *testing.T) {
+	runMounts(t, false, func(a, _ *lockMount) {
+		h, err := a.Open(a.ctx, Caller{}, memcluster.Put(t, a.api, eggs.Root, "L", 1), unix.O_RDONLY)
+		a.ok(err)
+		if err := h.Lock(nil, flock(1, true), true); !errors.Is(err, syscall.ENOLCK) {
+			t.Errorf("got %v, want ENOLCK", err)
+		}
+	})
+}
