@@ -9,7 +9,7 @@ import (
 
 // pathsIn returns the paths of a directory's entries. Kind NotExist if the directory is removed.
 func (c *Client) pathsIn(ctx context.Context, dir eggs.InodeID) (map[eggs.InodeID]string, error) {
-	at, err := c.pathOf(ctx, dir)
+	at, err := c.PathOf(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -23,8 +23,8 @@ func (c *Client) pathsIn(ctx context.Context, dir eggs.InodeID) (map[eggs.InodeI
 	return paths, nil
 }
 
-// pathOf returns the path of a directory; that of the root is "". Kind NotExist if it or an ancestor is removed.
-func (c *Client) pathOf(ctx context.Context, dir eggs.InodeID) (string, error) {
+// PathOf returns the path of a directory; that of the root is "". Kind NotExist if it or an ancestor is removed.
+func (c *Client) PathOf(ctx context.Context, dir eggs.InodeID) (string, error) {
 	at := ""
 	for dir != eggs.Root {
 		a, err := c.direct.stat(ctx, dir)

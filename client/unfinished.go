@@ -37,7 +37,7 @@ func (c *Client) Unfinished(ctx context.Context, dir eggs.InodeID, each func(Unf
 	named := func(u UnfinishedFile) error {
 		at, known := paths[u.Dir]
 		if !known {
-			above, err := c.pathOf(ctx, u.Dir)
+			above, err := c.PathOf(ctx, u.Dir)
 			if err == nil {
 				at = above + "/"
 			} else if !errors.Is(err, eggs.NotExist) {

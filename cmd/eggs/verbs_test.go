@@ -13,7 +13,7 @@ import (
 
 // TestMain keeps a stall of the machine from failing a step of doctor, or adding a line to the output of a verb.
 func TestMain(m *testing.M) {
-	stepTimeout, firstAnswer, progressEvery = wait.Limit, wait.Limit, wait.Limit
+	stepTimeout, firstAnswer, progressEvery, recallWait = wait.Limit, wait.Limit, wait.Limit, wait.Limit
 	m.Run()
 }
 

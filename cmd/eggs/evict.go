@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+type evictReport struct {
+	Client      string `json:"client"`
+	Directories int    `json:"directories"`
+}
+
+func evictCommand(o *options) *cobra.Command {
+	return &cobra.Command{
+		Use: "evict CLIENT", Short: "take all locks, names and directories away from a client",
+		Args: args(cobra.ExactArgs(1)),
+		Long: `evict ends all that "eggs locks" lists for a client. CLIENT is the id in that list, or its
+beginning. It needs the cluster key.
+
+A client that has died is evicted automatically after 30 s, so this is for one that still runs.
+In each directory where it had locks, its changes and its locked descriptors fail with EIO until
+those descriptors are closed. What it had not published there becomes an unfinished version.
+The client stays connected and may lock again: to shut it out, revoke its key.
+
+` + exitCodes,
+		Example: `  eggs evict 5f3a9c`,
+		RunE: withClient(o, func(ctx context.Context, c *client.Client, words []string) error {
+			all, err := c.Registrations(ctx, 0, 0)
+			if err != nil {
+				return explainUnsupported(err)
+			}
+			id, err := registeredClient(all, words[0])
+			if err != nil {
+				return err
+			}
+			n, err := c.Evict(ctx, id, 0)
+			if err != nil {
+				return err
+			}
+			if o.json() {
+				return printJSON(evictReport{id.String(), n})
+			}
+			o.say("evicted client %v; directories: %d", id, n)
+			return nil
+		}),
+	}
+}
+
+// registeredClient returns the one client whose id begins with prefix.
+func registeredClient(all []*wire.Registration, prefix string) (client.ClientID, error) {
+	if prefix == "" {
+		return 0, usageError{errors.New(`an empty client id: "eggs locks" lists the ids`)}
+	}
+	var found []client.ClientID
+	for _, x := range all {
+		id := client.ClientID(x.GetId().GetClient())
+		if strings.HasPrefix(id.String(), strings.ToLower(prefix)) && !slices.Contains(found, id) {
+			found = append(found, id)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return 0, fmt.Errorf(`client %s: %w, or holds nothing: see "eggs locks"`, quoted(prefix), eggs.NotExist)
+	case 1:
+		return found[0], nil
+	}
+	return 0, usageError{fmt.Errorf("client %s is ambiguous: it may be any of %v", quoted(prefix), found)}
+}

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+
+	"eggsfs/client"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
+)
+
+// TestLocksAndEvict: the locks of a client that has the delegation are listed too, by any path that leads to them.
+func TestLocksAndEvict(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{})
+	c, key := w.ClientWith(client.Options{Lease: true}), keyFile(t, w)
+	run := func(want int, line string) string {
+		t.Helper()
+		code, out := runVerb(t, append(strings.Fields(line), "--cluster", w.Nodes[0].Addr, "--key-file", key))
+		if code != want {
+			t.Fatalf("eggs %s: exit code %d, want %d; it printed\n%s", line, code, want, out)
+		}
+		return out
+	}
+	held := func(path string) (list []string) {
+		var r locksReport
+		require.NoError(t, json.Unmarshal([]byte(run(exitOK, "locks -o json "+path)), &r))
+		for _, x := range r.Held {
+			if x.Client == c.ID().String() {
+				list = append(list, fmt.Sprint(x.Path, " ", x.Kind, " ", x.Mode, " ", x.LockerPID))
+			}
+		}
+		return list
+	}
+	run(exitOK, "mkdir /d /d2")
+	run(exitOK, "ln -s d /link")
+	dir, err := c.Walk(t.Context(), "/d")
+	require.NoError(t, err)
+	for name, kind := range map[string]client.LockKind{"L": client.Flock, "db": client.Fcntl} {
+		r := client.LockRange{End: math.MaxInt64, Write: kind == client.Flock, PID: 7}
+		_, err := c.SetLocks(t.Context(), dir.ID, name, kind, []client.LockRange{r})
+		require.NoError(t, err)
+	}
+	for path, want := range map[string]string{
+		"": "[/d/L flock write 7 /d/db fcntl read 7]", "/link/db": "[/d/db fcntl read 7]", "/d2": "[]",
+	} {
+		if got := fmt.Sprint(held(path)); got != want {
+			t.Errorf("eggs locks %s: %s, want %s", path, got, want)
+		}
+	}
+	run(exitNotFound, "locks /no/x")
+	run(exitNotFound, "evict nobody")
+	if out := run(exitOK, "evict -o json "+c.ID().String()[:12]); !strings.Contains(out, `"directories": 1`) {
+		t.Errorf("evict printed %s", out)
+	}
+	if got := held(""); got != nil {
+		t.Errorf("after the eviction: %v", got)
+	}
+}
+
+// TestLocksTable: nothing that a client reports can forge a line.
+func TestLocksTable(t *testing.T) {
+	x := &wire.Registration{
+		Id: &wire.RegistrationId{Client: 0xab}, Reserved: []string{hostile},
+		Process: &wire.Process{Host: hostile, Program: hostile, MountPoint: []byte(hostile)},
+		Locks: []*wire.NameLocks{{
+			Name: "db", Kind: wire.NameLocks_POSIX, Ranges: []*wire.LockRange{{End: 9}, {Start: 20, End: math.MaxInt64}},
+		}},
+	}
+	var out strings.Builder
+	require.NoError(t, locksReport{rowsOf(x, "")}.printTable(&out))
+	checkEscaped(t, "locks", out.String())
+	if !strings.Contains(out.String(), " 0-9 ") || !strings.Contains(out.String(), " 20-EOF ") {
+		t.Errorf("locks printed\n%s", &out)
+	}
+	other := &wire.Registration{Id: &wire.RegistrationId{Client: 0xac}}
+	if _, err := registeredClient([]*wire.Registration{x, x, other}, "00"); exitCode(err) != exitUsage {
+		t.Errorf("an ambiguous id: %v", err)
+	}
+}
