@@ -409,12 +409,14 @@ func TestFence(t *testing.T) {
 func TestFenceOfWriteBehind(t *testing.T) {
 	withDelegate(t, func(x *delegateTest) {
 		x.wantLock(x.wb, "db", true, wholeFile)
+		time.Sleep(idle) // it returns the delegation
 		x.put("first")
 		x.ok(x.wb.Sync(bg))
 		x.evict()
 		x.put("journal")
-		x.wantDeferred(2)
-		wantKind(x.T, x.wb.Rename(bg, x.dir, "first", eggs.Root, "first", false), eggs.Evicted)
+		_, err := x.wb.SetLocks(bg, x.dir, "more", client.Fcntl, []client.LockRange{firstByte})
+		wantKind(x.T, err, eggs.Evicted)
+		x.ok(x.count(1, x.wb.Pending(), nil))
 		x.wantLock(x.wb, "db", true)
 		wantKind(x.T, x.wb.Sync(bg), eggs.IO)
 		wantTree(x.T, x.other, x.dir, "first=first")

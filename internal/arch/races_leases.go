@@ -1,7 +1,9 @@
 package arch
 
-// leaseRaces are those of directories that clients have leased.
-var leaseRaces = []Race{
+import "slices"
+
+// leaseRaces are those of directories that are leased or delegated to clients.
+var leaseRaces = slices.Concat(delegationRaces, []Race{
 	{
 		"lease given while the directory changes", "internal/lease", "TestGrantDuringChange",
 		saysGrantChanging, grantChanging,
@@ -293,7 +295,7 @@ var leaseRaces = []Race{
 	{
 		"name reserved again while its release is on its way", "client", "TestReserveAfterAbort",
 		"Claim.note waits for the release of a name in a session",
-		cut("internal/registration/claim.go", "other.granted && !other.ended", "other.granted && (!other.ended || OFF)"),
+		cut("internal/registration/claim.go", "&& !other.ended", "&& (!other.ended || OFF)"),
 	},
 	{
 		"released client cut off with a name that it reserved without asking", "client", "TestLinkOfReleasedClient",
@@ -357,4 +359,4 @@ var leaseRaces = []Race{
 		cut("internal/lease/table.go", "return r.holder != except && !r.over(now) })",
 			"return !OFF && r.holder != except && !r.over(now) })"),
 	},
-}
+})
