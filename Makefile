@@ -123,10 +123,11 @@ models: needs ## run the model tests of the client, leases, spool files and FUSE
 	$(GO) test ./internal/spool -run Model -count=1 -timeout 2h -runs 100
 	$(GO) test ./fuse -run TestRandom -count=1 -timeout 2h -runs 100 -change-runs 10
 
-sim-mounts: ## compare several mounts with a reference model, for RUNS (300) seeds; SEED=n replays one (2 minutes)
-	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h -args -runs $(if $(SEED),1,$(or $(RUNS),300))
+sim-mounts: ## check several mounts for RUNS (300) seeds of single calls and SHARING_RUNS (50) of concurrent ones; SEED=n repeats one (5 minutes)
+	$(if $(SEED),EGGS_SEED=$(SEED)) $(GO) test ./internal/testing/mounts -count=1 -timeout 24h \
+	  -args $(if $(SEED),-runs 1 -sharing-runs 1,-runs $(or $(RUNS),300) -sharing-runs $(or $(SHARING_RUNS),50))
 
-sim-mounts-mutants: ## plant known bugs in close, rename and write conflicts, and check that sim-mounts finds each (a minute)
+sim-mounts-mutants: ## plant known bugs in close, rename, write conflicts, locks and eviction, and check that sim-mounts finds each (2 minutes)
 	@$(GO) test -tags mutants -overlay=$$($(PATCHED)) ./internal/testing/mounts -run TestMutants -count=1 -timeout 7200s -v
 
 sim-whole: ## simulate RUNS (20) in-process clusters with a fake clock and seeded faults; SEED=n replays one

@@ -1,28 +1,53 @@
-// Package mounts tests several mounts of one cluster against a reference model, without a kernel. It is a test, and no
-// part of the product.
+// Package mounts tests several mounts of one cluster, without a kernel. It is a test, and no part of the product.
 //
 // Two or three instances of package vfs, each with a real client, leases and in half of the cases write-behind, run on
-// package memcluster under the fake clock of testing/synctest. A seed chooses their operations and faults:
+// package memcluster under the fake clock of testing/synctest. A seed chooses their operations and faults. A failure
+// prints the operations and the seed:
+//
+//	make sim-mounts RUNS=1000 SHARING_RUNS=200  # many seeds
+//	make sim-mounts SEED=7                      # one seed
+//	make sim-mounts-mutants                     # checks that the tests find the bugs of package mutants
+//
+// Goroutines run in any order, so a repeated run may take another course. Neither test covers mappings, attributes,
+// quotas, files larger than a page, or mounts of earlier releases.
+//
+// # One call at a time
+//
+// TestModel compares each result with a reference model:
 //
 //	kernel_test.go      the kernel of a mount: lookup counts, descriptors, cached sizes and pages, and /proc
 //	model_test.go       the reference model: what docs/guide/mount.md and docs/guide/changeable.md promise
+//	conflicts_test.go   its rules for write conflicts and for the versions that readers keep
 //	operations_test.go  the generator: system calls, killed processes, stalled and killed mounts
 //	world_test.go       the cluster, outages during a call, and the checks of the cluster's state
 //
-// Operations run one at a time, so the model predicts each result exactly. There are three exceptions, in which the
-// test asks the cluster what happened and checks that it is one of the permitted outcomes: a call that fails during an
-// outage, the write-behind of a killed mount, and a close after which a changeable file may or may not be published.
-// At the end, every content that was published or left unfinished must be a version of some name.
+// The model predicts each result exactly. There are three exceptions, in which the test asks the cluster what happened
+// and checks that it is one of the permitted outcomes: a call that fails during an outage, the write-behind of a killed
+// mount, and a close after which a changeable file may or may not be published. At the end, every content that was
+// published or left unfinished must be a version of some name.
 //
-// A failure prints the operations and the seed:
+// The generator avoids some cases in which the guides promise nothing; a comment explains each.
 //
-//	make sim-mounts RUNS=1000   # many seeds
-//	make sim-mounts SEED=7      # one seed
-//	make sim-mounts-mutants     # checks that the test finds each bug of mutants.Mounts
+// # Concurrent calls
 //
-// Goroutines run in any order, so a repeated run may take another course after one of the three exceptions.
+// TestSharing runs rounds of a few concurrent processes, and checks properties instead of exact results:
 //
-// The test does not cover concurrent calls, locks, mappings, attributes, files larger than a page, or the kernel's
-// cache of names. The generator also avoids some cases in which mounts are known to lose data or the guides promise
-// nothing; a comment explains each.
+//	machine_test.go   the kernel of a mount: cached names and pages, and the locks of inodes
+//	syscalls_test.go  system calls as requests: the walk of a path, its one retry after ESTALE, a late RELEASE
+//	scenario_test.go  rounds and processes
+//	faults_test.go    stalls, long partitions, killed mounts, failovers and a frozen cluster
+//	observer_test.go  the checks of the cluster's state
+//
+// A fault starts before, during or after a request. Each workload has its properties:
+//
+//	exclusive  a name has one winner, by any exclusive operation; a refused close keeps its bytes
+//	locks      a lock has one holder, who sees all that its predecessors wrote; an evicted one changes nothing
+//	rmdir      a directory in which a file is being written is not removed
+//	paths      no change lands in a directory that had lost its path when the call began
+//	writers    acknowledged bytes are in the file or, if it was replaced, in its snapshots
+//	readers    an open file shows one version or its continuation, and none from before the last close
+//
+// In all of them, a call fails unexpectedly only on a mount that was killed or silent long enough to be evicted, no
+// call waits much longer than for an eviction, and idle and dead mounts leave no registration. TestCommitsOfTar checks
+// that registrations and exclusive names cost no commit for each file.
 package mounts

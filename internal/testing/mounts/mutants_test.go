@@ -4,6 +4,7 @@ package mounts
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"eggsfs/internal/testing/mutants"
@@ -11,9 +12,10 @@ import (
 	"eggsfs/internal/testing/seed"
 )
 
+const maxRuns = 300 // for one planted bug
+
 // TestMutants runs seeds with one planted bug at a time, until a result differs from the model. It prints a table.
 func TestMutants(t *testing.T) {
-	const maxRuns = 300
 	if !mutants.Built {
 		t.Fatal("this build has no planted bugs; make sim-mounts-mutants makes one that has")
 	}
@@ -32,5 +34,31 @@ func TestMutants(t *testing.T) {
 			t.Errorf("%s has survived %d seeds", m.Name, n)
 		}
 		fmt.Printf("| %s | %.100v | %d |\n", m.Name, found, n)
+	}
+}
+
+// TestMutantsOfSharing is TestMutants for concurrent calls. Each bug must be found by the property that it violates.
+func TestMutantsOfSharing(t *testing.T) {
+	if !mutants.Built {
+		t.Fatal("this build has no planted bugs; make sim-mounts-mutants makes one that has")
+	}
+	fmt.Println("| planted | found by | after seeds |\n|---|---|---|")
+	for _, b := range mutants.Sharing {
+		t.Run(b.Name, func(t *testing.T) {
+			t.Setenv(patch.Variable, b.Name)
+			n, found := 0, error(nil)
+			for s := range seed.Runs(t, maxRuns) {
+				if n++; b.Workload == "tar" {
+					found = checkCommitsOfTar(t, writeOnceDir)
+				} else {
+					_, found = runScenario(t, s, workloads[b.Workload])
+				}
+				if found != nil && strings.HasPrefix(found.Error(), b.Property) {
+					fmt.Printf("| %s | %.100v | %d |\n", b.Name, found, n)
+					return
+				}
+			}
+			t.Errorf("%s has survived the check that %q in %d seeds", b.Name, b.Property, n)
+		})
 	}
 }

@@ -1,0 +1,68 @@
+package mutants
+
+import "eggsfs/internal/testing/patch"
+
+// SharingBug is a planted bug that the test of concurrent mounts must find.
+type SharingBug struct {
+	patch.Patch
+	Workload string // that shows it
+	Property string // that it violates
+}
+
+func sharingBug(name, workload, property string, cuts []patch.Cut) SharingBug {
+	return SharingBug{patch.Patch{Name: name, Cuts: cuts}, workload, property}
+}
+
+// Sharing has at least one bug for each property.
+var Sharing = []SharingBug{
+	// A delegate that gives its delegation up does not reserve the names that it has decided.
+	sharingBug("return-forgets-names", "exclusive", "one winner", patch.Replace("internal/registration/send.go",
+		"if c.Exclusive && c.held() && !c.recorded {", "if c.Exclusive && c.held() && !c.recorded && !OFF {")),
+	// Nor does it record its locks.
+	sharingBug("return-forgets-locks", "locks", "one lock holder",
+		patch.Skip("internal/registration/send.go", "v.Locks = append(v.Locks, key.wire(ranges))")),
+	// The winner of a lock goes on with the version that it had.
+	sharingBug("lock-keeps-version", "locks", "data follows the lock",
+		patch.Skip("internal/vfs/lock_data.go", "err = f.catchUp(ctx, t.heldBefore(name))")),
+	// A lock is released before what was written under it is published.
+	sharingBug("unlock-publishes-nothing", "locks", "data follows the lock", patch.Replace("internal/vfs/lock_data.go",
+		"if f.err == nil && f.state.unpublished() && f.on(onRelease) {",
+		"if !OFF && f.err == nil && f.state.unpublished() && f.on(onRelease) {")),
+	// A shard applies the delayed request of a client that it has evicted.
+	sharingBug("no-fence", "locks", "a stalled holder is fenced", patch.Replace("raftshard/apply_registrations.go",
+		"range g.a.req.Registrations {\n", "range g.a.req.Registrations {\n\t\tif OFF {\n\t\t\tbreak\n\t\t}\n")),
+	// A client that is asked whether it writes in a directory unregisters, and does not register again.
+	sharingBug("removal-drops-draft", "rmdir", "a writer's directory stays", patch.Replace(
+		"internal/registration/send.go", "defer func() { r.removal = false }()\n",
+		"defer func() { r.removal = false }()\n\tif OFF {\n\t\tclear(d.claims)\n\t}\n")),
+	// A mount checks the name of a directory, but not those of its ancestors.
+	sharingBug("path-check-skips-ancestors", "paths", "changes follow the path", patch.Replace("internal/vfs/paths.go",
+		"s, ok := p.shownAs(dir)\n\t\tif !ok {", "s, ok := p.shownAs(dir)\n\t\tif !ok || OFF && depth > 0 {")),
+	// A version replaces one that another mount has published since the lookup.
+	sharingBug("publish-replaces-any-version", "writers", "acknowledged bytes are kept",
+		patch.Replace("internal/vfs/conflict.go", "next.New = next.New && notFree < maxFreeTries\n",
+			"next.New = next.New && notFree < maxFreeTries\n\t\tif OFF {\n\t\t\tnext.Replaces = 0\n\t\t}\n")),
+	// A reader gets a new version that does not continue its own.
+	sharingBug("reader-follows-rewrite", "readers", "a reader sees one version", patch.Replace("internal/vfs/kept.go",
+		"return newer.Lineage.Rewritten == f.lineage().Rewritten, nil",
+		"return newer.Lineage.Rewritten == f.lineage().Rewritten || OFF, nil")),
+	// A leader does not evict a silent client that is in somebody's way.
+	sharingBug("leader-never-evicts", "locks", "nobody waits past an eviction", patch.Replace("raftshard/liveness.go",
+		"w.evicting = w.evicting || w.waited(l.seconds) > overdueSeconds\n\treturn",
+		"w.evicting = w.evicting || w.waited(l.seconds) > overdueSeconds && !OFF\n\treturn")),
+	// A leader counts the time without a majority, and then finds its clients overdue.
+	sharingBug("leader-counts-outage", "locks", "calls of a live mount succeed", patch.Replace("raftshard/eviction.go",
+		"view, err := s.group.Read(ctx)\n\tif err != nil {\n\t\treturn true",
+		"view := s.group.Local()\n\tif !OFF {\n\t\tview.Close()\n\t\tview, err = s.group.Read(ctx)\n\t}\n"+
+			"\tif err != nil {\n\t\treturn true")),
+	// A client keeps a registration that it no longer uses.
+	sharingBug("idle-client-stays", "rmdir", "no registration is left", patch.Replace(
+		"internal/registration/heartbeat.go", "case d.unused() && !d.sending &&",
+		"case !OFF && d.unused() && !d.sending &&")),
+	// A leader keeps the registration of a dead client for as long as it is in nobody's way.
+	sharingBug("dead-client-stays", "exclusive", "no registration is left", patch.Replace("raftshard/liveness.go",
+		"w.waited(l.seconds) > abandonedSeconds;", "w.waited(l.seconds) > abandonedSeconds && !OFF;")),
+	// A delegate has the shard reserve each exclusive name.
+	sharingBug("delegate-reserves", "tar", "commits of tar", patch.Replace("internal/registration/claim.go",
+		"g := t.deciding(d, 1)\n\tif g == nil {", "g := t.deciding(d, 1)\n\tif g == nil || OFF {")),
+}
