@@ -46,6 +46,7 @@
 //	paths      no change lands in a directory that had lost its path when the call began
 //	writers    acknowledged bytes are in the file or, if it was replaced, in its snapshots
 //	readers    an open file shows one version or its continuation, and none from before the last close
+//	mixed      all of these at once
 //
 // In all of them, a call fails unexpectedly only on a mount that was killed or silent long enough to be evicted, no
 // call waits much longer than for an eviction, and idle and dead mounts leave no registration. TestCommitsOfTar checks

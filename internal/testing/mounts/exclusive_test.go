@@ -138,7 +138,8 @@ func (w *exclusiveNames) check() {
 			has := x.node != 0 && x.node == e.Target || x.node == 0 && x.data == data
 			w.require(has || !x.durable || x.released, oneWinner, "%v has won %s, which has %q", x, name, data)
 			if x.refused && !x.killed() {
-				w.require(strings.Contains(w.past(name), x.data), bytesKept,
+				// A directory has no versions, so a file that would be one stays under construction.
+				w.require(strings.Contains(w.past(name), x.data) || e.Target.IsDir() && w.isUnfinished(name), bytesKept,
 					"no version of %s has %q, whose close was refused", path.Base(name), x.data)
 			}
 		}

@@ -101,6 +101,15 @@ func (s *scenario) past(name string) string {
 	return strings.Join(all, " ")
 }
 
+// isUnfinished reports whether "eggs undelete --unfinished" lists a file that was to get a path.
+func (s *scenario) isUnfinished(name string) (found bool) {
+	s.observed(s.observer.Unfinished(s.t.Context(), s.find(path.Dir(name)).Target, func(f client.UnfinishedFile) error {
+		found = found || f.Name == path.Base(name) && f.Size > 0
+		return nil
+	}))
+	return found
+}
+
 // checkRegistrations checks that only dead mounts are registered, and reports whether any is.
 func (s *scenario) checkRegistrations() (some bool) {
 	for _, id := range s.shards() {

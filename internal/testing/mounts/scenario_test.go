@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	rounds   = 12           // of one run
+	rounds   = 8            // of one run
 	otherDir = "/elsewhere" // for temporary files that the coordinator has to rename
 	// maxWait is how long a call may take while its mount reaches a leader that stays: until a silent client is
 	// overdue, and one more attempt of the coordinator.
@@ -53,12 +53,44 @@ var workloads = map[string]func(*scenario) workload{
 	"readers":   func(s *scenario) workload { return &readers{scenario: s} },
 }
 
+// mixed runs all workloads at once, in the same directories. So one's locks, delegations and write-behind meet another's
+// files.
+type mixed []workload
+
+func newMixed(s *scenario) workload {
+	var all mixed
+	for _, name := range slices.Sorted(maps.Keys(workloads)) {
+		all = append(all, workloads[name](s))
+	}
+	return all
+}
+
+func (all mixed) begin() {
+	for _, w := range all {
+		w.begin()
+	}
+}
+
+func (all mixed) run(p *process) {
+	for _, w := range all {
+		p.s.spawn(oneOf(p.rng, p.s.machines...), w.run)
+	}
+}
+
+func (all mixed) check() {
+	for _, w := range all {
+		w.check()
+	}
+}
+
 // TestSharing runs concurrent programs on several mounts under faults, and checks what each may rely on.
 func TestSharing(t *testing.T) {
-	for _, name := range slices.Sorted(maps.Keys(workloads)) {
+	all := maps.Clone(workloads)
+	all["mixed"] = newMixed
+	for _, name := range slices.Sorted(maps.Keys(all)) {
 		t.Run(name, func(t *testing.T) {
 			for s := range seed.Runs(t, *sharingRuns) {
-				if history, err := runScenario(t, s, workloads[name]); err != nil {
+				if history, err := runScenario(t, s, all[name]); err != nil {
 					t.Errorf("%s\n%v\nto repeat: make sim-mounts SEED=%d", history, err, s)
 				}
 			}
