@@ -99,9 +99,10 @@ func (fs *FS) Rmdir(ctx context.Context, c Caller, dir eggs.InodeID, name string
 }
 
 // checkNoNewFiles fails when this mount is creating a file in the directory that at names, unless that directory is
-// other. It asks the cluster only when there is an unpublished file that may be in it.
+// other. It asks the cluster only when there is an unpublished file that may be in it. From protocol 8 on, which also
+// shares locks, the file's registration has the shard refuse the removal instead.
 func (fs *FS) checkNoNewFiles(ctx context.Context, at dentry, other eggs.InodeID) error {
-	if !fs.inodes.newOutside(at.dir, other) {
+	if fs.client.SharesLocks() || !fs.inodes.newOutside(at.dir, other) {
 		return nil
 	}
 	e, err := fs.client.Lookup(ctx, at.dir, at.name)
