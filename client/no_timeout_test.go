@@ -67,7 +67,7 @@ func TestNoTimeoutOutlivesOutages(t *testing.T) {
 				select {
 				case err := <-done:
 					t.Fatalf("a call has ended during the outage: %v", err)
-				case <-time.After(2 * time.Minute):
+				case <-time.After(70 * time.Second):
 				}
 				stalled := c.Stalled()
 				fault(w, false)

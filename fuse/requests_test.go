@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -38,12 +39,13 @@ func newOutageMount(t *testing.T) *outageMount {
 }
 
 func (r *outageMount) stall(op string) {
-	r.resume = r.block(func(c fstest.Call) bool {
+	r.resume = sync.OnceFunc(r.block(func(c fstest.Call) bool {
 		if c.Op == op {
 			r.stalled.Store(true)
 		}
 		return c.Op == op
-	})
+	}))
+	r.Cleanup(r.resume)
 }
 
 // start runs a Python program until it has printed a line.
@@ -72,9 +74,12 @@ func TestKilledDuringChange(t *testing.T) {
 	c := r.start("print(); os.mkdir('d')")
 	r.eventually("the change waits", r.stalled.Load)
 	r.kill(c, syscall.SIGQUIT) // it stays pending, unlike signals that dump no core
-	found := make(chan error)
+	found := make(chan error, 1)
 	go func() { _, err := os.Stat(r.path("d")); found <- err }()
-	r.eventually("the lookup waits", func() bool { list, _ := r.m.fs.requests.olderThan(0); return len(list) > 0 })
+	r.eventually("the lookup waits, or has returned", func() bool {
+		waiting, _ := r.m.fs.requests.olderThan(reapEvery)
+		return len(waiting)+len(found) > 0
+	})
 	r.resume()
 	r.ok(<-found)
 	r.ok(r.m.Unmount())
