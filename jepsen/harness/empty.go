@@ -17,14 +17,32 @@ const (
 	// collectAfter is how long the nodes' own collectors have before the harness asks for a collection.
 	collectAfter = 15 * time.Second
 	later        = 3 * time.Hour // an hour longer than an unfinished file is kept
+	// evictLimit is how long the removal is repeated. An eviction takes 30 s, and a new leader counts them again.
+	evictLimit = 90 * time.Second
 )
+
+// removeAll removes everything. A client that was killed, or never learnt of its mkdir's outcome, keeps a directory
+// until it is evicted, which takes longer than a call of the harness's clients may wait.
+func (r *run) removeAll(ctx context.Context) error {
+	for end := time.Now().Add(evictLimit); ; time.Sleep(time.Second) {
+		err := r.clients[0].RemoveAll(ctx, eggs.Root)
+		switch eggs.KindOf(err) {
+		case eggs.Locked, eggs.Timeout, eggs.Indeterminate:
+			if time.Now().Before(end) {
+				r.say("%v", err)
+				continue
+			}
+		}
+		return err
+	}
+}
 
 // empty removes everything and waits until the nodes' collectors have left nothing, in any shard or on any disk.
 func (r *run) empty(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, emptyLimit)
 	defer cancel()
 	r.say("remove everything")
-	if err := r.clients[0].RemoveAll(ctx, eggs.Root); err != nil {
+	if err := r.removeAll(ctx); err != nil {
 		return err
 	}
 	// Unfinished files of writers that were killed are kept for hours. So all clocks are set ahead. The plus sign
