@@ -44,7 +44,7 @@ const (
 	longRun     = time.Minute      // a run of this length or more must have done these to count:
 	leastFaults = 3
 	leastBusy   = 1000 // acknowledged operations of each workload
-	leastShared = 10   // or of a sharing workload, which mostly waits for locks and long faults
+	leastShared = 15   // or of a sharing workload, which mostly waits for locks and long faults
 )
 
 // leastAcked is how many operations of a workload a long run must have acknowledged.
@@ -270,7 +270,7 @@ func (r *run) awaitWorkloads(ctx context.Context, workloads *sync.WaitGroup) {
 func (r *run) endWorkloads(ctx context.Context, ends []context.CancelFunc) {
 	limit := time.Now().Add(moreTime)
 	for ; ; time.Sleep(100 * time.Millisecond) {
-		more := r.o.Time >= longRun && time.Now().Before(limit) && ctx.Err() == nil
+		more := (r.o.Time >= longRun || r.onlySharing()) && time.Now().Before(limit) && ctx.Err() == nil
 		short := false
 		for i, w := range r.loads {
 			if more && r.rec.Acked(w.Name()) < leastAcked(w.Name()) {
