@@ -13,11 +13,12 @@ import (
 
 // Succession names the version of a changeable file that a new version replaces.
 type Succession struct {
-	First    eggs.InodeID // the first version: a mount shows all under its inode number
-	Follows  eggs.InodeID // the version that this one was made from; 0: there was none
-	Replaces eggs.InodeID // what must have the name at Close: Kind Conflict; 0: any
-	New      bool         // nothing may have the name at Close: Kind Exist
-	MayDefer bool         // write-behind may decide New from its cache
+	First     eggs.InodeID // the first version: a mount shows all under its inode number
+	Follows   eggs.InodeID // the version that this one was made from; 0: there was none
+	Replaces  eggs.InodeID // what must have the name at Close: Kind Conflict; 0: any
+	New       bool         // nothing may have the name at Close: Kind Exist
+	Exclusive bool         // with New: nor may another client have reserved it
+	MayDefer  bool         // write-behind may decide New from its cache
 
 	// These determine the new version's Lineage.
 	Base        Lineage // of the version that it replaces

@@ -129,7 +129,8 @@ func (w *writer) markExclusive(link *wire.LinkFile) {
 	reserved := w.hasReservedName()
 	link.IfAbsent = link.IfAbsent || reserved || w.ifAbsent
 	if w.c.registrations.Supported() {
-		link.AssumesFree, link.KeepReserved = link.IfAbsent && !reserved && !w.ifAbsent, !reserved
+		exclusive := reserved || w.ifAbsent || w.succession.Exclusive && w.state != linkPending
+		link.AssumesFree, link.KeepReserved = link.IfAbsent && !exclusive, !reserved
 	}
 }
 

@@ -244,7 +244,7 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 	t.unlinkAll(to, f)
 	t.moveOpenName(f.at, to)
 	t.move(f, to)
-	f.replaces = there
+	f.replaces, f.blank = there, notBlank
 	if mayChange {
 		f.changeable.CompareAndSwap(nil, &changeable{file: f})
 		f.changeable.Load().displaces = true

@@ -38,8 +38,8 @@ type file struct {
 	attrs   // under meta
 }
 
-// binding is a file's name, state and users. Changing state, orphan, id or first takes io as well, so that either lock
-// is enough to read them.
+// binding is a file's name, state and users. Changing state, orphan, blank, id or first takes io as well, so that
+// either lock is enough to read them.
 type binding struct {
 	at       dentry
 	state    state
@@ -48,6 +48,7 @@ type binding struct {
 	pending  bool // it waits for its first OPEN, and nobody else sees it (otrunc.go)
 	ended    bool // its last handle is gone
 	orphan   orphan
+	blank    blankness
 	handles  int
 	id       eggs.InodeID // of what was published last, or 0
 	first    eggs.InodeID // of a changeable file: the first version; 0: none is published
@@ -214,6 +215,7 @@ func (f *file) beginChange(by origin, e event) error {
 		}
 	}
 	f.on(e)
+	f.setBlank(notBlank)
 	if by.ClearSetID {
 		f.meta.Lock()
 		f.attr.Mode = withoutSetID(f.attr.Mode)

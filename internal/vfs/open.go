@@ -43,7 +43,11 @@ func (fs *FS) createFile(ctx context.Context, by origin, at dentry, mode uint32)
 	if fs.absenceIsStale(ctx, at) {
 		return eggs.Stale
 	}
-	f, err := fs.startFile(ctx, by.PID, binding{at: at}, o)
+	b := binding{at: at}
+	if !o.Exclusive && !by.h.truncates() {
+		b.blank = blank
+	}
+	f, err := fs.startFile(ctx, by.PID, b, o)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 func (f *file) committed(first eggs.InodeID, start time.Time) {
 	t := f.fs.inodes
 	t.mu.Lock()
-	f.id, f.first, f.replaces = f.writer.ID(), first, true
+	f.id, f.first, f.replaces, f.blank = f.writer.ID(), first, true, notBlank
 	t.setState(f, clean)
 	t.supersede(f)
 	at := f.at // another mount may have renamed a changeable file

@@ -77,8 +77,17 @@ func (f writeOnce) commit() error {
 	}
 	start := time.Now()
 	f.mergeReplacedAttr()
-	if _, err := f.send(nil); err != nil {
+	linked, err := true, error(nil)
+	if f.blank == notBlank {
+		_, err = f.send(nil)
+	} else {
+		linked, err = f.sendBlank()
+	}
+	if err != nil {
 		return f.giveUp(err, false)
+	}
+	if !linked {
+		return nil
 	}
 	f.committed(0, start)
 	if f.durable {
@@ -140,14 +149,14 @@ func (f writeOnce) allowChanges(ctx context.Context) error {
 		f.setState(clean)
 	}
 	f.inode.pages.stale.Store(true)
-	f.changeable.Store(&changeable{file: f.file, displaces: s.replaces && s.id == 0})
+	f.changeable.Store(&changeable{file: f.file, displaces: s.replaces && s.id == 0 && f.blank == notBlank})
 	return nil
 }
 
 // visibility hides a replacement from other processes, which see the old file until the close.
 func (f writeOnce) visibility() visibility {
 	switch {
-	case !f.state.unpublished():
+	case !f.state.unpublished() || f.blank == yielded:
 		return toNobody
 	case f.replaces:
 		return toWriters

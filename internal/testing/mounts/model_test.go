@@ -50,7 +50,9 @@ type draft struct {
 	finished     bool // it is published and has content, so it can't be written
 	torn         bool // a writer was killed, and nobody has written since
 	acknowledged bool // close(2) has told a writer that its content is safe
-	failed       bool // close(2) has failed, and the content is lost
+	failed       bool // close(2) has failed, and the content is an unfinished version
+	blank        bool // it is new, was opened without O_TRUNC and has not changed, so it replaces nothing
+	yielded      bool // and its close has found the name taken
 
 	// Changeable files only.
 	from version // that the content builds on
@@ -187,7 +189,7 @@ func (m *model) open(by *mount, p string, flags uint32) (*openFile, error) {
 		return nil, eggs.Exist
 	case !exists:
 		o.beginChange()
-		o.exclusive, o.reserves = exclusive, exclusive
+		o.exclusive, o.reserves, o.blank = exclusive, exclusive, !exclusive && !truncates
 	case d != nil:
 	case o.changeable || f.data == "" || !mayWrite(flags):
 		o.data, o.from = f.data, f.version
@@ -217,6 +219,7 @@ func (o *openFile) beginChange() {
 		o.changes, o.changedBy = changes{}, nil
 	}
 	o.dirty, o.torn, o.changedBy = true, false, append(o.changedBy, o)
+	o.blank, o.yielded = false, false
 }
 
 func (o *openFile) write(off int, p string, appends bool) error {
@@ -277,6 +280,10 @@ func (m *model) publish(d *draft) error {
 		return m.orphanError(d)
 	}
 	f := m.files[d.path]
+	if d.blank && !d.changeable && (d.yielded || f != nil || m.isReserved(d.path, d.mount)) {
+		d.yielded, d.replaces = true, true
+		return nil
+	}
 	if d.exclusive && (f != nil || m.isReserved(d.path, d.mount)) {
 		if d.reserves = false; !d.changeable {
 			m.keep(d)
@@ -342,7 +349,7 @@ func (m *model) rename(by *mount, from, to string, noReplace bool) error {
 			m.set(by, from, nil)
 		}
 		d.path, d.replaces, d.displaces = to, m.files[to] != nil, true
-		d.exclusive, d.reserves = noReplace, noReplace
+		d.exclusive, d.reserves, d.blank = noReplace, noReplace, false
 		return nil
 	}
 	for _, d := range moved {

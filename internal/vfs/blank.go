@@ -1,0 +1,42 @@
+package vfs
+
+import (
+	"eggsfs/client"
+	"eggsfs/eggs"
+)
+
+// blankness is the state of a new file that was opened without O_TRUNC, as by touch(1) or flock(1). Had the mount seen
+// another mount's file of that name, it would have opened that one. So it replaces nothing until it is changed.
+type blankness uint8
+
+const (
+	notBlank blankness = iota
+	blank              // it was neither written, truncated nor renamed
+	yielded            // and another file has its name, or has reserved it
+)
+
+// setBlank changes the file's blankness. io is held.
+func (f *file) setBlank(b blankness) {
+	if f.blank == b {
+		return
+	}
+	f.fs.inodes.mu.Lock()
+	defer f.fs.inodes.mu.Unlock()
+	f.blank, f.replaces = b, f.replaces || b == yielded
+}
+
+// sendBlank links a blank file if its name is free, and reports whether it did. Otherwise the file stays unpublished,
+// so that a later write through a surviving descriptor makes it a replacement like any other. io is held.
+func (f writeOnce) sendBlank() (linked bool, err error) {
+	if f.blank == yielded {
+		return false, nil
+	}
+	_, err = f.send(&client.Succession{New: true, Exclusive: true, MayDefer: true})
+	if eggs.KindOf(err) != eggs.Exist {
+		return err == nil, err
+	}
+	f.dropWriter()
+	f.charge.Release()
+	f.setBlank(yielded)
+	return false, nil
+}
