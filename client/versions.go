@@ -26,8 +26,8 @@ type Version struct {
 	changed bool // a change of the file has replaced it
 }
 
-// Unfinished reports whether the version is a file whose program was killed before it had closed it, or whose mount
-// ended. It never had the name.
+// Unfinished reports whether the version is a file that never had the name: its program was killed, its mount ended, or
+// its publish was refused.
 func (v Version) Unfinished() bool { return v.To != 0 && v.Owned && v.Attr != nil && v.Attr.Unfinished }
 
 // Continues reports whether the i-th version of a name continues after the next one, which is unfinished. When an

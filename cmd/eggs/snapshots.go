@@ -40,7 +40,7 @@ its name before.
   current     the current version
   replaced    another file replaced it; 'eggs undelete' restores it
   deleted     it was deleted, and the name is unused; 'eggs undelete' restores it
-  unfinished  its writer was killed before closing it, or another mount removed or replaced
+  unfinished  its writer was killed, its close failed, or another mount removed or replaced
               the file meanwhile: it was never visible, and 'eggs undelete' restores
               what was written
   elsewhere   it was renamed or restored: its content now has another name

@@ -17,7 +17,7 @@ type undeleted struct {
 	pathField
 	Kind       string `json:"kind"`
 	Size       int64  `json:"size"`
-	Unfinished bool   `json:"unfinished,omitempty"` // its program was killed before it had closed it
+	Unfinished bool   `json:"unfinished,omitempty"` // it was never published
 	Error      string `json:"error,omitempty"`      // why it was not restored
 }
 
@@ -37,7 +37,7 @@ It does not overwrite an existing name: restore a replaced file with --as NAME, 
 --at TIME restores the state at that time. Without it, -r restores everything that is
 retained, including temporary files. To undo "rm -r", give a time just before it started.
 
-The data that a killed program had written counts as an unfinished version.
+The data of a killed program, or of a failed write or close, counts as an unfinished version.
 To restore a different version, take its time from 'eggs snapshots'.
 ` + timeHelp + `
 
@@ -90,7 +90,7 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 			fmt.Fprintln(stdout, printed(p))
 		}
 		if u.Unfinished {
-			o.say("%s: this version is unfinished, its program was killed", quoted(p))
+			o.say("%s: this version is unfinished, it was never published", quoted(p))
 		}
 	}
 	for _, p := range paths {

@@ -24,7 +24,7 @@ func TestUnfinishedVersions(t *testing.T) {
 		require.NoError(t, half.(client.Archiver).Archive(t.Context()))
 	}
 	key := keyFile(t, w)
-	const note = ": this version is unfinished, its program was killed\n"
+	const note = ": this version is unfinished, it was never published\n"
 	for _, x := range []struct {
 		line, want string // each word of want is printed, in this order; a line is meant as it is
 		code       int

@@ -73,7 +73,12 @@
 //
 // fsync(2) makes what was written durable as an unfinished file of the cluster, which has no name. The cluster keeps it
 // for two hours if the mount dies. The content of a torn file, and of one that is open when the mount ends, becomes an
-// unfinished snapshot of its name (unfinished.go).
+// unfinished snapshot of its name (unfinished.go). So does the content of a publish that the cluster refuses.
+//
+// Shells ignore the result of close(2). So a change is checked against quotas and disks before it is accepted
+// (space.go), and a write-once file that lacks a refused write is not published.
+//
+// A new file that was opened without O_TRUNC and has not changed is published only if its name is free (blank.go).
 //
 // # Changeable files
 //
