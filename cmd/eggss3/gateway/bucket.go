@@ -127,7 +127,14 @@ func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := g.emptyBucket(ctx, name, bucket); errors.Is(err, eggs.NotEmpty) || errors.Is(err, eggs.Conflict) {
+	left, err := leftoversOf(ctx, g.c, bucket)
+	if err == nil && left.uploads != 0 {
+		err = g.removeUploads(ctx, name, bucket, left.uploads)
+	}
+	if err == nil {
+		err = left.removeDirs(ctx, g.c)
+	}
+	if errors.Is(err, eggs.NotEmpty) || errors.Is(err, eggs.Conflict) {
 		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, name)
 	} else if err != nil {
 		return g.fail(err)

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -17,35 +18,38 @@ type dirName struct {
 	name   string
 }
 
-// emptyBucket removes the uploads of a bucket, and the empty directories that prune has kept. It fails with Kind
-// NotEmpty, and removes nothing, if there is anything else.
-func (g *Gateway) emptyBucket(ctx context.Context, name string, bucket eggs.InodeID) error {
-	var found []dirName // each after its parent
-	var uploads eggs.InodeID
+// leftovers are what a bucket without objects may contain.
+type leftovers struct {
+	uploads eggs.InodeID // its hidden directory; 0: there is none
+	dirs    []dirName    // the empty ones that prune has kept, each after its parent
+}
+
+// leftoversOf fails with Kind NotEmpty if a bucket contains anything else.
+func leftoversOf(ctx context.Context, c cluster, bucket eggs.InodeID) (l leftovers, err error) {
 	for next := []eggs.InodeID{bucket}; len(next) > 0; next = next[1:] {
-		for page, err := range client.EntryPages(ctx, g.c, next[0], 16, true) {
+		for page, err := range client.EntryPages(ctx, c, next[0], 16, true) {
 			if err != nil {
-				return err
+				return l, err
 			}
 			for _, e := range page {
 				switch {
 				case next[0] == bucket && e.Name == hidden && e.Target.IsDir():
-					uploads = e.Target
-				case !isPlainDir(e) || isReserved(e.Name) || len(found) == maxEmptyDirs:
-					return eggs.NotEmpty
+					l.uploads = e.Target
+				case !isPlainDir(e) || isReserved(e.Name) || len(l.dirs) == maxEmptyDirs:
+					return l, eggs.NotEmpty
 				default:
-					found, next = append(found, dirName{next[0], e.Name}), append(next, e.Target)
+					l.dirs, next = append(l.dirs, dirName{next[0], e.Name}), append(next, e.Target)
 				}
 			}
 		}
 	}
-	if uploads != 0 {
-		if err := g.removeUploads(ctx, name, bucket, uploads); err != nil {
-			return err
-		}
-	}
-	for i := len(found) - 1; i >= 0; i-- {
-		if err := unlessGone(g.c.RmdirPlain(ctx, found[i].parent, found[i].name)); err != nil {
+	return l, nil
+}
+
+// removeDirs removes the empty directories. Kind NotEmpty or Conflict if one has got an entry or a setting since.
+func (l leftovers) removeDirs(ctx context.Context, c cluster) error {
+	for _, d := range slices.Backward(l.dirs) {
+		if err := unlessGone(c.RmdirPlain(ctx, d.parent, d.name)); err != nil {
 			return err
 		}
 	}
