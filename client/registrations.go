@@ -138,9 +138,9 @@ type layers struct{ c *Client }
 
 func (l layers) Holder() uint64 { return l.c.meta.holderID() }
 
-func (l layers) Exists(ctx context.Context, dir eggs.InodeID, name string) (bool, error) {
-	_, err := l.c.meta.lookupName(ctx, dir, name)
-	return err == nil, ignoreNotExist(err)
+func (l layers) Lookup(ctx context.Context, dir eggs.InodeID, name string) (eggs.InodeID, error) {
+	e, err := l.c.meta.lookupName(ctx, dir, name)
+	return e.Target, ignoreNotExist(err)
 }
 
 func (l layers) Flush(ctx context.Context, dir eggs.InodeID) error {

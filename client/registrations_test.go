@@ -229,6 +229,24 @@ func TestLateMkdirReply(t *testing.T) {
 	})
 }
 
+// TestIndeterminateMkdir: a client ends the delegation of a mkdir whose reply it never got. Others waited 30 s for it.
+func TestIndeterminateMkdir(t *testing.T) {
+	withDelegate(t, func(x *delegateTest) {
+		x.w.Lose(wire.MethodCdc, 1<<30)
+		ctx, cancel := context.WithTimeout(bg, time.Second)
+		defer cancel()
+		_, err := x.wb.Mkdir(ctx, eggs.Root, "lost", client.CreateOptions{})
+		wantKind(x.T, err, eggs.Indeterminate)
+		x.w.Calm()
+		e, err := x.other.Lookup(bg, eggs.Root, "lost")
+		x.ok(err)
+		x.dir = e.Target
+		x.wantRegistrations(1)
+		time.Sleep(idle)
+		x.wantRegistrations(0)
+	})
+}
+
 // TestOwnExclusiveOperations: the shard lets a client pass its own delegation, so its table must refuse what needs a
 // name that one of its writers has.
 func TestOwnExclusiveOperations(t *testing.T) {

@@ -122,14 +122,14 @@ func (c *Claim) decide(ctx context.Context) (decided bool, err error) {
 	if g == nil {
 		return false, nil
 	}
-	var exists bool
+	var target eggs.InodeID
 	switch err := t.unlocked(func() (err error) {
-		exists, err = t.cfg.Namespace.Exists(ctx, d.id, c.Name)
+		target, err = t.cfg.Namespace.Lookup(ctx, d.id, c.Name)
 		return err
 	}); {
 	case err != nil:
 		return false, err
-	case exists:
+	case target != 0:
 		return false, eggs.Exist
 	case t.deciding(d, 1) != g:
 		return false, nil

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
 
@@ -38,5 +39,22 @@ func (t *Table) endMkdir(number uint64, reply *wire.CdcReply) {
 		r.live, r.confirmed, r.delegation = true, m.sent, &delegation{decided: t.cfg.Clock()}
 		d.time = eggs.Time(reply.Time)
 		t.recall(d, m.recall)
+	}
+}
+
+// disown ends the registration that a mkdir with an unknown outcome may have made. Its shard is unknown, so no
+// heartbeat or recall would show it. The transaction may commit late: disown looks for the name each second in which
+// the cluster answers, until the registration would be overdue anyway.
+func (t *Table) disown(parent eggs.InodeID, name string, number uint64) {
+	for left := wire.RegistrationOverdue; left > 0 && sleep(t.ctx, time.Second); {
+		switch dir, err := t.cfg.Namespace.Lookup(t.ctx, parent, name); {
+		case dir.IsDir():
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.unregister(&wire.RegistrationId{Dir: uint64(dir), Client: uint64(t.cfg.ID), Number: number})
+			return
+		case err == nil || !rpc.Retryable(eggs.KindOf(err)):
+			left -= time.Second
+		}
 	}
 }

@@ -62,7 +62,11 @@ func (t *Table) Transact(ctx context.Context, r *wire.CdcRequest, send func(*wir
 	op := r.Op
 	if v := r.GetMkdir(); v != nil && t.cfg.Delegate && t.Supported() {
 		number := t.beginMkdir()
-		defer func() { t.endMkdir(number, reply) }()
+		defer func() {
+			if t.endMkdir(number, reply); eggs.KindOf(err) == eggs.Indeterminate {
+				t.cfg.RPC.Go(func() { t.disown(eggs.InodeID(v.Dir), v.Name, number) })
+			}
+		}()
 		op = &wire.CdcRequest_Mkdir{Mkdir: &wire.Mkdir{
 			Dir: v.Dir, Name: v.Name, Mode: v.Mode, Uid: v.Uid, Gid: v.Gid,
 			Delegate: &wire.Delegate{Number: number, Process: t.cfg.Process},

@@ -32,8 +32,8 @@ func (id ClientID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
 
 // Namespace is the client's access to names, through its lease cache and write-behind.
 type Namespace interface {
-	// Exists reports whether a name has an entry, pending changes included.
-	Exists(ctx context.Context, dir eggs.InodeID, name string) (bool, error)
+	// Lookup returns the target of a name, pending changes included, or 0 if it is free.
+	Lookup(ctx context.Context, dir eggs.InodeID, name string) (eggs.InodeID, error)
 	// Flush waits until the pending changes in a directory are committed.
 	Flush(ctx context.Context, dir eggs.InodeID) error
 	// Commit sends a verb in a session, after the pending changes that it concerns.
