@@ -61,6 +61,10 @@ func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
 		case !f.isChangeable() && name == w.file:
 			err = writeOnce{f}.adoptNewest(ctx, name)
 		case !f.isChangeable():
+		case name == w.file && f.failure() != nil: // it cannot catch up until its writers have closed it
+			err = f.failure()
+		case eggs.KindOf(f.failure()) == eggs.Evicted && s.usesLock(t.fs.inodes.openersOf(name)):
+			err = f.failure()
 		case name == w.file, f.hasWriters(), s.usesLock(t.fs.inodes.openersOf(name)):
 			if f.isMapped() {
 				t.fs.kernel.InvalidatePages(f.node) // this writes them back, as changes of the old version
@@ -141,6 +145,13 @@ func (f *file) hasWriters() bool {
 	f.io.RLock()
 	defer f.io.RUnlock()
 	return len(f.writable) > 0
+}
+
+// failure returns why the file's content is lost, or nil.
+func (f *file) failure() error {
+	f.io.RLock()
+	defer f.io.RUnlock()
+	return f.err
 }
 
 // isMapped reports whether a program has the file mapped for writing. io must not be held: it may be waiting for it.

@@ -108,4 +108,7 @@ func (f *file) abandonChanges(cause error) {
 	if f.err == nil && f.state.unpublished() {
 		_ = f.giveUp(cause, f.id != 0)
 	}
+	if c := f.changeable.Load(); c != nil && f.err != nil && len(f.writable) == 0 && f.id != 0 {
+		c.revert() // for its readers
+	}
 }

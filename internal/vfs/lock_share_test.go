@@ -265,6 +265,7 @@ func TestEvictedHolder(t *testing.T) {
 		a.put("db", "old")
 		a.put("journal", "old")
 		db, journal, other := a.open("db", unix.O_RDWR), a.open("journal", unix.O_RDWR), b.open("db", unix.O_RDWR)
+		reader := a.open("db", unix.O_RDONLY)
 		a.tryLock(db, flock(1, true), nil)
 		a.write(db, "AAA")
 		a.write(journal, "AAA")
@@ -283,8 +284,12 @@ func TestEvictedHolder(t *testing.T) {
 		a.fails("unlink", a.Unlink(Caller{}, eggs.Root, "journal"), eggs.Evicted)
 		a.fails("close", db.Flush(Caller{}, 1), eggs.Evicted)
 		db.Release()
+		a.tryLock(reader, flock(2, false), eggs.Evicted) // the journal still shows what was abandoned
 		a.fails("close of the journal", journal.Flush(Caller{}, 1), eggs.Evicted)
 		journal.Release()
+		a.tryLock(reader, flock(2, false), nil)
+		a.reads(reader, "BBB")
+		reader.Release()
 
 		b.has("journal", "old")
 		db = a.open("db", unix.O_RDWR)
