@@ -374,6 +374,30 @@ func TestEvictedWriter(t *testing.T) {
 	})
 }
 
+// TestLateReservation checks that a reservation whose reply arrives after its eviction does not make a second winner.
+func TestLateReservation(t *testing.T) {
+	withDelegate(t, func(x *delegateTest) {
+		time.Sleep(idle)
+		w, err := x.wb.Create(bg, x.dir, "unused", client.CreateOptions{Unregistered: true}) // a session, and ids
+		x.ok(err)
+		w.Abort()
+		x.net.Set(clusterHost, delegateHost, memnet.Path{Cut: true})
+		late := make(chan error)
+		go func() {
+			_, err := x.wb.Create(bg, x.dir, "lock", client.CreateOptions{Exclusive: true})
+			late <- err
+		}()
+		time.Sleep(time.Second)
+		x.suspended.Add(int64(wire.RegistrationOverdue))
+		x.evict()
+		mkdir(t, x.other, x.dir, "lock")
+		x.setPath(memnet.Path{})
+		if err := <-late; eggs.KindOf(err) != eggs.Exist {
+			t.Errorf("creating a name that another client has won: %v, want %v", err, eggs.Exist)
+		}
+	})
+}
+
 // TestSuspendedDelegate: after its machine was suspended, a delegate decides nothing before it has asked the shard.
 func TestSuspendedDelegate(t *testing.T) {
 	withDelegate(t, func(x *delegateTest) {

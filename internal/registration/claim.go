@@ -78,8 +78,9 @@ func (c *Claim) obtain(ctx context.Context) error {
 		return err
 	}
 	d.claims[c], d.wanted[c] = struct{}{}, struct{}{}
-	err := c.await(ctx, c.held)
-	if err != nil && c.sending { // the name may be reserved, until the sender releases it
+	// A reply may be older than an eviction, after which another client may have won the name.
+	err := c.await(ctx, func() bool { return c.held() && t.trusted(d.reg) })
+	if err != nil && (c.sending || c.recorded) { // the name may be reserved, until the sender releases it
 		return &eggs.Error{Kind: eggs.Indeterminate, Err: err}
 	}
 	return err

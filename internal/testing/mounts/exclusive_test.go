@@ -59,8 +59,7 @@ func (w *exclusiveNames) run(p *process) {
 
 // decide judges the result of an exclusive operation, and returns nil unless it has succeeded.
 //
-// A mount that is overdue may lose a name that it has not published. It may also get an answer that it had been sent
-// before its eviction.
+// A mount that is overdue may lose a name that it has not published.
 func (w *exclusiveNames) decide(p *process, name string, err error) *winner {
 	if eggs.KindOf(err) == eggs.Exist && w.winners[name] == nil {
 		w.winners[name] = []*winner{}
@@ -70,7 +69,7 @@ func (w *exclusiveNames) decide(p *process, name string, err error) *winner {
 	}
 	w.require(!p.isolated(), oneWinner, "%v has won %s while it was cut off", p, name)
 	for _, x := range w.winners[name] {
-		w.require(x.released || x.overdue && !x.durable || p.overdue, oneWinner, "%v and %v have won %s", x, p, name)
+		w.require(x.released || x.overdue && !x.durable, oneWinner, "%v and %v have won %s", x, p, name)
 	}
 	x := &winner{process: p}
 	w.winners[name] = append(w.winners[name], x)

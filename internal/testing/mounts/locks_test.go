@@ -111,12 +111,12 @@ func (w *lockedRecords) run(p *process) {
 	}
 }
 
-// enter judges a lock that was granted. An overdue mount may believe that it has a lock, since its changes are fenced.
+// enter judges a lock that was granted. An overdue mount may still believe that it has one, since its changes are fenced.
 func (w *lockedRecords) enter(h holder, r *record) {
 	w.excuseWaits("lock")
 	w.require(!h.isolated(), oneHolder, "%v got a lock while it was cut off", h)
 	for _, x := range r.holders {
-		excused := x.machine != h.machine && (x.overdue || h.overdue)
+		excused := x.machine != h.machine && x.overdue
 		w.require(!x.writes && !h.writes || excused, oneHolder, "%v and %v hold %s", x, h, w.file)
 	}
 	r.holders = append(r.holders, h)
