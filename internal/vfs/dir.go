@@ -219,11 +219,11 @@ func (fs *FS) renameNew(ctx context.Context, f *file, to dentry, noReplace bool)
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err
 	}
-	if there && e.Target.IsDir() {
-		return eggs.IsDir
-	}
 	if noReplace && there {
 		return eggs.Exist
+	}
+	if there && e.Target.IsDir() {
+		return eggs.IsDir
 	}
 	mayChange, err := fs.mayChange(ctx, to.dir)
 	if err == nil {
