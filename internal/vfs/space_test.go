@@ -159,6 +159,20 @@ func TestFullDisksFailWrite(t *testing.T) {
 	})
 }
 
+// TestFullDisksDiscardStream: the uploaded part of a file whose write has failed does not keep the disks full, even if
+// it could be archived.
+func TestFullDisksDiscardStream(t *testing.T) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+		h := m.open("f", unix.O_WRONLY)
+		m.ok(tryWrite(h, 0, 2*spool.MinMemory))
+		m.setDisks(false, true)
+		m.fails("write", tryWrite(h, 2*spool.MinMemory, 1), eggs.NoSpace)
+		m.setDisks(true, true)
+		h.Release()
+		m.has("f", "")
+	})
+}
+
 // setDisks makes all disks writable or not, and two of the three nodes alive or not.
 func (m *clusterFS) setDisks(writable, alive bool) {
 	state := map[bool]string{false: "draining"}[writable]

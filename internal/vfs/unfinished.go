@@ -75,7 +75,7 @@ func (f *file) checkpoint() error {
 func (f *file) archiveUnfinished() {
 	// A program that write(2) has told of full disks has no use for a part of its file, which would keep them full.
 	discard := eggs.KindOf(f.err) == eggs.NoSpace && !f.refused && !f.durable
-	if f.refused = false; f.body.Size() == 0 {
+	if f.refused = false; f.body.Size() == 0 || discard && f.body.Streaming() {
 		f.dropWriter()
 		return
 	}
