@@ -108,10 +108,14 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	if f == nil {
 		return ErrNotWritable
 	}
+	defer func() { f.mode().dropStalePages(false) }() // the kernel holds the last page until it has this answer
+	// The kernel has copied the bytes into its pages already. Some versions keep them there if the write fails.
 	if err := h.checkLocks(); err != nil {
+		f.inode.pages.stale.Store(true)
 		return err
 	}
 	if err := f.write(origin{c, h}, p, off, flags&unix.O_APPEND != 0 && !writeback, writeback); err != nil {
+		f.inode.pages.stale.Store(true)
 		if writeback {
 			f.reportLoss("write back mapped pages of", err)
 		}
@@ -119,11 +123,8 @@ func (h *Handle) Write(c Caller, p []byte, off int64, flags uint32, writeback bo
 	}
 	// The kernel follows a synchronous write by FSYNC, except with direct I/O.
 	if flags&unix.O_DSYNC != 0 && !writeback && h.direct.Load() {
-		if err := f.makeDurable(); err != nil {
-			return err
-		}
+		return f.makeDurable()
 	}
-	f.mode().dropStalePages(false) // the kernel holds the last page until it has this answer
 	return nil
 }
 
