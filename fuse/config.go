@@ -67,10 +67,15 @@ type Config struct {
 	CacheSize int64          // bytes of all cached files; default 16 GiB
 	Cluster   eggs.ClusterID // whose files they are: several clusters may share the directory
 
-	noPassthrough bool          // for tests: no passthrough, as if the user were not root
+	testConfig
+}
+
+// testConfig is what only tests set.
+type testConfig struct {
+	noPassthrough bool          // as if the user were not root
 	pollInterval  time.Duration // for tests that decide themselves when a log is published
 	shutdownLimit time.Duration // for tests of a cluster that does not answer
-	blind         bool          // for tests: find out nothing about processes, as if they might not be looked at
+	blind         bool          // find out nothing about processes, as if they might not be looked at
 }
 
 const (

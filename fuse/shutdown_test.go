@@ -230,7 +230,7 @@ func TestShutdownNamesLostFiles(t *testing.T) {
 func TestShutdownHasTimeLimit(t *testing.T) {
 	t.Parallel() // it waits two seconds for canceled operations
 	r := newChangeable(t)
-	r.failingMount(Config{Client: r.mem, shutdownLimit: 500 * time.Millisecond})
+	r.failingMount(Config{Client: r.mem, testConfig: testConfig{shutdownLimit: 500 * time.Millisecond}})
 	r.openWith("stuck", os.O_WRONLY, "half")
 	defer r.block(func(c fstest.Call) bool { return c.Op == "Close" })()
 	if err := r.m.Unmount(); err == nil || !strings.Contains(err.Error(), "save stuck: "+vfs.ErrTooLate.Error()) {
