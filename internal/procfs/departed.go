@@ -21,9 +21,7 @@ func Doomed(thread uint32) bool {
 	if err != nil {
 		return false
 	}
-	pending := signalSet(text, "SigPnd:") | signalSet(text, "ShdPnd:")
-	handled := signalSet(text, "SigBlk:") | signalSet(text, "SigIgn:") | signalSet(text, "SigCgt:")
-	if pending&^handled&^harmless != 0 {
+	if hasFatalSignal(text) {
 		return true
 	}
 	if mapped, _ := hasMemory(thread); mapped { // an exiting process closes its files after it has freed its memory
@@ -31,6 +29,16 @@ func Doomed(thread uint32) bool {
 	}
 	killed, _ := Query(closeTimeout, func() bool { return BeingKilled(thread) })
 	return killed
+}
+
+// hasFatalSignal reports whether /proc/PID/status shows a pending signal that will terminate the process.
+func hasFatalSignal(status []byte) bool {
+	pending := signalSet(status, "SigPnd:") | signalSet(status, "ShdPnd:")
+	if !bytes.Contains(status, []byte("\nTracerPid:\t0\n")) { // a debugger can discard any other, as it does Ctrl-C
+		pending &= 1 << (syscall.SIGKILL - 1)
+	}
+	handled := signalSet(status, "SigBlk:") | signalSet(status, "SigIgn:") | signalSet(status, "SigCgt:")
+	return pending&^handled&^harmless != 0
 }
 
 // signalSet returns a field of /proc/PID/status that is a set of signals.
