@@ -1,6 +1,8 @@
 package fuse
 
 import (
+	"context"
+
 	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 )
 
@@ -209,7 +211,20 @@ func (k killable) SetLk(c <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
 	return k.fileSystem.SetLk(c, in)
 }
 
+// SetLkw stops waiting when it is abandoned: the kernel drops an INTERRUPT that the daemon has not read by then. The
+// dead process would keep its other locks of the file, since its FLUSH waits for this request.
 func (k killable) SetLkw(c <-chan struct{}, in *gofuse.LkIn) gofuse.Status {
-	defer k.track(&in.InHeader, changes(handleOf, in.Fh))()
-	return k.fileSystem.SetLkw(c, in)
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go func() {
+		select {
+		case <-c:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	o := changes(handleOf, in.Fh)
+	o.cancel = cancel
+	defer k.track(&in.InHeader, o)()
+	return k.fileSystem.SetLkw(ctx.Done(), in)
 }

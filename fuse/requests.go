@@ -65,6 +65,8 @@ type order struct {
 	waits  bool // it begins after those of its scopes; not if it holds pages, which they may be waiting for
 	holds  bool // when it is abandoned, later requests of its scopes wait for it
 	opens  bool // it returns a handle
+
+	cancel func() // called when it is abandoned; may be nil
 }
 
 // request is a request of the kernel that is in progress.
@@ -144,6 +146,9 @@ func (t *requests) abandon(r *request) {
 			delete(t.active, r)
 			r.done, r.forget = make(chan struct{}), forget
 			t.abandoned = append(t.abandoned, r)
+			if r.cancel != nil {
+				r.cancel()
+			}
 			return
 		}
 	}

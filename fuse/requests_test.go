@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
+
 	"eggsfs/client"
 	"eggsfs/internal/testing/fstest"
 	"eggsfs/internal/vfs"
@@ -128,6 +130,32 @@ func TestKilledDuringCreate(t *testing.T) {
 		t.Error("the file is still open")
 	}
 	r.absent("f")
+}
+
+// TestAbandonedLockWaitEnds: the reply may overtake the kernel's INTERRUPT, which then never comes.
+func TestAbandonedLockWaitEnds(t *testing.T) {
+	t.Parallel()
+	r := newTestMount(t)
+	k := killable{newFileSystem(r.m.fs.config, r.m.fs.client)} // without a kernel
+	defer k.procs.Close()
+	defer k.vfs.Close()
+	device, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	r.ok(err)
+	defer device.Close()
+	k.requests.device = device
+	_, h, err := k.vfs.Create(t.Context(), vfs.Caller{}, k.config.Root, "f", syscall.O_RDWR, 0o644)
+	r.ok(err)
+	r.ok(h.Lock(nil, vfs.Lock{Owner: 1, Write: true}, false))
+	in := &gofuse.LkIn{Fh: k.handles.add(handle{file: h}), Owner: 2, Lk: gofuse.FileLock{Typ: syscall.F_WRLCK}}
+	var ended atomic.Bool
+	go func() { ended.Store(k.SetLkw(nil, in) == gofuse.EINTR) }()
+	r.eventually("the abandoned request has ended", func() bool {
+		waiting, _ := k.requests.olderThan(0)
+		for _, request := range waiting {
+			k.requests.abandon(request)
+		}
+		return ended.Load()
+	})
 }
 
 // TestUmountWithAbandonedRequest: go-fuse calls OnUnmount only when all handlers have returned, which may be never.
