@@ -12,6 +12,10 @@ import (
 // of an earlier release appends to are compared whole, and a large one costs four reads.
 const sampleBytes = 64 << 10
 
+// branchSampleBytes is how much is compared at the end of a version whose lineage the next one shares. An older version
+// may have been restored and appended to, which no lineage shows. It is one page, since each append costs the reads.
+const branchSampleBytes = 4 << 10
+
 // keepsVersion reports whether the file stays at its version for the sake of its readers and running programs. It does
 // if nobody writes or locks it, and a newer version does not just continue it. io is held.
 func (f *changeable) keepsVersion(newer *client.Attr) (bool, error) {
@@ -40,16 +44,25 @@ func (f *changeable) isContinuedBy(newer *client.Attr) (bool, error) {
 	switch {
 	case size == 0 || newer.Size < size:
 		return size == 0, nil
-	case newer.Lineage.Rewritten != 0:
-		return newer.Lineage.Rewritten == f.lineage().Rewritten, nil
+	case newer.Lineage.Rewritten == 0:
+		n := min(size, sampleBytes)
+		return f.matches(newer, false, n, size-n, 0)
+	case newer.Lineage.Rewritten != f.lineage().Rewritten:
+		return false, nil
 	}
-	r := f.fs.openReader(newer.ID)
+	n := min(size, branchSampleBytes)
+	return f.matches(newer, true, n, size-n)
+}
+
+// matches reports whether another version has the file's n bytes at each offset. It returns ifCollected if the
+// collector has removed the file's version, which must not block the name. io is held.
+func (f *changeable) matches(other *client.Attr, ifCollected bool, n int64, offsets ...int64) (bool, error) {
+	r := f.fs.openReader(other.ID)
 	defer r.Close()
-	n := min(size, sampleBytes)
 	mine, theirs := make([]byte, n), make([]byte, n)
-	for _, off := range []int64{size - n, 0} {
+	for _, off := range offsets {
 		if _, err := f.body.Read(mine, off); eggs.KindOf(err) == eggs.NotExist {
-			return false, nil // the collector has removed the readers' version, which must not block the name
+			return ifCollected, nil
 		} else if err != nil {
 			return false, err
 		}

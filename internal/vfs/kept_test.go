@@ -111,3 +111,20 @@ func TestCreatedTwiceAndRenamed(t *testing.T) {
 		m.reads(m.open("b", unix.O_RDONLY), "one\ntwo\nthree\n")
 	})
 }
+
+// TestReaderAfterRestore: an older version is restored, and outgrows the reader's before its mount looks. All of these
+// versions have only added bytes, but the newest does not begin with the reader's.
+func TestReaderAfterRestore(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		other := m.second()
+		other.appendLine("f", "one\n")
+		other.appendLine("f", "two\n")
+		h := m.open("f", unix.O_RDONLY)
+		oldest := m.mem.Versions(eggs.Root, "f")[0]
+		v := client.Version{Name: "f", Target: oldest.Target, From: oldest.Time}
+		m.ok(m.mem.Undelete(m.ctx, eggs.Root, v, "f", true))
+		other.appendLine("f", "another\n")
+		m.reads(h, "one\ntwo\n")
+		m.reads(m.open("f", unix.O_RDONLY), "one\nanother\n")
+	})
+}

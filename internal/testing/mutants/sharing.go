@@ -44,8 +44,7 @@ var Sharing = []SharingBug{
 			"next.New = next.New && notFree < maxFreeTries\n\t\tif OFF {\n\t\t\tnext.Replaces = 0\n\t\t}\n")),
 	// A reader gets a new version that does not continue its own.
 	sharingBug("reader-follows-rewrite", "readers", "a reader sees one version", patch.Replace("internal/vfs/kept.go",
-		"return newer.Lineage.Rewritten == f.lineage().Rewritten, nil",
-		"return newer.Lineage.Rewritten == f.lineage().Rewritten || OFF, nil")),
+		"f.lineage().Rewritten:\n\t\treturn false, nil", "f.lineage().Rewritten:\n\t\treturn OFF, nil")),
 	// A leader does not evict a silent client that is in somebody's way.
 	sharingBug("leader-never-evicts", "locks", "nobody waits past an eviction", patch.Replace("raftshard/liveness.go",
 		"w.evicting = w.evicting || w.waited(l.seconds) > overdueSeconds\n\treturn",
