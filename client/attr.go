@@ -132,9 +132,13 @@ func (c *Client) SetXattr(ctx context.Context, id eggs.InodeID, name string, val
 	set := xattrVerb(&wire.SetXattr{Id: uint64(id), Name: name, Value: value, Create: create, Replace: replace})
 	err := c.apply(ctx, id, set)
 	if eggs.KindOf(err) == eggs.TooLarge && id.Kind() == eggs.KindFile {
-		// The user's attributes take priority over the list of holes. The shard applies both verbs or neither.
-		if again := c.apply(ctx, id, removeXattrVerb(id, holesXattr), set); eggs.KindOf(again) != eggs.NotExist {
-			err = again
+		// The user's attributes take priority over holes and lineage. The shard applies all verbs or none.
+		holes, lineage := removeXattrVerb(id, holesXattr), removeXattrVerb(id, lineageXattr)
+		for _, verbs := range [][]*wire.Verb{{holes, set}, {lineage, set}, {holes, lineage, set}} {
+			again := c.apply(ctx, id, verbs...)
+			if k := eggs.KindOf(again); k != eggs.NotExist && k != eggs.TooLarge {
+				return fail("SetXattr", id, name, again)
+			}
 		}
 	}
 	return fail("SetXattr", id, name, err)

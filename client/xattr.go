@@ -12,10 +12,9 @@ import (
 // accepts such a name.
 const hiddenPrefix = "system.eggsfs."
 
-// MaxChangeableXattrBytes is eggs.MaxXattrBytes for a changeable file. The rest is set aside for the attributes in
-// which each version keeps the file's identity and lineage.
-const MaxChangeableXattrBytes = eggs.MaxXattrBytes - len(firstXattr) - firstValueBytes -
-	len(lineageXattr) - lineageValueBytes
+// MaxChangeableXattrBytes is eggs.MaxXattrBytes for a changeable file. The rest is set aside for the attribute by which
+// each version keeps the file's identity.
+const MaxChangeableXattrBytes = eggs.MaxXattrBytes - len(firstXattr) - firstValueBytes
 
 // XattrBytes returns the size of extended attributes, as the limits count it.
 func XattrBytes(xattrs map[string][]byte) (n int) {

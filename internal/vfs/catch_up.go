@@ -31,7 +31,8 @@ func (f *file) catchUp(ctx context.Context, relocked bool) error {
 	if f.changeable.Load() != c || f.err != nil || s.ended || !s.linked {
 		return nil
 	}
-	c.wasLocked, c.overtaken = c.wasLocked || locked, c.overtaken && relocked
+	c.wasLocked = c.wasLocked || locked
+	c.overtaken = c.overtaken && (relocked || s.unpublished && c.lockedChange) // local locks publish nothing
 	newest, err := c.newest(ctx)
 	switch {
 	case newest == nil || newest.ID == f.id || newest.ID.Kind() != eggs.KindFile:
@@ -56,10 +57,17 @@ func (f *changeable) follow(version *client.Attr, locked bool) {
 // sharesLocksWith reports whether this mount's locks held for all mounts that have published since the file's version,
 // up to a newer one. If so, their changes were meant to be merged with this mount's. io is held.
 func (f *changeable) sharesLocksWith(newer *client.Attr) bool {
-	if f.id == 0 && newer.Size == 0 { // the other mount has only created the file
+	switch local := newer.Lineage.LocalLocks; {
+	case f.id == 0 && newer.Size == 0: // the other mount has only created the file
 		return true
+	case f.locksAreLocal():
+		return false
+	case f.id == 0 && local == nodeOf(newer): // most first versions count as local, whatever their mount
+		first, err := f.fs.client.Stat(f.fs.ctx, local)
+		return err == nil && first.Size == 0
+	default:
+		return local == f.lineage().LocalLocks
 	}
-	return !f.locksAreLocal() && newer.Lineage.LocalLocks == f.lineage().LocalLocks
 }
 
 func (f *changeable) isLocked() bool { return f.fs.locks.held(f.fs.inodes.openName(f.node)) }

@@ -75,3 +75,33 @@ func TestRefusedStream(t *testing.T) {
 		}
 	})
 }
+
+// TestLockedRangesOfTouchedFile: ranks lock their parts of a new file. One of them has created it without a lock, which
+// leaves a version that does not say whether its mount's locks are shared.
+func TestLockedRangesOfTouchedFile(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		mine := a.open("f", unix.O_RDWR)
+		a.tryLock(mine, byteLock(1, 0, 1, true), nil)
+		a.writeAt(mine, 0, "aa")
+		b.close(b.open("f", unix.O_RDWR))
+		theirs := b.open("f", unix.O_RDWR)
+		b.tryLock(theirs, byteLock(1, 2, 3, true), nil)
+		b.writeAt(theirs, 2, "bb")
+		b.close(theirs)
+		a.close(mine)
+		b.has("f", "aabb")
+	})
+}
+
+// TestAppendBesideManyXattrs: the lineage of a version gives way to the user's extended attributes.
+func TestAppendBesideManyXattrs(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		const limit = 4060
+		a.appendLine("f", "one\n")
+		node := a.appendLine("f", "two\n")
+		reader := b.open("f", unix.O_RDONLY)
+		a.ok(a.SetXattr(node, "user.a", make([]byte, limit-len("user.a")), false, false))
+		a.appendLine("f", "three\n")
+		b.testFS.reads(reader, "one\ntwo\nthree\n")
+	})
+}

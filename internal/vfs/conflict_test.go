@@ -195,6 +195,23 @@ func TestLocalLockRefusesMerge(t *testing.T) {
 	}
 }
 
+// TestLocalLockTakenAgain: a change that may rest on what another mount has replaced is refused, also if the program
+// has unlocked and locked the file since.
+func TestLocalLockTakenAgain(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.put("db", 0, 0, "....")
+		h := m.open("db", unix.O_RDWR)
+		m.lockFile(h)
+		m.second().put("db", 0, 0, "T")
+		m.Poll()
+		m.writeAt(h, 3, "M")
+		m.ok(h.Unlock(flock(1, true)))
+		m.lockFile(h)
+		m.fails("fsync", h.Fsync(), eggs.Stale)
+		m.published("db", "T...")
+	})
+}
+
 func (m *testFS) hasVersion(name, want string) bool {
 	for _, v := range m.mem.Versions(eggs.Root, name) {
 		if r, err := m.mem.Open(m.ctx, v.Target); err == nil && r.Size() == int64(len(want)) {
