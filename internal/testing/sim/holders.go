@@ -43,27 +43,45 @@ func (w *World) holderOptions(name uint64) client.Options {
 			go s.ServeConn(there)
 			return here, nil
 		},
-		Local: func(ctx context.Context, _ wire.Method, req wire.Message) (answer wire.Message, err error) {
-			if q, ok := req.(*wire.KeepLeases); ok { // these come from several goroutines
-				slices.SortFunc(q.Answered, byGroup)
+		Local: func(ctx context.Context, _ wire.Method, req wire.Message) (wire.Message, error) {
+			if q, ok := req.(*wire.KeepLeases); ok && q.OnlyAnswer {
+				w.acknowledge(name, q)
+				return &wire.KeptLeases{}, nil
 			}
-			event := w.seed.of(name, sumOf(req), uint64(w.now()))
-			w.awake(name, event)
-			if writesBehind(name) {
-				ctx = context.WithValue(ctx, steady{}, true)
-			}
-			if q, ok := req.(*wire.KeepLeases); ok {
-				answer, err = w.keepLeases(ctx, name, q)
-			} else {
-				answer, err = w.send(ctx, message{name, groupOf(req), req})
-			}
-			if w.faultsOn() && !writesBehind(name) && w.seed.one(30, event, 1) {
-				sleep(ctx, w.seed.between(time.Millisecond, 400*time.Millisecond, event, 2))
-			}
-			w.awake(name, event+1)
-			return answer, err
+			return w.holderSends(ctx, name, req)
 		},
 	}
+}
+
+// acknowledge sends each acknowledgement of a recall as a message of its own, and does not wait for the responses. How
+// a client batches those of one instant depends on the order of its goroutines, and must not change the run.
+func (w *World) acknowledge(name uint64, q *wire.KeepLeases) {
+	for _, r := range q.Answered {
+		one := &wire.KeepLeases{Holder: q.Holder, Answered: []*wire.Recall{r}, OnlyAnswer: true}
+		go func() { _, _ = w.holderSends(w.ctx, name, one) }()
+	}
+}
+
+// holderSends carries a holder's request and its response, whenever its process runs.
+func (w *World) holderSends(ctx context.Context, name uint64, req wire.Message) (answer wire.Message, err error) {
+	if q, ok := req.(*wire.KeepLeases); ok { // these come from several goroutines
+		slices.SortFunc(q.Answered, byGroup)
+	}
+	event := w.seed.of(name, sumOf(req), uint64(w.now()))
+	w.awake(name, event)
+	if writesBehind(name) {
+		ctx = context.WithValue(ctx, steady{}, true)
+	}
+	if q, ok := req.(*wire.KeepLeases); ok {
+		answer, err = w.keepLeases(ctx, name, q)
+	} else {
+		answer, err = w.send(ctx, message{name, groupOf(req), req})
+	}
+	if w.faultsOn() && !writesBehind(name) && w.seed.one(30, event, 1) {
+		sleep(ctx, w.seed.between(time.Millisecond, 400*time.Millisecond, event, 2))
+	}
+	w.awake(name, event+1)
+	return answer, err
 }
 
 // writesBehind reports whether a holder uses write-behind. Its acknowledged changes are lost if it dies, and others may
@@ -117,6 +135,9 @@ func (w *World) watchRecalls(
 	}
 	return w.recalls.Serve(ctx, q.Holder, func(m wire.Message) error {
 		w.awake(name, sumOf(m))
+		if err := ctx.Err(); err != nil { // after a pause, Serve would choose at random between this and its queue
+			return err
+		}
 		return send(m)
 	})
 }
