@@ -67,6 +67,9 @@ func (w *writer) Unreserve() {
 
 // register gives the writer a claim, and then ends the one that it had.
 func (w *writer) register(ctx context.Context, to registration.Target) (err error) {
+	if err := eggs.CheckName(to.Name); err != nil { // the shard may see it only in the answer to a recall
+		return err
+	}
 	for try := 0; ; try++ {
 		own := to.Dir.Shard() == w.shard
 		switch {

@@ -55,13 +55,19 @@ var delegationRaces = []Race{
 	{
 		"delegate evicted with a lock, and publishing an old journal", "client", "TestFence/link",
 		"fenceOf names the registration of a directory with locks",
-		cut("internal/registration/fence.go", "case !slices.Contains(regs, d.reg):",
-			"case !slices.Contains(regs, d.reg) && !OFF:"),
+		cut("internal/registration/fence.go", "case !slices.Contains(*locked, d.reg):",
+			"case !slices.Contains(*locked, d.reg) && !OFF:"),
 	},
 	{
 		"delegate's lost lock released while a change under it is pending", "client", "TestFenceOfWriteBehind",
 		"fenceOf remembers the registration under which a change was acknowledged",
-		cut("internal/registration/fence.go", "if r.lostLocks {", "if r.lostLocks && !OFF {"),
+		cut("internal/registration/fence.go", "if r.lost {", "if r.lost && !OFF {"),
+	},
+	{
+		"evicted client unlocks before write-behind is sent", "client", "TestFenceAfterUnlock",
+		"fenceOf names the registration under whose locks the change was acknowledged",
+		cut("internal/registration/fence.go", "d != nil && d.reg == r &&",
+			"d != nil && (d.ranges > 0 || !OFF) && d.reg == r &&"),
 	},
 	{
 		"delegate or other client granted a lock after its caller has left", "client", "TestCanceledLock",

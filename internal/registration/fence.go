@@ -41,20 +41,19 @@ func (t *Table) Acknowledge(dir eggs.InodeID, c *Claim) *Acknowledgement {
 // Fence calls send with the registrations that a change relies on. send returns the group time of the change. If the
 // shard refuses it with Kind Evicted, it is sent again, unless locks or its name were lost.
 func (t *Table) Fence(ctx context.Context, ch Change, send func([]*wire.RegistrationId) (eggs.Time, error)) error {
-	var relied []*registration
+	var locked []*registration
 	if a := ch.Acknowledged; a != nil && a.reg != nil {
-		relied = append(relied, a.reg)
+		locked = append(locked, a.reg)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for {
-		regs, err := t.fenceOf(ctx, ch, relied)
+		regs, err := t.fenceOf(ctx, ch, &locked)
 		if err == nil {
 			var refused bool
 			if refused, err = t.sendFenced(ch, regs, send); !refused {
 				return err
 			}
-			relied = append(relied, regs...)
 			err = t.refused(ctx, regs, err)
 		}
 		if err != nil && (ch.Acknowledged == nil || eggs.KindOf(err) != eggs.Timeout || ctx.Err() != nil) {
@@ -63,20 +62,16 @@ func (t *Table) Fence(ctx context.Context, ch Change, send func([]*wire.Registra
 	}
 }
 
-// fenceOf returns the registrations that a change must name. relied are those that it has relied on so far. mu is
-// held, and is released while a name is being reserved again.
-func (t *Table) fenceOf(ctx context.Context, ch Change, relied []*registration) (regs []*registration, err error) {
+// fenceOf returns the registrations that a change must name. locked collects those whose locks it has relied on: it
+// names them even after these are released, since the client may have been evicted before that. mu is held, and is
+// released while a name is being reserved again.
+func (t *Table) fenceOf(ctx context.Context, ch Change, locked *[]*registration) (regs []*registration, err error) {
 	if c := ch.Claim; c != nil && c.Session == nil {
 		if err := c.await(ctx, func() bool { return c.held() || c.d.evicted }); err != nil {
 			return nil, err
 		}
 		if c.endsWithLink = c.recorded; !c.ended && c.d.reg != nil {
 			regs = append(regs, c.d.reg)
-		}
-	}
-	for _, r := range relied {
-		if r.lostLocks {
-			return nil, errEvicted(eggs.InodeID(r.id.Dir))
 		}
 	}
 	for _, name := range ch.Touched {
@@ -87,8 +82,17 @@ func (t *Table) fenceOf(ctx context.Context, ch Change, relied []*registration) 
 		case d == nil || d.ranges == 0:
 		case d.evicted:
 			return nil, errEvicted(d.id)
-		case !slices.Contains(regs, d.reg):
-			regs = append(regs, d.reg)
+		case !slices.Contains(*locked, d.reg):
+			*locked = append(*locked, d.reg)
+		}
+	}
+	for _, r := range *locked {
+		dir := eggs.InodeID(r.id.Dir)
+		if r.lost {
+			return nil, errEvicted(dir)
+		}
+		if d := t.dirs[dir]; d != nil && d.reg == r && !slices.Contains(regs, r) {
+			regs = append(regs, r)
 		}
 	}
 	return regs, nil

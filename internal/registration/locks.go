@@ -58,7 +58,7 @@ func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kin
 	if !t.Supported() {
 		return nil, errUnsupported
 	}
-	if err := checkRanges(ranges); err != nil {
+	if err := checkLocks(name, kind, ranges); err != nil {
 		return nil, err
 	}
 	key, ranges := lockKey{name, kind}, slices.Clone(ranges)
@@ -93,7 +93,14 @@ func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kin
 	return q.conflict, q.err
 }
 
-func checkRanges(ranges []LockRange) error {
+// checkLocks refuses what the shard would refuse. A delegate would learn of that only when it returns all its locks.
+func checkLocks(name string, kind LockKind, ranges []LockRange) error {
+	if err := eggs.CheckName(name); err != nil {
+		return err
+	}
+	if kind != Flock && kind != Fcntl {
+		return eggs.E("", eggs.Invalid, fmt.Sprintf("%d is not a kind of lock", kind))
+	}
 	if len(ranges) > wire.MaxLockRanges {
 		return eggs.E("", eggs.TooLarge,
 			fmt.Sprintf("%d locked ranges in one file; the limit is %d", len(ranges), wire.MaxLockRanges))

@@ -107,7 +107,7 @@ type registration struct {
 	live      bool          // the shard has created it
 	confirmed time.Duration // when the latest request that confirmed it was sent
 	ending    bool          // the client is ending it, or has
-	lostLocks bool          // it was evicted with locks
+	lost      bool          // it was evicted
 
 	delegation *delegation   // nil: there is none
 	askAfter   time.Duration // the delegation was withheld
@@ -321,8 +321,9 @@ func (d *directory) forget() {
 // lose follows an eviction. Exclusive names are reserved again, and locks are lost. mu is held.
 func (t *Table) lose(d *directory, cause error) {
 	r := d.reg
+	r.lost = true
 	if d.ranges > 0 && !d.evicted {
-		r.lostLocks, d.evicted = true, true
+		d.evicted = true
 		t.cfg.Logger.Error("evicted: locks are lost, and changes in their directory fail until they are released",
 			"dir", d.id, "err", cause)
 		d.failRequests(errEvicted(d.id))
