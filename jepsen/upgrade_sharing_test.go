@@ -78,7 +78,14 @@ func shareDuringUpgrade(t *testing.T, from release, all []release) {
 
 	p.expectTaken(p.all[1:], path)
 	p.finish(p.current[0], held, path)
-	run(t, c, "fsck")
+	p.eggs("fsck")
+}
+
+// eggs runs the eggs command of this checkout.
+func (p *peers) eggs(args ...string) {
+	p.t.Helper()
+	_, err := p.c.EggsOf(p.t.Context(), binaries, args...)
+	require.NoError(p.t, err)
 }
 
 func (p *peers) mount(name, bin string, protocol int, flags ...string) {
@@ -249,8 +256,8 @@ func (p *peers) lock(now, other peer) {
 func (p *peers) append() {
 	p.dirs++
 	dir := fmt.Sprint("/dir", p.dirs)
-	run(p.t, p.c, "mkdir", dir)
-	run(p.t, p.c, "policy", "set", dir, "files=changeable")
+	p.eggs("mkdir", dir)
+	p.eggs("policy", "set", dir, "files=changeable")
 	var want []string
 	var script strings.Builder
 	for i, m := range p.all {
