@@ -95,6 +95,8 @@ type run struct {
 	envs    []*workload.Env
 	rec     *history.Recorder
 	rep     *report.Report
+
+	releasing []sync.RWMutex // see nemesis.Target
 }
 
 // Run does one run and writes its report. An error means that the run could not be done; what the run found is in the

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"eggsfs/client"
@@ -77,6 +78,7 @@ func (r *run) setup(ctx context.Context, steps []nemesis.Step) error {
 	}
 	r.target = &nemesis.Target{
 		Cluster: r.cluster, Client: r.clients[clients], Disks: r.disks, Mounts: r.mounts, Clocks: r.clocks,
+		Releasing: r.releasing,
 	}
 	return r.target.Prepare(ctx, steps)
 }
@@ -126,6 +128,7 @@ func (r *run) open(ctx context.Context) error {
 		r.mounts = append(r.mounts, m)
 		dirs = append(dirs, m.Dir)
 	}
+	r.releasing = make([]sync.RWMutex, len(r.mounts))
 	var web []string
 	for _, n := range r.cluster.Nodes() {
 		web = append(web, n.HTTP)
@@ -139,7 +142,7 @@ func (r *run) open(ctx context.Context) error {
 			Clients: r.clients[:clients], Mounts: dirs, Recorder: r.rec, Seed: r.o.Seed + uint64(i)<<32, Base: base.ID,
 			Path: "/" + w.Name(), Out: r.o.Out, Web: web, Pace: r.o.Pace, MountIO: r.o.MountIO,
 			Keep: r.setRetention, Set: r.setPolicy, WriteBehind: r.o.WriteBehind || r.o.OneBehind,
-			WritesBehind: r.writesBehind,
+			WritesBehind: r.writesBehind, Releasing: r.releasing,
 			StoppedSince: func(mount int, t time.Time) bool { return r.mounts[mount].StoppedSince(t) },
 		}
 		if err := w.Setup(ctx, e); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/netns"
 )
 
@@ -28,13 +29,13 @@ var clientKinds = []Kind{
 		"kill-client", "programs that write files are killed, again and again: no file is there in part", 0, "client",
 		killClients,
 	},
-	{"kill-mount", "SIGKILL of a mount's daemon", Mounts, "mount", killMount},
-	{"remount", "a mount is ended by SIGTERM, and mounted again", Mounts, "mount", remount},
+	{"kill-mount", "SIGKILL of a mount's daemon", Mounts, "mount", anyMount(killMount)},
+	{"remount", "a mount is ended by SIGTERM, and mounted again", Mounts, "mount", anyMount(remount)},
 	{"drop-caches", "the kernel forgets pages and names", Mounts, "mount", dropCaches},
-	{"cut-mount", "a mount and the nodes do not hear each other", Mounts | Network, "mount", cutMount},
-	{"pause-mount", "SIGSTOP of a mount's daemon, then SIGCONT", Mounts, "mount", pauseMount},
-	{"cut-mount-long", "cut-mount for 40 s: the mount is evicted", Mounts | Network, "mount", cutMount},
-	{"pause-mount-long", "pause-mount for 40 s: the mount is evicted", Mounts, "mount", pauseMount},
+	{"cut-mount", "a mount and the nodes do not hear each other", Mounts | Network, "mount", anyMount(cutMount)},
+	{"pause-mount", "SIGSTOP of a mount's daemon, then SIGCONT", Mounts, "mount", anyMount(pauseMount)},
+	{"cut-mount-long", "cut-mount for 40 s: the mount is evicted", Mounts | Network, "mount", evict(cutMount)},
+	{"pause-mount-long", "pause-mount for 40 s: the mount is evicted", Mounts, "mount", evict(pauseMount)},
 }
 
 // killClients starts programs that write files, and kills them at random moments. In the end each file is there
@@ -101,25 +102,57 @@ func (t *Target) checkFiles(ctx context.Context, dir eggs.InodeID, want []byte) 
 	return nil
 }
 
-func killMount(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
-	i := rng.IntN(len(t.Mounts))
-	m := t.Mounts[i]
+// mountFault injects a fault into one mount.
+type mountFault func(t *Target, m *cluster.Mount, rng *rand.Rand) (*activeFault, error)
+
+// anyMount injects a fault into a random mount.
+func anyMount(fault mountFault) injector {
+	return func(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
+		return t.hitMount(rng.IntN(len(t.Mounts)), fault, rng)
+	}
+}
+
+// gatherTime is how long before an eviction the programs of the mount stop releasing locks and closing files.
+const gatherTime = 4 * time.Second
+
+// evict is anyMount for a fault that ends in an eviction. That shows nothing unless the mount's programs hold locks and
+// have files open, so they keep all that they get for a moment before.
+func evict(fault mountFault) injector {
+	return func(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
+		i, begin := rng.IntN(len(t.Mounts)), time.Now()
+		t.Releasing[i].Lock()
+		defer t.Releasing[i].Unlock()
+		sleep(ctx, gatherTime)
+		delay := time.Since(begin)
+		f, err := t.hitMount(i, fault, rng)
+		if err == nil {
+			f.delay = delay
+		}
+		return f, err
+	}
+}
+
+func (t *Target) hitMount(i int, fault mountFault, rng *rand.Rand) (*activeFault, error) {
+	f, err := fault(t, t.Mounts[i], rng)
+	if err == nil {
+		f.mount = i + 1
+	}
+	return f, err
+}
+
+func killMount(_ *Target, m *cluster.Mount, _ *rand.Rand) (*activeFault, error) {
 	m.Kill()
-	return &activeFault{what: m.Dir, mount: i + 1, heal: m.Start}, nil
+	return &activeFault{what: m.Dir, heal: m.Start}, nil
 }
 
-func pauseMount(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
-	i := rng.IntN(len(t.Mounts))
-	m := t.Mounts[i]
+func pauseMount(_ *Target, m *cluster.Mount, _ *rand.Rand) (*activeFault, error) {
 	m.Pause()
-	return &activeFault{what: m.Dir, mount: i + 1, heal: func() error { m.Resume(); return nil }}, nil
+	return &activeFault{what: m.Dir, heal: func() error { m.Resume(); return nil }}, nil
 }
 
-func remount(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
-	i := rng.IntN(len(t.Mounts))
-	m := t.Mounts[i]
+func remount(_ *Target, m *cluster.Mount, _ *rand.Rand) (*activeFault, error) {
 	m.Close()
-	return &activeFault{what: m.Dir, mount: i + 1, heal: m.Start}, nil
+	return &activeFault{what: m.Dir, heal: m.Start}, nil
 }
 
 // dropCaches has the kernel forget what it can, at the fault's begin and end. That is about the whole machine.
@@ -128,12 +161,6 @@ func dropCaches(context.Context, *Target, *rand.Rand) (*activeFault, error) {
 	return &activeFault{what: "of this machine", heal: drop}, drop()
 }
 
-func cutMount(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
-	i := rng.IntN(len(t.Mounts))
-	m := t.Mounts[i]
-	f, err := t.cut(netns.Between([]int{m.Net}, t.aliveNodes(rng)), m.Dir)
-	if err == nil {
-		f.mount = i + 1
-	}
-	return f, err
+func cutMount(t *Target, m *cluster.Mount, rng *rand.Rand) (*activeFault, error) {
+	return t.cut(netns.Between([]int{m.Net}, t.aliveNodes(rng)), m.Dir)
 }

@@ -50,7 +50,8 @@ var errSkipped = errors.New("left out")
 // activeFault is a fault that was injected and is not healed yet.
 type activeFault struct {
 	what  string
-	mount int // that it hits, from 1; 0: none
+	mount int           // that it hits, from 1; 0: none
+	delay time.Duration // from the call of its injector to its begin
 	heal  func() error
 	met   func() uint64 // how many packets or calls it has hit; nil: the operations under way are counted
 }
@@ -168,7 +169,7 @@ func (t *Target) inject(ctx context.Context, s Step, clock func() int64, under f
 		in.Err = err.Error()
 		return in, fmt.Errorf("%s could not be injected: %w", s.Kind, err)
 	}
-	in.What, in.Mount = r.what, r.mount
+	in.What, in.Mount, in.Begin = r.what, r.mount, in.Begin+int64(r.delay)
 	say("%s: %s for %s, %d operations under way", s.Kind, r.what, s.For.Round(100*time.Millisecond), under())
 	sleep(ctx, s.For)
 	if r.met != nil {

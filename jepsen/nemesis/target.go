@@ -24,6 +24,8 @@ type Target struct {
 	Disks   []*lossy.FS    // by node; nil without
 	Mounts  []*cluster.Mount
 	Clocks  []string // files of clock offsets, by node; nil without
+	// Releasing is locked, by mount, to keep the workloads from releasing their locks and closing their files.
+	Releasing []sync.RWMutex
 
 	mu          sync.Mutex
 	damagedNode int          // the only node whose data may be damaged, from 1; 0: not chosen yet

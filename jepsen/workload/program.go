@@ -217,6 +217,15 @@ func (p *program) pause(ctx context.Context, pauses int) {
 	sleep(ctx, time.Duration(p.rng().Float64()*2*float64(pauses)*float64(p.e.Pace)))
 }
 
+// hold is the pause of a program that has a lock or an open file. It lasts until a fault that is about to hit the mount
+// has begun.
+func (p *program) hold(ctx context.Context, pauses int) {
+	gate := &p.e.Releasing[p.mount]
+	p.pause(ctx, pauses)
+	gate.RLock()
+	defer gate.RUnlock()
+}
+
 // nextRound sleeps until the next multiple of pauses times Env.Pace on the run's clock, so that all mounts act at
 // once. It returns the number of that round.
 func (p *program) nextRound(ctx context.Context, pauses int) int64 {

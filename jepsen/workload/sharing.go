@@ -57,7 +57,7 @@ func (w *ranks) write(ctx context.Context, p *program, key string) bool {
 		if _, err := p.ask(q); err != nil {
 			return err
 		}
-		p.pause(ctx, 1)
+		p.hold(ctx, 1)
 		_, err := p.ask(request{Op: "close"})
 		return err
 	})
@@ -312,7 +312,7 @@ func (w *rmdir) job(ctx context.Context, p *program) bool {
 		if _, err := p.ask(request{Op: "open", Name: key, Lines: ev.Lines}); err != nil {
 			return err
 		}
-		p.pause(ctx, 2)
+		p.hold(ctx, 2)
 		_, err := p.ask(request{Op: "close"})
 		return err
 	}) == history.OK

@@ -86,7 +86,7 @@ func (w *updates) update(ctx context.Context, p *program) bool {
 		return false
 	}
 	if !w.optimistic {
-		p.record(hold, func(*history.Event) error { p.pause(ctx, 1); return nil })
+		p.record(hold, func(*history.Event) error { p.hold(ctx, 1); return nil })
 	}
 	return p.record(p.add(w.file), func(ev *history.Event) error {
 		_, err := ask(request{Op: "commit", Name: w.file, Lines: ev.Lines})

@@ -51,6 +51,8 @@ type Env struct {
 	WriteBehind bool
 	// WritesBehind reports whether one of Mounts has write-behind.
 	WritesBehind func(mount int) bool
+	// Releasing is passed, by mount, before a program releases a lock or closes a file. A fault may hold it.
+	Releasing []sync.RWMutex
 	// Faults are the run's faults as the checkers of Sharing need them. They are set before Final.
 	Faults []history.Event
 
