@@ -14,10 +14,12 @@ import (
 
 // Limits of the path check.
 const (
-	// pathMargin is how long a lost name is refused after its loss was noticed, and the kernel's cache of it has
-	// expired. The age of the name alone says nothing: a thread may wait through an outage between its walk of a path
-	// and its change.
+	// pathMargin is how long checks must keep finding a name lost, after the kernel's cache of it has expired, before
+	// it is forgotten. Time alone says nothing: a thread may wait through an outage between its walk of a path and its
+	// change.
 	pathMargin = time.Minute
+	// maxCheckGap is the longest time between two of these checks. A longer one may have been an outage.
+	maxCheckGap = 5 * time.Second
 	// formerNameMargin is the same for a name that the kernel has replaced by another one. It is short, since every
 	// change below the directory takes two tries meanwhile.
 	formerNameMargin = time.Second
@@ -45,7 +47,9 @@ type pathCheck struct {
 type shownDir struct {
 	at    dentry
 	shown time.Time
-	lost  time.Time // when a check first found that at leads elsewhere; zero: never
+
+	// The first and the last of a series of checks that found that at leads elsewhere; zero: none has.
+	lost, checked time.Time
 
 	// Until formerUntil, a thread other than movedBy may have come by a former name.
 	formerUntil time.Time
@@ -85,7 +89,7 @@ func (p *pathCheck) show(dir eggs.InodeID, at dentry, thread uint32) {
 	if known && s.at != at {
 		s.formerUntil, s.movedBy = now.Add(formerNameMargin), thread
 	}
-	s.shown, s.lost = now, time.Time{}
+	s.shown, s.lost, s.checked = now, time.Time{}, time.Time{}
 	p.rename(dir, s, at)
 }
 
@@ -114,7 +118,7 @@ func (p *pathCheck) shownAs(dir eggs.InodeID) (shownDir, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s, ok := p.dirs.Peek(dir)
-	if !s.lost.IsZero() && min(time.Since(s.lost), time.Since(s.shown)-p.fs.config.DirTimeout) > pathMargin {
+	if !s.lost.IsZero() && min(s.checked.Sub(s.lost), s.checked.Sub(s.shown)-p.fs.config.DirTimeout) > pathMargin {
 		return s, false
 	}
 	return s, ok
@@ -124,8 +128,12 @@ func (p *pathCheck) shownAs(dir eggs.InodeID) (shownDir, bool) {
 func (p *pathCheck) markLost(dir eggs.InodeID, was shownDir) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s, ok := p.dirs.Peek(dir); ok && s == was && s.lost.IsZero() {
-		s.lost = time.Now()
+	if s, ok := p.dirs.Peek(dir); ok && s.at == was.at && s.shown.Equal(was.shown) {
+		now := time.Now()
+		if now.Sub(s.checked) > maxCheckGap {
+			s.lost = now
+		}
+		s.checked = now
 		p.dirs.Add(dir, s)
 	}
 }

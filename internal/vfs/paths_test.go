@@ -78,7 +78,10 @@ func TestChangesBelowMovedDirectory(t *testing.T) {
 			m.paths.takeRetry(thread.PID + 1)
 			m.ok(c.change())
 		}
-		time.Sleep(pathMargin + 2*time.Second)
+		for range (pathMargin + 2*time.Second) / time.Second {
+			time.Sleep(time.Second)
+			_ = m.paths.check(m.ctx, thread.PID, sub) // every other one is refused
+		}
 		m.ok(m.createIn(thread, sub, "late"))
 	})
 }
@@ -100,6 +103,8 @@ func TestPathIsCheckedAfterOutage(t *testing.T) {
 		m.ok(m.mem.Rename(m.ctx, eggs.Root, "out", eggs.Root, "old", false))
 		time.Sleep(10 * pathMargin)
 		m.kind("create", m.createIn(thread, dir, "f"), eggs.Stale)
+		time.Sleep(10 * pathMargin) // another thread waits although the loss has been noticed
+		m.kind("another thread's create", m.createIn(Caller{PID: thread.PID + 1}, dir, "f"), eggs.Stale)
 	})
 }
 
