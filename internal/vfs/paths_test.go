@@ -236,3 +236,25 @@ func TestListsFileRenamedOverRemovedName(t *testing.T) {
 		}
 	})
 }
+
+// TestUnknownUnlinkSparesLaterFile: an unlink of unknown outcome was not applied. When another mount then removed the
+// next file of that name, this one took that for its own unlink, and dropped the file's changes without a snapshot.
+func TestUnknownUnlinkSparesLaterFile(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("f", "first")
+		m.appendLine("g", "second")
+		first := m.open("f", unix.O_RDONLY)
+		defer first.Release()
+		m.client = lostReplies{m.mem, new(func() error)}
+		m.kind("unlink", m.Unlink(thread, eggs.Root, "f"), eggs.Indeterminate)
+		m.ok(m.mem.Rename(m.ctx, eggs.Root, "g", eggs.Root, "f", false))
+		h := m.open("f", toAppend)
+		defer h.Release()
+		m.append(h, " and more")
+		m.ok(m.mem.Unlink(m.ctx, eggs.Root, "f", 0))
+		m.ok(h.Flush(Caller{}, 0))
+		if got := h.file.info().orphan; got != removed {
+			t.Errorf("the file's state is %v, want that of an orphan, whose changes are kept", got)
+		}
+	})
+}

@@ -18,7 +18,7 @@ const lateChangeTime = time.Minute
 type nameChange struct {
 	from, to dentry // to is zero for an unlink
 	exchange bool
-	node     eggs.InodeID // what from led to before; 0: not known
+	node     eggs.InodeID // what from led to before; 0: nothing
 	answered time.Time    // when a lookup first showed that it was not applied
 }
 
@@ -46,10 +46,8 @@ func (u *unsettled) commit(c nameChange, send func() error) (err error) {
 	if c.from == c.to || !fs.inodes.isOpenAt(c.from, c.to) {
 		return send()
 	}
-	if c.to.name != "" {
-		if c.node, err = u.nodeAt(fs.ctx, c.from); err != nil {
-			return err
-		}
+	if c.node, err = u.nodeAt(fs.ctx, c.from); err != nil {
+		return err
 	}
 	if err = send(); eggs.KindOf(err) == eggs.Indeterminate {
 		u.add(c)
@@ -106,8 +104,16 @@ func (u *unsettled) settle(ctx context.Context, names ...dentry) {
 		if at.name == "" {
 			at = c.from
 		}
-		if node, err := u.nodeAt(ctx, at); err == nil {
-			u.conclude(c, node == c.node && (node != 0 || at == c.from))
+		switch node, err := u.nodeAt(ctx, at); {
+		case err != nil:
+		case at == c.to:
+			u.conclude(c, node == c.node && node != 0)
+		case node == 0 || node == c.node:
+			u.conclude(c, node == 0)
+		default: // another file has the name, and its removal would not be this unlink
+			u.mu.Lock()
+			u.remove(c)
+			u.mu.Unlock()
 		}
 	}
 }
