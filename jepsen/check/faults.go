@@ -52,10 +52,23 @@ func faultsOf(events []history.Event) *faults {
 		}
 		last[e.Other] = e
 		if e.Begin = max(begin, e.Begin+evictAfter); e.Begin < e.End {
+			e.End = fencedUntil(e, events)
 			f.evictions = append(f.evictions, e)
 		}
 	}
 	return f
+}
+
+// fencedUntil returns when the last operation that an eviction has interrupted ended. The fence lasts until the locked
+// files are closed, and SQLite retries for 10 s first.
+func fencedUntil(eviction history.Event, events []history.Event) int64 {
+	end := eviction.End
+	for _, e := range events {
+		if e.Other == eviction.Other && e.Outcome == history.Unknown && e.Begin < eviction.End {
+			end = max(end, e.End)
+		}
+	}
+	return end
 }
 
 func withOp(events []history.Event, ops ...string) []history.Event {

@@ -91,6 +91,7 @@ func TestErrors(t *testing.T) {
 		valid("refusal", declined(on(1, "add", 1, 2, 1))),
 		valid("killed", faultOf(1, Ended, 1, 5), withErrno("ENOTCONN", on(1, "add", 2, 3, 1))),
 		valid("fenced", faultOf(1, Silent, 1, 41), eio(1, 42)),
+		valid("fenced until closed", faultOf(1, Silent, 1, 41), eio(1, 55), eio(53, 54)),
 		valid("silent twice", faultOf(1, Silent, 1, 15), faultOf(1, Silent, 16, 32), eio(1, 33)),
 		valid("write-behind", behind, faultOf(1, Silent, 1, 3), eio(2, 4)),
 		invalid("no fault", why, eio(1, 2)),
