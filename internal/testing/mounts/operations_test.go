@@ -327,10 +327,24 @@ func (w *world) renameSome(m *mount) {
 		return
 	}
 	w.logf(m, "rename %s %s, flags %d", from.path, to.path, flags)
-	w.change(m, true, func() error {
+	failed := w.change(m, true, func() error {
 		by := vfs.Caller{PID: w.newPID()}
 		return m.fs.Rename(m.fs.Context(), by, from.dir, path.Base(from.path), to.dir, path.Base(to.path), flags)
 	}, func() error { return w.rename(m, from.path, to.path, flags != 0) })
+	if failed {
+		w.settle(m, from.path, to.path)
+	}
+}
+
+// settle lets a mount find out whether a change of names with an unknown outcome was applied. It goes by what the names
+// lead to, so it could not tell that from another mount's change within the next minute.
+func (w *world) settle(m *mount, paths ...string) {
+	for _, wait := range []time.Duration{0, time.Minute + settleTime} {
+		time.Sleep(wait)
+		for _, p := range paths {
+			w.resolve(m, p)
+		}
+	}
 }
 
 // avoidRename reports whether the guides leave the result of a rename open.
@@ -349,9 +363,12 @@ func (w *world) avoidRename(m *mount, from, to target) bool {
 func (w *world) unlinkSome(m *mount) {
 	if t := w.someName(m); t.exists() {
 		w.logf(m, "unlink %s", t.path)
-		w.change(m, true,
+		failed := w.change(m, true,
 			func() error { return m.fs.Unlink(vfs.Caller{PID: w.newPID()}, t.dir, path.Base(t.path)) },
 			func() error { return w.unlink(m, t.path) })
+		if failed {
+			w.settle(m, t.path)
+		}
 	}
 }
 
