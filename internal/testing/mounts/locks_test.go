@@ -111,7 +111,8 @@ func (w *lockedRecords) run(p *process) {
 	}
 }
 
-// enter judges a lock that was granted. An overdue mount may still believe that it has one, since its changes are fenced.
+// enter judges a lock that was granted. An overdue mount may still believe that it has one, since its
+// changes are fenced.
 func (w *lockedRecords) enter(h holder, r *record) {
 	w.excuseWaits("lock")
 	w.require(!h.isolated(), oneHolder, "%v got a lock while it was cut off", h)

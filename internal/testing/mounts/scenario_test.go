@@ -53,8 +53,8 @@ var workloads = map[string]func(*scenario) workload{
 	"readers":   func(s *scenario) workload { return &readers{scenario: s} },
 }
 
-// mixed runs all workloads at once, in the same directories. So one's locks, delegations and write-behind meet another's
-// files.
+// mixed runs all workloads at once, in the same directories. So one's locks, delegations and write-behind meet
+// another's files.
 type mixed []workload
 
 func newMixed(s *scenario) workload {
