@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"eggsfs/client"
@@ -242,13 +243,21 @@ func (f *changeable) resolveIndeterminate() (committed bool, err error) {
 }
 
 // orphanError returns the error of a close(2) or fsync(2) that had no name to publish under. As on a local disk, a
-// program that writes to a removed file gets none, unless it relies on a lock. io is held.
+// program that writes to a removed file gets none, unless it may rely on a lock. That can be of any file in the
+// directory: SQLite locks its database, and commits to its log. io is held.
 func (f *changeable) orphanError() error {
-	switch s := f.info(); {
-	case s.orphan == movedAway:
+	s := f.info()
+	switch s.orphan {
+	case notOrphan:
+		return nil
+	case movedAway:
 		return f.staleError(errMovedAway)
-	case s.orphan == removed && f.isLocked():
-		return f.staleError(eggs.E("", eggs.Conflict, "another mount has removed the file while it was locked"))
+	}
+	if err := f.fs.client.CheckLocks(f.fs.ctx, s.at.dir); err != nil {
+		return err
+	}
+	if f.isLocked() || slices.ContainsFunc(f.fs.inodes.openIn(s.at.dir), f.fs.locks.held) {
+		return f.staleError(eggs.E("", eggs.Conflict, "another mount has removed the file, which a lock may protect"))
 	}
 	return nil
 }

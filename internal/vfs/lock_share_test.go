@@ -403,3 +403,22 @@ func TestLockOfUnknownName(t *testing.T) {
 		}
 	})
 }
+
+// TestRemovedFileBesideLock: SQLite locks its database and commits to its log, which the next holder of the lock
+// removes. fsync(2) of that log succeeded, so a mount that had been evicted acknowledged a commit that was lost.
+func TestRemovedFileBesideLock(t *testing.T) {
+	runMounts(t, true, func(a, b *lockMount) {
+		a.put("db", "old")
+		a.put("wal", "old")
+		db, wal := a.open("db", unix.O_RDWR), a.open("wal", unix.O_RDWR)
+		a.tryLock(db, flock(1, true), nil)
+		b.ok(b.Unlink(Caller{}, eggs.Root, "wal")) // as by a mount whose locks are local
+		a.write(wal, "AAA")
+		a.fails("fsync under the lock", wal.Fsync(), eggs.Stale)
+		a.cut(true)
+		b.ok(b.open("db", unix.O_RDWR).Lock(nil, flock(1, true), true))
+		a.cut(false)
+		a.fails("unlock", db.Unlock(flock(1, true)), eggs.Evicted)
+		a.fails("fsync after an eviction", wal.Fsync(), eggs.Evicted)
+	})
+}

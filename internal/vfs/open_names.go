@@ -76,6 +76,18 @@ func (t *inodeTable) openAt(at dentry) *openName {
 	return t.openNames[at]
 }
 
+// openIn lists the files that are open by a name in a directory.
+func (t *inodeTable) openIn(dir eggs.InodeID) (list []*openName) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for at, n := range t.openNames {
+		if at.dir == dir {
+			list = append(list, n)
+		}
+	}
+	return list
+}
+
 // nameOf returns the last name of an open file, and whether this mount has removed it.
 func (t *inodeTable) nameOf(n *openName) (at dentry, gone bool) {
 	t.mu.RLock()
