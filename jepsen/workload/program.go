@@ -147,6 +147,11 @@ func (p *program) add(key string) history.Event {
 // errRefused marks an error that the workload expects, and after which the operation has had no effect.
 var errRefused = errors.New("refused")
 
+// killedError is the signal that has ended a program during a request.
+type killedError syscall.Signal
+
+func (e killedError) Error() string { return unix.SignalName(syscall.Signal(e)) }
+
 // ask sends one request. On a mount with write-behind it asks for fsync(2) where a careful program needs that.
 func (p *program) ask(q request) (a answer, err error) {
 	if p.process == nil {
@@ -160,7 +165,11 @@ func (p *program) ask(q request) (a answer, err error) {
 	case a.Refused:
 		err = fmt.Errorf("%w: %w", errRefused, err)
 	case err != nil && !a.Absent:
+		cmd := p.process.cmd
 		p.exit()
+		if status := cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() {
+			err = killedError(status.Signal())
+		}
 	}
 	return a, err
 }
@@ -174,12 +183,15 @@ func (p *program) exit() {
 	}
 }
 
-// record runs one operation, records it, and returns its outcome. Kind is the name of the errno.
+// record runs one operation, records it, and returns its outcome. Kind is the name of the errno or signal.
 func (p *program) record(ev history.Event, f func(ev *history.Event) error) history.Outcome {
 	ev.Begin, ev.Outcome = p.e.Recorder.Begin(ev.Workload), history.OK
 	if err := f(&ev); err != nil {
 		errno, _ := errors.AsType[syscall.Errno](err)
 		ev.Outcome, ev.Err, ev.Kind = history.Unknown, err.Error(), unix.ErrnoName(errno)
+		if signal, ok := errors.AsType[killedError](err); ok {
+			ev.Kind = signal.Error()
+		}
 		if errors.Is(err, errRefused) {
 			ev.Outcome = history.Fail
 		}

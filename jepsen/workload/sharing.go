@@ -23,7 +23,7 @@ import (
 func Sharing() []Workload {
 	return []Workload{
 		&updates{shared: shared{name: "sqlite"}, file: "db", changeable: true, readers: true, evicted: "EIO"},
-		&updates{shared: shared{name: "wal"}, file: "db", changeable: true, readers: true, evicted: "EIO"},
+		&updates{shared: shared{name: "wal"}, file: "db", changeable: true, readers: true, evicted: "EIO SIGBUS"},
 		&updates{shared: shared{name: "filelock"}, file: "counter", evicted: "EIO"},
 		&updates{shared: shared{name: "flock"}, file: "counter", changeable: true, evicted: "EIO"},
 		&updates{shared: shared{name: "excl"}, file: "counter", lockFiles: true, evicted: "EEXIST"},

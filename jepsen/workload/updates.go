@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -21,7 +22,7 @@ type updates struct {
 	optimistic bool
 	// lockFiles outlive a program that fails. They are removed while no program runs, as an operator would do it.
 	lockFiles bool
-	evicted   string // the error that a program may get when its mount was evicted
+	evicted   string // the errors and signals that a program may get when its mount was evicted, separated by spaces
 
 	running sync.RWMutex
 	stale   atomic.Bool // a program has failed since lock files were last removed
@@ -113,7 +114,7 @@ func (w *updates) Final(ctx context.Context, e *Env) error {
 }
 
 func (w *updates) Check(events []history.Event, _ string) []check.Verdict {
-	all := []check.Verdict{check.Serial(w.name, events), check.Errors(w.name, events, w.evicted)}
+	all := []check.Verdict{check.Serial(w.name, events), check.Errors(w.name, events, strings.Fields(w.evicted)...)}
 	if !w.optimistic {
 		all = append(all, check.Exclusive(w.name, events))
 	}
