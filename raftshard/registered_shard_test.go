@@ -244,7 +244,7 @@ func (c *registeredClient) do(kind eggs.Kind, verbs ...*wire.Verb) *wire.Result 
 	return nil
 }
 
-// create registers anew.
+// create registers again.
 func (c *registeredClient) create(kind eggs.Kind, v *wire.Register) *wire.Registered {
 	c.x.t.Helper()
 	c.number++
@@ -258,7 +258,7 @@ func (c *registeredClient) update(kind eggs.Kind, v *wire.Register) *wire.Regist
 	return c.do(kind, &wire.Verb{Verb: &wire.Verb_Register{Register: v}}).GetRegistered()
 }
 
-// delegated registers anew, and reports whether it got the delegation.
+// delegated registers again, and reports whether it got the delegation.
 func (c *registeredClient) delegated() bool {
 	c.x.t.Helper()
 	return c.create(eggs.Other, &wire.Register{Delegation: wire.Register_WANT}).Delegated

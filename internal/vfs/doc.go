@@ -135,7 +135,7 @@
 // request while the client leases the directory (internal/lease).
 //
 // A change by name, and an open for writing, first check that the names by which the kernel knows the directory and its
-// ancestors still lead to them. Otherwise they answer ESTALE, and the kernel walks the path anew (paths.go). Lookups,
+// ancestors still lead to them. Otherwise they answer ESTALE, and the kernel walks the path again (paths.go). Lookups,
 // creates and changes of attributes in a removed directory are always ESTALE.
 //
 // When the outcome of an unlink or a rename is unknown, open files follow it as soon as a lookup shows that it was

@@ -33,7 +33,7 @@ const (
 //
 // The kernel caches directories for Config.DirTimeout, and does not learn of other mounts' changes. So before a change
 // the names by which it knows the directory and its ancestors are looked up again, which costs no request while they
-// are leased. After Kind Stale the kernel walks the path anew, without its cache, and tries once more.
+// are leased. After Kind Stale the kernel walks the path again, without its cache, and tries once more.
 type pathCheck struct {
 	fs *FS
 

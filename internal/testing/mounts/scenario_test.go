@@ -304,7 +304,7 @@ func (s *scenario) supervise() {
 	}
 }
 
-// excuseWaits starts anew the count of how long each call waits whose description has a prefix.
+// excuseWaits restarts the count of how long each call waits whose description has a prefix.
 func (s *scenario) excuseWaits(prefix string) {
 	for _, p := range s.processes {
 		if strings.HasPrefix(p.calling, prefix) {
