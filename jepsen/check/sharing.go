@@ -173,10 +173,13 @@ func Followed(check string, events []history.Event) Verdict {
 	return good(check, "tail -f printed %d lines of %d jobs, in order and in time", printed, len(files))
 }
 
+// releaseTime is how long a mount may take to keep a refused change. It does so at the RELEASE that follows close(2).
+const releaseTime = time.Second
+
 // Quota checks the lines that close(2) refused, whose error a shell does not see. The events are those of Kept, and
-// "unfinished" with the Lines of all unfinished versions of a file. Each such line is in the file or in one of those.
-// And write(2) must refuse it instead, unless another mount has just used the directory's quota, or a fault has kept
-// the mount from learning that.
+// "unfinished" with the Lines of all unfinished versions of a file. Each such line is in the file or in one of those,
+// unless its mount was killed at once. And write(2) must refuse it instead, unless another mount has just used the
+// directory's quota, or a fault has kept the mount from learning that.
 func Quota(check string, events []history.Event) Verdict {
 	check += ": refusals"
 	f, adds, saved := faultsOf(events), withOp(events, "add"), byKey(withOp(events, "final", "unfinished"))
@@ -191,7 +194,8 @@ func Quota(check string, events []history.Event) Verdict {
 		}
 		late++
 		line := a.Lines[0]
-		if !slices.ContainsFunc(saved[a.Key], func(e history.Event) bool { return slices.Contains(e.Lines, line) }) {
+		kept := slices.ContainsFunc(saved[a.Key], func(e history.Event) bool { return slices.Contains(e.Lines, line) })
+		if !kept && !f.ended(a.Other, a.Begin, a.End+int64(releaseTime)) {
 			return bad(check, []history.Event{a}, "line %d of %s is lost, though write(2) accepted it", line, a.Key)
 		}
 		raced := slices.ContainsFunc(adds, func(b history.Event) bool {

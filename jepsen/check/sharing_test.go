@@ -145,6 +145,8 @@ func TestQuota(t *testing.T) {
 		valid("early", declined(on(1, "add", 10, 11, 1))),
 		valid("race", rival, late, saved),
 		valid("stale by a fault", faultOf(1, Silent, 2, 10), late, saved),
+		valid("killed before its release", rival, late, faultOf(1, Ended, 11, 15)),
+		invalid("killed later", "is lost", rival, late, faultOf(1, Ended, 20, 25)),
 		invalid("lost", "is lost", rival, late),
 		invalid("long full", "used up", on(2, "add", 1, 2, 2), late, saved),
 		invalid("filled by itself", "used up", on(1, "add", 9, 10, 2), late, saved),
