@@ -38,7 +38,7 @@ type Locker interface {
 	SharesLocks() bool
 	// SetLocks replaces this client's locks of one kind on a name, or returns another client's lock that conflicts.
 	// The ranges are in order and disjoint. Calls for one name and kind must not overlap. After an error the old ranges
-	// stand, unless the new ones only weaken them. It does not wait for write-behind: call Sync first.
+	// stand, unless the new ones only weaken them. It reports no loss of write-behind: call Sync first.
 	SetLocks(ctx context.Context, dir eggs.InodeID, name string, kind LockKind, ranges []LockRange) (
 		*LockConflict, error)
 	// TestLock returns another client's lock that conflicts with r, or nil.

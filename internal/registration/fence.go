@@ -35,7 +35,20 @@ func (t *Table) Acknowledge(dir eggs.InodeID, c *Claim) *Acknowledgement {
 	case d.evicted || !t.trusted(d.reg):
 		return nil
 	}
+	d.reg.acknowledged = true
 	return &Acknowledgement{d.reg}
+}
+
+// flushAcknowledged follows the weakening of locks. Until the changes that write-behind has acknowledged under them
+// have ended, the shard keeps the locks and the client keeps the registration. So these changes either precede those of
+// the next holder, or meet the fence. mu is held.
+func (t *Table) flushAcknowledged(d *directory) {
+	if d.reg == nil || !d.reg.acknowledged {
+		return
+	}
+	d.reg.acknowledged = d.ranges > 0
+	d.flushes++
+	t.afterFlush(d, func() { d.flushes-- })
 }
 
 // Fence calls send with the registrations that a change relies on. send returns the group time of the change. If the

@@ -67,7 +67,10 @@ func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kin
 	weaker := covers(d.locks[key], ranges)
 	switch {
 	case slices.Equal(d.locks[key], ranges) && !d.unsent[key]:
-		return nil, nil
+		if len(ranges) == 0 {
+			return nil, nil
+		}
+		return nil, t.awaitTrust(ctx, d)
 	case d.evicted && !weaker:
 		return nil, errEvicted(dir)
 	case d.evicted:
@@ -76,15 +79,57 @@ func (t *Table) SetLocks(ctx context.Context, dir eggs.InodeID, name string, kin
 	}
 	if g := t.deciding(d, len(ranges)); g != nil {
 		g.decided = t.cfg.Clock()
-		d.setLocks(key, ranges)
+		if d.setLocks(key, ranges); d.ranges == 0 {
+			t.flushAcknowledged(d)
+		}
 		return nil, nil
 	}
 	if weaker {
-		d.setLocks(key, ranges)
-		d.unsent[key] = true
-		sent := d.sent // the request after the one in flight has it
-		return nil, t.await(ctx, d, func() bool { return !d.unsent[key] && (!d.sending || d.sent > sent+1) })
+		return nil, t.weakenLocks(ctx, d, key, ranges)
 	}
+	return t.acquireLocks(ctx, d, key, ranges)
+}
+
+// weakenLocks has the shard weaken locks, after the changes that were acknowledged under them. mu is held.
+func (t *Table) weakenLocks(ctx context.Context, d *directory, key lockKey, ranges []LockRange) error {
+	d.setLocks(key, ranges)
+	d.unsent[key] = true
+	t.flushAcknowledged(d)
+	if err := t.await(ctx, d, func() bool { return d.flushes == 0 }); err != nil {
+		return err
+	}
+	sent := d.sent // the request after the one in flight has it
+	return t.await(ctx, d, func() bool { return !d.unsent[key] && (!d.sending || d.sent > sent+1) })
+}
+
+// acquireLocks gets stronger locks from the shard. A grant counts only while its registration is trusted: a stalled
+// client may read it after its eviction. mu is held.
+func (t *Table) acquireLocks(ctx context.Context, d *directory, key lockKey, ranges []LockRange) (
+	*LockConflict, error,
+) {
+	for {
+		old := d.locks[key]
+		if conflict, err := t.requestLocks(ctx, d, key, ranges); conflict != nil || err != nil {
+			return conflict, err
+		}
+		err := t.awaitTrust(ctx, d)
+		if err == nil {
+			return nil, nil
+		}
+		lost := d.evicted
+		if d.setLocks(key, old); !lost {
+			d.unsent[key] = true
+		}
+		if !lost || d.evicted { // otherwise only the grant was lost, which nobody has relied on
+			return nil, err
+		}
+	}
+}
+
+// requestLocks asks the shard once. mu is held.
+func (t *Table) requestLocks(ctx context.Context, d *directory, key lockKey, ranges []LockRange) (
+	*LockConflict, error,
+) {
 	q := &lockRequest{lockKey: key, ranges: ranges}
 	d.requests = append(d.requests, q)
 	if err := t.await(ctx, d, func() bool { return q.done }); err != nil {
@@ -204,9 +249,14 @@ func (t *Table) CheckLocks(ctx context.Context, dir eggs.InodeID) error {
 	if d == nil {
 		return nil
 	}
+	return t.awaitTrust(ctx, d)
+}
+
+// awaitTrust is CheckLocks with mu held.
+func (t *Table) awaitTrust(ctx context.Context, d *directory) error {
 	err := t.await(ctx, d, func() bool { return d.ranges == 0 || d.evicted || t.trusted(d.reg) })
 	if d.evicted {
-		return errEvicted(dir)
+		return errEvicted(d.id)
 	}
 	return err
 }

@@ -29,11 +29,11 @@ type step func(*Table, *directory)
 func (d *directory) next() step {
 	r := d.reg
 	switch {
-	case len(d.stale) > 0 || len(d.unsent) > 0:
+	case len(d.stale) > 0 || len(d.unsent) > 0 && d.flushes == 0:
 		return (*Table).sendReleases
 	case r != nil && r.removal:
 		return (*Table).answerRemoval
-	case r != nil && r.delegation != nil && r.delegation.flushed:
+	case r != nil && r.delegation != nil && r.delegation.flushed && d.flushes == 0:
 		return (*Table).sendReturn
 	case !d.paused && (len(d.wanted) > 0 || len(d.requests) > 0):
 		return (*Table).sendRequests
@@ -197,7 +197,7 @@ func (t *Table) sendReleases(d *directory) {
 	}
 	var locks []*wire.NameLocks
 	for key := range d.unsent {
-		if len(locks) == maxLockVerbs {
+		if len(locks) == maxLockVerbs || d.flushes > 0 {
 			break
 		}
 		delete(d.unsent, key)

@@ -92,6 +92,7 @@ type directory struct {
 	unsent   map[lockKey]bool // the shard has stronger locks than these
 	requests []*lockRequest
 	evicted  bool // locks were lost, and are not all released yet
+	flushes  int  // of changes that were acknowledged under locks; unsent waits for them
 
 	sending bool          // a goroutine sends requests
 	sent    uint64        // counts the requests that have ended
@@ -108,6 +109,8 @@ type registration struct {
 	confirmed time.Duration // when the latest request that confirmed it was sent
 	ending    bool          // the client is ending it, or has
 	lost      bool          // it was evicted
+
+	acknowledged bool // write-behind may have changes that rely on its locks
 
 	delegation *delegation   // nil: there is none
 	askAfter   time.Duration // the delegation was withheld
@@ -207,7 +210,7 @@ func (t *Table) update(d *directory) {
 }
 
 func (d *directory) unused() bool {
-	return d.users == 0 && len(d.claims) == 0 && len(d.names) == 0 && d.ranges == 0
+	return d.users == 0 && len(d.claims) == 0 && len(d.names) == 0 && d.ranges == 0 && d.flushes == 0
 }
 
 var errClosed = eggs.E("", eggs.Canceled, "the client is closed")
@@ -269,6 +272,11 @@ func (t *Table) beginReturn(d *directory) {
 		return
 	}
 	g.returning = true
+	t.afterFlush(d, func() { g.flushed = true })
+}
+
+// afterFlush commits the pending changes in a directory in the background, and then calls done with mu held.
+func (t *Table) afterFlush(d *directory, done func()) {
 	t.cfg.RPC.Go(func() {
 		for t.cfg.Namespace.Flush(t.ctx, d.id) != nil {
 			if t.ctx.Err() != nil {
@@ -277,7 +285,7 @@ func (t *Table) beginReturn(d *directory) {
 		}
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		g.flushed = true
+		done()
 		t.update(d)
 	})
 }
