@@ -111,3 +111,19 @@ func (t *inodeTable) fork(f *file, version eggs.InodeID) bool {
 	}
 	return false
 }
+
+// forked returns the open files whose node lookups no longer return, and those of the nodes that they return instead.
+func (t *inodeTable) forked() map[*file]bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	files := map[*file]bool{}
+	for f := range t.open {
+		if node := t.nodeForLocked(f.first); f.first != 0 && node != f.node && f.linked && f.isChangeable() {
+			files[f] = true
+			if current := t.fileLocked(node); current != nil && current.isChangeable() {
+				files[current] = true
+			}
+		}
+	}
+	return files
+}

@@ -78,6 +78,33 @@ func (t *locks) catchUp(ctx context.Context, w *lockWait) error {
 	return nil
 }
 
+// reconcileNodes gives all nodes of a file in the scope of a lock that is won the same content. A file has several if
+// readers have kept their version (kept.go). They share no pages, so changes pass between them by being published.
+func (t *locks) reconcileNodes(ctx context.Context, w *lockWait) error {
+	forked := t.fs.inodes.forked()
+	if len(forked) == 0 {
+		return nil
+	}
+	s := t.scopeOf(w.file, w.PID)
+	files := slices.DeleteFunc(s.files, func(f *file) bool {
+		return !forked[f] || !s.isLocked(f) && !s.usesLock(t.fs.inodes.openersOf(t.fs.inodes.openName(f.node)))
+	})
+	for _, f := range files {
+		if f.isMapped() {
+			t.fs.kernel.InvalidatePages(f.node) // this writes them back
+		}
+	}
+	if _, err := publishFiles(files); err != nil { // a loss is reported to the writers
+		return err
+	}
+	for _, f := range files {
+		if err := f.catchUp(ctx, t.heldBefore(t.fs.inodes.openName(f.node))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // changed returns the files with unpublished changes that the lock may protect.
 func (s lockScope) changed() (list []*file) {
 	for _, f := range s.files {
@@ -103,7 +130,16 @@ func (s lockScope) changed() (list []*file) {
 // publish makes all that a file's locks may protect visible to other mounts. After err that can be tried again. lost
 // says that some of it will never be published.
 func (t *locks) publish(file *openName, pid uint32) (lost, err error) {
-	for _, f := range t.scopeOf(file, pid).changed() {
+	if lost, err = publishFiles(t.scopeOf(file, pid).changed()); err != nil {
+		return lost, err
+	}
+	lostBehind, err := t.sendWriteBehind()
+	return cmp.Or(lost, lostBehind), err
+}
+
+// publishFiles publishes the changes of open files. Its results are those of publish.
+func publishFiles(files []*file) (lost, err error) {
+	for _, f := range files {
 		f.io.Lock()
 		if f.err == nil && f.state.unpublished() && f.on(onRelease) {
 			if failed := f.mode().commit(); f.err == nil && f.info().linked {
@@ -115,11 +151,7 @@ func (t *locks) publish(file *openName, pid uint32) (lost, err error) {
 		f.io.Unlock()
 		f.mode().dropStalePages(true)
 	}
-	if err != nil {
-		return lost, err
-	}
-	lostBehind, err := t.sendWriteBehind()
-	return cmp.Or(lost, lostBehind), err
+	return lost, err
 }
 
 // sendWriteBehind waits until the changes that write-behind has acknowledged are durable. lost: one never will be. The

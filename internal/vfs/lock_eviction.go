@@ -90,7 +90,8 @@ func (t *locks) settleEvicted(by *Handle, file *openName, pid uint32) {
 	if len(s.evicted) > 0 || t.held(file) {
 		return
 	}
-	for _, f := range t.scopeOf(file, pid).changed() {
+	scope := t.scopeOf(file, pid)
+	for _, f := range slices.Concat(scope.changed(), scope.drafts()) {
 		f.abandonChanges(s.eviction)
 	}
 	if _, err := t.sendWriteBehind(); err != nil { // it has to meet the fence
@@ -98,6 +99,20 @@ func (t *locks) settleEvicted(by *Handle, file *openName, pid uint32) {
 	}
 	_ = t.shrink(file, s.names, nil, [2]lockUnion{}) // it fails only for too many ranges
 	t.setShare(file, func(s *lockShare) { *s = lockShare{} })
+}
+
+// drafts returns the unpublished write-once files of the programs that use the lock. An unlock leaves most of them to
+// their close, which after an eviction would replace what the next holder has published.
+func (s lockScope) drafts() (list []*file) {
+	for _, f := range s.files {
+		f.io.RLock()
+		due := !f.isChangeable() && f.state.unpublished() && f.blank == notBlank && f.info().linked
+		f.io.RUnlock()
+		if due && (s.isLocked(f) || s.usesLock(f.writersNow())) {
+			list = append(list, f)
+		}
+	}
+	return list
 }
 
 // abandonChanges keeps unpublished content as an unfinished version, and makes the file's writers fail.

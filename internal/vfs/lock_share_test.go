@@ -422,3 +422,31 @@ func TestRemovedFileBesideLock(t *testing.T) {
 		a.fails("fsync after an eviction", wal.Fsync(), eggs.Evicted)
 	})
 }
+
+// TestLockOfKeptVersion: a reader that has kept its version sees, under a lock, what its own mount has written to the
+// file's new node.
+func TestLockOfKeptVersion(t *testing.T) {
+	for _, local := range []bool{false, true} {
+		runMounts(t, true, func(a, b *lockMount) {
+			b.config.LocalLocks = local
+			a.put("f", "old")
+			reader := b.open("f", unix.O_RDONLY)
+			a.put("f", "new")
+			writer := b.open("f", unix.O_RDWR)
+			b.write(writer, "AAA")
+			b.reads(reader, "old")
+			b.tryLock(reader, flock(1, false), nil)
+			b.reads(reader, "AAA")
+			b.ok(reader.Unlock(flock(1, false)))
+
+			b.tryLock(writer, flock(2, true), nil)
+			b.write(writer, "BBB")
+			b.tryLock(writer, flock(2, false), nil) // so the reader's lock needs no request
+			b.tryLock(reader, flock(1, false), nil)
+			b.reads(reader, "BBB")
+			b.write(writer, "CCC")
+			b.close(writer)
+			a.has("f", "CCC")
+		})
+	}
+}

@@ -207,6 +207,12 @@ func (t *locks) attempt(ctx context.Context, w *lockWait, waits bool) (*obstacle
 	if in, err := t.acquire(ctx, w); in != nil || err != nil {
 		return in, err
 	}
+	if err := t.reconcileNodes(ctx, w); err != nil {
+		return nil, err
+	}
+	if err := t.checkShare(ctx, w.file); err != nil { // the mount may have stalled since the cluster's grant
+		return nil, err
+	}
 	t.set(w.file, w.kind, w.file.locks[w.kind].with(w.fileLock))
 	return nil, nil
 }
