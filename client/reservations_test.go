@@ -55,6 +55,7 @@ func bothProtocols(t *testing.T, test func(*testing.T, *writeBehindTest)) {
 			c, err := client.New(client.Options{
 				Router: oldRouter{&wire.Routes{
 					Cluster: now.Cluster, Version: now.Version, Nodes: now.Nodes, Leaders: now.Leaders, Terms: now.Terms,
+					Disks: now.Disks,
 				}},
 				Key: x.w.Key, Network: x.w.Network, WriteBehind: true,
 			})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -220,5 +221,42 @@ func TestRefusedWriteBehindIsArchived(t *testing.T) {
 		synctest.Wait()
 		restore(t, x.other, "/alone/refused", client.Restore{As: "kept"})
 		wantTree(t, x.other, x.dir, "first=first\nkept=refused\nrefused=other")
+	})
+}
+
+// TestArchiveAfterRefusedClose: the bytes of a file whose link is refused become an unfinished version, also below
+// protocol 8, where Archive links the file and takes that back. The name keeps its target, or stays absent.
+func TestArchiveAfterRefusedClose(t *testing.T) {
+	bothProtocols(t, func(t *testing.T, x *writeBehindTest) {
+		for _, size := range []int{4, 100_000, 5 << 20} {
+			for _, removed := range []bool{false, true} {
+				name, want := fmt.Sprint("f", size, removed), content(size)
+				first := put(t, x.other, x.dir, name, []byte("first"))
+				w := x.create(name, client.CreateOptions{KeepOpen: true})
+				mustWrite(t, w, want)
+				w.(client.Successor).Succeed(client.Succession{First: first, Follows: first, Replaces: first})
+				current := put(t, x.other, x.dir, name, []byte("second"))
+				_, err := w.Close(bg)
+				wantKind(t, err, eggs.Conflict)
+				if removed {
+					x.ok(x.other.Unlink(bg, x.dir, name, 0))
+					current = 0
+				}
+				x.ok(w.(client.Archiver).Archive(bg))
+				for _, c := range []*client.Client{x.wb, x.other} {
+					e, err := c.Lookup(bg, x.dir, name)
+					if e.Target != current || err != nil && !errors.Is(err, eggs.NotExist) {
+						t.Fatalf("%s leads to %v, %v; want %v", name, e.Target, err, current)
+					}
+				}
+				versions, err := x.other.Versions(bg, x.dir, name)
+				x.ok(err)
+				kept := slices.DeleteFunc(versions, func(v client.Version) bool { return !v.Unfinished() })
+				if len(kept) != 1 || !bytes.Equal(get(t, x.other, kept[0].Target), want) {
+					t.Fatalf("the unfinished versions of %s are %+v; want one with the refused bytes", name, kept)
+				}
+			}
+		}
+		memcluster.Check(t, x.other)
 	})
 }
