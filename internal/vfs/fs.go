@@ -80,7 +80,7 @@ type Config struct {
 	// How long the kernel may cache files, absent names and directories; default not at all.
 	FileTimeout, NegativeTimeout, DirTimeout time.Duration
 
-	PollInterval  time.Duration // between calls of Poll; default 5 s
+	PollInterval  time.Duration // between two polls of a file; default 5 s
 	ShutdownLimit time.Duration // how long Shutdown waits for the cluster; default 45 s
 }
 

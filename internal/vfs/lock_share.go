@@ -239,19 +239,21 @@ func (t *locks) beforeRename(ctx context.Context, from, to dentry) (done func(er
 	}, nil
 }
 
-// poll notices evictions, and shrinks the shares that could not shrink before.
-func (t *locks) poll() {
+// sharedFiles lists the files that have a share.
+func (t *locks) sharedFiles() []*openName {
 	t.mu.Lock()
-	files := slices.Collect(maps.Keys(t.shared))
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.shared))
+}
+
+// poll notices an eviction, and shrinks a file's share if it could not shrink before.
+func (t *locks) poll(file *openName) {
+	evicted := t.isEvicted(file)
+	t.mu.Lock()
+	due := evicted || file.share.overdue
 	t.mu.Unlock()
-	for _, file := range files {
-		evicted := t.isEvicted(file)
-		t.mu.Lock()
-		due := evicted || file.share.overdue
-		t.mu.Unlock()
-		if due && t.takeTurn(t.fs.ctx, file) == nil {
-			_ = t.settle(nil, file, 0) // it logs a failure
-			file.endTurn()
-		}
+	if due && t.takeTurn(t.fs.ctx, file) == nil {
+		_ = t.settle(nil, file, 0) // it logs a failure
+		file.endTurn()
 	}
 }

@@ -3,12 +3,16 @@ package vfs
 import (
 	"cmp"
 	"context"
+	"maps"
 	"time"
 )
 
 // pollInterval is how often open changeable files are compared with what other mounts have published. The collector
 // leaves a version that was replaced alone for 10 minutes.
 const pollInterval = 5 * time.Second
+
+// pollPatience is how long a round polls one file after the other. It then starts the remaining polls at once.
+const pollPatience = time.Second
 
 const (
 	// logShare bounds the time that publishing an open log takes, to one part in this many.
@@ -18,27 +22,100 @@ const (
 	logPart = 1 << 20
 )
 
+// pollTask is the periodic work for one open file, or for its locks.
+type pollTask struct {
+	key any // the *file or the *openName
+	run func()
+}
+
+// pollRun is one run of a pollTask.
+type pollRun struct {
+	done  chan struct{}
+	ended time.Time // set before done is closed
+}
+
+func (r *pollRun) inProgress() bool {
+	select {
+	case <-r.done:
+		return false
+	default:
+		return true
+	}
+}
+
 func (fs *FS) pollLoop() {
-	for {
+	interval, runs := cmp.Or(fs.config.PollInterval, pollInterval), map[any]*pollRun{}
+	for fs.sleep(interval) {
+		maps.DeleteFunc(runs, func(_ any, r *pollRun) bool {
+			return !r.inProgress() && time.Since(r.ended) >= interval
+		})
+		fs.pollRound(runs, interval)
+	}
+}
+
+// pollRound starts each task that is not in progress, in a goroutine of its own: a mount may wait for an unavailable
+// shard without limit, which must not stop the files of other shards. runs has the last run of each task.
+func (fs *FS) pollRound(runs map[any]*pollRun, interval time.Duration) {
+	patience, cancel := context.WithTimeout(fs.ctx, pollPatience)
+	defer cancel()
+	for _, task := range fs.pollTasks() {
+		var pause time.Duration
+		if last := runs[task.key]; last != nil {
+			if last.inProgress() {
+				continue
+			}
+			pause = interval - time.Since(last.ended) // a whole interval after a slow poll, too: see logPart
+		}
+		r := &pollRun{done: make(chan struct{})}
+		runs[task.key] = r
+		go func() {
+			defer close(r.done)
+			if fs.sleep(pause) {
+				task.run()
+			}
+			r.ended = time.Now()
+		}()
 		select {
-		case <-fs.ctx.Done():
-			return
-		case <-time.After(cmp.Or(fs.config.PollInterval, pollInterval)): // after a slow poll, too: see logPart
-			fs.Poll()
+		case <-r.done:
+		case <-patience.Done():
 		}
 	}
 }
 
-// Poll updates open changeable files to what other mounts have published, for programs that only wait, and publishes
-// logs that programs keep open. The FS calls it every Config.PollInterval.
-func (fs *FS) Poll() {
-	defer fs.locks.poll()
-	for _, f := range changeableOf(fs.inodes.all()) {
-		fs.unsettled.settleFile(f.file)
-		_ = f.update(fs.ctx) // the next poll tries again
-		f.publishLog()
-		f.detachBase(fs.ctx)
+// sleep reports false if the FS is closed first.
+func (fs *FS) sleep(d time.Duration) bool {
+	select {
+	case <-fs.ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
 	}
+}
+
+// Poll updates open changeable files to what other mounts have published, for programs that only wait, publishes logs
+// that programs keep open, and checks the locks. It does one file after the other, and returns when all are done. The
+// FS does the same in the background every Config.PollInterval, for each file independently.
+func (fs *FS) Poll() {
+	for _, task := range fs.pollTasks() {
+		task.run()
+	}
+}
+
+func (fs *FS) pollTasks() (tasks []pollTask) {
+	for _, f := range changeableOf(fs.inodes.all()) {
+		tasks = append(tasks, pollTask{f.file, f.poll})
+	}
+	for _, file := range fs.locks.sharedFiles() {
+		tasks = append(tasks, pollTask{file, func() { fs.locks.poll(file) }})
+	}
+	return tasks
+}
+
+func (f *changeable) poll() {
+	f.fs.unsettled.settleFile(f.file)
+	_ = f.update(f.fs.ctx) // the next poll tries again
+	f.publishLog()
+	f.detachBase(f.fs.ctx)
 }
 
 // growth tells a log from a copy. file.io guards it.

@@ -3,7 +3,9 @@ package vfs
 import (
 	"errors"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -119,5 +121,75 @@ func TestCopyAfterPause(t *testing.T) {
 		}
 		m.closeFile(h)
 		m.published("f", strings.Repeat(part, 8))
+	})
+}
+
+// startPolling starts another mount, which polls in the background.
+func (m *testFS) startPolling() *testFS {
+	c := m.config
+	c.PollInterval = 0
+	return &testFS{t: m.t, mem: m.mem, FS: New(c)}
+}
+
+// TestPollOfStalledFile: a file whose shard does not answer has one poll in progress, and the other files are published
+// and refreshed meanwhile. One goroutine polled all files, so it stopped them all.
+func TestPollOfStalledFile(t *testing.T) {
+	runChangeable(t, func(other *testFS) {
+		m := other.startPolling()
+		defer m.Close()
+		other.appendLine("stalled", "old\n")
+		other.appendLine("followed", "old\n")
+		stalled, followed := m.open("stalled", toAppend), m.open("followed", unix.O_RDONLY)
+		log := m.open("log", toAppend)
+		m.append(stalled, "new\n")
+		answer := make(chan struct{})
+		resume := sync.OnceFunc(func() { close(answer) })
+		defer resume()
+		m.mem.SetHook(func(c fstest.Call) error {
+			if c.Name == "stalled" {
+				<-answer
+			}
+			return nil
+		})
+		time.Sleep(pollInterval + 2*pollPatience)
+		for i := range 3 {
+			m.append(log, "line\n")
+			other.appendLine("followed", "line\n")
+			time.Sleep(pollInterval + pollPatience)
+			m.published("log", strings.Repeat("line\n", i+1))
+			if got, want := followed.file.currentAttr().Size, int64(4+5*(i+1)); got != want {
+				m.t.Fatalf("the reader's file has %d bytes, want %d", got, want)
+			}
+		}
+		io := &stalled.file.io
+		io.mu.Lock()
+		polls := io.next - io.serving
+		io.mu.Unlock()
+		if polls != 1 {
+			m.t.Errorf("%d polls of the stalled file are in progress, want 1", polls)
+		}
+		resume()
+		synctest.Wait()
+		m.published("stalled", "old\nnew\n")
+	})
+}
+
+// TestCopyAfterSlowPoll: growth is measured over a whole interval, also if a poll ends just before the next round.
+func TestCopyAfterSlowPoll(t *testing.T) {
+	runChangeable(t, func(other *testFS) {
+		m := other.startPolling()
+		defer m.Close()
+		h, part := m.open("copy", toAppend), strings.Repeat("c", logPart/2)
+		m.append(h, part+part+part)
+		h.file.io.Lock()
+		time.Sleep(2*pollInterval + pollPatience - time.Millisecond)
+		h.file.io.Unlock()
+		for range 10 {
+			m.append(h, part)
+			time.Sleep(pollInterval / 4)
+		}
+		if _, err := m.mem.Lookup(m.ctx, eggs.Root, "copy"); !errors.Is(err, eggs.NotExist) {
+			m.t.Errorf("lookup during the copy: %v, want NotExist", err)
+		}
 	})
 }
