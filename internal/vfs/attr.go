@@ -74,7 +74,9 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 		return Entry{}, eggs.NameTooLong
 	}
 	at := dentry{dir, name}
-	fs.unsettled.settle(ctx, at)
+	if err := fs.unsettled.settle(ctx, at); err != nil {
+		return Entry{}, err
+	}
 	if fs.inodes.count() > 0 {
 		f := fs.inodes.awaited(pendingKey{at, c.PID})
 		if f == nil {

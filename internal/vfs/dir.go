@@ -260,7 +260,9 @@ type lockedFiles []*file
 // lockFiles keeps files from being published while this mount changes their names: the changeable ones of these names,
 // and those in also that are not nil. Files that another mount has renamed get their new names. unlock must be called.
 func (fs *FS) lockFiles(names []dentry, also ...*file) (list lockedFiles, err error) {
-	fs.unsettled.settle(fs.ctx, names...)
+	if err := fs.unsettled.settle(fs.ctx, names...); err != nil {
+		return nil, err
+	}
 	list = slices.DeleteFunc(also, func(f *file) bool { return f == nil })
 	for _, at := range names {
 		for _, c := range changeableOf(fs.inodes.filesAt(at)) {

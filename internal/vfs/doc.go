@@ -139,7 +139,8 @@
 // creates and changes of attributes in a removed directory are always ESTALE.
 //
 // When the outcome of an unlink or a rename is unknown, open files follow it as soon as a lookup shows that it was
-// applied: at the latest before they are published (unsettled.go).
+// applied: at the latest before they are published (unsettled.go). While that lookup times out, the name cannot be
+// used, and a publish that would bring it back fails.
 //
 // With client.Config.WriteBehind, small files and changes of names are acknowledged before they are durable. The mount
 // waits for all of them at fsync(2) of a file or a directory, and at the close of a file for which fsync(2) was called.

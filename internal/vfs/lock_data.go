@@ -140,6 +140,7 @@ func (t *locks) publish(file *openName, pid uint32) (lost, err error) {
 // publishFiles publishes the changes of open files. Its results are those of publish.
 func publishFiles(files []*file) (lost, err error) {
 	for _, f := range files {
+		f.fs.unsettled.settleFile(f)
 		f.io.Lock()
 		if f.err == nil && f.state.unpublished() && f.on(onRelease) {
 			if failed := f.mode().commit(); f.err == nil && f.info().linked {

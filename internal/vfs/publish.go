@@ -32,6 +32,11 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 // It replaces an expired writer once, if all bytes are still here. It always replaces one that was created for another
 // directory, and sends everything again: a transient file cannot leave the shard of its directory.
 func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) {
+	if f.id == 0 || !f.isChangeable() { // otherwise the link names the version that must have the name
+		if err := f.fs.unsettled.checkAnswered(f.info().at); err != nil {
+			return 0, err
+		}
+	}
 	old := f.writer
 	moved := old != nil && f.writerFor.dir != f.info().at.dir
 	if moved && f.body.Streaming() || old != nil && f.body.Fragmented() {

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,12 +15,16 @@ import (
 // node drops a request when it notices that its connection has ended.
 const lateChangeTime = time.Minute
 
+var errUnsettled = errors.New("the outcome of an unlink or a rename of the name is unknown")
+
 // nameChange is an unlink, a rename or an exchange.
 type nameChange struct {
 	from, to dentry // to is zero for an unlink
 	exchange bool
 	node     eggs.InodeID // what from led to before; 0: nothing
 	answered time.Time    // when a lookup first showed that it was not applied
+	// unanswered: the cluster has not answered since the last request about the change.
+	unanswered bool
 }
 
 func (c *nameChange) concerns(names []dentry) bool {
@@ -58,6 +63,7 @@ func (u *unsettled) commit(c nameChange, send func() error) (err error) {
 func (u *unsettled) add(c nameChange) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	c.unanswered = true
 	u.list = append(u.list, &c)
 	u.count.Add(1)
 }
@@ -89,16 +95,30 @@ func (u *unsettled) concerning(names []dentry) (list []*nameChange) {
 	return list
 }
 
-// settleFile is settle for the name of an open file, which may be nil.
+// settleFile is settle for the name of an open file, which may be nil. After a timeout, checkAnswered refuses to
+// publish it.
 func (u *unsettled) settleFile(f *file) {
 	if f != nil && u.count.Load() > 0 {
-		u.settle(u.fs.ctx, f.info().at)
+		_ = u.settle(u.fs.ctx, f.info().at)
 	}
 }
 
-// settle has open files follow those changes of some names that were applied. While the cluster does not answer it
-// leaves them for later. No file's io may be held.
-func (u *unsettled) settle(ctx context.Context, names ...dentry) {
+// checkAnswered fails if a name may have been removed or renamed, and the last attempt to find out has timed out.
+func (u *unsettled) checkAnswered(at dentry) error {
+	for _, c := range u.concerning([]dentry{at}) {
+		u.mu.Lock()
+		unanswered := c.unanswered
+		u.mu.Unlock()
+		if unanswered {
+			return &eggs.Error{Op: "fuse.publish", Inode: at.dir, Name: at.name, Kind: eggs.Timeout, Err: errUnsettled}
+		}
+	}
+	return nil
+}
+
+// settle has open files follow those changes of some names that were applied. After an error the names must not be
+// used: a file that got one of them would follow an earlier change. No file's io may be held.
+func (u *unsettled) settle(ctx context.Context, names ...dentry) error {
 	for _, c := range u.concerning(names) {
 		at := c.to
 		if at.name == "" {
@@ -106,6 +126,10 @@ func (u *unsettled) settle(ctx context.Context, names ...dentry) {
 		}
 		switch node, err := u.nodeAt(ctx, at); {
 		case err != nil:
+			u.mu.Lock()
+			c.unanswered = c.unanswered || isOutage(err)
+			u.mu.Unlock()
+			return err
 		case at == c.to:
 			u.conclude(c, node == c.node && node != 0)
 		case node == 0 || node == c.node:
@@ -116,6 +140,7 @@ func (u *unsettled) settle(ctx context.Context, names ...dentry) {
 			u.mu.Unlock()
 		}
 	}
+	return nil
 }
 
 // conclude applies a change to the open files, or forgets it once it cannot be applied any more.
@@ -128,7 +153,7 @@ func (u *unsettled) conclude(c *nameChange, applied bool) {
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if c.answered.IsZero() {
+	if c.unanswered = false; c.answered.IsZero() {
 		c.answered = time.Now()
 	}
 	if !applied {
