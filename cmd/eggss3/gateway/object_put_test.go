@@ -20,8 +20,11 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/client"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/memnet"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 )
 
 // TestBrokenBodies: of a body that is not what the client announced nothing appears, and the old object stays.
@@ -320,9 +323,12 @@ func TestDelete(t *testing.T) {
 	}
 }
 
-// TestDeleteWhilePutting: what was put is there, though the last object of its directory is deleted all the time.
-func TestDeleteWhilePutting(t *testing.T) {
-	s := newStore(t)
+// TestDeleteWhilePutting: what was put is there, though the last object of its directory is deleted all the time. It
+// runs in a bubble, since on the real clock a removal that stalls uses up the tries of a put.
+func TestDeleteWhilePutting(t *testing.T) { bubble.Run(t, deleteWhilePutting) }
+
+func deleteWhilePutting(t *testing.T) {
+	s := newStoreOf(t, memcluster.Config{Network: memnet.New(seed.Get(t)).Host("127.0.0.1")})
 	other := &store{TB: t, Gateway: gatewayTo(s.w, "/"), ctx: s.ctx}
 	for i := range 15 {
 		key := fmt.Sprintf("a/b/%d", i)

@@ -36,8 +36,10 @@ type store struct {
 	bucket eggs.InodeID
 }
 
-func newStore(t testing.TB) *store {
-	s := &store{TB: t, w: memcluster.New(t, memcluster.Config{})}
+func newStore(t testing.TB) *store { return newStoreOf(t, memcluster.Config{}) }
+
+func newStoreOf(t testing.TB, cfg memcluster.Config) *store {
+	s := &store{TB: t, w: memcluster.New(t, cfg)}
 	s.Gateway = gatewayTo(s.w, "/")
 	s.ctx = request{bg, auth.Account{Access: "ada", UserID: 7, GroupID: 8}}
 	s.bucket = memcluster.Mkdir(t, s.c, eggs.Root, "bkt")
