@@ -31,6 +31,18 @@ func copyFile(t *testing.T, from, to string) {
 	require.NoError(t, err)
 }
 
+// rotateKey is RotateKey once all nodes respond. RotateKey waits 10 s for them. On a busy machine a restart or a stall
+// takes longer, and the operator runs it again. An earlier failure is returned.
+func rotateKey(ctx context.Context, c *client.Client, finish bool) (client.KeyRotation, error) {
+	for deadline := time.Now().Add(wait.Limit); ; {
+		began := time.Now()
+		r, err := c.RotateKey(ctx, finish)
+		if !errors.Is(err, eggs.Unavailable) || time.Since(began) < 10*time.Second || time.Now().After(deadline) {
+			return r, err
+		}
+	}
+}
+
 // putFile writes a file, and reads it.
 func putFile(ctx context.Context, c *client.Client, name string, data []byte) error {
 	w, err := c.Create(ctx, eggs.Root, name, client.CreateOptions{Mode: 0o644})
@@ -112,16 +124,10 @@ func rotateUnderLoad(t *testing.T, c *whole.Cluster, dir string) {
 	}
 	restart := make(chan error)
 	go func() { restart <- errors.Join(c.Stop(c.Servers[2:3]), c.Ready()) }()
-	began := time.Now()
-	r, err := operator.RotateKey(t.Context(), false)
-	waited := time.Since(began)
+	r, err := rotateKey(t.Context(), operator, false)
 	require.NoError(t, <-restart)
-	// RotateKey waits 10 s for a node. On a busy machine a restart takes longer, and the operator runs it again.
-	if errors.Is(err, eggs.Unavailable) && waited >= 10*time.Second {
-		r, err = operator.RotateKey(t.Context(), false)
-	}
 	require.NoError(t, err)
-	again, err := operator.RotateKey(t.Context(), false)
+	again, err := rotateKey(t.Context(), operator, false)
 	require.NoError(t, err)
 	if again != r || r.Old == r.New || r.Nodes != nodes || r.Finished {
 		t.Errorf("rotated: %+v, and then %+v", r, again)
@@ -132,7 +138,7 @@ func rotateUnderLoad(t *testing.T, c *whole.Cluster, dir string) {
 	require.NoError(t, err)
 	other.Close()
 	awaitKeyStates(t, operator, client.KeyValid, client.KeyExpiring)
-	_, err = operator.RotateKey(t.Context(), true)
+	_, err = rotateKey(t.Context(), operator, true)
 	require.NoError(t, err)
 	awaitKeyStates(t, operator, client.KeyValid, client.KeyExpired)
 	before := done.Load()
@@ -184,7 +190,7 @@ func rotateFromCopy(t *testing.T, open func(string) (*client.Client, error), sta
 	defer c.Close()
 	awaitKeyStates(t, c, client.KeyValid, client.KeyExpired)
 	for _, finish := range []bool{false, true} {
-		_, err := c.RotateKey(t.Context(), finish)
+		_, err := rotateKey(t.Context(), c, finish)
 		require.NoError(t, err)
 	}
 	if _, err := open(leaked); !errors.Is(err, eggs.Permission) {
