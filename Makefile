@@ -4,8 +4,10 @@ GO        ?= go
 BIN       := bin
 # The timeout is for all tests of a package, and only a hang may reach it: ./jepsen takes 9 minutes on two slow cores.
 TESTFLAGS ?= -count=1 -timeout=30m
-# What takes longest starts first.
-PKG       ?= ./jepsen ./...
+# What takes longest starts first. Both wait much of the time, and early on other tests use the CPU meanwhile.
+PKG       ?= ./jepsen ./internal/metrics/alerts ./...
+# 1: the most expensive tests run a sample of their seeds, rounds and crash points (seed.Sample).
+SAMPLE    := 1
 TOOL      := $(GO) run -modfile=$(CURDIR)/tools/go.mod
 # The S3 gateway is a Go module of its own, which ./... leaves out.
 S3        := cmd/eggss3
@@ -23,7 +25,7 @@ PREFIX    ?= /usr/local
 RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
-.PHONY: help build cluster test test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
+.PHONY: help build cluster test test-full test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
 .PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing programs-sharing soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
@@ -46,17 +48,23 @@ cluster: ## start three nodes on loopback under run/, mount at run/mnt, stop on 
 	@tools/needs.sh fusermount3
 	@$(BIN)/eggs dev --nodes 3 --data run --mount run/mnt
 
+# Programs link faster without debug information.
+test: LDFLAGS += -w
 test: needs vet build ## run every test that gates a change, and jepsen-short; a skipped test fails when root
 	@echo "Random tests use EGGS_SEED=$(or $(EGGS_SEED),1)"
 	@# Many tests wait, so others and the linter run beside them. PKG=… asks for the main module's only.
-	@EGGS_TEST_BIN=$(abspath $(BIN)) $(MAKE) --no-print-directory -j3 test-main staticcheck $(if $(filter file,$(origin PKG)),test-s3)
+	@EGGS_TEST_BIN=$(abspath $(BIN)) EGGS_TEST_SAMPLE=$(SAMPLE) \
+	  $(MAKE) --no-print-directory -j3 test-main staticcheck $(if $(filter file,$(origin PKG)),test-s3)
 	@$(MAKE) --no-print-directory -o build jepsen-short
 
-explore: ## run the tests ROUNDS (10) times, each with a new seed and in a new order, until one fails (an hour)
+test-full: ## run make test with all seeds, rounds and crash points, instead of a sample
+	@$(MAKE) --no-print-directory test SAMPLE=0
+
+explore: ## run test-full ROUNDS (10) times, each with a new seed and in a new order, until one fails (an hour)
 	@for round in $$(seq $(or $(ROUNDS),10)); do \
 	  seed=$$(( $$(od -An -N3 -tu4 /dev/urandom) + 2 )); flags="$(TESTFLAGS) -shuffle=$$seed"; \
-	  $(MAKE) --no-print-directory test EGGS_SEED=$$seed TESTFLAGS="$$flags" || \
-	    { echo "To repeat: make test EGGS_SEED=$$seed TESTFLAGS='$$flags'"; exit 1; }; \
+	  $(MAKE) --no-print-directory test-full EGGS_SEED=$$seed TESTFLAGS="$$flags" || \
+	    { echo "To repeat: make test-full EGGS_SEED=$$seed TESTFLAGS='$$flags'"; exit 1; }; \
 	done
 
 # -vet=off: lint did it.

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -274,15 +275,21 @@ func numbered(dump string, made []uint64) string {
 // run without a fault, no effect may happen twice, and no lock may be left. It is the most important test of this
 // package: a coordinator is only as good as the leader that takes over from it. Guard: engine.run begins with the
 // oldest transaction that the log has as unfinished.
+//
+// A sample has every third step, shifted from fault to fault, so that each step still meets several faults.
 func TestCrash(t *testing.T) {
 	faultless := map[string]string{} // the outcome without a fault
-	for _, sc := range scenarios {
-		for _, f := range faults {
+	stride := seed.Sample(3, 1)
+	for i, sc := range scenarios {
+		for j, f := range faults {
 			last := sc.steps + 1
 			if f.name == "nothing" {
 				last = 1
 			}
 			for step := 1; step <= last; step++ {
+				if f.name != "nothing" && (i+j+step)%stride != 0 {
+					continue
+				}
 				name := fmt.Sprintf("%s/%s %d", sc.name, f.name, step)
 				onBoth(t, name, func(t *testing.T, w *testCluster) {
 					dump, steps := sc.run(t, w, f, step)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
 )
@@ -56,7 +57,8 @@ func TestTreeSurvivesNodes(t *testing.T) {
 	fullAgain(t, c, wait.Limit) // a writer avoids a node that stalls, and the loss of another would then be too much
 	late := src + "/encoding/gob"
 	same(t, src, two+"/tree")
-	for i, n := range c.Nodes() {
+	victims := c.Nodes()[:seed.Sample(1, 3)]
+	for i, n := range victims {
 		n.Kill()
 		same(t, src, two+"/tree")
 		sh(t, "cp -a %s %s/during%d", late, one, i)
@@ -68,7 +70,7 @@ func TestTreeSurvivesNodes(t *testing.T) {
 	}
 	require.NoError(t, c.Start(t.Context()))
 	same(t, src, two+"/tree")
-	for i := range c.Nodes() {
+	for i := range victims {
 		same(t, late, fmt.Sprintf("%s/during%d", two, i))
 	}
 	run(t, c, "check")

@@ -37,7 +37,7 @@ func buildProgram(t *testing.T, tree string) string {
 	sum, err := os.ReadFile(filepath.Join(tree, "go.sum"))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.sum"), sum, 0o600))
-	cmd := exec.Command("go", "build", "-o", "program", ".")
+	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", "program", ".")
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("a program that compiled with the release does not compile: %v\n%s", err, out)

@@ -56,6 +56,18 @@ func Runs(t testing.TB, n int) iter.Seq[uint64] {
 	}
 }
 
+// sampleVariable is the environment variable by which `make test` asks for samples.
+const sampleVariable = "EGGS_TEST_SAMPLE"
+
+// Sample returns few in `make test`, and all everywhere else, as in `make test-full` and a plain `go test`. It is for
+// the seeds, rounds and crash points of a test that takes seconds of CPU time.
+func Sample[T any](few, all T) T {
+	if os.Getenv(sampleVariable) == "1" {
+		return few
+	}
+	return all
+}
+
 var seedRapid sync.Once
 
 // Check is rapid.Check with the seed. The flag -rapid.seed, which rapid prints after a failure, takes precedence.

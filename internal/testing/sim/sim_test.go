@@ -17,10 +17,10 @@ import (
 var (
 	seedFlag  = flag.Uint64("seed", 0, "run this seed only")
 	firstFlag = flag.Uint64("first", 1, "the first seed")
-	seedsFlag = flag.Int("seeds", 24, "how many seeds to run")
+	seedsFlag = flag.Int("seeds", seed.Sample(6, 24), "how many seeds to run")
 	traceFlag = flag.Int("trace", 200, "how many messages of a run that fails to print, from its end")
 
-	replaysFlag = flag.Int("replays", 8, "how many seeds to run twice")
+	replaysFlag = flag.Int("replays", seed.Sample(1, 8), "how many seeds to run twice")
 )
 
 // TestMain spends less time on garbage collection: a run allocates a lot and keeps little.

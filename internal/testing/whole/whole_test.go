@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 )
 
 // Environment variables of a process that does one run.
@@ -23,9 +24,9 @@ const (
 	onlyEnv = "EGGS_WHOLE_ONLY" // this seed, each time
 )
 
-// testSeeds are the seeds of `make test`, which must be fixed. Together they kill one node and all nodes,
+// testSeeds are the seeds of `make test-full`, which must be fixed. Together they kill one node and all nodes,
 // cut the network in several ways, drain a disk, and have a node lose everything.
-var testSeeds = []uint64{4, 30}
+var testSeeds = []uint64{4, 30}[:seed.Sample(1, 2)]
 
 const (
 	runLimit = 5 * time.Minute // for one run, in real time
