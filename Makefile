@@ -70,13 +70,13 @@ explore: ## run test-full ROUNDS (10) times, each with a new seed and in a new o
 # -vet=off: lint did it.
 test-main:
 	@mkdir -p $(BIN)
-	$(TOOL) gotest.tools/gotestsum --format pkgname --jsonfile $(BIN)/test.json -- -vet=off -p 3 $(TESTFLAGS) $(PKG)
+	$(TOOL) gotest.tools/gotestsum --format pkgname --jsonfile $(BIN)/test.json -- -vet=off $(DEFAULT_GC) -p 3 $(TESTFLAGS) $(PKG)
 	@tools/noskip.sh $(BIN)/test.json
 
 test-s3: needs ## test the S3 gateway; part of test
 	@tools/needs.sh /usr/bin/aws /usr/bin/s3cmd /usr/bin/rclone /usr/bin/restic
 	@mkdir -p $(BIN)
-	cd $(S3) && $(TOOL) gotest.tools/gotestsum --format pkgname --jsonfile $(abspath $(BIN))/test-s3.json -- -vet=off $(TESTFLAGS) ./...
+	cd $(S3) && $(TOOL) gotest.tools/gotestsum --format pkgname --jsonfile $(abspath $(BIN))/test-s3.json -- -vet=off $(DEFAULT_GC) $(TESTFLAGS) ./...
 	@tools/noskip.sh $(BIN)/test-s3.json
 
 s3: needs ## run the long tests of the S3 gateway, including versitygw's suite (minutes)
@@ -103,8 +103,9 @@ race: needs ## run the tests under the race detector (minutes)
 
 lint: vet staticcheck ## vet, staticcheck, gofumpt
 
-# Compilers and linters spend much of their time collecting garbage. Tests keep the default: some bound memory.
-vet staticcheck: export GOGC = 400
+# Compilers, linkers and linters spend much of their time collecting garbage. Tests keep the default: some bound memory.
+build test-main test-s3 vet staticcheck: export GOGC = 400
+DEFAULT_GC := -exec 'env -u GOGC'
 
 vet:
 	@$(GO) vet -tags e2e,grow,guards,measure,mutants,programs,upgrade ./...
