@@ -10,18 +10,41 @@ import (
 // BootClock returns a positive, monotonic clock that keeps running while the machine is suspended, as CLOCK_BOOTTIME
 // does. It adds the time spent in suspension to Go's clock, and so follows the fake one of testing/synctest.
 func BootClock() func() time.Duration {
-	begin := time.Now()
-	var known atomic.Int64
-	known.Store(1)
-	return func() time.Duration {
-		// A pause between the two readings looks like a suspension, but hardly twice in a row.
-		if old := known.Load(); suspended() > old+int64(minSuspension) {
-			if ns := min(suspended(), suspended()); ns > old+int64(minSuspension) {
-				known.CompareAndSwap(old, ns)
-			}
-		}
-		return time.Since(begin) + time.Duration(known.Load())
+	return (&bootClock{begin: time.Now(), suspended: suspended}).read
+}
+
+// bootClock implements BootClock.
+type bootClock struct {
+	begin     time.Time
+	suspended func() int64
+	known     atomic.Int64              // nanoseconds in suspension
+	checked   atomic.Pointer[time.Time] // known includes every suspension before this
+}
+
+func (c *bootClock) read() time.Duration {
+	now := time.Now()
+	if last := c.checked.Load(); last == nil || maySuspend(now.Sub(*last), now.Round(0).Sub(*last)) {
+		c.check(now)
 	}
+	return now.Sub(c.begin) + time.Duration(c.known.Load()) + 1
+}
+
+// maySuspend reports whether a suspension fits between two readings that are this far apart by the monotonic clock and
+// by the wall clock, which keeps running meanwhile. It spares most readings the system calls of suspended.
+func maySuspend(monotonic, wall time.Duration) bool {
+	return monotonic >= minSuspension || wall >= minSuspension || wall < 0
+}
+
+// check updates known.
+func (c *bootClock) check(now time.Time) {
+	// A pause between the two readings looks like a suspension, but hardly twice in a row.
+	if old := c.known.Load(); c.suspended() > old+int64(minSuspension) {
+		ns := min(c.suspended(), c.suspended())
+		for ns > old+int64(minSuspension) && !c.known.CompareAndSwap(old, ns) {
+			old = c.known.Load()
+		}
+	}
+	c.checked.Store(&now)
 }
 
 // minSuspension is the shortest suspension that is counted: much more than two readings take, much less than the margin
