@@ -61,14 +61,25 @@ func (c *Cache[A]) ApplyLocally(
 
 // EndTransaction ends a change that the coordinator has committed, given the resulting entry. Under an exclusive lease
 // that is as good as a reply of the leader. after returns the directory's new attributes, or nil if they are unknown.
+//
+// Under a shared lease only a new name is cached, and only if the lease has lasted since before the request: any other
+// client's change of the name would have recalled it.
 func (o *LocalChange[A]) EndTransaction(e Entry[A], after func(A) *A) {
 	c := o.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	in := o.touched[0].Inode
 	d, _ := c.dir(in)
-	if d == nil || !d.exclusive || d.attr == nil || c.stale(o.Request, recalled(in)) {
+	if d == nil || c.stale(o.Request, recalled(in)) {
 		o.end(nil)
+		return
+	}
+	if !d.exclusive || d.attr == nil {
+		m := c.marks[o.touched[0]]
+		current := e.Target != 0 && d.since < o.event && m.changes == 1 && m.event == o.events[0]
+		if o.end(nil); current {
+			c.set(d, e)
+		}
 		return
 	}
 	attr := after(*d.attr)
