@@ -15,6 +15,11 @@ func (c *Client) Lookup(ctx context.Context, dir eggs.InodeID, name string) (Ent
 	return e, fail("Lookup", dir, name, err)
 }
 
+// CachedDir returns the directory that a name refers to if a valid lease shows that, and otherwise 0. It never waits.
+func (c *Client) CachedDir(dir eggs.InodeID, name string) eggs.InodeID {
+	return c.meta.cachedDir(dir, name)
+}
+
 // lookupAt finds an entry as of a time; 0 is now. Attr is nil if the target is in another shard.
 func (c *Client) lookupAt(ctx context.Context, dir eggs.InodeID, name string, at eggs.Time) (Entry, error) {
 	ans, err := c.Query(ctx, &wire.ShardQuery{

@@ -96,8 +96,10 @@ func entryFrom(e lease.Entry[Attr]) Entry {
 }
 
 func (l *leased) cachedDir(dir eggs.InodeID, name string) eggs.InodeID {
-	e, state, _ := l.holder.Load().cache.Lookup(uint64(dir), name, eggs.NameHash(name))
+	h := l.holder.Load()
+	e, state, left := h.cache.Lookup(uint64(dir), name, eggs.NameHash(name))
 	if id := eggs.InodeID(e.Target); state == lease.Hit && id.IsDir() {
+		h.renewSoon(dir.Shard().Group(), left)
 		return id
 	}
 	return 0

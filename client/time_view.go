@@ -45,6 +45,9 @@ func (p *timeView) Sync(context.Context) error { return nil }
 // NewCharge returns nil: a snapshot cannot be written.
 func (p *timeView) NewCharge() *Charge { return nil }
 
+// CachedDir returns 0: a snapshot is not leased.
+func (p *timeView) CachedDir(eggs.InodeID, string) eggs.InodeID { return 0 }
+
 // Moved reports false: nothing is renamed within a snapshot.
 func (p *timeView) Moved(context.Context, eggs.InodeID, string, eggs.InodeID) (bool, error) {
 	return false, nil

@@ -23,6 +23,8 @@ type Backend interface {
 	client.Locker
 	// FreshPolicies is Policies without the client's cache.
 	FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+	// CachedDir returns the directory that a name refers to if that is known without a request, and otherwise 0.
+	CachedDir(dir eggs.InodeID, name string) eggs.InodeID
 	// NewCharge returns the charge of a file in its quotas, which may be nil.
 	NewCharge() *client.Charge
 }

@@ -196,10 +196,10 @@ func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (name
 		if !ok {
 			break
 		}
-		switch e, err := p.fs.client.Lookup(ctx, s.at.dir, s.at.name); {
+		switch target, err := p.resolve(ctx, s.at); {
 		case err != nil && eggs.KindOf(err) != eggs.NotExist:
 			return false, err
-		case err != nil || e.Target != dir:
+		case err != nil || target != dir:
 			p.markLost(dir, s)
 			known := slices.Contains(w.last.moved, dir)
 			w.moved, w.again = append(w.moved, dir), w.again || known
@@ -211,6 +211,15 @@ func (p *pathCheck) ascend(ctx context.Context, w *walk, dir eggs.InodeID) (name
 		dir = s.at.dir
 	}
 	return named, nil
+}
+
+// resolve returns what a name refers to. It avoids Lookup, which also fetches attributes that each mkdir outdates.
+func (p *pathCheck) resolve(ctx context.Context, at dentry) (eggs.InodeID, error) {
+	if dir := p.fs.client.CachedDir(at.dir, at.name); dir != 0 {
+		return dir, nil
+	}
+	e, err := p.fs.client.Lookup(ctx, at.dir, at.name)
+	return e.Target, err
 }
 
 // check precedes a change of names in some directories.
@@ -278,6 +287,9 @@ func (fs *FS) BeforeRetry(c Caller, node eggs.InodeID) {
 func (p *pathCheck) isRemoved(ctx context.Context, dir eggs.InodeID) bool {
 	if dir == eggs.Root || !dir.IsDir() {
 		return false
+	}
+	if s, ok := p.shownAs(dir); ok && p.fs.client.CachedDir(s.at.dir, s.at.name) == dir {
+		return false // a removal recalls the name first
 	}
 	a, err := p.fs.client.Stat(ctx, dir)
 	return err == nil && a.Removed || eggs.KindOf(err) == eggs.NotExist

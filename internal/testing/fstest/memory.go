@@ -290,6 +290,9 @@ func (m *Memory) Sync(context.Context) error { return nil }
 // NewCharge returns nil: a Memory has no quotas.
 func (m *Memory) NewCharge() *client.Charge { return nil }
 
+// CachedDir returns 0: a Memory has no leases.
+func (m *Memory) CachedDir(eggs.InodeID, string) eggs.InodeID { return 0 }
+
 // FreshPolicies is Policies, which caches nothing.
 func (m *Memory) FreshPolicies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
 	return m.Policies(ctx, dir)

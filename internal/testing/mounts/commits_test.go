@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/bubble"
+	"eggsfs/wire"
 )
 
 // commitsOfTar returns how many log entries it takes to unpack directories of small files, as tar(1) does: each file by
@@ -71,4 +72,43 @@ func TestCommitsOfTar(t *testing.T) {
 			t.Errorf("in %s: %v", top, err)
 		}
 	}
+}
+
+// TestQueriesOfTar checks that a new directory costs one query, for its lease. The path checks of the changes below it
+// cost none.
+func TestQueriesOfTar(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const branches, depth = 8, 2
+		s := newScenario(t, 1, io.Discard)
+		s.machines = []*machine{s.boot(false)}
+		var queries int
+		unpack := func(p *process) {
+			root := s.newName(writeOnceDir, "tree")
+			_, err := p.mkdir(root)
+			p.ok(err)
+			for i := range 1 + branches {
+				if i == 1 { // the first one has leased the ancestors
+					queries = -s.cluster.Count(wire.MethodShardQuery)
+				}
+				dir := root
+				for range depth {
+					dir = s.newName(dir, "dir")
+					_, err := p.mkdir(dir)
+					p.ok(err)
+				}
+				p.put(s.newName(dir, "file"), createNew, s.token())
+			}
+			queries += s.cluster.Count(wire.MethodShardQuery)
+		}
+		s.mu.Lock()
+		s.spawn(s.machines[0], unpack)
+		s.supervise()
+		s.mu.Unlock()
+		if err := s.end(); err != nil {
+			t.Error(err)
+		}
+		if queries != branches*depth {
+			t.Errorf("%d directories took %d queries", branches*depth, queries)
+		}
+	})
 }
