@@ -2,11 +2,13 @@ package harness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -53,4 +55,19 @@ func keepLogs(out string) {
 	for _, l := range logs {
 		_ = os.Rename(l, filepath.Join(out, filepath.Base(l)))
 	}
+}
+
+// evidence matches the files of a run that the next run in its directory may not overwrite.
+var evidence = regexp.MustCompile(
+	`^((mnt|node)\d.*\.log|eggss3\.log|trouble-.*\.txt|not-linearizable-.*\.html|report\.(html|json))$`)
+
+// removeEvidence removes the logs, diagnostics and report of an earlier run.
+func removeEvidence(out string) error {
+	entries, err := os.ReadDir(out)
+	for _, e := range entries {
+		if evidence.MatchString(e.Name()) {
+			err = errors.Join(err, os.Remove(filepath.Join(out, e.Name())))
+		}
+	}
+	return err
 }

@@ -113,6 +113,9 @@ func Run(ctx context.Context, o Options) (*report.Report, error) {
 	if err := os.MkdirAll(o.Out, 0o755); err != nil {
 		return nil, err
 	}
+	if err := removeEvidence(o.Out); err != nil {
+		return nil, err
+	}
 	if r.rec, err = history.NewRecorder(filepath.Join(o.Out, "history.jsonl")); err != nil {
 		return nil, err
 	}
