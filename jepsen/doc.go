@@ -4,7 +4,7 @@
 // Each test in this directory injects one kind of fault. The fault harness injects many at the same time, while clients
 // record their operations. The command eggsjepsen runs it. It consists of these packages:
 //
-//	cluster   nodes, mounts and the eggs command, as processes
+//	cluster   nodes, mounts, an S3 gateway and the eggs command, as processes
 //	netns     a network for the nodes, with partitions and slow, lossy links
 //	lossy     a file system below the nodes' data, which fails and loses what was not synced
 //	nemesis   the faults, among them mistakes of an operator, and their seeded schedule
@@ -16,9 +16,10 @@
 //	report    its report, for people and programs
 //
 // The sharing workloads run programs on several mounts that use the same files: SQLite, Python's filelock, git, tail,
-// and small programs that lock, append or remove (workload/sharing.py). Their histories include the faults, because
-// what a program may see depends on them: only a mount that has ended, or was silent for 30 s, may lose a lock or fail
-// an operation (check/faults.go). `make jepsen-sharing` runs them under faults, `make programs-sharing` without.
+// and small programs that lock, append or remove (workload/sharing.py). An S3 client deletes objects beside them
+// (workload/prune.go). Their histories include the faults, because what a program may see depends on them: only a mount
+// that has ended, or was silent for 30 s, may lose a lock or fail an operation (check/faults.go). `make jepsen-sharing`
+// runs them under faults, `make programs-sharing` without.
 //
 // Package bench measures speed with the same clusters.
 //

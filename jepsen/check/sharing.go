@@ -235,3 +235,44 @@ func Removed(check string, events []history.Event) Verdict {
 	return good(check, "%d of %d calls of rmdir(2) succeeded, none beside a writer", history.Acknowledged(tries),
 		len(tries))
 }
+
+// Pruned checks jobs that write into a directory while an S3 client deletes the only object there, after which the
+// gateway removes the directory if it is empty. Key is the directory. The events are those of Kept, which checks the
+// results, and:
+//
+//	put     the object was put, before the job began
+//	delete  the object was deleted. Flag: the job had its file open all that time
+//
+// A job's open(2) is refused only beside a delete. Its other errors are judged as by Errors; an evicted writer may get
+// each error that says that its directory is gone. An S3 request fails only during a fault.
+func Pruned(check string, events []history.Event) Verdict {
+	if v := Errors(check, withOp(events, "init", "fault", "add", "final"), "ENOENT", "ESTALE", "EIO"); !v.OK {
+		return v
+	}
+	check += ": directories"
+	f, deletes, beside := faultsOf(events), byKey(withOp(events, "delete")), 0
+	for _, r := range withOp(events, "put", "delete") {
+		excuses := func(fault history.Event) bool { return during(fault, r.Begin, r.End) }
+		if r.Outcome != history.OK && !slices.ContainsFunc(f.all, excuses) {
+			return bad(check, []history.Event{r}, "an S3 %s failed without a fault: %s", r.Op, r.Err)
+		}
+	}
+	adds := withOp(events, "add")
+	for _, a := range adds {
+		tried := false
+		for _, d := range deletes[a.Key] {
+			tried = tried || !d.Flag && d.Begin < a.End
+			if d.Flag && d.Outcome == history.OK && a.Outcome == history.OK {
+				beside++
+			}
+		}
+		if a.Outcome == history.Fail && !tried {
+			return bad(check, []history.Event{a}, "%s was missing, though it had an object", a.Key)
+		}
+	}
+	if beside == 0 {
+		return bad(check, nil, "no job has succeeded after a delete beside its open file")
+	}
+	return good(check, "%d of %d jobs succeeded, %d after a delete beside their open file", history.Acknowledged(adds),
+		len(adds), beside)
+}

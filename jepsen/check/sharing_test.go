@@ -167,3 +167,28 @@ func TestRemoved(t *testing.T) {
 		invalid("vanished", "nobody had removed", declined(job), declined(on(2, "rmdir", 2, 3))),
 	)
 }
+
+// TestPruned: an S3 delete takes the directory of a writer only if that was evicted.
+func TestPruned(t *testing.T) {
+	const why = "no fault allows"
+	job, beside := on(1, "add", 1, 45, 1), on(0, "delete", 3, 33)
+	beside.Flag = true
+	last, lastDelete := on(2, "add", 90, 93, 2), on(0, "delete", 91, 92)
+	last.Key, lastDelete.Key, lastDelete.Flag = "last", "last", true
+	expectVerdicts(t, func(name string, events []history.Event) Verdict {
+		return Pruned(name, append(events, last, lastDelete))
+	},
+		valid("kept", job, beside),
+		valid("pruned first", declined(job), on(0, "delete", 1, 2)),
+		valid("evicted", faultOf(1, Silent, 2, 42), withErrno("ENOENT", job), beside),
+		valid("frozen", faultOf(0, Outage, 2, 44), job, withErrno("", beside)),
+		invalid("close fails", why, withErrno("ENOENT", job), beside),
+		invalid("close fails after a freeze", why, faultOf(0, Outage, 2, 44), withErrno("ENOENT", job), beside),
+		invalid("another mount evicted", why, faultOf(2, Silent, 2, 42), withErrno("ENOENT", job), beside),
+		invalid("vanished", "had an object", declined(job)),
+		invalid("vanished before the delete", "had an object", declined(job), on(0, "delete", 46, 47)),
+		invalid("delete fails", "without a fault", job, withErrno("", beside)),
+		invalid("put fails", "without a fault", faultOf(0, Outage, 20, 30), withErrno("", on(0, "put", 1, 2))),
+	)
+	expectVerdicts(t, Pruned, invalid("never beside a writer", "no job", job, on(0, "delete", 44, 46)))
+}

@@ -1,4 +1,4 @@
-// Package cluster runs a cluster of the real binaries: nodes, mounts, and the eggs command.
+// Package cluster runs a cluster of the real binaries: nodes, mounts, an S3 gateway, and the eggs command.
 //
 // The nodes are on loopback addresses, or in a network that package netns makes, which can be broken.
 // The data directories, logs and mount points are in one directory.
@@ -51,10 +51,11 @@ type Cluster struct {
 	cfg Config
 	net *netns.Network // nil: loopback addresses
 
-	mu     sync.Mutex
-	nodes  []*Node
-	mounts []*Mount
-	opened int // clients so far
+	mu      sync.Mutex
+	nodes   []*Node
+	mounts  []*Mount
+	gateway *procs.Process // nil: none was started
+	opened  int            // clients so far
 }
 
 // New prepares a cluster; nothing runs yet.
@@ -167,9 +168,12 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 // Close unmounts and kills everything that runs, and removes the network.
 func (c *Cluster) Close() {
 	c.mu.Lock()
-	mounts := c.mounts
-	c.mounts = nil
+	mounts, gateway := c.mounts, c.gateway
+	c.mounts, c.gateway = nil, nil
 	c.mu.Unlock()
+	if gateway != nil {
+		gateway.Stop(0)
+	}
 	for _, m := range mounts {
 		m.Close()
 	}

@@ -142,7 +142,7 @@ func (r *run) open(ctx context.Context) error {
 			Clients: r.clients[:clients], Mounts: dirs, Recorder: r.rec, Seed: r.o.Seed + uint64(i)<<32, Base: base.ID,
 			Path: "/" + w.Name(), Out: r.o.Out, Web: web, Pace: r.o.Pace, MountIO: r.o.MountIO,
 			Keep: r.setRetention, Set: r.setPolicy, WriteBehind: r.o.WriteBehind || r.o.OneBehind,
-			WritesBehind: r.writesBehind, Releasing: r.releasing,
+			WritesBehind: r.writesBehind, Releasing: r.releasing, StartGateway: r.startGateway,
 			StoppedSince: func(mount int, t time.Time) bool { return r.mounts[mount].StoppedSince(t) },
 		}
 		if err := w.Setup(ctx, e); err != nil {

@@ -19,6 +19,11 @@ func (r *run) onlySharing() bool {
 
 func (r *run) writesBehind(mount int) bool { return r.o.WriteBehind || r.o.OneBehind && mount == 0 }
 
+func (r *run) startGateway(ctx context.Context) (workload.S3, error) {
+	g, err := r.cluster.StartGateway(ctx)
+	return workload.S3(g), err
+}
+
 // unregisterLimit is how long mounts have to end their registrations after the last program has ended. They do that
 // after a second, and find forgotten ones by a heartbeat every 5 s.
 const unregisterLimit = 30 * time.Second

@@ -19,7 +19,7 @@ import (
 )
 
 // Sharing are the workloads in which programs on several mounts use the same files. They need two mounts or more,
-// Python with the package filelock, git and tail.
+// Python with the package filelock, git, tail and eggss3.
 func Sharing() []Workload {
 	return []Workload{
 		&updates{shared: shared{name: "sqlite"}, file: "db", changeable: true, readers: true, evicted: "EIO"},
@@ -32,6 +32,7 @@ func Sharing() []Workload {
 		&tail{shared: shared{name: "tail"}},
 		&quota{shared: shared{name: "quota"}},
 		&rmdir{shared: shared{name: "rmdir"}},
+		&prune{shared: shared{name: "prune"}},
 	}
 }
 

@@ -369,6 +369,10 @@ class Rmdir(Program):
         return parse(content(q["name"] + "/result"))
 
 
+class Prune(Rmdir):
+    """Writes a result into a directory that an S3 gateway has made, and removes when it is empty."""
+
+
 class Tail(Program):
     """Writes a file as `job > out` does, or follows one with tail(1)."""
 

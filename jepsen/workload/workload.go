@@ -53,6 +53,8 @@ type Env struct {
 	WritesBehind func(mount int) bool
 	// Releasing is passed, by mount, before a program releases a lock or closes a file. A fault may hold it.
 	Releasing []sync.RWMutex
+	// StartGateway starts an S3 gateway whose buckets are the directories in the root. It runs until the run ends.
+	StartGateway func(ctx context.Context) (S3, error)
 	// Faults are the run's faults as the checkers of Sharing need them. They are set before Final.
 	Faults []history.Event
 
@@ -111,6 +113,7 @@ var About = map[string]string{
 	"tail":     "tail -f of job > out on another mount: every line once, in order, and soon",
 	"quota":    "logs at a full quota: write(2) refuses a line, or it is kept",
 	"rmdir":    "jobs write into directories that other mounts try to remove: no result lost",
+	"prune":    "jobs write into directories whose last object an S3 client deletes: no result lost",
 }
 
 // record runs one operation and records it. f adds the answer to the event.
