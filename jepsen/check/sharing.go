@@ -220,7 +220,7 @@ func Removed(check string, events []history.Event) Verdict {
 	for _, a := range withOp(events, "add") {
 		tried := false
 		for _, r := range dirs[a.Key] {
-			tried = tried || r.Outcome != history.Fail && r.Begin < a.End
+			tried = tried || explains(r, a)
 			lapsed := f.ended(a.Other, a.Begin, a.End) || f.evicted(a.Other, a.Begin, a.End) ||
 				f.behind[a.Other] && f.disturbed(a.Other, a.Begin, a.End)
 			if r.Outcome == history.OK && (a.Outcome == history.OK || a.Outcome == history.Unknown && !lapsed) {
@@ -234,6 +234,13 @@ func Removed(check string, events []history.Event) Verdict {
 	tries := withOp(events, "rmdir")
 	return good(check, "%d of %d calls of rmdir(2) succeeded, none beside a writer", history.Acknowledged(tries),
 		len(tries))
+}
+
+// explains reports whether the removal of a directory can have made a job's open(2) fail. A directory is marked as
+// removed before it loses its name, and in between the errno is ESTALE. After that it must be ENOENT.
+func explains(removal, job history.Event) bool {
+	finished := removal.Outcome == history.OK && removal.End < job.Begin
+	return removal.Outcome != history.Fail && removal.Begin < job.End && (job.Kind != "ESTALE" || !finished)
 }
 
 // Pruned checks jobs that write into a directory while an S3 client deletes the only object there, after which the
@@ -261,7 +268,7 @@ func Pruned(check string, events []history.Event) Verdict {
 	for _, a := range adds {
 		tried := false
 		for _, d := range deletes[a.Key] {
-			tried = tried || !d.Flag && d.Begin < a.End
+			tried = tried || !d.Flag && explains(d, a)
 			if d.Flag && d.Outcome == history.OK && a.Outcome == history.OK {
 				beside++
 			}

@@ -160,6 +160,8 @@ func TestRemoved(t *testing.T) {
 	expectVerdicts(t, Removed,
 		valid("not empty", job, declined(on(2, "rmdir", 2, 3))),
 		valid("removed first", declined(job), on(2, "rmdir", 1, 2)),
+		valid("stale during the removal", declined(withErrno("ESTALE", job)), on(2, "rmdir", 0, 2)),
+		invalid("stale after the removal", "was missing", declined(withErrno("ESTALE", job)), on(2, "rmdir", 0, 0)),
 		valid("evicted", faultOf(1, Silent, 2, 42), withErrno("ENOENT", job), on(2, "rmdir", 3, 33)),
 		invalid("unnoticed", why, job, on(2, "rmdir", 2, 3)),
 		invalid("evicted, unnoticed", why, faultOf(1, Silent, 2, 42), job, on(2, "rmdir", 3, 33)),

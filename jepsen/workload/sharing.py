@@ -350,8 +350,10 @@ class Rmdir(Program):
     def open(self, q):
         try:
             self.fd = os.open(q["name"] + "/result", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644)
-        except FileNotFoundError as e:
-            raise Refused(e.errno, e.strerror) from None
+        except OSError as e:
+            if e.errno in (errno.ENOENT, errno.ESTALE):
+                raise Refused(e.errno, e.strerror) from None
+            raise
         write(self.fd, line(q["lines"][0]))
 
     def close(self, q):
