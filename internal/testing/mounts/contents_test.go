@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ type rivalWriters struct {
 	style   writeStyle
 	file    string
 	busy    map[*machine]bool
+	removed []*machine // these have begun to remove the file
 	written []*written
 }
 
@@ -53,6 +55,7 @@ func (w *rivalWriters) run(p *process) {
 	w.busy[p.machine] = true
 	for range 1 + p.rng.IntN(3) {
 		if w.style == replacing && p.chance(5) {
+			w.removed = append(w.removed, p.machine)
 			p.ok(p.remove(w.file), eggs.NotExist)
 		} else if !w.write(p) {
 			return
@@ -89,12 +92,24 @@ func (w *rivalWriters) write(p *process) bool {
 			acknowledge()
 		}
 	}
+	err = p.close(d)
+	if errors.Is(err, eggs.Stale) && w.mayRefuseClose(p) {
+		if !p.doomed {
+			acknowledge() // the bytes are kept as an unfinished version
+		}
+		return false
+	}
 	// Write-behind drops a file that its own mount replaces before it is sent.
-	if !p.closeDurably(d) || w.style == replacing && !p.ok(p.sync()) {
+	if !p.ok(err) || !p.durable() || w.style == replacing && !p.ok(p.sync()) {
 		return false
 	}
 	acknowledge()
 	return true
+}
+
+// mayRefuseClose reports whether another mount may have removed the file while this one had a lock in its directory.
+func (w *rivalWriters) mayRefuseClose(p *process) bool {
+	return p.locksIn == changeableDir && slices.ContainsFunc(w.removed, func(m *machine) bool { return m != p.machine })
 }
 
 func (w *rivalWriters) check() {
