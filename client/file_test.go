@@ -124,8 +124,7 @@ func TestReplace(t *testing.T) {
 	}
 }
 
-// TestExclusive: O_EXCL is decided at Create, between clients and within one. Guard: reserve in raftshard refuses
-// a name that another session has reserved.
+// TestExclusive: O_EXCL is decided at Create, between clients and within one.
 func TestExclusive(t *testing.T) {
 	w, c := smallSpans(t, memcluster.Config{})
 	other := w.Client()

@@ -42,6 +42,24 @@ type oldRouter struct{ routes *wire.Routes }
 func (r oldRouter) Routes() *wire.Routes   { return r.routes }
 func (oldRouter) Changed() <-chan struct{} { return nil }
 
+// sessionClient returns a client that reserves names in its session, as those before protocol 8 do.
+func (x *writeBehindTest) sessionClient(writeBehind bool) *client.Client {
+	x.Helper()
+	now := x.w.Routes()
+	c, err := client.New(client.Options{
+		Router: oldRouter{&wire.Routes{
+			Cluster: now.Cluster, Version: now.Version, Nodes: now.Nodes, Leaders: now.Leaders, Terms: now.Terms,
+			Disks: now.Disks,
+		}},
+		Key: x.w.Key, Network: x.w.Network, WriteBehind: writeBehind,
+	})
+	x.ok(err)
+	x.Cleanup(func() { _ = c.Close() })
+	_, err = c.SetLocks(bg, x.dir, "db", client.Flock, []client.LockRange{wholeFile})
+	wantKind(x.T, err, eggs.Unsupported)
+	return c
+}
+
 // bothProtocols runs a test with names that are reserved in registrations, and with names reserved in sessions.
 func bothProtocols(t *testing.T, test func(*testing.T, *writeBehindTest)) {
 	t.Run("registrations", func(t *testing.T) {
@@ -51,19 +69,7 @@ func bothProtocols(t *testing.T, test func(*testing.T, *writeBehindTest)) {
 		bubble.Run(t, func(t *testing.T) {
 			x := newWriteBehindTest(t)
 			x.ok(x.wb.Close())
-			now := x.w.Routes()
-			c, err := client.New(client.Options{
-				Router: oldRouter{&wire.Routes{
-					Cluster: now.Cluster, Version: now.Version, Nodes: now.Nodes, Leaders: now.Leaders, Terms: now.Terms,
-					Disks: now.Disks,
-				}},
-				Key: x.w.Key, Network: x.w.Network, WriteBehind: true,
-			})
-			x.ok(err)
-			defer c.Close()
-			x.wb = c
-			_, err = c.SetLocks(bg, x.dir, "db", client.Flock, []client.LockRange{wholeFile})
-			wantKind(t, err, eggs.Unsupported)
+			x.wb = x.sessionClient(true)
 			test(t, x)
 		})
 	})
@@ -112,13 +118,32 @@ func TestNoReplaceIsSynchronous(t *testing.T) {
 // TestWriteBehindBesideReservation: a client does not write behind in a directory in which another one has reserved a
 // name, since the shard would refuse a change that has been acknowledged.
 func TestWriteBehindBesideReservation(t *testing.T) {
+	for name, newClient := range map[string]func(*writeBehindTest) *client.Client{
+		"registration": func(x *writeBehindTest) *client.Client { return x.w.Client() },
+		"session":      func(x *writeBehindTest) *client.Client { return x.sessionClient(false) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
+				x := newWriteBehindTest(t)
+				_, err := newClient(x).Create(bg, x.dir, "lock", exclusively)
+				x.ok(err)
+				x.put("lock")
+				x.ok(x.wb.Sync(bg))
+				x.wantDeferred(0)
+			})
+		})
+	}
+}
+
+// TestSessionReservation: of two clients that reserve names in their sessions, only one gets a name.
+func TestSessionReservation(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		x := newWriteBehindTest(t)
-		_, err := x.w.Client().Create(bg, x.dir, "lock", exclusively)
+		w, err := x.sessionClient(false).Create(bg, x.dir, "lock", exclusively)
 		x.ok(err)
-		x.put("lock")
-		x.ok(x.wb.Sync(bg))
-		x.wantDeferred(0)
+		_, err = x.sessionClient(false).Create(bg, x.dir, "lock", exclusively)
+		wantKind(t, err, eggs.Exist)
+		mustClose(t, w)
 	})
 }
 

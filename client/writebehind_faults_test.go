@@ -207,6 +207,7 @@ func TestOneShardStuck(t *testing.T) {
 		for i := range 50 { // fewer than the ids that are leased
 			x.put(fmt.Sprint("stuck", i))
 		}
+		time.Sleep(100 * time.Millisecond) // their batch is in flight
 		for d := range 10 {
 			x.dir = mkdir(t, x.wb, eggs.Root, fmt.Sprint("dir", d))
 			for i := range 300 {
@@ -215,7 +216,11 @@ func TestOneShardStuck(t *testing.T) {
 			list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 1000, true)
 			x.ok(x.count(300, len(list), err))
 		}
-		x.wantDeferred(3051)
+		// A recall sends changes outside the batches. A mkdir waits for the batch that has those of its parent.
+		x.dir = mkdir(t, x.wb, eggs.Root, "last")
+		x.put("last")
+		mkdir(t, x.wb, x.dir, "sub")
+		x.wantDeferred(3052)
 		x.w.Lead(g, leader)
 		x.ok(x.wb.Sync(bg))
 		list, _, _, err := x.other.ReadDir(bg, stuck, 0, 1000, true)

@@ -338,7 +338,7 @@ func (a *apply) choice() *wire.Choice {
 		off("raftshard/edge.go", "a.archive(p, old, true)"),
 	},
 	{
-		"two writers of one name that must be new", "client", "TestExclusive",
+		"two writers of one name that must be new", "client", "TestSessionReservation",
 		"reserve refuses a name that another session has reserved",
 		cut("raftshard/apply_lease.go",
 			"if r != nil && !mine {\n\t\treturn nil, p.fail(eggs.Exist, \"the name is reserved\")\n\t}\n\tif !mine",
