@@ -26,6 +26,7 @@ import (
 //	               key with a role, and the host names of nodes
 //	8  2026-12-26  clients register in the directories in which they write or lock, and shards keep their delegations,
 //	               reserved names and locks: see package raftshard (since da9ecaf)
+//	9  2026-12-26  small files: disks keep small blocks in segments, see package blockd
 //
 // A change that raises it adds a line, and follows these rules:
 //
@@ -38,7 +39,10 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 8
+const newest = 9
+
+// SmallFilesVersion is the first protocol version with segments.
+const SmallFilesVersion = 9
 
 // oldest is the version of the last release.
 const oldest = 2
