@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/fileread"
 	"eggsfs/internal/lease"
 	"eggsfs/internal/quota"
 	"eggsfs/internal/registration"
@@ -80,6 +81,7 @@ type Client struct {
 	log     *slog.Logger
 	rpc     *rpc.Client
 	blocks  *blockio.Client
+	reads   *fileread.Client
 	ctx     context.Context // canceled by Close
 	closing sync.Once
 
@@ -90,12 +92,9 @@ type Client struct {
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
 	shortages shortages
-	reports   badReports
 	policy    policyCache
 	quotas    *quota.Caches
-	budget    atomic.Int64 // bytes of read-ahead that may still be held
 	files     openFiles
-	small     smallFiles
 	streams   atomic.Int64  // writers whose spans are large
 	replaced  atomic.Uint64 // see Counters
 	keyFile   *rpc.KeyFile  // nil unless Open made the client
@@ -184,11 +183,9 @@ func New(o Options) (*Client, error) {
 		o.Clock = lease.BootClock()
 	}
 	c := &Client{o: o, log: o.Logger}
-	c.files.writers, c.files.readers = map[*writer]struct{}{}, map[*reader]struct{}{}
+	c.files.writers = map[*writer]struct{}{}
 	c.policy = policyCache{newLRU[eggs.InodeID, ownTags](maxPolicies), newLRU[eggs.InodeID, effective](maxPolicies)}
 	c.quotas = c.newQuotaCaches()
-	c.reports.reported = newLRU[uint64, time.Time](maxReported)
-	c.small.contents = newLRU[eggs.InodeID, []byte](smallMemory/smallOverhead + 1)
 	c.rpc = rpc.New(rpc.Config{
 		Router: o.Router, Invalidate: func() { invalidate(o.Router) }, Cluster: o.Cluster, Dial: o.Dial,
 		Timeout: o.Timeout, Random: o.Random, Logger: o.Logger, Self: o.Self, Local: o.Local,
@@ -200,7 +197,7 @@ func New(o Options) (*Client, error) {
 		Facts: c.facts,
 	})
 	c.ctx = c.rpc.Context()
-	c.budget.Store(readAheadBudget)
+	c.reads = c.newReads()
 	c.stackLayers()
 	c.registrations = newRegistrations(c)
 	c.spawn(c.tick)
@@ -220,7 +217,7 @@ func (c *Client) tick() {
 		case <-changed:
 		case now := <-t.C:
 			c.blocks.CloseIdle(now)
-			c.files.expireReaders(now.Add(-readerIdle))
+			c.reads.FreeIdle(now)
 			c.files.keepWriters(now)
 			erasure.FreeIdle(now.Add(-buffersIdle))
 			c.spawn(c.renewKey)
@@ -233,7 +230,7 @@ func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
 		err = c.meta.close()
 		c.registrations.Close()
-		c.reports.flush()
+		c.reads.FlushReports()
 		c.rpc.Close()
 		c.blocks.Close()
 		c.rpc.Wait()

@@ -43,8 +43,8 @@
 // # Reading
 //
 // A Reader verifies the checksum of every page. It reconstructs missing or corrupt data from any D good blocks of the
-// span, and fails if there are fewer; it never returns a byte whose checksum is wrong (read.go, internal/blockio).
-// Sequential reads get up to 16 MiB of read-ahead. Random reads fetch only the pages that they touch (readahead.go).
+// span, and fails if there are fewer; it never returns a byte whose checksum is wrong (internal/blockio).
+// Sequential reads get read-ahead. Random reads fetch only the pages that they touch (internal/fileread).
 //
 // # Overloaded block services
 //

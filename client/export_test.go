@@ -42,7 +42,7 @@ const (
 )
 
 // Budget is how many bytes the read-ahead of all readers may still take.
-func Budget(c *Client) int64 { return c.budget.Load() }
+func Budget(c *Client) int64 { return c.reads.Budget() }
 
 // SetBusyWait sets how long a block request is retried while the reply is Busy.
 func SetBusyWait(c *Client, d time.Duration) { c.blocks.SetBusyWait(d) }

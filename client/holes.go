@@ -2,10 +2,8 @@ package client
 
 import (
 	"cmp"
-	"context"
 	"encoding/binary"
 	"slices"
-	"sync"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
@@ -152,27 +150,6 @@ func holesOf(w *wire.Attr) (holes []Hole) {
 		b = b[n+m:]
 	}
 	return holes
-}
-
-// knownHoles are the holes of a file that is being read. They are fetched when one of its spans looks like a hole.
-type knownHoles struct {
-	once sync.Once
-	list []Hole
-}
-
-// has reports whether n bytes from off on are a hole, so that no disk has to be read. Both the span's checksum and the
-// file's attributes must say so.
-func (k *knownHoles) has(ctx context.Context, r *reader, off, n int64) bool {
-	s := r.cachedSpan(off)
-	if s == nil || s.Size < minHole || r.cookie != nil || s.CRC != erasure.ZerosCRC(0, s.Size) {
-		return false
-	}
-	k.once.Do(func() {
-		if a, err := r.c.direct.stat(ctx, r.id); err == nil {
-			k.list = a.Holes
-		}
-	})
-	return holeAt(k.list, off) >= n
 }
 
 // Room returns the size of a file without its holes.

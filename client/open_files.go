@@ -7,11 +7,10 @@ import (
 	"time"
 )
 
-// openFiles tracks the writers to keep alive, and the readers that hold memory.
+// openFiles tracks the writers to keep alive.
 type openFiles struct {
 	mu      sync.Mutex
 	writers map[*writer]struct{}
-	readers map[*reader]struct{}
 }
 
 func (o *openFiles) addWriter(w *writer) {
@@ -24,18 +23,6 @@ func (o *openFiles) removeWriter(w *writer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	delete(o.writers, w)
-}
-
-func (o *openFiles) addReader(r *reader) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.readers[r] = struct{}{}
-}
-
-func (o *openFiles) removeReader(r *reader) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	delete(o.readers, r)
 }
 
 // keepWriters starts the keep-alives that are due. Active writers need them too, since they may only fill a buffer.
@@ -59,14 +46,4 @@ func (o *openFiles) dueWriters(now time.Time) (due []*writer) {
 		w.mu.Unlock()
 	}
 	return due
-}
-
-// expireReaders frees the memory of readers that were last used before that time.
-func (o *openFiles) expireReaders(before time.Time) {
-	o.mu.Lock()
-	all := slices.Collect(maps.Keys(o.readers))
-	o.mu.Unlock()
-	for _, r := range all {
-		r.ahead.expire(before)
-	}
 }

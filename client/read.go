@@ -1,45 +1,30 @@
 package client
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"io"
-	"slices"
-	"sort"
-	"sync"
-	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/blockio"
-	"eggsfs/internal/rpc"
+	"eggsfs/internal/fileread"
 	"eggsfs/wire"
 )
 
-// Limits of readers.
-const (
-	spanAhead      = 1 << 30          // bytes of a file whose spans are fetched at a time
-	maxCachedSpans = 4096             // per file; a kilobyte each
-	readPart       = 4 << 20          // bytes read at a time; a reconstruction doubles that
-	readerIdle     = 20 * time.Second // read-ahead that nobody has read is freed after this
-	maxRefetches   = 8                // how often one read follows a span that has moved
-)
-
-// reader is a Reader.
-type reader struct {
-	c      *Client
-	id     eggs.InodeID
-	cookie []byte
-	size   int64
-	ctx    context.Context
-	cancel context.CancelFunc
-
-	smu   sync.Mutex
-	spans []*blockio.Span // by offset, not overlapping
-	fetch chan struct{}
-
-	ahead readAhead
+// newReads connects package fileread to the client.
+func (c *Client) newReads() *fileread.Client {
+	return fileread.New(fileread.Config{
+		RPC: c.rpc, Blocks: c.blocks, Timeout: c.o.Timeout, Logger: c.log, Query: c.Query, MinHole: minHole,
+		ReportBad: func(ctx context.Context, b *wire.BadBlock) error { return ReportBad(ctx, c, b) },
+		Holes: func(ctx context.Context, id eggs.InodeID) func(int64) int64 {
+			var holes []Hole
+			if a, err := c.direct.stat(ctx, id); err == nil {
+				holes = a.Holes
+			}
+			return func(off int64) int64 { return holeAt(holes, off) }
+		},
+	})
 }
+
+// reader is a Reader and a Viewer.
+type reader struct{ *fileread.Reader }
 
 // Open opens a finished file for reading.
 func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
@@ -50,280 +35,58 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 		}
 		return nil, fail("Open", id, "", kind)
 	}
-	r := newReader(c, id, nil, 0)
-	if s := c.small.span(id); s != nil {
-		r.size = s.Size
-		if s.Size > 0 {
-			r.cacheSpans([]*blockio.Span{s})
-		}
-		c.files.addReader(r)
-		return r, nil
-	}
-	spans, size, err := r.getSpans(ctx, 0, spanAhead)
-	if err != nil {
-		r.cancel()
-		return nil, fail("Open", id, "", err)
-	}
-	r.size = size
-	r.cacheSpans(spans)
-	c.files.addReader(r)
-	return r, nil
-}
-
-// newReader makes a reader of size bytes; cookie is needed while the file is being made.
-func newReader(c *Client, id eggs.InodeID, cookie []byte, size int64) *reader {
-	r := &reader{c: c, id: id, cookie: cookie, size: size, fetch: make(chan struct{}, 1)}
-	r.ctx, r.cancel = context.WithCancel(c.ctx)
-	r.ahead.r = r
-	return r
-}
-
-// Until limits the reader to the first off bytes, so that nothing beyond them is fetched. Call it before the first
-// read.
-func (r *reader) Until(off int64) { r.size = min(r.size, off) }
-
-// Size returns the size of the file.
-func (r *reader) Size() int64 { return r.size }
-
-// Close ends the reader; reads in progress fail.
-func (r *reader) Close() error {
-	r.cancel()
-	r.c.files.removeReader(r)
-	r.ahead.clear()
-	return nil
-}
-
-// ReadAt reads len(p) bytes, or up to the end of the file and io.EOF. No other error is io.EOF, not even when it is
-// unwrapped.
-func (r *reader) ReadAt(p []byte, off int64) (int, error) {
-	return r.read(p, off, nil)
-}
-
-func (r *reader) read(p []byte, off int64, view *View) (int, error) {
-	if off < 0 {
-		return 0, fail("ReadAt", r.id, "", eggs.Invalid)
-	}
-	var end error
-	if off >= r.size {
-		return 0, io.EOF
-	}
-	if int64(len(p)) > r.size-off {
-		p, end = p[:r.size-off], io.EOF
-	}
-	ctx, cancel := r.c.limit(r.ctx)
-	defer cancel()
-	n, err := r.ahead.read(ctx, p, off, view)
-	if err != nil {
-		return n, fail("ReadAt", r.id, "", withoutEOF(err))
-	}
-	return n, end
-}
-
-// withoutEOF removes any io.EOF from the chain of err. Otherwise a caller would mistake a closed connection for the end
-// of the file, and see a truncated one.
-func withoutEOF(err error) error {
-	if !errors.Is(err, io.EOF) {
-		return err
-	}
-	return &eggs.Error{Kind: eggs.KindOf(err), Err: errors.New(err.Error())}
-}
-
-// readUncached fills p from off on, without read-ahead. All bytes that it returns are verified.
-func (r *reader) readUncached(ctx context.Context, p []byte, off int64) (int, error) {
-	n := 0
-	for n < len(p) {
-		s, err := r.span(ctx, off+int64(n))
-		if err != nil {
-			return n, err
-		}
-		in := off + int64(n) - s.Offset
-		part := p[n:min(int64(len(p)), int64(n)+min(s.Size-in, readPart))]
-		if s.Inline != nil {
-			copy(part, s.Inline[in:])
-		} else if err := r.readSpan(ctx, s, in, part); err != nil {
-			return n, err
-		}
-		n += len(part)
-	}
-	return n, nil
-}
-
-// readSpan fills p from offset in of a span, and follows blocks that have moved. It waits for unreachable disks: until
-// ctx is done while a node is down, since they may return with it, and otherwise for GoneAfter. It waits for busy disks
-// until ctx is done. With NoTimeout it waits for all disks that are not known to be lost.
-func (r *reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte) error {
-	pause := 20 * time.Millisecond
-	moved := 0
-	begin := time.Now()
-	outage := r.c.blocks.NewOutage()
-	defer outage.End()
-	for {
-		sr := r.c.blocks.NewSpanRead(r.id, s, (*spanOwner)(r))
-		err := sr.Read(ctx, p, in)
-		if err == nil {
-			return nil
-		}
-		next, ferr := r.refetch(ctx, s)
-		if ferr == nil && !sameCerts(s, next) && moved < maxRefetches {
-			s = next
-			moved++
-			continue
-		}
-		sr.ReportLost()
-		final := &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
-		if eggs.KindOf(err) == eggs.Busy {
-			begin, final.Kind = time.Now(), eggs.Timeout
-		} else if eggs.KindOf(err) != eggs.Unavailable {
-			return err
-		}
-		if r.c.rpc.Hard() {
-			if ferr == nil && outage.RetryRead(ctx, sr, err) {
-				continue
-			}
-			return final
-		}
-		whole := r.c.rpc.Map().AllUpSince
-		if !whole.IsZero() && min(time.Since(whole), time.Since(begin)) > blockio.GoneAfter {
-			return final
-		}
-		select {
-		case <-ctx.Done():
-			return final
-		case <-time.After(pause):
-		}
-		pause = min(2*pause, time.Second)
-	}
-}
-
-// sameCerts reports whether two spans have the same blocks and certificates. Those change when the cluster's key is
-// rotated.
-func sameCerts(a, b *blockio.Span) bool {
-	return a.Inline == nil && b.Inline == nil && a.Offset == b.Offset &&
-		slices.EqualFunc(a.Certs, b.Certs, func(a, b *wire.Certificate) bool {
-			return a.Block == b.Block && a.Disk == b.Disk && bytes.Equal(a.Mac, b.Mac)
-		})
-}
-
-// span returns the span that holds byte off, from memory or from the shard.
-func (r *reader) span(ctx context.Context, off int64) (*blockio.Span, error) {
-	if s := r.cachedSpan(off); s != nil {
-		return s, nil
-	}
-	select { // one caller fetches, and the others find the result in the cache
-	case r.fetch <- struct{}{}:
-	case <-ctx.Done():
-		return nil, rpc.TimeoutError(ctx, false, nil)
-	}
-	defer func() { <-r.fetch }()
-	if s := r.cachedSpan(off); s != nil {
-		return s, nil
-	}
-	spans, _, err := r.getSpans(ctx, off, spanAhead)
+	r, err := c.reads.Open(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	r.cacheSpans(spans)
-	for _, s := range spans {
-		if s.Offset <= off && off < s.End() {
-			return s, nil
-		}
-	}
-	return nil, eggs.E("client.GetSpans", eggs.Corrupt, "the shard knows no span there")
+	return reader{r}, nil
 }
 
-func (r *reader) cachedSpan(off int64) *blockio.Span {
-	r.smu.Lock()
-	defer r.smu.Unlock()
-	i := sort.Search(len(r.spans), func(i int) bool { return r.spans[i].End() > off })
-	if i < len(r.spans) && r.spans[i].Offset <= off {
-		return r.spans[i]
-	}
-	return nil
+// View is the result of a zero-copy read. It must be released after use.
+type View struct {
+	Slices [][]byte // in file order
+	lent   fileread.View
 }
 
-// cacheSpans caches spans, replacing those that they overlap.
-func (r *reader) cacheSpans(spans []*blockio.Span) {
-	if len(spans) == 0 {
-		return
-	}
-	lo, hi := spans[0].Offset, spans[len(spans)-1].End()
-	r.smu.Lock()
-	defer r.smu.Unlock()
-	if len(r.spans)+len(spans) > maxCachedSpans {
-		r.spans = nil
-	}
-	out := make([]*blockio.Span, 0, len(r.spans)+len(spans))
-	i := 0
-	for ; i < len(r.spans) && r.spans[i].End() <= lo; i++ {
-		out = append(out, r.spans[i])
-	}
-	out = append(out, spans...)
-	for ; i < len(r.spans); i++ {
-		if r.spans[i].Offset >= hi {
-			out = append(out, r.spans[i])
-		}
-	}
-	r.spans = out
+// Viewer is a Reader that supports zero-copy reads. The readers of a Client implement it.
+type Viewer interface {
+	// View reads like ReadAt, but uses p only for bytes that are not already in memory. A view shorter than p means the
+	// end of the file.
+	View(p []byte, off int64) (*View, error)
 }
 
-// spanOwner is a reader as a blockio.SpanOwner. It is a separate type to keep these methods off the public Reader.
-type spanOwner reader
+var _ Viewer = reader{}
 
-// ReportBad reports a missing or corrupt block to the file's shard.
-func (r *spanOwner) ReportBad(s *blockio.Span, block int) { r.c.reportBad(r.id, s, block) }
-
-// Invalidate removes a span from the cache, so that the next read fetches it again.
-func (r *spanOwner) Invalidate(s *blockio.Span) {
-	r.smu.Lock()
-	defer r.smu.Unlock()
-	if i := slices.Index(r.spans, s); i >= 0 {
-		r.spans = slices.Delete(slices.Clone(r.spans), i, i+1)
-	}
-}
-
-// refetch fetches the current location of a span's blocks.
-func (r *reader) refetch(ctx context.Context, s *blockio.Span) (*blockio.Span, error) {
-	spans, _, err := r.getSpans(ctx, s.Offset, 1)
-	if err != nil {
+// View implements Viewer.
+func (r reader) View(p []byte, off int64) (*View, error) {
+	v := &View{}
+	if err := r.ReadView(&v.lent, p, off); err != nil {
 		return nil, err
 	}
-	r.cacheSpans(spans)
-	for _, n := range spans {
-		if n.Offset == s.Offset && n.Size == s.Size {
-			return n, nil
-		}
-	}
-	return nil, eggs.E("client.GetSpans", eggs.Corrupt, "the span is gone")
+	v.Slices = v.lent.Slices
+	return v, nil
 }
 
-// getSpans fetches the spans that overlap [off, off+length), in order.
-func (r *reader) getSpans(ctx context.Context, off, length int64) ([]*blockio.Span, int64, error) {
-	ans, err := r.c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(r.shard()),
-		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{
-			File:   uint64(r.id),
-			Offset: uint64(off), Length: uint64(length), Cookie: r.cookie,
-		}},
+// Len returns the number of bytes.
+func (v *View) Len() (n int) {
+	for _, s := range v.Slices {
+		n += len(s)
+	}
+	return n
+}
+
+// Release frees the memory. The slices must not be used any more.
+func (v *View) Release() {
+	v.lent.Release()
+	v.Slices = nil
+}
+
+// ReportBad tells a file's shard of a block that is missing or corrupt. The shard's leader verifies the block, counts
+// the file in the cluster's status, and repairs it.
+func ReportBad(ctx context.Context, c Operator, b *wire.BadBlock) error {
+	_, err := c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(eggs.InodeID(b.File).Shard()),
+		Query: &wire.ShardQuery_ReportBad{ReportBad: &wire.ReportBad{Blocks: []*wire.BadBlock{b}}},
 	})
-	if err != nil {
-		return nil, 0, err
-	}
-	got := ans.GetGetSpans()
-	certs := got.GetRead()
-	var out []*blockio.Span
-	for _, w := range got.GetSpans() {
-		s, n, err := blockio.ParseSpan(w, certs)
-		if err != nil {
-			return nil, 0, err
-		}
-		certs = certs[n:]
-		if k := len(out); k > 0 && out[k-1].End() != s.Offset {
-			return nil, 0, eggs.E("client.GetSpans", eggs.Corrupt, "spans do not follow each other")
-		}
-		out = append(out, s)
-	}
-	return out, int64(got.GetSize()), nil
+	return err
 }
-
-// shard is where the file's spans are.
-func (r *reader) shard() eggs.ShardID { return r.id.Shard() }

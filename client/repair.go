@@ -55,8 +55,7 @@ func (b *BlockSpan) BlockIDs() []uint64 {
 func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) (
 	spans []*BlockSpan, next int64, err error,
 ) {
-	r := &reader{c: c, id: id}
-	got, size, err := r.getSpans(ctx, offset, 0)
+	got, size, err := c.reads.Spans(ctx, id, offset)
 	if err != nil {
 		return nil, 0, fail("BlockSpans", id, "", err)
 	}

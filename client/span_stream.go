@@ -222,5 +222,5 @@ func (s *spanStream) cacheSmall() {
 	if s.buf != nil {
 		content = s.buf.Bytes[:s.fill]
 	}
-	s.w.c.small.put(s.w.ID(), content)
+	s.w.c.reads.KeepInline(s.w.ID(), content)
 }

@@ -119,7 +119,7 @@ func (c *Client) finish(
 	if err != nil {
 		return 0, err
 	}
-	r := newReader(c, u.ID, cookie, int64(ans.GetGetSpans().GetSize()))
+	r := c.reads.NewReader(u.ID, cookie, int64(ans.GetGetSpans().GetSize()))
 	defer r.Close()
 	w, err := c.create(ctx, dir, name, CreateOptions{
 		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Exclusive: !replace,
@@ -128,7 +128,7 @@ func (c *Client) finish(
 		return 0, err
 	}
 	defer w.Abort()
-	n, err := io.CopyBuffer(struct{ io.Writer }{w}, io.NewSectionReader(r, 0, r.size), make([]byte, copyBuffer))
+	n, err := io.CopyBuffer(struct{ io.Writer }{w}, io.NewSectionReader(r, 0, r.Size()), make([]byte, copyBuffer))
 	if err == nil {
 		_, err = w.Close(ctx)
 	}

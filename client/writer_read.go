@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/fileread"
 )
 
 // ReadAt reads back what was appended, from memory or from blocks.
@@ -16,7 +17,7 @@ func (w *writer) ReadAt(p []byte, off int64) (int, error) {
 			return n, io.EOF
 		}
 		if err != nil {
-			return n, fail("ReadAt", w.ID(), "", withoutEOF(err))
+			return n, fail("ReadAt", w.ID(), "", fileread.WithoutEOF(err))
 		}
 	}
 	return n, nil
@@ -56,7 +57,7 @@ func (w *writer) readSent(p []byte, off, start int64) (int, error) {
 	if r == nil {
 		return n, err
 	}
-	end := min(int64(len(p)), start-off, r.size-off)
+	end := min(int64(len(p)), start-off, r.Size()-off)
 	return r.ReadAt(p[:end], off)
 }
 
@@ -84,11 +85,11 @@ func (s *spanStream) readUploaded(p []byte, off int64) (r *reader, n int, err er
 	if off >= s.attached {
 		return nil, 0, eggs.E("client.ReadAt", eggs.Invalid, "the file is closed")
 	}
-	if s.reader == nil || s.reader.size < s.attached {
+	if s.reader == nil || s.reader.Size() < s.attached {
 		if s.reader != nil {
 			s.reader.Close()
 		}
-		s.reader = newReader(s.w.c, s.w.id, s.w.cookie, s.attached)
+		s.reader = &reader{s.w.c.reads.NewReader(s.w.id, s.w.cookie, s.attached)}
 	}
 	return s.reader, 0, nil
 }

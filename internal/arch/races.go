@@ -322,8 +322,8 @@ func (a *apply) choice() *wire.Choice {
 	},
 	{
 		"reader holding block addresses that migration has erased", "client", "TestReaderOfMovedBlocks",
-		"reader.readSpan asks where a span's blocks are now, and reads on there",
-		cut("client/read.go", "if ferr == nil && !sameCerts(s, next) && moved < maxRefetches {",
+		"Reader.readSpan asks where a span's blocks are now, and reads on there",
+		cut("internal/fileread/reader.go", "if ferr == nil && !sameCerts(s, next) && moved < maxRefetches {",
 			"if ferr == nil && !sameCerts(s, next) && moved < maxRefetches && !OFF {"),
 	},
 	{
@@ -347,8 +347,8 @@ func (a *apply) choice() *wire.Choice {
 	},
 	{
 		"block service restarting elsewhere with the same disk", "client", "TestDisksServedElsewhere",
-		"reader.readSpan tries again while disks are out of reach, by the newest cluster map",
-		cut("client/read.go", "if eggs.KindOf(err) != eggs.Unavailable {",
+		"Reader.readSpan tries again while disks are out of reach, by the newest cluster map",
+		cut("internal/fileread/reader.go", "if eggs.KindOf(err) != eggs.Unavailable {",
 			"if eggs.KindOf(err) != eggs.Unavailable || OFF {"),
 	},
 	{

@@ -71,6 +71,7 @@ var Rules = []Rule{
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
 			"internal/health", "internal/rpc", "internal/blockio", "internal/registration", "internal/quota",
+			"internal/fileread",
 		},
 		"knows no code of the servers",
 	},
@@ -78,6 +79,11 @@ var Rules = []Rule{
 		"internal/registration",
 		[]string{"eggs", "wire", "internal/lease", "internal/rpc"},
 		"where a client writes or locks; it knows no file content",
+	},
+	{
+		"internal/fileread",
+		[]string{"eggs", "wire", "internal/erasure", "internal/rpc", "internal/blockio"},
+		"reads files by their ids; it knows no leases",
 	},
 	{
 		"internal/blockio",

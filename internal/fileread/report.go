@@ -1,4 +1,4 @@
-package client
+package fileread
 
 import (
 	"context"
@@ -74,35 +74,25 @@ func (b *badReports) flush() {
 	}
 }
 
-// reportBad reports a block in the background.
-func (c *Client) reportBad(file eggs.InodeID, s *blockio.Span, block int) {
+// ReportBad reports a block in the background.
+func (c *Client) ReportBad(file eggs.InodeID, s *blockio.Span, block int) {
 	cert := s.Certs[block]
 	if !c.reports.shouldReport(cert.Block, time.Now()) {
 		return
 	}
 	c.reports.begin()
-	started := c.spawn(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, reportTimeout)
+	started := c.rpc.Go(func() {
+		ctx, cancel := context.WithTimeout(c.rpc.Context(), reportTimeout)
 		defer cancel()
-		err := ReportBad(ctx, c, &wire.BadBlock{
+		err := c.cfg.ReportBad(ctx, &wire.BadBlock{
 			File: uint64(file), Offset: uint64(s.Offset), Disk: cert.Disk, Block: cert.Block,
 		})
 		if err != nil {
-			c.log.Debug("a bad block could not be reported", "file", file, "err", err)
+			c.cfg.Logger.Debug("a bad block could not be reported", "file", file, "err", err)
 		}
 		c.reports.end(cert.Block, err != nil)
 	})
 	if !started {
 		c.reports.end(cert.Block, true)
 	}
-}
-
-// ReportBad tells a file's shard of a block that is missing or corrupt. The shard's leader verifies the block, counts
-// the file in the cluster's status, and repairs it.
-func ReportBad(ctx context.Context, c Operator, b *wire.BadBlock) error {
-	_, err := c.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(eggs.InodeID(b.File).Shard()),
-		Query: &wire.ShardQuery_ReportBad{ReportBad: &wire.ReportBad{Blocks: []*wire.BadBlock{b}}},
-	})
-	return err
 }

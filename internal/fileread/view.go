@@ -1,8 +1,6 @@
-package client
+package fileread
 
-import (
-	"io"
-)
+import "io"
 
 // View is the result of a zero-copy read. It must be released after use.
 type View struct {
@@ -18,31 +16,13 @@ type lentChunk struct {
 	bytes int64
 }
 
-// Viewer is a Reader that supports zero-copy reads. The readers of a Client implement it.
-type Viewer interface {
-	// View reads like ReadAt, but uses p only for bytes that are not already in memory. A view shorter than p means the
-	// end of the file.
-	View(p []byte, off int64) (*View, error)
-}
-
-var _ Viewer = (*reader)(nil)
-
-// View implements Viewer.
-func (r *reader) View(p []byte, off int64) (*View, error) {
-	v := &View{Slices: make([][]byte, 0, 2)}
+// ReadView reads like ReadAt into the empty view v, but uses p only for bytes that are not already in memory.
+func (r *Reader) ReadView(v *View, p []byte, off int64) error {
 	if _, err := r.read(p, off, v); err != nil && err != io.EOF {
 		v.Release()
-		return nil, err
+		return err
 	}
-	return v, nil
-}
-
-// Len returns the number of bytes.
-func (v *View) Len() (n int) {
-	for _, s := range v.Slices {
-		n += len(s)
-	}
-	return n
+	return nil
 }
 
 // Release frees the memory. The slices must not be used any more.

@@ -1,4 +1,4 @@
-package client
+package fileread
 
 import (
 	"context"
@@ -25,7 +25,7 @@ const (
 
 // readAhead is a reader's cache of prefetched chunks.
 type readAhead struct {
-	r     *reader
+	r     *Reader
 	holes knownHoles
 
 	mu     sync.Mutex
@@ -215,7 +215,7 @@ func (a *readAhead) prefetch(index int64) {
 			break
 		}
 		c.users++
-		if !a.r.c.spawn(func() {
+		if !a.r.c.rpc.Go(func() {
 			a.fill(c, i)
 			a.release(i, c, 0)
 		}) {

@@ -1,0 +1,111 @@
+package fileread
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/blockio"
+	"eggsfs/internal/rpc"
+	"eggsfs/wire"
+)
+
+// Config configures a Client. All fields are required.
+type Config struct {
+	RPC     *rpc.Client // closing it ends all readers
+	Blocks  *blockio.Client
+	Timeout time.Duration // of one read
+	Logger  *slog.Logger
+	MinHole int64 // bytes of the shortest span that may be a hole
+
+	Query     func(context.Context, *wire.ShardQuery) (*wire.ShardAnswer, error)
+	ReportBad func(context.Context, *wire.BadBlock) error
+
+	// Holes fetches a file's holes. The result returns how many bytes from an offset on belong to the same hole.
+	Holes func(context.Context, eggs.InodeID) func(off int64) int64
+}
+
+// Client holds what the readers of one cluster share. It is safe for concurrent use.
+type Client struct {
+	cfg     Config
+	rpc     *rpc.Client
+	blocks  *blockio.Client
+	budget  atomic.Int64 // bytes of read-ahead that may still be held
+	inline  inlineFiles
+	reports badReports
+
+	mu      sync.Mutex
+	readers map[*Reader]struct{}
+}
+
+// New returns a Client.
+func New(cfg Config) *Client {
+	c := &Client{cfg: cfg, rpc: cfg.RPC, blocks: cfg.Blocks, readers: map[*Reader]struct{}{}}
+	c.budget.Store(readAheadBudget)
+	c.reports.reported = newLRU[uint64, time.Time](maxReported)
+	c.inline.contents = newLRU[eggs.InodeID, []byte](inlineMemory/inlineOverhead + 1)
+	return c
+}
+
+// Budget returns how many bytes the read-ahead of all readers may still take.
+func (c *Client) Budget() int64 { return c.budget.Load() }
+
+// FlushReports waits briefly for the reports of bad blocks that are being sent.
+func (c *Client) FlushReports() { c.reports.flush() }
+
+// FreeIdle frees the read-ahead of readers that have not been used recently.
+func (c *Client) FreeIdle(now time.Time) {
+	c.mu.Lock()
+	all := slices.Collect(maps.Keys(c.readers))
+	c.mu.Unlock()
+	for _, r := range all {
+		r.ahead.expire(now.Add(-readerIdle))
+	}
+}
+
+func (c *Client) add(r *Reader) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readers[r] = struct{}{}
+}
+
+func (c *Client) remove(r *Reader) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.readers, r)
+}
+
+// limit bounds a call by the client's timeout.
+func (c *Client) limit(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, c.cfg.Timeout)
+}
+
+// fail adds the operation and the file to err.
+func fail(op string, id eggs.InodeID, err error) error {
+	return &eggs.Error{Op: "client." + op, Inode: id, Err: err}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// newLRU returns a cache of at most size entries.
+func newLRU[K comparable, V any](size int) *lru.Cache[K, V] {
+	cache, err := lru.New[K, V](size)
+	if err != nil {
+		panic(err) // size is not positive
+	}
+	return cache
+}
