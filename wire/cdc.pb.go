@@ -346,7 +346,7 @@ type CdcReply struct {
 	Error         *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Session       uint64                 `protobuf:"fixed64,2,opt,name=session,proto3" json:"session,omitempty"`
 	Id            uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`    // mkdir: the new directory; rmdir, rename: the removed or moved inode
-	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"` // creation time of the edge
+	Time          int64                  `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"` // creation time of the edge; rmdir: when it ended, or 0
 	Replaced      uint64                 `protobuf:"fixed64,5,opt,name=replaced,proto3" json:"replaced,omitempty"`
 	Version       uint64                 `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`     // facts: the version that holds the change
 	Delegated     bool                   `protobuf:"varint,7,opt,name=delegated,proto3" json:"delegated,omitempty"` // mkdir: the client has the registration that it asked for. Since version 8
@@ -2384,11 +2384,12 @@ func (x *CdcDone) GetReply() *CdcReply {
 // The records that the CDC stores, besides NodeFact, DiskFact, PutReplicas, PutCluster and sessions.
 type CdcTransaction struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Request       *CdcRequest            `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"` // the request that began it, identified by session and sequence
-	Begun         int64                  `protobuf:"varint,2,opt,name=begun,proto3" json:"begun,omitempty"`    // group time
-	Id            uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`         // mkdir, spare: the allocated directory id
-	Spare         uint64                 `protobuf:"varint,4,opt,name=spare,proto3" json:"spare,omitempty"`    // mkdir: the spare that it took, whose id this is, or 0
-	Spoilt        bool                   `protobuf:"varint,5,opt,name=spoilt,proto3" json:"spoilt,omitempty"`  // of a spare, which has no request: it may no longer be taken
+	Request       *CdcRequest            `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`                 // the request that began it, identified by session and sequence
+	Begun         int64                  `protobuf:"varint,2,opt,name=begun,proto3" json:"begun,omitempty"`                    // group time
+	Id            uint64                 `protobuf:"fixed64,3,opt,name=id,proto3" json:"id,omitempty"`                         // mkdir, spare: the allocated directory id
+	Spare         uint64                 `protobuf:"varint,4,opt,name=spare,proto3" json:"spare,omitempty"`                    // mkdir: the spare that it took, whose id this is, or 0
+	Spoilt        bool                   `protobuf:"varint,5,opt,name=spoilt,proto3" json:"spoilt,omitempty"`                  // of a spare, which has no request: it may no longer be taken
+	OneStep       bool                   `protobuf:"varint,6,opt,name=one_step,json=oneStep,proto3" json:"one_step,omitempty"` // its directories are in one shard, and one step does it all. Since version 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2454,6 +2455,13 @@ func (x *CdcTransaction) GetSpare() uint64 {
 func (x *CdcTransaction) GetSpoilt() bool {
 	if x != nil {
 		return x.Spoilt
+	}
+	return false
+}
+
+func (x *CdcTransaction) GetOneStep() bool {
+	if x != nil {
+		return x.OneStep
 	}
 	return false
 }
@@ -2749,13 +2757,14 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x06spoilt\x18\a \x03(\x04R\x06spoilt\"V\n" +
 	"\aCdcDone\x12 \n" +
 	"\vtransaction\x18\x01 \x01(\x04R\vtransaction\x12)\n" +
-	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\x95\x01\n" +
+	"\x05reply\x18\x02 \x01(\v2\x13.eggs.wire.CdcReplyR\x05reply\"\xb0\x01\n" +
 	"\x0eCdcTransaction\x12/\n" +
 	"\arequest\x18\x01 \x01(\v2\x15.eggs.wire.CdcRequestR\arequest\x12\x14\n" +
 	"\x05begun\x18\x02 \x01(\x03R\x05begun\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\x06R\x02id\x12\x14\n" +
 	"\x05spare\x18\x04 \x01(\x04R\x05spare\x12\x16\n" +
-	"\x06spoilt\x18\x05 \x01(\bR\x06spoilt\"\xde\x01\n" +
+	"\x06spoilt\x18\x05 \x01(\bR\x06spoilt\x12\x19\n" +
+	"\bone_step\x18\x06 \x01(\bR\aoneStep\"\xde\x01\n" +
 	"\bCdcState\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12)\n" +

@@ -2271,6 +2271,16 @@ func (m *CdcTransaction) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.OneStep {
+		i--
+		if m.OneStep {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Spoilt {
 		i--
 		if m.Spoilt {
@@ -3336,6 +3346,9 @@ func (m *CdcTransaction) SizeVT() (n int) {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Spare))
 	}
 	if m.Spoilt {
+		n += 2
+	}
+	if m.OneStep {
 		n += 2
 	}
 	n += len(m.unknownFields)
@@ -8599,6 +8612,26 @@ func (m *CdcTransaction) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Spoilt = bool(v != 0)
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field OneStep", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.OneStep = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -4843,7 +4843,8 @@ func (x *UncreateDirectory) GetId() uint64 {
 // UnlockEdge. With replaced, the name points to that directory by an edge that the transaction has locked, which
 // becomes an unowned snapshot; the quota is then not checked, as this step cannot be rolled back. With from, the target
 // atomically loses that name in the same directory, whose edge the transaction has locked, so it is never seen under
-// both.
+// both. A target of 0 (since version 9) stands for the target and usage of the edge that an earlier verb of the request
+// has locked; it fails with CrossDir if that is a directory.
 type CreateEdge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -5163,7 +5164,8 @@ func (x *UnlockEdge) GetMoved() bool {
 // RemoveOwner removes an empty directory, and fails with NotEmpty if it has current edges. time is the creation time of
 // the edge that points to it. With plain (since version 5) it fails with Conflict if someone has configured the
 // directory with extended attributes, policies or a quota. Since version 8 it fails with NotEmpty if a registration has
-// names that are reserved or being written, and with Locked if there is any other registration.
+// names that are reserved or being written, and with Locked if there is any other registration. Since version 9 a time
+// of 0 stands for that of the edge that an earlier verb of the request has locked.
 type RemoveOwner struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
