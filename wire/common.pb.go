@@ -1375,13 +1375,15 @@ func (x *Block) GetCrc() uint32 {
 
 // Certificate authorizes one operation on one block; see internal/auth. It covers BlockRef and size.
 type Certificate struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
-	Block         uint64                 `protobuf:"fixed64,2,opt,name=block,proto3" json:"block,omitempty"`
-	Size          uint32                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
-	Crc           uint32                 `protobuf:"fixed32,4,opt,name=crc,proto3" json:"crc,omitempty"`
-	Mark          uint64                 `protobuf:"varint,5,opt,name=mark,proto3" json:"mark,omitempty"` // erase: H, the lowest block id in any uncertified span of the shard
-	Mac           []byte                 `protobuf:"bytes,6,opt,name=mac,proto3" json:"mac,omitempty"`    // 16 bytes
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Disk  uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Block uint64                 `protobuf:"fixed64,2,opt,name=block,proto3" json:"block,omitempty"`
+	Size  uint32                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Crc   uint32                 `protobuf:"fixed32,4,opt,name=crc,proto3" json:"crc,omitempty"`
+	Mark  uint64                 `protobuf:"varint,5,opt,name=mark,proto3" json:"mark,omitempty"` // erase: H, the lowest block id in any uncertified span of the shard
+	Mac   []byte                 `protobuf:"bytes,6,opt,name=mac,proto3" json:"mac,omitempty"`    // 16 bytes
+	// put: the MAC covers only disk and block, and the writer fills in size and crc. Since version 9.
+	Open          bool `protobuf:"varint,7,opt,name=open,proto3" json:"open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1456,6 +1458,13 @@ func (x *Certificate) GetMac() []byte {
 		return x.Mac
 	}
 	return nil
+}
+
+func (x *Certificate) GetOpen() bool {
+	if x != nil {
+		return x.Open
+	}
+	return false
 }
 
 // Proof is a block service's attestation that a block is durable, or erased.
@@ -1638,14 +1647,15 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x05Block\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x10\n" +
-	"\x03crc\x18\x03 \x01(\aR\x03crc\"\x83\x01\n" +
+	"\x03crc\x18\x03 \x01(\aR\x03crc\"\x97\x01\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x06R\x05block\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\rR\x04size\x12\x10\n" +
 	"\x03crc\x18\x04 \x01(\aR\x03crc\x12\x12\n" +
 	"\x04mark\x18\x05 \x01(\x04R\x04mark\x12\x10\n" +
-	"\x03mac\x18\x06 \x01(\fR\x03mac\"C\n" +
+	"\x03mac\x18\x06 \x01(\fR\x03mac\x12\x12\n" +
+	"\x04open\x18\a \x01(\bR\x04open\"C\n" +
 	"\x05Proof\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x06R\x05block\x12\x10\n" +

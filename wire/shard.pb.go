@@ -66,7 +66,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -469,6 +469,9 @@ type Verb struct {
 	//	*Verb_Unregister
 	//	*Verb_SetLocks
 	//	*Verb_Evict
+	//	*Verb_LeaseBlocks
+	//	*Verb_AddLeasedSpan
+	//	*Verb_EndBlockLease
 	//	*Verb_RemoveSnapshotEdge
 	//	*Verb_CondemnSpan
 	//	*Verb_RemoveSpan
@@ -749,6 +752,33 @@ func (x *Verb) GetEvict() *Evict {
 	if x != nil {
 		if x, ok := x.Verb.(*Verb_Evict); ok {
 			return x.Evict
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetLeaseBlocks() *LeaseBlocks {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_LeaseBlocks); ok {
+			return x.LeaseBlocks
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetAddLeasedSpan() *AddLeasedSpan {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_AddLeasedSpan); ok {
+			return x.AddLeasedSpan
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetEndBlockLease() *EndBlockLease {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_EndBlockLease); ok {
+			return x.EndBlockLease
 		}
 	}
 	return nil
@@ -1097,6 +1127,18 @@ type Verb_Evict struct {
 	Evict *Evict `protobuf:"bytes,24,opt,name=evict,proto3,oneof"`
 }
 
+type Verb_LeaseBlocks struct {
+	LeaseBlocks *LeaseBlocks `protobuf:"bytes,25,opt,name=lease_blocks,json=leaseBlocks,proto3,oneof"` // since version 9, as the next two
+}
+
+type Verb_AddLeasedSpan struct {
+	AddLeasedSpan *AddLeasedSpan `protobuf:"bytes,26,opt,name=add_leased_span,json=addLeasedSpan,proto3,oneof"`
+}
+
+type Verb_EndBlockLease struct {
+	EndBlockLease *EndBlockLease `protobuf:"bytes,27,opt,name=end_block_lease,json=endBlockLease,proto3,oneof"`
+}
+
 type Verb_RemoveSnapshotEdge struct {
 	// for the collector
 	RemoveSnapshotEdge *RemoveSnapshotEdge `protobuf:"bytes,32,opt,name=remove_snapshot_edge,json=removeSnapshotEdge,proto3,oneof"`
@@ -1256,6 +1298,12 @@ func (*Verb_SetLocks) isVerb_Verb() {}
 
 func (*Verb_Evict) isVerb_Verb() {}
 
+func (*Verb_LeaseBlocks) isVerb_Verb() {}
+
+func (*Verb_AddLeasedSpan) isVerb_Verb() {}
+
+func (*Verb_EndBlockLease) isVerb_Verb() {}
+
 func (*Verb_RemoveSnapshotEdge) isVerb_Verb() {}
 
 func (*Verb_CondemnSpan) isVerb_Verb() {}
@@ -1325,6 +1373,7 @@ type Result struct {
 	//	*Result_Registered
 	//	*Result_LocksSet
 	//	*Result_Evicted
+	//	*Result_BlocksLeased
 	//	*Result_SpanCondemned
 	//	*Result_EdgeSeen
 	//	*Result_OwnerRemoved
@@ -1470,6 +1519,15 @@ func (x *Result) GetEvicted() *Evicted {
 	return nil
 }
 
+func (x *Result) GetBlocksLeased() *BlocksLeased {
+	if x != nil {
+		if x, ok := x.Result.(*Result_BlocksLeased); ok {
+			return x.BlocksLeased
+		}
+	}
+	return nil
+}
+
 func (x *Result) GetSpanCondemned() *SpanCondemned {
 	if x != nil {
 		if x, ok := x.Result.(*Result_SpanCondemned); ok {
@@ -1554,6 +1612,10 @@ type Result_Evicted struct {
 	Evicted *Evicted `protobuf:"bytes,24,opt,name=evicted,proto3,oneof"`
 }
 
+type Result_BlocksLeased struct {
+	BlocksLeased *BlocksLeased `protobuf:"bytes,25,opt,name=blocks_leased,json=blocksLeased,proto3,oneof"`
+}
+
 type Result_SpanCondemned struct {
 	SpanCondemned *SpanCondemned `protobuf:"bytes,33,opt,name=span_condemned,json=spanCondemned,proto3,oneof"`
 }
@@ -1591,6 +1653,8 @@ func (*Result_Registered) isResult_Result() {}
 func (*Result_LocksSet) isResult_Result() {}
 
 func (*Result_Evicted) isResult_Result() {}
+
+func (*Result_BlocksLeased) isResult_Result() {}
 
 func (*Result_SpanCondemned) isResult_Result() {}
 
@@ -2455,6 +2519,255 @@ func (x *AdoptSpan) GetScratchCookie() []byte {
 	return nil
 }
 
+// LeaseBlocks allocates block ids and disks for count spans whose content is not known yet. Each span is a slot of the
+// lease. The lease ends with its last slot, or with EndBlockLease.
+type LeaseBlocks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint32                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	D             uint32                 `protobuf:"varint,2,opt,name=d,proto3" json:"d,omitempty"`
+	P             uint32                 `protobuf:"varint,3,opt,name=p,proto3" json:"p,omitempty"`
+	Class         uint32                 `protobuf:"varint,4,opt,name=class,proto3" json:"class,omitempty"`
+	BlockSize     uint32                 `protobuf:"varint,5,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"` // the expected size, for the choice of disks
+	Blacklist     []uint64               `protobuf:"fixed64,6,rep,packed,name=blacklist,proto3" json:"blacklist,omitempty"`          // as in InitiateSpan
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeaseBlocks) Reset() {
+	*x = LeaseBlocks{}
+	mi := &file_wire_shard_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeaseBlocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeaseBlocks) ProtoMessage() {}
+
+func (x *LeaseBlocks) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeaseBlocks.ProtoReflect.Descriptor instead.
+func (*LeaseBlocks) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *LeaseBlocks) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *LeaseBlocks) GetD() uint32 {
+	if x != nil {
+		return x.D
+	}
+	return 0
+}
+
+func (x *LeaseBlocks) GetP() uint32 {
+	if x != nil {
+		return x.P
+	}
+	return 0
+}
+
+func (x *LeaseBlocks) GetClass() uint32 {
+	if x != nil {
+		return x.Class
+	}
+	return 0
+}
+
+func (x *LeaseBlocks) GetBlockSize() uint32 {
+	if x != nil {
+		return x.BlockSize
+	}
+	return 0
+}
+
+func (x *LeaseBlocks) GetBlacklist() []uint64 {
+	if x != nil {
+		return x.Blacklist
+	}
+	return nil
+}
+
+// BlocksLeased has d+p open certificates for each slot, in order. The lease's id is that of its first block.
+type BlocksLeased struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Certificates  []*Certificate         `protobuf:"bytes,1,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlocksLeased) Reset() {
+	*x = BlocksLeased{}
+	mi := &file_wire_shard_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlocksLeased) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlocksLeased) ProtoMessage() {}
+
+func (x *BlocksLeased) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlocksLeased.ProtoReflect.Descriptor instead.
+func (*BlocksLeased) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *BlocksLeased) GetCertificates() []*Certificate {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+// AddLeasedSpan appends a CLEAN span whose blocks are those of a slot, given each block's proof in order. It fails with
+// Expired if the lease has ended, the slot is used, or one of its disks no longer accepts blocks.
+type AddLeasedSpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Span          *InitiateSpan          `protobuf:"bytes,1,opt,name=span,proto3" json:"span,omitempty"` // without blacklist, replace, apart, want_d, want_p and after
+	Lease         uint64                 `protobuf:"fixed64,2,opt,name=lease,proto3" json:"lease,omitempty"`
+	Proofs        []*Proof               `protobuf:"bytes,3,rep,name=proofs,proto3" json:"proofs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddLeasedSpan) Reset() {
+	*x = AddLeasedSpan{}
+	mi := &file_wire_shard_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddLeasedSpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddLeasedSpan) ProtoMessage() {}
+
+func (x *AddLeasedSpan) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddLeasedSpan.ProtoReflect.Descriptor instead.
+func (*AddLeasedSpan) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *AddLeasedSpan) GetSpan() *InitiateSpan {
+	if x != nil {
+		return x.Span
+	}
+	return nil
+}
+
+func (x *AddLeasedSpan) GetLease() uint64 {
+	if x != nil {
+		return x.Lease
+	}
+	return 0
+}
+
+func (x *AddLeasedSpan) GetProofs() []*Proof {
+	if x != nil {
+		return x.Proofs
+	}
+	return nil
+}
+
+// EndBlockLease ends a lease of this session, or any lease after its deadline. The remaining slots move to an expired
+// scratch file, so that the collector erases their blocks. It is a no-op if there is no such lease.
+type EndBlockLease struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Lease uint64                 `protobuf:"fixed64,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	// A bit for each slot whose certificates were never sent to a disk, so that there is nothing to erase. It is ignored
+	// from other sessions, and from keys with a role.
+	Unsent        uint32 `protobuf:"varint,2,opt,name=unsent,proto3" json:"unsent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndBlockLease) Reset() {
+	*x = EndBlockLease{}
+	mi := &file_wire_shard_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndBlockLease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndBlockLease) ProtoMessage() {}
+
+func (x *EndBlockLease) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndBlockLease.ProtoReflect.Descriptor instead.
+func (*EndBlockLease) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *EndBlockLease) GetLease() uint64 {
+	if x != nil {
+		return x.Lease
+	}
+	return 0
+}
+
+func (x *EndBlockLease) GetUnsent() uint32 {
+	if x != nil {
+		return x.Unsent
+	}
+	return 0
+}
+
 // JoinFile moves all spans of a linked file to the end of a file under construction, and removes the linked file and
 // its name. It fails with Conflict if the name now points to another file. The name's snapshot edge is left dangling.
 type JoinFile struct {
@@ -2471,7 +2784,7 @@ type JoinFile struct {
 
 func (x *JoinFile) Reset() {
 	*x = JoinFile{}
-	mi := &file_wire_shard_proto_msgTypes[18]
+	mi := &file_wire_shard_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2796,7 @@ func (x *JoinFile) String() string {
 func (*JoinFile) ProtoMessage() {}
 
 func (x *JoinFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[18]
+	mi := &file_wire_shard_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2809,7 @@ func (x *JoinFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinFile.ProtoReflect.Descriptor instead.
 func (*JoinFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{18}
+	return file_wire_shard_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *JoinFile) GetFile() uint64 {
@@ -2553,7 +2866,7 @@ type OrderNames struct {
 
 func (x *OrderNames) Reset() {
 	*x = OrderNames{}
-	mi := &file_wire_shard_proto_msgTypes[19]
+	mi := &file_wire_shard_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2878,7 @@ func (x *OrderNames) String() string {
 func (*OrderNames) ProtoMessage() {}
 
 func (x *OrderNames) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[19]
+	mi := &file_wire_shard_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2891,7 @@ func (x *OrderNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderNames.ProtoReflect.Descriptor instead.
 func (*OrderNames) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{19}
+	return file_wire_shard_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *OrderNames) GetDir() uint64 {
@@ -2604,7 +2917,7 @@ type NamesOrdered struct {
 
 func (x *NamesOrdered) Reset() {
 	*x = NamesOrdered{}
-	mi := &file_wire_shard_proto_msgTypes[20]
+	mi := &file_wire_shard_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +2929,7 @@ func (x *NamesOrdered) String() string {
 func (*NamesOrdered) ProtoMessage() {}
 
 func (x *NamesOrdered) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[20]
+	mi := &file_wire_shard_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +2942,7 @@ func (x *NamesOrdered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamesOrdered.ProtoReflect.Descriptor instead.
 func (*NamesOrdered) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{20}
+	return file_wire_shard_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *NamesOrdered) GetEnd() bool {
@@ -2667,7 +2980,7 @@ type LinkFile struct {
 
 func (x *LinkFile) Reset() {
 	*x = LinkFile{}
-	mi := &file_wire_shard_proto_msgTypes[21]
+	mi := &file_wire_shard_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2679,7 +2992,7 @@ func (x *LinkFile) String() string {
 func (*LinkFile) ProtoMessage() {}
 
 func (x *LinkFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[21]
+	mi := &file_wire_shard_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2692,7 +3005,7 @@ func (x *LinkFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkFile.ProtoReflect.Descriptor instead.
 func (*LinkFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{21}
+	return file_wire_shard_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LinkFile) GetFile() uint64 {
@@ -2789,7 +3102,7 @@ type Linked struct {
 
 func (x *Linked) Reset() {
 	*x = Linked{}
-	mi := &file_wire_shard_proto_msgTypes[22]
+	mi := &file_wire_shard_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +3114,7 @@ func (x *Linked) String() string {
 func (*Linked) ProtoMessage() {}
 
 func (x *Linked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[22]
+	mi := &file_wire_shard_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +3127,7 @@ func (x *Linked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Linked.ProtoReflect.Descriptor instead.
 func (*Linked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{22}
+	return file_wire_shard_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Linked) GetTime() int64 {
@@ -2845,7 +3158,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_wire_shard_proto_msgTypes[23]
+	mi := &file_wire_shard_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +3170,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[23]
+	mi := &file_wire_shard_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +3183,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{23}
+	return file_wire_shard_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Reserve) GetDir() uint64 {
@@ -2904,7 +3217,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_wire_shard_proto_msgTypes[24]
+	mi := &file_wire_shard_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2916,7 +3229,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[24]
+	mi := &file_wire_shard_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2929,7 +3242,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{24}
+	return file_wire_shard_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Release) GetDir() uint64 {
@@ -2957,7 +3270,7 @@ type Scrap struct {
 
 func (x *Scrap) Reset() {
 	*x = Scrap{}
-	mi := &file_wire_shard_proto_msgTypes[25]
+	mi := &file_wire_shard_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2969,7 +3282,7 @@ func (x *Scrap) String() string {
 func (*Scrap) ProtoMessage() {}
 
 func (x *Scrap) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[25]
+	mi := &file_wire_shard_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2982,7 +3295,7 @@ func (x *Scrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scrap.ProtoReflect.Descriptor instead.
 func (*Scrap) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{25}
+	return file_wire_shard_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Scrap) GetFile() uint64 {
@@ -3018,7 +3331,7 @@ type SetAttr struct {
 
 func (x *SetAttr) Reset() {
 	*x = SetAttr{}
-	mi := &file_wire_shard_proto_msgTypes[26]
+	mi := &file_wire_shard_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3343,7 @@ func (x *SetAttr) String() string {
 func (*SetAttr) ProtoMessage() {}
 
 func (x *SetAttr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[26]
+	mi := &file_wire_shard_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3356,7 @@ func (x *SetAttr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttr.ProtoReflect.Descriptor instead.
 func (*SetAttr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{26}
+	return file_wire_shard_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetAttr) GetId() uint64 {
@@ -3124,7 +3437,7 @@ type SetXattr struct {
 
 func (x *SetXattr) Reset() {
 	*x = SetXattr{}
-	mi := &file_wire_shard_proto_msgTypes[27]
+	mi := &file_wire_shard_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3136,7 +3449,7 @@ func (x *SetXattr) String() string {
 func (*SetXattr) ProtoMessage() {}
 
 func (x *SetXattr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[27]
+	mi := &file_wire_shard_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3149,7 +3462,7 @@ func (x *SetXattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetXattr.ProtoReflect.Descriptor instead.
 func (*SetXattr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{27}
+	return file_wire_shard_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetXattr) GetId() uint64 {
@@ -3214,7 +3527,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_wire_shard_proto_msgTypes[28]
+	mi := &file_wire_shard_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3226,7 +3539,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[28]
+	mi := &file_wire_shard_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3239,7 +3552,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{28}
+	return file_wire_shard_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetPolicy) GetDir() uint64 {
@@ -3278,7 +3591,7 @@ type Symlink struct {
 
 func (x *Symlink) Reset() {
 	*x = Symlink{}
-	mi := &file_wire_shard_proto_msgTypes[29]
+	mi := &file_wire_shard_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3290,7 +3603,7 @@ func (x *Symlink) String() string {
 func (*Symlink) ProtoMessage() {}
 
 func (x *Symlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[29]
+	mi := &file_wire_shard_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3303,7 +3616,7 @@ func (x *Symlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Symlink.ProtoReflect.Descriptor instead.
 func (*Symlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{29}
+	return file_wire_shard_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Symlink) GetDir() uint64 {
@@ -3358,7 +3671,7 @@ type SymlinkMade struct {
 
 func (x *SymlinkMade) Reset() {
 	*x = SymlinkMade{}
-	mi := &file_wire_shard_proto_msgTypes[30]
+	mi := &file_wire_shard_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3370,7 +3683,7 @@ func (x *SymlinkMade) String() string {
 func (*SymlinkMade) ProtoMessage() {}
 
 func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[30]
+	mi := &file_wire_shard_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3383,7 +3696,7 @@ func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SymlinkMade.ProtoReflect.Descriptor instead.
 func (*SymlinkMade) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{30}
+	return file_wire_shard_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SymlinkMade) GetId() uint64 {
@@ -3413,7 +3726,7 @@ type Unlink struct {
 
 func (x *Unlink) Reset() {
 	*x = Unlink{}
-	mi := &file_wire_shard_proto_msgTypes[31]
+	mi := &file_wire_shard_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3425,7 +3738,7 @@ func (x *Unlink) String() string {
 func (*Unlink) ProtoMessage() {}
 
 func (x *Unlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[31]
+	mi := &file_wire_shard_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3438,7 +3751,7 @@ func (x *Unlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlink.ProtoReflect.Descriptor instead.
 func (*Unlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{31}
+	return file_wire_shard_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Unlink) GetDir() uint64 {
@@ -3472,7 +3785,7 @@ type Unlinked struct {
 
 func (x *Unlinked) Reset() {
 	*x = Unlinked{}
-	mi := &file_wire_shard_proto_msgTypes[32]
+	mi := &file_wire_shard_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3797,7 @@ func (x *Unlinked) String() string {
 func (*Unlinked) ProtoMessage() {}
 
 func (x *Unlinked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[32]
+	mi := &file_wire_shard_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3810,7 @@ func (x *Unlinked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlinked.ProtoReflect.Descriptor instead.
 func (*Unlinked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{32}
+	return file_wire_shard_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Unlinked) GetTarget() uint64 {
@@ -3532,7 +3845,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_wire_shard_proto_msgTypes[33]
+	mi := &file_wire_shard_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3544,7 +3857,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[33]
+	mi := &file_wire_shard_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3557,7 +3870,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{33}
+	return file_wire_shard_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Rename) GetDir() uint64 {
@@ -3633,7 +3946,7 @@ type Undelete struct {
 
 func (x *Undelete) Reset() {
 	*x = Undelete{}
-	mi := &file_wire_shard_proto_msgTypes[34]
+	mi := &file_wire_shard_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3645,7 +3958,7 @@ func (x *Undelete) String() string {
 func (*Undelete) ProtoMessage() {}
 
 func (x *Undelete) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[34]
+	mi := &file_wire_shard_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3658,7 +3971,7 @@ func (x *Undelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelete.ProtoReflect.Descriptor instead.
 func (*Undelete) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{34}
+	return file_wire_shard_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Undelete) GetDir() uint64 {
@@ -3721,7 +4034,7 @@ type RemoveSnapshotEdge struct {
 
 func (x *RemoveSnapshotEdge) Reset() {
 	*x = RemoveSnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[35]
+	mi := &file_wire_shard_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3733,7 +4046,7 @@ func (x *RemoveSnapshotEdge) String() string {
 func (*RemoveSnapshotEdge) ProtoMessage() {}
 
 func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[35]
+	mi := &file_wire_shard_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3746,7 +4059,7 @@ func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSnapshotEdge.ProtoReflect.Descriptor instead.
 func (*RemoveSnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{35}
+	return file_wire_shard_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RemoveSnapshotEdge) GetDir() uint64 {
@@ -3802,7 +4115,7 @@ type CondemnSpan struct {
 
 func (x *CondemnSpan) Reset() {
 	*x = CondemnSpan{}
-	mi := &file_wire_shard_proto_msgTypes[36]
+	mi := &file_wire_shard_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3814,7 +4127,7 @@ func (x *CondemnSpan) String() string {
 func (*CondemnSpan) ProtoMessage() {}
 
 func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[36]
+	mi := &file_wire_shard_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3827,7 +4140,7 @@ func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CondemnSpan.ProtoReflect.Descriptor instead.
 func (*CondemnSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{36}
+	return file_wire_shard_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CondemnSpan) GetFile() uint64 {
@@ -3848,7 +4161,7 @@ type SpanCondemned struct {
 
 func (x *SpanCondemned) Reset() {
 	*x = SpanCondemned{}
-	mi := &file_wire_shard_proto_msgTypes[37]
+	mi := &file_wire_shard_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +4173,7 @@ func (x *SpanCondemned) String() string {
 func (*SpanCondemned) ProtoMessage() {}
 
 func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[37]
+	mi := &file_wire_shard_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +4186,7 @@ func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanCondemned.ProtoReflect.Descriptor instead.
 func (*SpanCondemned) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{37}
+	return file_wire_shard_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SpanCondemned) GetNone() bool {
@@ -3910,7 +4223,7 @@ type RemoveSpan struct {
 
 func (x *RemoveSpan) Reset() {
 	*x = RemoveSpan{}
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3922,7 +4235,7 @@ func (x *RemoveSpan) String() string {
 func (*RemoveSpan) ProtoMessage() {}
 
 func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3935,7 +4248,7 @@ func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSpan.ProtoReflect.Descriptor instead.
 func (*RemoveSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{38}
+	return file_wire_shard_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoveSpan) GetFile() uint64 {
@@ -3969,7 +4282,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4294,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4307,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{39}
+	return file_wire_shard_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -4014,7 +4327,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4026,7 +4339,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4039,7 +4352,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{40}
+	return file_wire_shard_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -4063,7 +4376,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4075,7 +4388,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4088,7 +4401,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{41}
+	return file_wire_shard_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -4125,7 +4438,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4137,7 +4450,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4150,7 +4463,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{42}
+	return file_wire_shard_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -4191,7 +4504,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4203,7 +4516,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4216,7 +4529,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{43}
+	return file_wire_shard_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -4277,7 +4590,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4602,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4615,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{44}
+	return file_wire_shard_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -4361,7 +4674,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4373,7 +4686,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4386,7 +4699,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+	return file_wire_shard_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -4445,7 +4758,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4770,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4783,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+	return file_wire_shard_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -4512,7 +4825,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4524,7 +4837,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4537,7 +4850,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{47}
+	return file_wire_shard_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -4560,7 +4873,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4572,7 +4885,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4585,7 +4898,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{48}
+	return file_wire_shard_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -4621,7 +4934,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4946,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4959,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{49}
+	return file_wire_shard_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -4673,7 +4986,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +4998,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4698,7 +5011,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{50}
+	return file_wire_shard_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -4723,7 +5036,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +5048,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +5061,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{51}
+	return file_wire_shard_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -4803,7 +5116,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4815,7 +5128,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4828,7 +5141,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{52}
+	return file_wire_shard_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -4862,7 +5175,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +5187,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +5200,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{53}
+	return file_wire_shard_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -4965,7 +5278,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4977,7 +5290,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4990,7 +5303,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{54}
+	return file_wire_shard_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -5036,7 +5349,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5048,7 +5361,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5061,7 +5374,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{55}
+	return file_wire_shard_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -5105,7 +5418,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5117,7 +5430,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5130,7 +5443,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{56}
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -5177,7 +5490,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5189,7 +5502,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5202,7 +5515,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -5235,7 +5548,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5247,7 +5560,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5260,7 +5573,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -5281,7 +5594,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5606,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5619,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{59}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -5335,7 +5648,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5347,7 +5660,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5360,7 +5673,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -5394,7 +5707,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5406,7 +5719,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5419,7 +5732,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -5439,7 +5752,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5451,7 +5764,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5464,7 +5777,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -5488,7 +5801,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5500,7 +5813,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5513,7 +5826,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -5564,7 +5877,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5576,7 +5889,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5589,7 +5902,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -5646,7 +5959,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5971,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5984,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -6014,7 +6327,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6026,7 +6339,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6039,7 +6352,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -6343,7 +6656,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6355,7 +6668,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6368,7 +6681,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -6408,7 +6721,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6420,7 +6733,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6433,7 +6746,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Entry) GetName() string {
@@ -6501,7 +6814,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6513,7 +6826,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6526,7 +6839,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -6545,7 +6858,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6557,7 +6870,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6570,7 +6883,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -6601,7 +6914,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6613,7 +6926,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6626,7 +6939,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -6698,7 +7011,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6710,7 +7023,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6723,7 +7036,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -6778,7 +7091,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6790,7 +7103,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6803,7 +7116,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -6868,7 +7181,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6880,7 +7193,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6893,7 +7206,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -6945,7 +7258,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6957,7 +7270,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6970,7 +7283,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -7012,7 +7325,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7024,7 +7337,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7037,7 +7350,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -7074,7 +7387,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7086,7 +7399,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7099,7 +7412,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -7144,7 +7457,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7156,7 +7469,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7169,7 +7482,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -7219,13 +7532,14 @@ type TransientFiles struct {
 	Files         []*TransientFile       `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
 	Now           int64                  `protobuf:"varint,2,opt,name=now,proto3" json:"now,omitempty"`
 	End           bool                   `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`
+	BlockLeases   []uint64               `protobuf:"fixed64,4,rep,packed,name=block_leases,json=blockLeases,proto3" json:"block_leases,omitempty"` // with due, in the first page: those past their deadline. Since version 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7237,7 +7551,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7250,7 +7564,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -7274,6 +7588,13 @@ func (x *TransientFiles) GetEnd() bool {
 	return false
 }
 
+func (x *TransientFiles) GetBlockLeases() []uint64 {
+	if x != nil {
+		return x.BlockLeases
+	}
+	return nil
+}
+
 // ListSnapshots lists the snapshot and current edges of every name with history in a directory, by (hash, name, time).
 // With name it lists only that name's edges. With before it lists at most limit of the newest edges older than that,
 // still in time order; end means that there is none before them. With back the names are in descending order, starting
@@ -7294,7 +7615,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7306,7 +7627,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7319,7 +7640,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -7385,7 +7706,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7397,7 +7718,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7410,7 +7731,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -7468,7 +7789,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7480,7 +7801,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7493,7 +7814,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -7546,7 +7867,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7558,7 +7879,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7571,7 +7892,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -7615,7 +7936,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7627,7 +7948,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7640,7 +7961,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -7682,7 +8003,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7694,7 +8015,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7707,7 +8028,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -7742,7 +8063,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7754,7 +8075,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7767,7 +8088,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -7802,7 +8123,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7814,7 +8135,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7827,7 +8148,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -7854,7 +8175,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7866,7 +8187,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7879,7 +8200,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -7909,7 +8230,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7921,7 +8242,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7934,7 +8255,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -7976,7 +8297,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7988,7 +8309,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8001,7 +8322,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -8022,7 +8343,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8034,7 +8355,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8047,7 +8368,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -8075,7 +8396,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8087,7 +8408,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8100,7 +8421,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -8134,7 +8455,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8146,7 +8467,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8159,7 +8480,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -8189,7 +8510,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8201,7 +8522,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8214,7 +8535,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -8249,7 +8570,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8261,7 +8582,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8274,7 +8595,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -8312,7 +8633,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8324,7 +8645,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8337,7 +8658,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -8381,7 +8702,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8393,7 +8714,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8406,7 +8727,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -8456,7 +8777,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8468,7 +8789,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8481,7 +8802,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -8513,7 +8834,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8525,7 +8846,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8538,7 +8859,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 type ShardStatAnswer struct {
@@ -8559,7 +8880,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8571,7 +8892,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8584,7 +8905,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -8666,7 +8987,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8678,7 +8999,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8691,7 +9012,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 type Fault struct {
@@ -8705,7 +9026,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8717,7 +9038,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8730,7 +9051,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -8763,7 +9084,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8775,7 +9096,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8788,7 +9109,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -8803,7 +9124,7 @@ type ShardEntry struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Clock   int64                  `protobuf:"varint,1,opt,name=clock,proto3" json:"clock,omitempty"` // the leader's clock at prepare
 	Request *ShardRequest          `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
-	Choices []*Choice              `protobuf:"bytes,3,rep,name=choices,proto3" json:"choices,omitempty"` // one for each InitiateSpan, in order
+	Choices []*Choice              `protobuf:"bytes,3,rep,name=choices,proto3" json:"choices,omitempty"` // one for each InitiateSpan, LeaseBlocks and AddLeasedSpan, in order
 	Version uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	// The indexes of verbs whose cookie (denied) or proofs (unproven) the leader rejected. Only the leader verifies them,
 	// because replicas have different keys during a rotation.
@@ -8829,7 +9150,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8841,7 +9162,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8854,7 +9175,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -8967,7 +9288,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8979,7 +9300,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8992,7 +9313,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -9055,7 +9376,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xaa\x17\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xef\x18\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -9087,7 +9408,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"unregister\x18\x16 \x01(\v2\x15.eggs.wire.UnregisterH\x00R\n" +
 	"unregister\x122\n" +
 	"\tset_locks\x18\x17 \x01(\v2\x13.eggs.wire.SetLocksH\x00R\bsetLocks\x12(\n" +
-	"\x05evict\x18\x18 \x01(\v2\x10.eggs.wire.EvictH\x00R\x05evict\x12Q\n" +
+	"\x05evict\x18\x18 \x01(\v2\x10.eggs.wire.EvictH\x00R\x05evict\x12;\n" +
+	"\flease_blocks\x18\x19 \x01(\v2\x16.eggs.wire.LeaseBlocksH\x00R\vleaseBlocks\x12B\n" +
+	"\x0fadd_leased_span\x18\x1a \x01(\v2\x18.eggs.wire.AddLeasedSpanH\x00R\raddLeasedSpan\x12B\n" +
+	"\x0fend_block_lease\x18\x1b \x01(\v2\x18.eggs.wire.EndBlockLeaseH\x00R\rendBlockLease\x12Q\n" +
 	"\x14remove_snapshot_edge\x18  \x01(\v2\x1d.eggs.wire.RemoveSnapshotEdgeH\x00R\x12removeSnapshotEdge\x12;\n" +
 	"\fcondemn_span\x18! \x01(\v2\x16.eggs.wire.CondemnSpanH\x00R\vcondemnSpan\x128\n" +
 	"\vremove_span\x18\" \x01(\v2\x15.eggs.wire.RemoveSpanH\x00R\n" +
@@ -9121,7 +9445,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\tset_owner\x189 \x01(\v2\x13.eggs.wire.SetOwnerH\x00R\bsetOwner\x12A\n" +
 	"\x0elock_directory\x18: \x01(\v2\x18.eggs.wire.LockDirectoryH\x00R\rlockDirectory\x12G\n" +
 	"\x10unlock_directory\x18; \x01(\v2\x1a.eggs.wire.UnlockDirectoryH\x00R\x0funlockDirectoryB\x06\n" +
-	"\x04verb\"\xe6\x06\n" +
+	"\x04verb\"\xa6\a\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
 	"\n" +
@@ -9136,7 +9460,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"registered\x18\x15 \x01(\v2\x15.eggs.wire.RegisteredH\x00R\n" +
 	"registered\x122\n" +
 	"\tlocks_set\x18\x17 \x01(\v2\x13.eggs.wire.LocksSetH\x00R\blocksSet\x12.\n" +
-	"\aevicted\x18\x18 \x01(\v2\x12.eggs.wire.EvictedH\x00R\aevicted\x12A\n" +
+	"\aevicted\x18\x18 \x01(\v2\x12.eggs.wire.EvictedH\x00R\aevicted\x12>\n" +
+	"\rblocks_leased\x18\x19 \x01(\v2\x17.eggs.wire.BlocksLeasedH\x00R\fblocksLeased\x12A\n" +
 	"\x0espan_condemned\x18! \x01(\v2\x18.eggs.wire.SpanCondemnedH\x00R\rspanCondemned\x122\n" +
 	"\tedge_seen\x181 \x01(\v2\x13.eggs.wire.EdgeSeenH\x00R\bedgeSeen\x12>\n" +
 	"\rowner_removed\x184 \x01(\v2\x17.eggs.wire.OwnerRemovedH\x00R\fownerRemoved\x12(\n" +
@@ -9208,7 +9533,24 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x18\n" +
 	"\ascratch\x18\x04 \x01(\x06R\ascratch\x12%\n" +
-	"\x0escratch_cookie\x18\x05 \x01(\fR\rscratchCookie\"\x8c\x01\n" +
+	"\x0escratch_cookie\x18\x05 \x01(\fR\rscratchCookie\"\x92\x01\n" +
+	"\vLeaseBlocks\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\rR\x05count\x12\f\n" +
+	"\x01d\x18\x02 \x01(\rR\x01d\x12\f\n" +
+	"\x01p\x18\x03 \x01(\rR\x01p\x12\x14\n" +
+	"\x05class\x18\x04 \x01(\rR\x05class\x12\x1d\n" +
+	"\n" +
+	"block_size\x18\x05 \x01(\rR\tblockSize\x12\x1c\n" +
+	"\tblacklist\x18\x06 \x03(\x06R\tblacklist\"J\n" +
+	"\fBlocksLeased\x12:\n" +
+	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"|\n" +
+	"\rAddLeasedSpan\x12+\n" +
+	"\x04span\x18\x01 \x01(\v2\x17.eggs.wire.InitiateSpanR\x04span\x12\x14\n" +
+	"\x05lease\x18\x02 \x01(\x06R\x05lease\x12(\n" +
+	"\x06proofs\x18\x03 \x03(\v2\x10.eggs.wire.ProofR\x06proofs\"=\n" +
+	"\rEndBlockLease\x12\x14\n" +
+	"\x05lease\x18\x01 \x01(\x06R\x05lease\x12\x16\n" +
+	"\x06unsent\x18\x02 \x01(\rR\x06unsent\"\x8c\x01\n" +
 	"\bJoinFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
@@ -9568,11 +9910,12 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x05 \x01(\x04R\x04size\x12\x18\n" +
-	"\aexpired\x18\x06 \x01(\bR\aexpired\"d\n" +
+	"\aexpired\x18\x06 \x01(\bR\aexpired\"\x87\x01\n" +
 	"\x0eTransientFiles\x12.\n" +
 	"\x05files\x18\x01 \x03(\v2\x18.eggs.wire.TransientFileR\x05files\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\x03R\x03now\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\bR\x03end\"\xa3\x01\n" +
+	"\x03end\x18\x03 \x01(\bR\x03end\x12!\n" +
+	"\fblock_leases\x18\x04 \x03(\x06R\vblockLeases\"\xa3\x01\n" +
 	"\rListSnapshots\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\x12\x14\n" +
@@ -9729,7 +10072,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 106)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
 var file_wire_shard_proto_goTypes = []any{
 	(ListUnsafe_Class)(0),      // 0: eggs.wire.ListUnsafe.Class
 	(*ShardRequest)(nil),       // 1: eggs.wire.ShardRequest
@@ -9750,267 +10093,278 @@ var file_wire_shard_proto_goTypes = []any{
 	(*SpanInitiated)(nil),      // 16: eggs.wire.SpanInitiated
 	(*CertifySpan)(nil),        // 17: eggs.wire.CertifySpan
 	(*AdoptSpan)(nil),          // 18: eggs.wire.AdoptSpan
-	(*JoinFile)(nil),           // 19: eggs.wire.JoinFile
-	(*OrderNames)(nil),         // 20: eggs.wire.OrderNames
-	(*NamesOrdered)(nil),       // 21: eggs.wire.NamesOrdered
-	(*LinkFile)(nil),           // 22: eggs.wire.LinkFile
-	(*Linked)(nil),             // 23: eggs.wire.Linked
-	(*Reserve)(nil),            // 24: eggs.wire.Reserve
-	(*Release)(nil),            // 25: eggs.wire.Release
-	(*Scrap)(nil),              // 26: eggs.wire.Scrap
-	(*SetAttr)(nil),            // 27: eggs.wire.SetAttr
-	(*SetXattr)(nil),           // 28: eggs.wire.SetXattr
-	(*SetPolicy)(nil),          // 29: eggs.wire.SetPolicy
-	(*Symlink)(nil),            // 30: eggs.wire.Symlink
-	(*SymlinkMade)(nil),        // 31: eggs.wire.SymlinkMade
-	(*Unlink)(nil),             // 32: eggs.wire.Unlink
-	(*Unlinked)(nil),           // 33: eggs.wire.Unlinked
-	(*Rename)(nil),             // 34: eggs.wire.Rename
-	(*Undelete)(nil),           // 35: eggs.wire.Undelete
-	(*RemoveSnapshotEdge)(nil), // 36: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 37: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 38: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 39: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 40: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 41: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 42: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 43: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 44: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 45: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 46: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 47: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 48: eggs.wire.AssessSpans
-	(*ReportUsage)(nil),        // 49: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 50: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 51: eggs.wire.RecountUsage
-	(*CreateDirectory)(nil),    // 52: eggs.wire.CreateDirectory
-	(*UncreateDirectory)(nil),  // 53: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 54: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 55: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 56: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 57: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 58: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 59: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 60: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 61: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 62: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 63: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 64: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 65: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 66: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 67: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 68: eggs.wire.Lookup
-	(*Entry)(nil),              // 69: eggs.wire.Entry
-	(*Stat)(nil),               // 70: eggs.wire.Stat
-	(*Attrs)(nil),              // 71: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 72: eggs.wire.ReadDir
-	(*Entries)(nil),            // 73: eggs.wire.Entries
-	(*Browse)(nil),             // 74: eggs.wire.Browse
-	(*Browsed)(nil),            // 75: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 76: eggs.wire.GetSpans
-	(*Spans)(nil),              // 77: eggs.wire.Spans
-	(*ListTransient)(nil),      // 78: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 79: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 80: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 81: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 82: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 83: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 84: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 85: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 86: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 87: eggs.wire.DiskFiles
-	(*ListFiles)(nil),          // 88: eggs.wire.ListFiles
-	(*Files)(nil),              // 89: eggs.wire.Files
-	(*BadBlock)(nil),           // 90: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 91: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 92: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 93: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 94: eggs.wire.ChangedDirs
-	(*ListNarrow)(nil),         // 95: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 96: eggs.wire.NarrowSpans
-	(*CountSafety)(nil),        // 97: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 98: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 99: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 100: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 101: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 102: eggs.wire.CheckShard
-	(*Fault)(nil),              // 103: eggs.wire.Fault
-	(*Faults)(nil),             // 104: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 105: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 106: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 107: eggs.wire.RegistrationId
-	(*Error)(nil),              // 108: eggs.wire.Error
-	(*Attr)(nil),               // 109: eggs.wire.Attr
-	(*Register)(nil),           // 110: eggs.wire.Register
-	(*Unregister)(nil),         // 111: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 112: eggs.wire.SetLocks
-	(*Evict)(nil),              // 113: eggs.wire.Evict
-	(*Registered)(nil),         // 114: eggs.wire.Registered
-	(*LocksSet)(nil),           // 115: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 116: eggs.wire.Evicted
-	(*Certificate)(nil),        // 117: eggs.wire.Certificate
-	(*Proof)(nil),              // 118: eggs.wire.Proof
-	(*Policies)(nil),           // 119: eggs.wire.Policies
-	(*Usage)(nil),              // 120: eggs.wire.Usage
-	(*Delegate)(nil),           // 121: eggs.wire.Delegate
-	(*TestLock)(nil),           // 122: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 123: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 124: eggs.wire.Registrations
-	(*Span)(nil),               // 125: eggs.wire.Span
-	(*Safety)(nil),             // 126: eggs.wire.Safety
+	(*LeaseBlocks)(nil),        // 19: eggs.wire.LeaseBlocks
+	(*BlocksLeased)(nil),       // 20: eggs.wire.BlocksLeased
+	(*AddLeasedSpan)(nil),      // 21: eggs.wire.AddLeasedSpan
+	(*EndBlockLease)(nil),      // 22: eggs.wire.EndBlockLease
+	(*JoinFile)(nil),           // 23: eggs.wire.JoinFile
+	(*OrderNames)(nil),         // 24: eggs.wire.OrderNames
+	(*NamesOrdered)(nil),       // 25: eggs.wire.NamesOrdered
+	(*LinkFile)(nil),           // 26: eggs.wire.LinkFile
+	(*Linked)(nil),             // 27: eggs.wire.Linked
+	(*Reserve)(nil),            // 28: eggs.wire.Reserve
+	(*Release)(nil),            // 29: eggs.wire.Release
+	(*Scrap)(nil),              // 30: eggs.wire.Scrap
+	(*SetAttr)(nil),            // 31: eggs.wire.SetAttr
+	(*SetXattr)(nil),           // 32: eggs.wire.SetXattr
+	(*SetPolicy)(nil),          // 33: eggs.wire.SetPolicy
+	(*Symlink)(nil),            // 34: eggs.wire.Symlink
+	(*SymlinkMade)(nil),        // 35: eggs.wire.SymlinkMade
+	(*Unlink)(nil),             // 36: eggs.wire.Unlink
+	(*Unlinked)(nil),           // 37: eggs.wire.Unlinked
+	(*Rename)(nil),             // 38: eggs.wire.Rename
+	(*Undelete)(nil),           // 39: eggs.wire.Undelete
+	(*RemoveSnapshotEdge)(nil), // 40: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 41: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 42: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 43: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 44: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 45: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 46: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 47: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 48: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 49: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 50: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 51: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 52: eggs.wire.AssessSpans
+	(*ReportUsage)(nil),        // 53: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 54: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 55: eggs.wire.RecountUsage
+	(*CreateDirectory)(nil),    // 56: eggs.wire.CreateDirectory
+	(*UncreateDirectory)(nil),  // 57: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 58: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 59: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 60: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 61: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 62: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 63: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 64: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 65: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 66: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 67: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 68: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 69: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 70: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 71: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 72: eggs.wire.Lookup
+	(*Entry)(nil),              // 73: eggs.wire.Entry
+	(*Stat)(nil),               // 74: eggs.wire.Stat
+	(*Attrs)(nil),              // 75: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 76: eggs.wire.ReadDir
+	(*Entries)(nil),            // 77: eggs.wire.Entries
+	(*Browse)(nil),             // 78: eggs.wire.Browse
+	(*Browsed)(nil),            // 79: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 80: eggs.wire.GetSpans
+	(*Spans)(nil),              // 81: eggs.wire.Spans
+	(*ListTransient)(nil),      // 82: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 83: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 84: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 85: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 86: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 87: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 88: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 89: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 90: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 91: eggs.wire.DiskFiles
+	(*ListFiles)(nil),          // 92: eggs.wire.ListFiles
+	(*Files)(nil),              // 93: eggs.wire.Files
+	(*BadBlock)(nil),           // 94: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 95: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 96: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 97: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 98: eggs.wire.ChangedDirs
+	(*ListNarrow)(nil),         // 99: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 100: eggs.wire.NarrowSpans
+	(*CountSafety)(nil),        // 101: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 102: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 103: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 104: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 105: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 106: eggs.wire.CheckShard
+	(*Fault)(nil),              // 107: eggs.wire.Fault
+	(*Faults)(nil),             // 108: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 109: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 110: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 111: eggs.wire.RegistrationId
+	(*Error)(nil),              // 112: eggs.wire.Error
+	(*Attr)(nil),               // 113: eggs.wire.Attr
+	(*Register)(nil),           // 114: eggs.wire.Register
+	(*Unregister)(nil),         // 115: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 116: eggs.wire.SetLocks
+	(*Evict)(nil),              // 117: eggs.wire.Evict
+	(*Registered)(nil),         // 118: eggs.wire.Registered
+	(*LocksSet)(nil),           // 119: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 120: eggs.wire.Evicted
+	(*Certificate)(nil),        // 121: eggs.wire.Certificate
+	(*Proof)(nil),              // 122: eggs.wire.Proof
+	(*Policies)(nil),           // 123: eggs.wire.Policies
+	(*Usage)(nil),              // 124: eggs.wire.Usage
+	(*Delegate)(nil),           // 125: eggs.wire.Delegate
+	(*TestLock)(nil),           // 126: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 127: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 128: eggs.wire.Registrations
+	(*Span)(nil),               // 129: eggs.wire.Span
+	(*Safety)(nil),             // 130: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	2,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	5,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	1,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	107, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	108, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	111, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	112, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	6,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	3,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	4,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	109, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	69,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	113, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	73,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	8,   // 10: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	10,  // 11: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	12,  // 12: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
 	14,  // 13: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
 	15,  // 14: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
 	17,  // 15: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
-	22,  // 16: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	24,  // 17: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	25,  // 18: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	26,  // 19: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	27,  // 20: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	30,  // 21: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	32,  // 22: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	34,  // 23: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	29,  // 24: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	28,  // 25: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	35,  // 26: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	26,  // 16: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
+	28,  // 17: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	29,  // 18: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	30,  // 19: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	31,  // 20: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	34,  // 21: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	36,  // 22: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	38,  // 23: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	33,  // 24: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	32,  // 25: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	39,  // 26: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
 	18,  // 27: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
-	19,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
-	20,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	110, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	111, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	112, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	113, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
-	36,  // 34: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	37,  // 35: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	39,  // 36: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	40,  // 37: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	41,  // 38: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	44,  // 39: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	42,  // 40: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	43,  // 41: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	49,  // 42: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	50,  // 43: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	51,  // 44: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	45,  // 45: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	46,  // 46: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	47,  // 47: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	48,  // 48: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	52,  // 49: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	54,  // 50: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	56,  // 51: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	57,  // 52: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	58,  // 53: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	60,  // 54: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	64,  // 55: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	65,  // 56: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	53,  // 57: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	61,  // 58: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	62,  // 59: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	63,  // 60: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	9,   // 61: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	11,  // 62: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	13,  // 63: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	16,  // 64: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	23,  // 65: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	33,  // 66: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	31,  // 67: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	21,  // 68: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	114, // 69: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	115, // 70: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	116, // 71: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	38,  // 72: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	55,  // 73: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	59,  // 74: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	7,   // 75: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	117, // 76: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	118, // 77: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	119, // 78: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	117, // 79: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	118, // 80: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	120, // 81: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	121, // 82: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	120, // 83: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	120, // 84: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	120, // 85: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	68,  // 86: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	70,  // 87: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	72,  // 88: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	76,  // 89: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	78,  // 90: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	81,  // 91: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	84,  // 92: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	86,  // 93: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	100, // 94: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	102, // 95: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	88,  // 96: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	91,  // 97: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	92,  // 98: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	95,  // 99: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	74,  // 100: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	97,  // 101: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	99,  // 102: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	122, // 103: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	123, // 104: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	108, // 105: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	69,  // 106: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	71,  // 107: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	73,  // 108: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	77,  // 109: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	80,  // 110: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	83,  // 111: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	85,  // 112: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	87,  // 113: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	101, // 114: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	104, // 115: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	89,  // 116: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	94,  // 117: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	96,  // 118: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	75,  // 119: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	98,  // 120: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	89,  // 121: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	115, // 122: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	124, // 123: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	109, // 124: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	109, // 125: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	69,  // 126: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	109, // 127: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	69,  // 128: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	4,   // 129: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	125, // 130: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	117, // 131: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	79,  // 132: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	82,  // 133: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	109, // 134: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	109, // 135: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	90,  // 136: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	120, // 137: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	93,  // 138: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	126, // 139: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	0,   // 140: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	103, // 141: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	1,   // 142: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	106, // 143: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	107, // 144: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	108, // 145: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	146, // [146:146] is the sub-list for method output_type
-	146, // [146:146] is the sub-list for method input_type
-	146, // [146:146] is the sub-list for extension type_name
-	146, // [146:146] is the sub-list for extension extendee
-	0,   // [0:146] is the sub-list for field type_name
+	23,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
+	24,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
+	114, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	115, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	116, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	117, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	19,  // 34: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
+	21,  // 35: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
+	22,  // 36: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
+	40,  // 37: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	41,  // 38: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	43,  // 39: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	44,  // 40: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	45,  // 41: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	48,  // 42: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	46,  // 43: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	47,  // 44: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	53,  // 45: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	54,  // 46: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	55,  // 47: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	49,  // 48: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	50,  // 49: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	51,  // 50: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	52,  // 51: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	56,  // 52: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	58,  // 53: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	60,  // 54: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	61,  // 55: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	62,  // 56: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	64,  // 57: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	68,  // 58: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	69,  // 59: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	57,  // 60: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	65,  // 61: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	66,  // 62: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	67,  // 63: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	9,   // 64: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	11,  // 65: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	13,  // 66: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	16,  // 67: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	27,  // 68: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	37,  // 69: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	35,  // 70: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	25,  // 71: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	118, // 72: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	119, // 73: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	120, // 74: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	20,  // 75: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	42,  // 76: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	59,  // 77: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	63,  // 78: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	7,   // 79: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	121, // 80: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	122, // 81: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	121, // 82: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	15,  // 83: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	122, // 84: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	123, // 85: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	121, // 86: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	122, // 87: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	124, // 88: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	125, // 89: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	124, // 90: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	124, // 91: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	124, // 92: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	72,  // 93: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	74,  // 94: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	76,  // 95: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	80,  // 96: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	82,  // 97: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	85,  // 98: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	88,  // 99: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	90,  // 100: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	104, // 101: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	106, // 102: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	92,  // 103: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	95,  // 104: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	96,  // 105: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	99,  // 106: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	78,  // 107: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	101, // 108: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	103, // 109: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	126, // 110: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	127, // 111: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	112, // 112: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	73,  // 113: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	75,  // 114: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	77,  // 115: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	81,  // 116: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	84,  // 117: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	87,  // 118: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	89,  // 119: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	91,  // 120: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	105, // 121: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	108, // 122: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	93,  // 123: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	98,  // 124: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	100, // 125: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	79,  // 126: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	102, // 127: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	93,  // 128: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	119, // 129: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	128, // 130: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	113, // 131: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	113, // 132: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	73,  // 133: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	113, // 134: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	73,  // 135: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	4,   // 136: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	129, // 137: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	121, // 138: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	83,  // 139: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	86,  // 140: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	113, // 141: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	113, // 142: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	94,  // 143: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	124, // 144: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	97,  // 145: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	130, // 146: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	0,   // 147: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	107, // 148: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	1,   // 149: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	110, // 150: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	111, // 151: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	112, // 152: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	153, // [153:153] is the sub-list for method output_type
+	153, // [153:153] is the sub-list for method input_type
+	153, // [153:153] is the sub-list for extension type_name
+	153, // [153:153] is the sub-list for extension extendee
+	0,   // [0:153] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -10045,6 +10399,9 @@ func file_wire_shard_proto_init() {
 		(*Verb_Unregister)(nil),
 		(*Verb_SetLocks)(nil),
 		(*Verb_Evict)(nil),
+		(*Verb_LeaseBlocks)(nil),
+		(*Verb_AddLeasedSpan)(nil),
+		(*Verb_EndBlockLease)(nil),
 		(*Verb_RemoveSnapshotEdge)(nil),
 		(*Verb_CondemnSpan)(nil),
 		(*Verb_RemoveSpan)(nil),
@@ -10085,12 +10442,13 @@ func file_wire_shard_proto_init() {
 		(*Result_Registered)(nil),
 		(*Result_LocksSet)(nil),
 		(*Result_Evicted)(nil),
+		(*Result_BlocksLeased)(nil),
 		(*Result_SpanCondemned)(nil),
 		(*Result_EdgeSeen)(nil),
 		(*Result_OwnerRemoved)(nil),
 		(*Result_Empty)(nil),
 	}
-	file_wire_shard_proto_msgTypes[65].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[69].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -10111,7 +10469,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_TestLock)(nil),
 		(*ShardQuery_ListRegistrations)(nil),
 	}
-	file_wire_shard_proto_msgTypes[66].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[70].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -10137,7 +10495,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   106,
+			NumMessages:   110,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

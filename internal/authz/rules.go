@@ -57,7 +57,7 @@ var permissions = map[wire.Method]*rule{
 var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 	auth.Client: "open_session lease_ids construct add_inline initiate_span certify_span adopt_span " +
 		"join_file link_file order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename " +
-		"undelete register unregister set_locks",
+		"undelete register unregister set_locks lease_blocks add_leased_span end_block_lease",
 	auth.Operator: "remove_snapshot_edge condemn_span remove_span remove_file remove_directory swap_span widen_span " +
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
