@@ -13,6 +13,7 @@ type Rule struct {
 var Rules = []Rule{
 	{"eggs", nil, "ids, kinds and limits; standard library only"},
 	{"internal/disk", []string{"eggs"}, "one disk's folder; eggs, the standard library and x/sys"},
+	{"internal/segment", []string{"eggs", "internal/disk"}, "small blocks of one disk; it knows no protocol"},
 	{"internal/auth", []string{"eggs"}, "keys know no protocol"},
 	{"docs/runbook", nil, "the pages, for the status page"},
 	{"internal/display", []string{"eggs"}, "text for people; it knows no protocol"},
@@ -63,7 +64,7 @@ var Rules = []Rule{
 	},
 	{
 		"blockd",
-		[]string{"eggs", "wire", "internal/auth", "internal/disk", "internal/metrics"},
+		[]string{"eggs", "wire", "internal/auth", "internal/disk", "internal/segment", "internal/metrics"},
 		"knows no metadata",
 	},
 	{
