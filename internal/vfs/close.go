@@ -16,9 +16,10 @@ const (
 )
 
 // flush is a close(2) of one descriptor.
-func (f *file) flush(h *Handle, pid uint32) error {
+func (f *file) flush(h *Handle, pid uint32) (err error) {
 	f.io.Lock()
 	defer f.io.Unlock()
+	defer func() { f.reported = f.reported || err != nil && f.unclosed == 0 && !f.fs.outcome.begun.Load() }()
 	for start := time.Now(); f.err == nil && f.state.unpublished(); {
 		if c, wait := f.mode().inspectClose(h, pid, start); !wait {
 			f.fs.log.Debug("close", "inode", f.node, "pid", pid, "state", f.state, "held", c.Held != procfs.Nobody,

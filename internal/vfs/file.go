@@ -69,6 +69,7 @@ type data struct {
 	synced    bool        // fsync(2) has nothing to do: all that was written is durable
 	sent      Writer      // has all content, and its Close has failed
 	refused   bool        // the publish has failed for good, and the content is not archived yet
+	reported  bool        // the last close(2) has failed, and nothing was written since
 	charge    *client.Charge
 
 	// How it was written. This is recorded for write-once files, too, since they may become changeable.
@@ -194,6 +195,7 @@ type origin struct {
 // beginChange must be called before the content changes. It refuses if the content is lost or read-only, and starts a
 // new version if the last one is published. io is held.
 func (f *file) beginChange(by origin, e event) error {
+	f.reported = false
 	if f.err != nil {
 		return f.err
 	}

@@ -96,18 +96,19 @@ func (fs *FS) saveFiles(open map[*file]bool) {
 
 // save ends a file whose handles are still open. It publishes a changeable file, and content that close(2) has
 // acknowledged. Other content becomes an unfinished version. wasOpen: it was unpublished when the shutdown began.
+//
+// A failure that close(2) had reported before the shutdown is not reported again, whenever the file's RELEASE comes.
 func (f *file) save(wasOpen bool) {
 	f.io.Lock()
 	defer f.io.Unlock()
 	s := f.info()
 	switch {
 	case f.err != nil:
-		// A failure that close(2) had reported before the shutdown is not reported again.
-		if s.unpublished && s.linked && f.unclosed > 0 || wasOpen && !s.unpublished {
+		if s.unpublished && s.linked && f.unclosed > 0 || wasOpen && !s.unpublished && !f.reported {
 			f.reportLoss("save", f.err)
 		}
 	case s.unpublished && !s.pending && (f.isChangeable() || f.state == acknowledged):
-		if err := f.mode().commit(); err != nil {
+		if err := f.mode().commit(); err != nil && !f.reported {
 			f.reportLoss("publish", err)
 		} else if !f.state.unpublished() {
 			f.fs.log.Info("published an open file", "path", f.fs.describe(f.info().at))

@@ -107,6 +107,51 @@ func TestShutdownReportsStuckSave(t *testing.T) {
 	})
 }
 
+// A loss that close(2) has reported is no error of the shutdown, wherever the RELEASE falls. What is written after the
+// close, as a mapping does, has not been reported.
+func TestShutdownAfterFailedClose(t *testing.T) {
+	for mode, run := range map[string]func(*testing.T, func(*testFS)){
+		"changeable": runChangeable, "write-once": runWriteOnce,
+	} {
+		for _, release := range []string{"before", "during", "never", "after a write"} {
+			t.Run(mode+"/"+release, func(t *testing.T) {
+				run(t, func(m *testFS) { m.shutDownAfterFailedClose(release) })
+			})
+		}
+	}
+}
+
+func (m *testFS) shutDownAfterFailedClose(release string) {
+	h := m.open("f", unix.O_RDWR)
+	m.append(h, "mine")
+	m.mem.SetHook(func(c fstest.Call) error {
+		if c.Op == "Close" {
+			return eggs.E("test", eggs.Permission, "")
+		}
+		return nil
+	})
+	m.fails("close", h.Flush(Caller{}, 0), eggs.Permission)
+	unreported := false
+	switch release {
+	case "before":
+		h.Release()
+	case "after a write":
+		unreported = h.file.isChangeable()
+		if unreported {
+			m.append(h, "more")
+		}
+	}
+	err := m.Shutdown(func() <-chan struct{} {
+		if release == "during" {
+			h.Release()
+		}
+		return inBackground(func() {})
+	})
+	if (err != nil) != unreported {
+		m.t.Errorf("Shutdown: %v, want an error: %v", err, unreported)
+	}
+}
+
 // scripted answers each search for the holders of a file with held. Its processes have one thread.
 type scripted struct {
 	blind
