@@ -27,7 +27,7 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 			if c.Held == procfs.Unknown {
 				return nil // the next close of another holder decides, or RELEASE
 			}
-			h.left = h.left || c.Held == procfs.Another && f.fs.procs.SameProcess(h.opener, pid)
+			f.markLeft(h, pid, c.Held)
 			return f.mode().onClose(h, c)
 		}
 		f.io.Unlock() // the other process may want to close the file, too
@@ -36,6 +36,19 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 	}
 	f.countClosed(h)
 	return f.err
+}
+
+// markLeft notes the handles that a process has opened and closed, if its close of h leaves it no descriptor of the
+// file. An earlier close could not tell, if the process held the file through another handle. io is held.
+func (f *file) markLeft(h *Handle, pid uint32, held procfs.Holder) {
+	if held == procfs.Itself {
+		return
+	}
+	for _, other := range f.writable {
+		if other.counted && other.closed.Load() != 0 && (other != h || held == procfs.Another) {
+			other.left = other.left || f.fs.procs.SameProcess(other.opener, pid)
+		}
+	}
 }
 
 // inspect finds out who closes the file, and who still holds it. mapped: a mapping counts as a holder. io is held.

@@ -33,7 +33,7 @@ type Handle struct {
 	publishes bool   // its close may publish
 	counted   bool   // it is counted in file.unclosed; under file.io
 	opener    uint32 // the thread that opened it
-	left      bool   // its opener has closed it while another process held the file; under file.io
+	left      bool   // its opener has closed it, but a child may hold it still; under file.io
 	changed   uint64 // the number of the publish that its last change belongs to; under file.io
 
 	reader  *lazyReader          // of a finished file

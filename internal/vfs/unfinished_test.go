@@ -113,7 +113,7 @@ func TestShutdownAfterFailedClose(t *testing.T) {
 	for mode, run := range map[string]func(*testing.T, func(*testFS)){
 		"changeable": runChangeable, "write-once": runWriteOnce,
 	} {
-		for _, release := range []string{"before", "during", "never", "after a write"} {
+		for _, release := range []string{"before", "during", "during, content lost", "never", "after a write"} {
 			t.Run(mode+"/"+release, func(t *testing.T) {
 				run(t, func(m *testFS) { m.shutDownAfterFailedClose(release) })
 			})
@@ -130,6 +130,9 @@ func (m *testFS) shutDownAfterFailedClose(release string) {
 		}
 		return nil
 	})
+	if release == "during, content lost" { // as after a write that failed
+		h.file.err = eggs.Permission
+	}
 	m.fails("close", h.Flush(Caller{}, 0), eggs.Permission)
 	unreported := false
 	switch release {
@@ -142,7 +145,7 @@ func (m *testFS) shutDownAfterFailedClose(release string) {
 		}
 	}
 	err := m.Shutdown(func() <-chan struct{} {
-		if release == "during" {
+		if strings.HasPrefix(release, "during") {
 			h.Release()
 		}
 		return inBackground(func() {})
@@ -182,6 +185,32 @@ func TestLastWriterPublishesDespiteChild(t *testing.T) {
 			if _, err := m.mem.Lookup(m.ctx, eggs.Root, "f"); (err == nil) != published {
 				m.t.Errorf("after closes by %d and 2: lookup: %v, want published %t", firstCloser, err, published)
 			}
+		})
+	}
+}
+
+// A process closes a second handle while it holds the first, as "echo > /dev/stdout" does, and touch(1) with an
+// inherited descriptor. The last close publishes without waiting for the second handle's RELEASE.
+func TestLastClosePublishesBeforeEarlierRelease(t *testing.T) {
+	for _, secondOpener := range []uint32{1, 2} {
+		runWriteOnce(t, func(m *testFS) {
+			held := procfs.Itself
+			m.procs = scripted{held: &held}
+			e, first, err := m.Create(m.ctx, Caller{PID: 1}, eggs.Root, "f", unix.O_WRONLY, 0o644)
+			m.ok(err)
+			m.ok(first.Write(Caller{PID: 1}, []byte("content"), 0, unix.O_WRONLY, false))
+			second, err := m.Open(m.ctx, Caller{PID: secondOpener}, e.ID, unix.O_WRONLY)
+			m.ok(err)
+			m.ok(second.Flush(Caller{PID: secondOpener}, 0))
+			if secondOpener != 1 {
+				held = procfs.Another
+				m.ok(first.Flush(Caller{PID: secondOpener}, 0))
+			}
+			_, err = m.mem.Lookup(m.ctx, eggs.Root, "f")
+			m.fails("lookup before the last close", err, eggs.NotExist)
+			held = procfs.Nobody
+			m.ok(first.Flush(Caller{PID: 1}, 0))
+			m.published("f", "content")
 		})
 	}
 }
