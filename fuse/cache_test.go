@@ -158,6 +158,7 @@ func TestWriteWhileReadFromCache(t *testing.T) {
 		},
 	} {
 		r.ok(os.WriteFile(r.path(name), want, 0o644))
+		r.finished()
 		r.warm(name)
 		reader, err := os.Open(r.path(name))
 		r.ok(err)

@@ -229,10 +229,10 @@ func TestFailedChange(t *testing.T) {
 	r.ok(err)
 	r.errno("close", f.Close(), syscall.ENOSPC)
 	r.reads("f", "old")
-	r.eventually("the change is given up", func() bool {
-		got, _ := os.ReadFile(r.path("f"))
-		return string(got) == "old"
-	})
+	r.finished() // a reader would keep the change alive
+	if got, err := os.ReadFile(r.path("f")); err != nil || string(got) != "old" {
+		t.Errorf("the writer's mount reads %q, %v", got, err)
+	}
 	r.mem.SetHook(nil)
 	r.sh(`echo more >> f`)
 	r.reads("f", "oldmore\n")

@@ -92,7 +92,7 @@ func (r *testMount) locksOut() {
 				r.Errorf("%s: %s\nholds it, and one of these gets it too: %q\n%s", kind, holder[0], out, others)
 			}
 			end()
-			r.sh("echo 123 > L")
+			r.sh("exec 9<L; flock 9; flock -u 9; echo 123 > L") // flock waits for the holder's RELEASE
 		}
 	}
 	var all []func() string

@@ -119,6 +119,7 @@ func TestShellHabits(t *testing.T) {
 func TestFinishedFilesDoNotChange(t *testing.T) {
 	r := newTestMount(t)
 	r.sh("echo a > f; mkdir d")
+	r.finished()
 	for _, script := range []string{
 		"echo b >> f", "truncate -s 100 f", "echo b | dd of=f conv=notrunc status=none",
 		"exec 3<>f; echo b >&3", "fallocate -l 100 f",

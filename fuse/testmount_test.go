@@ -161,6 +161,12 @@ func (r *testMount) mount(mem client.API, change ...func(*Config)) (*Mounted, st
 // allClosed reports whether the first mount has released all files that were written or are changeable.
 func (r *testMount) allClosed() bool { return r.m.fs.vfs.Stats().Files == 0 }
 
+// finished waits for the RELEASE of the files that were written. Until then a write may still start a new version.
+func (r *testMount) finished() {
+	r.Helper()
+	r.eventually("all written files are released", r.allClosed)
+}
+
 // block makes matching calls wait until the function that it returns is called.
 func (r *testMount) block(match func(fstest.Call) bool) (unblock func()) {
 	done := make(chan struct{})

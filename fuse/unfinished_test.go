@@ -177,9 +177,11 @@ func TestSyncAfterMove(t *testing.T) {
 func TestRefusedUpdateLeavesTheFile(t *testing.T) {
 	r := newTestMount(t)
 	tool(t, "python3", "python3")
+	r.sh(`python3 -c "import zipfile
+with zipfile.ZipFile('q.zip', 'w') as z: z.writestr('a', 'b')"`)
+	r.finished()
 	r.sh(`python3 - <<'E'
 import zipfile
-with zipfile.ZipFile('q.zip', 'w') as z: z.writestr('a', 'b')
 old = open('q.zip', 'rb').read()
 try:
     z = zipfile.ZipFile('q.zip', 'a')
