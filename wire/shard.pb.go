@@ -6715,6 +6715,7 @@ type Entry struct {
 	Past          bool                   `protobuf:"varint,6,opt,name=past,proto3" json:"past,omitempty"`         // an edge that does not own its target, which may be gone
 	Unleased      bool                   `protobuf:"varint,7,opt,name=unleased,proto3" json:"unleased,omitempty"` // the lease does not cover attr
 	Locked        bool                   `protobuf:"varint,8,opt,name=locked,proto3" json:"locked,omitempty"`     // a transaction is about to change it; since version 4
+	Spans         *Spans                 `protobuf:"bytes,9,opt,name=spans,proto3" json:"spans,omitempty"`        // see Browse.spans
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6803,6 +6804,13 @@ func (x *Entry) GetLocked() bool {
 		return x.Locked
 	}
 	return false
+}
+
+func (x *Entry) GetSpans() *Spans {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
 }
 
 type Stat struct {
@@ -7085,6 +7093,7 @@ type Browse struct {
 	Holder        uint64                 `protobuf:"fixed64,5,opt,name=holder,proto3" json:"holder,omitempty"`      // 0: no lease is requested
 	Exclusive     bool                   `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"` // the holder is about to change the directory
 	Client        uint64                 `protobuf:"fixed64,7,opt,name=client,proto3" json:"client,omitempty"`      // as in ShardRequest. Since version 8
+	Spans         bool                   `protobuf:"varint,8,opt,name=spans,proto3" json:"spans,omitempty"`         // the entry of name includes the span of a file that has only one. Since version 9
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7168,6 +7177,13 @@ func (x *Browse) GetClient() uint64 {
 	return 0
 }
 
+func (x *Browse) GetSpans() bool {
+	if x != nil {
+		return x.Spans
+	}
+	return false
+}
+
 type Browsed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           *Attr                  `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -7247,11 +7263,14 @@ func (x *Browsed) GetLease() *Lease {
 // GetSpans returns the CLEAN spans that overlap [offset, offset+length) of a linked file or, given its cookie, of a
 // file under construction.
 type GetSpans struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Length        uint64                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
-	Cookie        []byte                 `protobuf:"bytes,4,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	File   uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Offset uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length uint64                 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
+	Cookie []byte                 `protobuf:"bytes,4,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	// If the file is linked and has one span with blocks, also return other such files whose ids differ only in so many
+	// low bits. The shard may leave out any of them. Since version 9.
+	NeighborBits  uint32 `protobuf:"varint,5,opt,name=neighbor_bits,json=neighborBits,proto3" json:"neighbor_bits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7314,11 +7333,20 @@ func (x *GetSpans) GetCookie() []byte {
 	return nil
 }
 
+func (x *GetSpans) GetNeighborBits() uint32 {
+	if x != nil {
+		return x.NeighborBits
+	}
+	return 0
+}
+
 type Spans struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spans         []*Span                `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
 	Size          uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
-	Read          []*Certificate         `protobuf:"bytes,3,rep,name=read,proto3" json:"read,omitempty"` // a read certificate for each block of the spans, in order
+	Read          []*Certificate         `protobuf:"bytes,3,rep,name=read,proto3" json:"read,omitempty"`           // a read certificate for each block of the spans, in order
+	Neighbors     []*Spans               `protobuf:"bytes,4,rep,name=neighbors,proto3" json:"neighbors,omitempty"` // see GetSpans.neighbor_bits
+	File          uint64                 `protobuf:"fixed64,5,opt,name=file,proto3" json:"file,omitempty"`         // of a neighbor
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7372,6 +7400,20 @@ func (x *Spans) GetRead() []*Certificate {
 		return x.Read
 	}
 	return nil
+}
+
+func (x *Spans) GetNeighbors() []*Spans {
+	if x != nil {
+		return x.Neighbors
+	}
+	return nil
+}
+
+func (x *Spans) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
 }
 
 // ListTransient lists files under construction or being destroyed, by id.
@@ -9845,7 +9887,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02at\x18\x03 \x01(\x03R\x02at\"\xc8\x01\n" +
+	"\x02at\x18\x03 \x01(\x03R\x02at\"\xf0\x01\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -9854,7 +9896,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04attr\x18\x05 \x01(\v2\x0f.eggs.wire.AttrR\x04attr\x12\x12\n" +
 	"\x04past\x18\x06 \x01(\bR\x04past\x12\x1a\n" +
 	"\bunleased\x18\a \x01(\bR\bunleased\x12\x16\n" +
-	"\x06locked\x18\b \x01(\bR\x06locked\"\x18\n" +
+	"\x06locked\x18\b \x01(\bR\x06locked\x12&\n" +
+	"\x05spans\x18\t \x01(\v2\x10.eggs.wire.SpansR\x05spans\"\x18\n" +
 	"\x04Stat\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\".\n" +
 	"\x05Attrs\x12%\n" +
@@ -9874,7 +9917,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04next\x18\x04 \x01(\x04R\x04next\x12\x17\n" +
-	"\aby_name\x18\x05 \x01(\bR\x06byName\"\xa8\x01\n" +
+	"\aby_name\x18\x05 \x01(\bR\x06byName\"\xbe\x01\n" +
 	"\x06Browse\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -9882,22 +9925,26 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06holder\x18\x05 \x01(\x06R\x06holder\x12\x1c\n" +
 	"\texclusive\x18\x06 \x01(\bR\texclusive\x12\x16\n" +
-	"\x06client\x18\a \x01(\x06R\x06client\"\xa6\x01\n" +
+	"\x06client\x18\a \x01(\x06R\x06client\x12\x14\n" +
+	"\x05spans\x18\b \x01(\bR\x05spans\"\xa6\x01\n" +
 	"\aBrowsed\x12!\n" +
 	"\x03dir\x18\x01 \x01(\v2\x0f.eggs.wire.AttrR\x03dir\x12*\n" +
 	"\aentries\x18\x02 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x12\n" +
 	"\x04only\x18\x03 \x01(\bR\x04only\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\bR\x03end\x12&\n" +
-	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\"f\n" +
+	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\"\x8b\x01\n" +
 	"\bGetSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x16\n" +
-	"\x06cookie\x18\x04 \x01(\fR\x06cookie\"n\n" +
+	"\x06cookie\x18\x04 \x01(\fR\x06cookie\x12#\n" +
+	"\rneighbor_bits\x18\x05 \x01(\rR\fneighborBits\"\xb2\x01\n" +
 	"\x05Spans\x12%\n" +
 	"\x05spans\x18\x01 \x03(\v2\x0f.eggs.wire.SpanR\x05spans\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12*\n" +
-	"\x04read\x18\x03 \x03(\v2\x16.eggs.wire.CertificateR\x04read\"l\n" +
+	"\x04read\x18\x03 \x03(\v2\x16.eggs.wire.CertificateR\x04read\x12.\n" +
+	"\tneighbors\x18\x04 \x03(\v2\x10.eggs.wire.SpansR\tneighbors\x12\x12\n" +
+	"\x04file\x18\x05 \x01(\x06R\x04file\"l\n" +
 	"\rListTransient\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +
@@ -10339,32 +10386,34 @@ var file_wire_shard_proto_depIdxs = []int32{
 	119, // 129: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
 	128, // 130: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
 	113, // 131: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	113, // 132: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	73,  // 133: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	113, // 134: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	73,  // 135: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	4,   // 136: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	129, // 137: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	121, // 138: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	83,  // 139: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	86,  // 140: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	113, // 141: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	113, // 142: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	94,  // 143: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	124, // 144: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	97,  // 145: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	130, // 146: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	0,   // 147: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	107, // 148: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	1,   // 149: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	110, // 150: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	111, // 151: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	112, // 152: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	153, // [153:153] is the sub-list for method output_type
-	153, // [153:153] is the sub-list for method input_type
-	153, // [153:153] is the sub-list for extension type_name
-	153, // [153:153] is the sub-list for extension extendee
-	0,   // [0:153] is the sub-list for field type_name
+	81,  // 132: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	113, // 133: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	73,  // 134: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	113, // 135: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	73,  // 136: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	4,   // 137: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	129, // 138: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	121, // 139: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	81,  // 140: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	83,  // 141: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	86,  // 142: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	113, // 143: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	113, // 144: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	94,  // 145: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	124, // 146: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	97,  // 147: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	130, // 148: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	0,   // 149: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	107, // 150: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	1,   // 151: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	110, // 152: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	111, // 153: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	112, // 154: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	155, // [155:155] is the sub-list for method output_type
+	155, // [155:155] is the sub-list for method input_type
+	155, // [155:155] is the sub-list for extension type_name
+	155, // [155:155] is the sub-list for extension extendee
+	0,   // [0:155] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }

@@ -20,7 +20,7 @@ var permissions = map[wire.Method]*rule{
 		auth.Client:   "test_lock list_registrations",
 		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
-		auth.Reader: "dir name after limit holder client",
+		auth.Reader: "dir name after limit holder client spans",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
 	})})},
 	wire.MethodCdc: {minRole: auth.Reader, fields: fields(&wire.CdcRequest{}, map[auth.Role]string{
