@@ -138,7 +138,11 @@ var Rules = []Rule{
 	{".", []string{"eggs", "client"}, "what programs import: the client by names of io/fs"},
 	{"internal/filecache", []string{"eggs"}, "copies by a key; it knows no kernel and no network"},
 	{"internal/procfs", nil, "reads /proc; it knows neither FUSE nor the cluster"},
-	{"internal/spool", []string{"eggs", "client"}, "the bytes of an open file; it knows neither FUSE nor names"},
+	{
+		"internal/spool",
+		[]string{"eggs", "client", "internal/erasure"},
+		"the bytes of an open file, in pooled buffers; it knows neither FUSE nor names",
+	},
 	{"internal/mountctl", nil, "what the command line asks a mount; standard library and x/sys"},
 	{
 		"internal/vfs",

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/erasure"
 )
 
 const (
@@ -45,7 +46,7 @@ type File struct {
 	// overlay, the bytes below end are in stream if that is set, and in buf otherwise.
 	size        int64
 	end         int64
-	buf         []byte
+	buf         *erasure.Buffer // of end bytes; may be nil
 	stream      Writer
 	over        *overlay
 	overwritten bool // a write went below end
@@ -85,30 +86,9 @@ func (f *File) memoryLimit() int64 {
 	return f.lim.FileMemory
 }
 
-// resize changes the buffer's length, and accounts for its capacity.
-func (f *File) resize(n int) {
-	if n <= cap(f.buf) {
-		old := len(f.buf)
-		f.buf = f.buf[:n]
-		if n > old {
-			clear(f.buf[old:])
-		}
-		return
-	}
-	capacity := n
-	if len(f.buf) > 0 {
-		capacity = max(n, min(2*cap(f.buf), int(f.lim.FileMemory)))
-	}
-	f.lim.memory.Add(int64(capacity - cap(f.buf)))
-	grown := make([]byte, n, capacity)
-	copy(grown, f.buf)
-	f.buf = grown
-}
-
 // Release frees the buffer, the spill file and the base. Size is unaffected.
 func (f *File) Release() {
-	f.lim.memory.Add(-int64(cap(f.buf)))
-	f.buf = nil
+	f.setBuffer(nil)
 	if f.over != nil {
 		f.over.close()
 		f.over = nil
@@ -134,12 +114,13 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 		if off >= f.end && f.appends(off) {
 			return f.append(p, off)
 		}
-	case to <= max(f.memoryLimit(), int64(len(f.buf))):
-		if to > int64(len(f.buf)) {
-			f.resize(int(to))
+	case to <= max(f.memoryLimit(), f.end):
+		buf := f.resize(max(f.end, to))
+		if off > f.end {
+			clear(buf[f.end:off])
 		}
 		f.invalidate(off)
-		copy(f.buf[off:], p)
+		copy(buf[off:], p)
 		f.end = max(f.end, to)
 		f.size = max(f.size, to)
 		return nil
@@ -148,11 +129,11 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 		if err != nil {
 			return err
 		}
-		if err := writeAll(w, f.buf[f.sentTo(w):]); err != nil {
+		if err := writeAll(w, f.buffered()[f.sentTo(w):]); err != nil {
 			return err
 		}
-		f.lim.memory.Add(-int64(cap(f.buf)))
-		f.buf, f.stream = nil, w
+		f.setBuffer(nil)
+		f.stream = w
 		return f.append(p, off)
 	}
 	if err := f.ToOverlay(); err != nil {
@@ -209,14 +190,14 @@ func (f *File) ToOverlay() error {
 	o := &overlay{lim: f.lim}
 	if f.stream != nil {
 		o.base, o.baseLen = f.stream, f.end
-	} else if len(f.buf) > 0 {
-		if err := o.write(f.buf[:f.end], 0); err != nil {
+	} else if buf := f.buffered(); len(buf) > 0 {
+		if err := o.write(buf, 0); err != nil {
 			o.close()
 			return err
 		}
 	}
-	f.lim.memory.Add(-int64(cap(f.buf)))
-	f.buf, f.stream, f.over = nil, nil, o
+	f.setBuffer(nil)
+	f.stream, f.over = nil, o
 	return nil
 }
 
@@ -245,7 +226,7 @@ func (f *File) Truncate(size int64) error {
 		}
 	default:
 		f.invalidate(size)
-		f.resize(int(size))
+		f.resize(size)
 		f.end = size
 	}
 	f.size = size
@@ -260,7 +241,7 @@ func (f *File) Zero(off, n int64) error {
 	}
 	if f.over == nil && f.stream == nil {
 		f.invalidate(off)
-		clear(f.buf[off:min(off+n, f.end)])
+		clear(f.resize(f.end)[off:min(off+n, f.end)])
 		return nil
 	}
 	if err := f.ToOverlay(); err != nil {
@@ -275,8 +256,7 @@ func (f *File) Load() error {
 		return nil
 	}
 	whole := File{lim: f.lim, size: f.size, end: f.size}
-	whole.resize(int(f.size))
-	if err := f.over.read(whole.buf, 0); err != nil {
+	if err := f.over.read(whole.resize(f.size), 0); err != nil {
 		whole.Release()
 		return err
 	}
@@ -300,7 +280,7 @@ func (f *File) Read(p []byte, off int64) (int, error) {
 		return len(p), readFull(f.stream, have, off)
 	}
 	if len(have) > 0 {
-		copy(have, f.buf[off:])
+		copy(have, f.buffered()[off:])
 	}
 	return len(p), nil
 }

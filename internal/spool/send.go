@@ -10,7 +10,7 @@ func (f *File) Send(w Writer) error {
 		return f.over.send(w, f.size)
 	}
 	if f.stream == nil {
-		if err := writeAll(w, f.buf[f.sentTo(w):f.end]); err != nil {
+		if err := writeAll(w, f.buffered()[f.sentTo(w):f.end]); err != nil {
 			return err
 		}
 		if f.end == f.size {
@@ -41,7 +41,7 @@ func (f *File) invalidate(off int64) {
 // other continues as a stream to w.
 func (f *File) Checkpoint(w Writer) error {
 	if f.over == nil && f.stream == nil && f.end == f.size {
-		if err := writeAll(w, f.buf[f.sentTo(w):f.end]); err != nil {
+		if err := writeAll(w, f.buffered()[f.sentTo(w):f.end]); err != nil {
 			return err
 		}
 		f.checkpoints++

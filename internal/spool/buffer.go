@@ -1,0 +1,36 @@
+package spool
+
+import "eggsfs/internal/erasure"
+
+// buffered returns the bytes in memory, for reading.
+func (f *File) buffered() []byte {
+	if f.buf == nil {
+		return nil
+	}
+	return f.buf.Bytes
+}
+
+// resize sets the buffer's length, and returns it for writing. The caller must overwrite all bytes that are added: they
+// may be another file's.
+func (f *File) resize(n int64) []byte {
+	old := f.buffered()
+	switch {
+	case n == 0:
+		f.setBuffer(nil)
+		return nil
+	case n > int64(cap(old)):
+		next := erasure.NewBuffer(int(max(n, min(2*int64(len(old)), f.lim.FileMemory))))
+		copy(next.Bytes, old)
+		f.setBuffer(next)
+	}
+	f.buf.Bytes = f.buf.Bytes[:n]
+	return f.buf.Bytes
+}
+
+// setBuffer releases the buffer, and accounts for the capacity of the next one, which may be nil.
+func (f *File) setBuffer(next *erasure.Buffer) {
+	before := cap(f.buffered())
+	f.buf.Release()
+	f.buf = next
+	f.lim.memory.Add(int64(cap(f.buffered()) - before))
+}
