@@ -13,8 +13,13 @@ import (
 	"eggsfs/internal/vfs"
 )
 
-// ioSize is st_blksize: what cp and cat read and write at once.
-const ioSize = mib
+// Values of st_blksize: what cp and cat read and write at once, and the size of Python's buffer for a file.
+const (
+	ioSize = mib
+	// emptyIOSize is that of a file that is about to be written. Python copies a write that fits its buffer, and with
+	// 1 MiB malloc returns the buffer to the kernel at each close: 480 page faults for a file of that size.
+	emptyIOSize = 256 << 10
+)
 
 func typeBits(id eggs.InodeID) uint32 {
 	switch id.Kind() {
@@ -48,6 +53,9 @@ func (f *fileSystem) fillAttr(out *gofuse.Attr, a *vfs.Attr) {
 	out.Mode = a.Mode&0o7777 | typeBits(a.ID)
 	out.Uid, out.Gid = a.UID, a.GID
 	out.Size, out.Blocks, out.Blksize = uint64(a.Size), a.Blocks, ioSize
+	if a.Size == 0 && a.ID.Kind() == eggs.KindFile {
+		out.Blksize = emptyIOSize
+	}
 	out.Nlink = 1 // also of directories: the number of their subdirectories is not known
 	if a.Unlinked {
 		out.Nlink = 0
