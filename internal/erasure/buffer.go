@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unsafe"
 
@@ -15,7 +16,18 @@ import (
 type Buffer struct {
 	Bytes []byte // of the requested length; holds what its last user left
 	used  time.Time
+
+	others atomic.Int32 // users beside the first
 }
+
+// Share adds a user, who must call Release too. While a buffer is shared, nobody may change Bytes or its content.
+func (b *Buffer) Share() *Buffer {
+	b.others.Add(1)
+	return b
+}
+
+// Shared reports whether the buffer has several users. A nil Buffer has none.
+func (b *Buffer) Shared() bool { return b != nil && b.others.Load() > 0 }
 
 // pools hold buffers by capacity: four steps for each power of two, so that at
 // most a fifth of a buffer is idle.
@@ -111,12 +123,13 @@ func NewBuffer(n int) *Buffer {
 	return &Buffer{Bytes: make([]byte, n, capacity)}
 }
 
-// Release returns the buffer to the pool. Its bytes must not be used any more. A nil Buffer may be released,
-// too.
+// Release returns the buffer to the pool, unless it has other users. The caller must not use its bytes any more. A nil
+// Buffer may be released, too.
 func (b *Buffer) Release() {
-	if b == nil || cap(b.Bytes) == 0 {
+	if b == nil || b.others.Add(-1) >= 0 {
 		return
 	}
+	b.others.Store(0)
 	class, capacity := bufferClass(cap(b.Bytes))
 	switch {
 	case capacity != cap(b.Bytes):

@@ -2,6 +2,22 @@ package spool
 
 import "eggsfs/internal/erasure"
 
+// sharer is a Writer that can take the first bytes of a file without copying them.
+type sharer interface {
+	// WriteShared is Write of the buffer's bytes, by erasure.Buffer.Share. If it reports false, it has done nothing.
+	WriteShared(b *erasure.Buffer) bool
+}
+
+// sendBuffer writes to w the bytes in memory that it has not received yet. Only one writer at a time shares the buffer,
+// since it puts the padding of its span behind the bytes.
+func (f *File) sendBuffer(w Writer) error {
+	sent := f.sentTo(w)
+	if s, ok := w.(sharer); ok && sent == 0 && f.buf != nil && !f.buf.Shared() && s.WriteShared(f.buf) {
+		return nil
+	}
+	return writeAll(w, f.buffered()[sent:f.end])
+}
+
 // buffered returns the bytes in memory, for reading.
 func (f *File) buffered() []byte {
 	if f.buf == nil {
@@ -18,7 +34,7 @@ func (f *File) resize(n int64) []byte {
 	case n == 0:
 		f.setBuffer(nil)
 		return nil
-	case n > int64(cap(old)):
+	case n > int64(cap(old)) || f.buf.Shared():
 		next := erasure.NewBuffer(int(max(n, min(2*int64(len(old)), f.lim.FileMemory))))
 		copy(next.Bytes, old)
 		f.setBuffer(next)

@@ -11,7 +11,7 @@
 //	          truncation or a large gap.
 //
 // Sending a file from memory or as a stream transfers each byte once. Sending an overlay transfers the whole file
-// again, except for its holes.
+// again, except for its holes. A buffer is shared with the Writer, and copied only if the file changes meanwhile.
 //
 // Changes records which ranges were written since a file's last version. After a write conflict, Replay applies them to
 // another version.

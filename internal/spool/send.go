@@ -10,7 +10,7 @@ func (f *File) Send(w Writer) error {
 		return f.over.send(w, f.size)
 	}
 	if f.stream == nil {
-		if err := writeAll(w, f.buffered()[f.sentTo(w):f.end]); err != nil {
+		if err := f.sendBuffer(w); err != nil {
 			return err
 		}
 		if f.end == f.size {
