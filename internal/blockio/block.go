@@ -83,12 +83,13 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 	var proof *wire.Proof
 	disk := eggs.DiskID(cert.Disk)
 	err := c.onDisk(ctx, diskRequest{op: "PutBlock", disk: disk}, func(b *blockConn) (bool, error) {
-		head, err := wire.AppendBlockFrame(nil, &wire.BlockRequest{
+		head, err := wire.AppendBlockFrame(b.head[:0], &wire.BlockRequest{
 			Op: &wire.BlockRequest_Put{Put: &wire.PutBlock{Certificate: cert}},
 		})
 		if err != nil {
 			return false, err
 		}
+		b.head = head
 		if err := b.send(head, pages, cells); err != nil {
 			// A service that refuses the block sends the reason before it closes the connection.
 			if reply, rerr := b.reply(refusalTime); rerr == nil && reply.Error != nil {

@@ -30,6 +30,7 @@ type connPool struct {
 type blockConn struct {
 	net.Conn
 	r       *bufio.Reader
+	head    []byte // reused for the header of each put
 	wake    wire.Wake
 	addr    string
 	secure  bool // TLS
