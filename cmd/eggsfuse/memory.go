@@ -18,9 +18,10 @@ const (
 	heapHeadroom = 352 << 20
 	// cacheHeadroom is the bytes that copies take on their way to the cache's disk, and the list of them.
 	cacheHeadroom = 48 << 20
-	// blockedReaders is how many goroutines wait in read(2) of the kernel's requests. Go takes the processor of one
-	// that waits back only after a while, in which answers from the cluster would wait as well.
-	blockedReaders = 2
+	// extraProcs is added to GOMAXPROCS. Three goroutines wait in read(2) of the kernel's requests, and each keeps a
+	// processor. While no other one is idle, the runtime takes theirs back, wakes a thread for each, and checks again
+	// every 20 µs.
+	extraProcs = 4
 	// restTime is how long the daemon must have had little to do before it gives memory back, and restBytes how much it
 	// may have asked for meanwhile.
 	restTime  = 20 * time.Second
@@ -40,7 +41,7 @@ func (s *settings) tune() {
 		debug.SetMemoryLimit(limit)
 	}
 	if os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + blockedReaders)
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + extraProcs)
 	}
 }
 
