@@ -55,7 +55,7 @@ type Group struct {
 	// apply is held while the state changes: by raft's goroutine for entries, or by its goroutine for
 	// snapshots.
 	apply sync.Mutex
-	cache valueCache
+	cache groupCache
 
 	// views is held for reading while a view is made, and for writing while a snapshot is being loaded.
 	// During that time the store has neither the old state nor the new one.
@@ -81,7 +81,8 @@ var transactions = sync.Pool{New: func() any { return new(transaction) }}
 //
 // It fails with Kind Corrupt if the state can't be read.
 func (s *Store) Group(id eggs.GroupID, m Machine) (*Group, error) {
-	g := &Group{store: s, id: id, machine: m}
+	g := &Group{store: s, id: id, machine: m, cache: groupCache{shared: &s.values}}
+	g.cache.reset()
 	s.mu.Lock()
 	if s.groups[id] != nil {
 		s.mu.Unlock()
@@ -275,7 +276,9 @@ func (g *Group) write(tx *transaction, meta *groupMeta) {
 	g.meta.Store(meta)
 	b.Close()
 	for i := range tx.writes.ops {
-		g.cache.wrote(&tx.writes.ops[i])
+		if op := &tx.writes.ops[i]; op.state != overlayNone {
+			g.cache.put(op.key, op.value, op.state == overlaySet)
+		}
 	}
 }
 

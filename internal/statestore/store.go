@@ -77,6 +77,8 @@ type Store struct {
 	fatal func(error)
 	work  background
 
+	values valueCache
+
 	mu     sync.Mutex
 	groups map[eggs.GroupID]*Group
 

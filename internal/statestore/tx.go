@@ -58,7 +58,7 @@ func sourceGet(src source, key []byte) ([]byte, bool, error) {
 // it.
 type transaction struct {
 	store  *Store
-	cache  *valueCache
+	cache  *groupCache
 	prefix keyPrefix
 	writes overlay
 	key    []byte           // scratch: a full key
@@ -95,17 +95,15 @@ func (t *transaction) Get(key []byte) ([]byte, bool) {
 	case overlayDeleted:
 		return nil, false
 	}
-	if v, ok := t.cache.get(key); ok {
-		return append(make([]byte, 0, len(v)), v...), true
+	if v, ok, hit := t.cache.get(key); hit {
+		return v, ok
 	}
 	t.key = append(append(t.key[:0], t.prefix[:]...), key...)
 	v, ok, err := sourceGet(t.store.db, t.key)
 	if err != nil {
 		t.store.abort("statestore.Tx.Get", err)
 	}
-	if ok {
-		t.cache.add(key, v)
-	}
+	t.cache.put(key, v, ok)
 	return v, ok
 }
 
