@@ -218,7 +218,9 @@ func (l *Log) write(recs []*raft.Log, first uint64) error {
 	l.counts.slowest.Store(max(l.counts.slowest.Load(), took)) // the committer alone writes it
 	l.next = f.next()
 	l.pending.add(f)
-	l.wakeMover()
+	if l.moverHasWork() {
+		l.wakeMover()
+	}
 	l.counts.commits.Add(1)
 	l.counts.records.Add(uint64(len(recs)))
 	return nil

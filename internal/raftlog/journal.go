@@ -218,13 +218,16 @@ func (j *journal) takeSpare(size int64) (*segment, error) {
 	return j.newSegment(max(j.segment, size+2*journalPage))
 }
 
+func (j *journal) hasSpare() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return len(j.spares) > 0
+}
+
 // prepare makes a segment before it is needed. It only warns when the disk is full: nothing needs the segment
 // yet.
 func (j *journal) prepare() {
-	j.mu.Lock()
-	enough := len(j.spares) > 0
-	j.mu.Unlock()
-	if enough {
+	if j.hasSpare() {
 		return
 	}
 	s, err := j.newSegment(j.segment)

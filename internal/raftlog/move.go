@@ -110,6 +110,11 @@ func (l *Log) moveEverything() {
 	p.drain = false
 }
 
+// moverHasWork reports whether frames are due to be moved, or a segment to be prepared.
+func (l *Log) moverHasWork() bool {
+	return len(l.pending.chunk(l.options.moveStart, 1)) > 0 || !l.journal.hasSpare()
+}
+
 func (l *Log) wakeMover() {
 	select {
 	case l.moveWake <- struct{}{}:
