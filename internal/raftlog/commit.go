@@ -30,8 +30,11 @@ func (w *writeRequest) size() int {
 	return n
 }
 
-// submit hands a write to the committer and waits until it is durable. After an error nothing was written,
-// unless its Kind is Indeterminate: the file failed and was closed.
+// submit queues a write and waits until it is durable. After an error nothing was written, unless its Kind is
+// Indeterminate: the file failed and was closed.
+//
+// At most one goroutine at a time writes to the journal: the committer. A caller that finds none takes that role for
+// one commit, which saves two hand-offs between threads. If more writes wait by then, a goroutine takes over.
 func (l *Log) submit(w *writeRequest) error {
 	w.done = make(chan error, 1)
 	l.mu.Lock()
@@ -40,16 +43,15 @@ func (l *Log) submit(w *writeRequest) error {
 		return l.closedError(eggs.Unavailable)
 	}
 	l.queue = append(l.queue, w)
-	l.mu.Unlock()
-	l.wakeCommitter()
-	return <-w.done
-}
-
-func (l *Log) wakeCommitter() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
+	first := !l.committing && !l.halted
+	if first {
+		l.committing = true
 	}
+	l.mu.Unlock()
+	if first && l.commitNext() {
+		go l.commitRest()
+	}
+	return <-w.done
 }
 
 var errClosed = errors.New("the log is closed")
@@ -68,8 +70,8 @@ func (l *Log) closedError(kind eggs.Kind) error {
 	return e
 }
 
-// take returns the writes of the next commit, and whether the log is being closed.
-func (l *Log) take() (batch []*writeRequest, closed bool) {
+// take returns the writes of the next commit.
+func (l *Log) take() []*writeRequest {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n, size := 0, 0
@@ -83,36 +85,59 @@ func (l *Log) take() (batch []*writeRequest, closed bool) {
 		size += l.queue[n].size()
 		n++
 	}
-	batch = l.queue[:n:n]
+	batch := l.queue[:n:n]
 	l.queue = l.queue[n:]
 	if len(l.queue) == 0 {
 		l.queue = nil
 	}
-	return batch, l.closed
+	return batch
 }
 
-// commitAll is the committer: the only goroutine that writes to the journal. All writes that wait when a
-// commit begins share it, whichever groups they are of.
-func (l *Log) commitAll() {
-	defer close(l.ended)
-	for {
-		runtime.Gosched() // lets groups that are about to append share this commit
-		batch, closed := l.take()
-		if len(batch) > 0 {
-			if err := l.perform(batch); err != nil {
-				l.blockUntilClose(batch)
-				return
-			}
-			for _, w := range batch {
-				w.done <- nil
-			}
-		} else if closed {
-			return
-		}
-		if len(batch) == 0 {
-			<-l.wake
+// commitNext commits the writes that wait, whichever groups they are of. It returns true if more wait by then.
+// Otherwise the caller is no longer the committer.
+func (l *Log) commitNext() (more bool) {
+	runtime.Gosched() // lets groups that are about to append share this commit, and early appends leave before it
+	batch := l.take()
+	err := l.perform(batch)
+	if err == nil {
+		for _, w := range batch {
+			w.done <- nil
 		}
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err != nil { // it is unknown what was written, so every answer could be wrong: all callers wait until Close
+		l.queue, l.halted = append(batch, l.queue...), true
+	}
+	if l.committing = len(l.queue) > 0 && !l.halted; !l.committing {
+		l.idle.Broadcast()
+	}
+	return l.committing
+}
+
+// commitRest is the committer until no write waits.
+func (l *Log) commitRest() {
+	for l.commitNext() {
+	}
+}
+
+// stopCommits refuses further writes, waits for the committer, and fails the writes that a failed commit left waiting.
+// It returns false if the log was closed before.
+func (l *Log) stopCommits() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return false
+	}
+	l.closed = true
+	for l.committing {
+		l.idle.Wait()
+	}
+	for _, w := range l.queue {
+		w.done <- l.closedError(eggs.Indeterminate)
+	}
+	l.queue = nil
+	return true
 }
 
 func (l *Log) perform(batch []*writeRequest) error {
@@ -120,28 +145,6 @@ func (l *Log) perform(batch []*writeRequest) error {
 		return l.truncateNow(c)
 	}
 	return l.commit(batch)
-}
-
-// blockUntilClose keeps all callers waiting after a failed commit. It is unknown what was written, so every
-// answer could be wrong.
-func (l *Log) blockUntilClose(batch []*writeRequest) {
-	for {
-		waiting, closed := l.take()
-		if closed {
-			for _, w := range append(batch, waiting...) {
-				w.done <- l.closedError(eggs.Indeterminate)
-			}
-			if len(waiting) == 0 {
-				return
-			}
-			batch = nil
-			continue
-		}
-		batch = append(batch, waiting...)
-		if len(waiting) == 0 {
-			<-l.wake
-		}
-	}
 }
 
 // commit writes a batch, and then updates the positions of its records.

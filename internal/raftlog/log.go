@@ -115,11 +115,13 @@ type Log struct {
 
 	groups [eggs.Groups]Group
 
-	mu     sync.Mutex
-	queue  []*writeRequest // short: each caller waits for its write, and a group has at most three callers
-	closed bool
-	wake   chan struct{}
-	ended  chan struct{} // closed when the committer has returned
+	mu         sync.Mutex
+	queue      []*writeRequest // short: each caller waits for its write, and a group has at most three callers
+	closed     bool
+	committing bool      // a goroutine is the committer; see submit
+	halted     bool      // a commit failed: there will be no other
+	idle       sync.Cond // signalled when committing becomes false
+
 	broken atomic.Pointer[error]
 	bytes  atomic.Int64 // of the records that count
 	counts counters
@@ -147,10 +149,10 @@ type Log struct {
 func Open(path string, o Options) (*Log, error) {
 	o.fill()
 	l := &Log{
-		path: path, options: o, log: o.Logger, wake: make(chan struct{}, 1), ended: make(chan struct{}),
+		path: path, options: o, log: o.Logger,
 		moveWake: make(chan struct{}, 1), moveStop: make(chan struct{}), moverEnded: make(chan struct{}),
 	}
-	l.pending.change.L = &l.pending.mu
+	l.idle.L, l.pending.change.L = &l.mu, &l.pending.mu
 	l.newJournal()
 	for i := range l.groups {
 		l.groups[i].log, l.groups[i].id = l, eggs.GroupID(i)
@@ -186,7 +188,6 @@ func Open(path string, o Options) (*Log, error) {
 	if err != nil {
 		return nil, l.fault(opOpen, errors.Join(err, l.store.Close(), l.journal.close()))
 	}
-	go l.commitAll()
 	go l.moveAll()
 	return l, nil
 }
@@ -290,18 +291,11 @@ func (l *Log) Stats() Stats {
 	}
 }
 
-// Close waits for the running commit and closes the file. Writes that are not in that commit fail with
-// Unavailable.
+// Close waits for the writes that are queued and closes the file. Later writes fail with Unavailable.
 func (l *Log) Close() error {
-	l.mu.Lock()
-	if l.closed {
-		l.mu.Unlock()
+	if !l.stopCommits() {
 		return nil
 	}
-	l.closed = true
-	l.mu.Unlock()
-	l.wakeCommitter()
-	<-l.ended
 	close(l.moveStop)
 	<-l.moverEnded
 	if err := errors.Join(l.guard(l.store.Close), l.journal.close()); err != nil {

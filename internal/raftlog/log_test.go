@@ -12,6 +12,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -428,4 +429,30 @@ func TestCountdown(t *testing.T) {
 	if due(); ends != 1 {
 		t.Fatal("it ended though it was stopped")
 	}
+}
+
+// A caller that commits for itself returns after that commit, also while later ones are stalled. The writes that came
+// meanwhile share the next commit, and Close waits for it.
+func TestCallerCommitsOnlyOnce(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		step := make(chan struct{})
+		l := openTestLog(t, filepath.Join(t.TempDir(), "raft.log"), Options{
+			NoSync: true, commit: func(f func() error) error { <-step; return f() },
+		})
+		answers := make(chan error, 4)
+		for i := range 3 {
+			go func() { answers <- l.Group(eggs.GroupID(i)).StoreLog(&raft.Log{Index: 1}) }()
+			synctest.Wait()
+		}
+		go func() { answers <- l.Close() }()
+		for _, want := range []int{0, 1} {
+			if synctest.Wait(); len(answers) != want {
+				t.Errorf("%d answers after %d commits", len(answers), want)
+			}
+			step <- struct{}{}
+		}
+		for range 4 {
+			require.NoError(t, <-answers)
+		}
+	})
 }
