@@ -55,8 +55,8 @@ type Timers struct {
 	// third of it.
 	Raft time.Duration
 
-	// Commit is how late a follower learns that the last entry of an idle group is committed. Less costs an
-	// empty append to each follower of each group in that time.
+	// Commit is how late a follower learns that the last entries of an idle group are committed. Less costs
+	// an empty append to each follower of each group in that time.
 	Commit time.Duration
 
 	// CommitCDC is Commit for the coordinator's group: every node reads the cluster's facts from its own

@@ -34,6 +34,7 @@
 //
 // The leader sends a new entry to its followers before it writes it, so that all of them write at the same time. Raft
 // itself sends what the leader has written; see leaderLog. What is committed is on the disks of a majority.
+// Followers of a shard learn what is committed, and apply it, in batches; see lazyCommit.
 //
 // # Failover
 //

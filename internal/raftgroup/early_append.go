@@ -5,11 +5,39 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"eggsfs/eggs"
 )
 
 // maxEarly is how many bytes of entries are sent early. Raft's own goroutine encodes them, once for each follower, and
 // the leader's write waits for that.
 const maxEarly = 64 << 10
+
+// Early appends announce a new commit index only after so many entries, or bytes of entries. Followers then apply
+// entries in batches, which is cheaper, and most commits do not compete with that work. The limits bound what a new
+// leader has to apply before it serves.
+const (
+	lazyEntries = 16
+	lazyBytes   = 16 << 10
+)
+
+// lazyCommit chooses the commit index of early appends. An index below the leader's is always safe. Appends that raft
+// sends itself have the leader's: those of announceCommit and of Timers.Commit.
+type lazyCommit struct {
+	index uint64 // announced last
+	bytes int    // of the entries sent since
+}
+
+// next returns the commit index to send with logs. committed is the leader's.
+func (c *lazyCommit) next(committed uint64, logs []*raft.Log) uint64 {
+	if committed >= c.index+lazyEntries || c.bytes >= lazyBytes {
+		*c = lazyCommit{index: committed}
+	}
+	for _, l := range logs {
+		c.bytes += entrySize(l)
+	}
+	return c.index
+}
 
 // leaderLog is a group's log as its raft sees it. Raft writes a new entry to the leader's disk and then sends it. Here
 // it is sent first, so that the leader and its followers write at the same time.
@@ -25,6 +53,7 @@ type leaderLog struct {
 
 	// Index and term of the entry that was stored last. Only raft's own goroutine uses them.
 	last, term uint64
+	commit     lazyCommit // raft's own goroutine's, too
 }
 
 // StoreLogs stores entries. Only raft's own goroutine calls it.
@@ -32,9 +61,12 @@ func (s *leaderLog) StoreLogs(logs []*raft.Log) error {
 	// A leader's first entry in a term is not sent early. So the entry before these is the leader's own, and no
 	// truncation or snapshot has changed it.
 	if r := s.raft.Load(); r != nil && s.last+1 == logs[0].Index && s.term == logs[0].Term && r.State() == raft.Leader {
+		commit := r.CommitIndex()
+		if s.g.id != eggs.CDCGroup { // every node reads the cluster's facts from its own replica
+			commit = s.commit.next(commit, logs)
+		}
 		s.g.sendEarly(&raft.AppendEntriesRequest{
-			Term: s.term, PrevLogEntry: s.last, PrevLogTerm: s.term, Entries: logs,
-			LeaderCommitIndex: r.CommitIndex(),
+			Term: s.term, PrevLogEntry: s.last, PrevLogTerm: s.term, Entries: logs, LeaderCommitIndex: commit,
 		})
 	}
 	if err := s.LogStore.StoreLogs(logs); err != nil {

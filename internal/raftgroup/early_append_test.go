@@ -154,3 +154,17 @@ func TestNotSentEarly(test *testing.T) {
 	}
 	t.sent(1)
 }
+
+// TestLazyCommit: followers are told of commits in batches, never of more than is committed, and are never further
+// behind than the limits.
+func TestLazyCommit(t *testing.T) {
+	for _, x := range []struct{ size, batch uint64 }{{100, lazyEntries}, {lazyBytes / 4, 4}, {lazyBytes, 1}} {
+		var c lazyCommit
+		logs := []*raft.Log{{Data: make([]byte, x.size)}}
+		for committed := range uint64(100) {
+			if got, want := c.next(committed, logs), committed/x.batch*x.batch; got != want {
+				t.Fatalf("entries of %d bytes, %d committed: announced %d, want %d", x.size, committed, got, want)
+			}
+		}
+	}
+}
