@@ -23,6 +23,8 @@ type outbox struct {
 	mu      sync.Mutex
 	notFull sync.Cond // signalled when buf was taken, and at the end
 	buf     []byte
+	spare   []byte // the buffer of the last write
+	writing bool   // a goroutine is in conn.Write, and will wake run if buf is not empty afterwards
 	closed  bool
 
 	wake chan struct{} // holds one: there is something in buf, or the end
@@ -39,60 +41,78 @@ func newOutbox(conn net.Conn, stats *counters) *outbox {
 func (o *outbox) put(
 	kind byte, group eggs.GroupID, id uint64, wait bool, fill func([]byte) []byte,
 ) error {
+	first, err := o.add(kind, group, id, wait, fill)
+	if first {
+		o.wakeWriter()
+	}
+	return err
+}
+
+// add is put without the wake-up. If first is true, the caller has to see to it that the frame is written.
+func (o *outbox) add(
+	kind byte, group eggs.GroupID, id uint64, wait bool, fill func([]byte) []byte,
+) (first bool, err error) {
 	o.mu.Lock()
+	defer o.mu.Unlock()
 	for !o.closed && len(o.buf) > maxOut {
 		if !wait {
-			o.mu.Unlock()
-			return errQueueFull
+			return false, errQueueFull
 		}
 		o.notFull.Wait()
 	}
 	if o.closed {
-		o.mu.Unlock()
-		return errLinkLost
+		return false, errLinkLost
 	}
+	first = len(o.buf) == 0 && !o.writing
 	o.buf = appendFrame(o.buf, kind, group, id, fill)
-	o.mu.Unlock()
 	o.stats.framesOut.Add(1)
+	return first, nil
+}
+
+func (o *outbox) wakeWriter() {
 	select {
 	case o.wake <- struct{}{}:
 	default:
 	}
-	return nil
 }
 
 // run writes until close or a failed write, which closes.
 func (o *outbox) run() {
-	var spare []byte
 	for range o.wake {
-		for {
-			// A commit of the log wakes many groups at one time. Those that are ready
-			// to run can add their frames first. When there are none this costs nothing.
-			runtime.Gosched()
-			o.mu.Lock()
-			b := o.buf
-			o.buf = spare[:0]
-			closed := o.closed
-			o.notFull.Broadcast()
-			o.mu.Unlock()
-			if closed {
-				return
-			}
-			if len(b) == 0 {
-				spare = b
-				break
-			}
-			if _, err := o.conn.Write(b); err != nil {
-				o.close()
-				return
-			}
-			o.stats.writes.Add(1)
-			o.stats.bytesOut.Add(uint64(len(b)))
-			if spare = b; cap(b) > maxOut/4 { // a burst must not keep memory forever
-				spare = nil
-			}
+		// A commit of the log wakes many groups at one time. Those that are ready to run can add their frames first.
+		runtime.Gosched()
+		if !o.flush() {
+			return
 		}
 	}
+}
+
+// flush writes the frames that wait, unless a write is in progress. It returns false if the outbox is closed.
+func (o *outbox) flush() bool {
+	o.mu.Lock()
+	if open := !o.closed; !open || o.writing || len(o.buf) == 0 {
+		o.mu.Unlock()
+		return open
+	}
+	b := o.buf
+	o.buf, o.spare, o.writing = o.spare[:0], nil, true
+	o.notFull.Broadcast()
+	o.mu.Unlock()
+	if _, err := o.conn.Write(b); err != nil {
+		o.close()
+		return false
+	}
+	o.stats.writes.Add(1)
+	o.stats.bytesOut.Add(uint64(len(b)))
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if cap(b) <= maxOut/4 { // a burst must not keep memory forever
+		o.spare = b
+	}
+	if o.writing = false; len(o.buf) > 0 {
+		o.wakeWriter()
+	}
+	return true
 }
 
 // close closes the connection, and ends the wait for queue space.
@@ -104,9 +124,6 @@ func (o *outbox) close() {
 	o.mu.Unlock()
 	if first {
 		_ = o.conn.Close()
-		select {
-		case o.wake <- struct{}{}:
-		default:
-		}
+		o.wakeWriter()
 	}
 }
