@@ -105,9 +105,9 @@ func (x *inbox) abandon() {
 	}
 }
 
-// send answers one request. It may wait for queue space, since it does not run on the reading goroutine.
+// send answers one request. It may wait for the connection, since it does not run on the reading goroutine.
 func (x *inbox) send(q request, a raft.RPCResponse) {
-	x.in.bytes.Add(-int64(q.size))
+	unanswered := x.in.bytes.Add(-int64(q.size))
 	if a.Error != nil || a.Response == nil {
 		text := "no answer"
 		if a.Error != nil {
@@ -118,8 +118,11 @@ func (x *inbox) send(q request, a raft.RPCResponse) {
 		})
 		return
 	}
-	_ = x.in.out.put(frameDone, x.g.id, q.id, true, func(b []byte) []byte {
-		return appendAnswer(b, a.Response)
-	})
+	fill := func(b []byte) []byte { return appendAnswer(b, a.Response) }
+	if c, ok := q.cmd.(*raft.AppendEntriesRequest); ok && len(c.Entries) > 0 && unanswered == 0 {
+		x.in.out.write(frameDone, x.g.id, q.id, fill) // no other answer could share the write
+		return
+	}
+	_ = x.in.out.put(frameDone, x.g.id, q.id, true, fill)
 	x.g.noteVote(q.cmd, a.Response)
 }

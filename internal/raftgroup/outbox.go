@@ -48,6 +48,13 @@ func (o *outbox) put(
 	return err
 }
 
+// write is put for a caller that may wait for the network. On an idle connection it writes the frame itself.
+func (o *outbox) write(kind byte, group eggs.GroupID, id uint64, fill func([]byte) []byte) {
+	if first, _ := o.add(kind, group, id, true, fill); first {
+		o.flush()
+	}
+}
+
 // add is put without the wake-up. If first is true, the caller has to see to it that the frame is written.
 func (o *outbox) add(
 	kind byte, group eggs.GroupID, id uint64, wait bool, fill func([]byte) []byte,
