@@ -41,6 +41,8 @@ type link struct {
 
 	mu      sync.Mutex
 	out     []byte
+	spare   []byte // the buffer of the last write
+	busy    bool   // a goroutine is about to call write, or in it
 	handed  uint64
 	last    error         // set: nothing is added; close with it when out is written
 	drained chan struct{} // closed when out was taken; nil when nobody waits
@@ -121,13 +123,17 @@ func (l *link) add(h header, prefix []byte, m Message) (start uint64, err error)
 	at := len(l.out)
 	out, err := appendFrame(l.out, h, prefix, m)
 	l.out = out
-	if err == nil && at == 0 {
-		select {
-		case l.kick <- struct{}{}:
-		default:
-		}
+	if err == nil && at == 0 && !l.busy {
+		l.wakeWriter()
 	}
 	return l.handed + uint64(at), err
+}
+
+func (l *link) wakeWriter() {
+	select {
+	case l.kick <- struct{}{}:
+	default:
+	}
 }
 
 // await waits until the buffer has space for a frame. The caller holds l.mu before and after. It fails when the link is
@@ -172,46 +178,52 @@ func (l *link) signal(h header) {
 
 // writeLoop writes the collected frames, all at once, until the link is dead.
 func (l *link) writeLoop() {
-	var spare []byte
 	for {
 		select {
 		case <-l.kick:
 		case <-l.dead:
 			return
 		}
-		for {
-			runtime.Gosched()
-			l.mu.Lock()
-			if l.err != nil { // from here on nothing is handed over: failCalls relies on it
-				l.mu.Unlock()
-				return
-			}
-			buf, last := l.out, l.last
-			l.out = spare[:0]
-			l.handed += uint64(len(buf))
-			if l.drained != nil {
-				close(l.drained)
-				l.drained = nil
-			}
-			l.mu.Unlock()
-			if len(buf) == 0 {
-				spare = buf
-				if last != nil {
-					l.fail(last)
-				}
-				break
-			}
-			l.writing.Store(time.Now().UnixNano())
-			_, err := l.conn.Write(buf)
-			l.writing.Store(0)
-			if err != nil {
-				l.fail(err)
-				return
-			}
-			if spare = buf; cap(buf) > keepBuffer {
-				spare = nil
-			}
+		runtime.Gosched() // goroutines that are ready to run can add their frames first
+		l.mu.Lock()
+		if !l.busy {
+			l.busy = true
+			l.write()
 		}
+		l.mu.Unlock()
+	}
+}
+
+// write writes the collected frames, and wakes writeLoop if more came meanwhile. The caller has set l.busy, and holds
+// l.mu before and after.
+func (l *link) write() {
+	if l.err != nil { // from here on nothing is handed over: failCalls relies on it
+		return
+	}
+	buf, end := l.out, l.last
+	l.out, l.spare = l.spare[:0], nil
+	l.handed += uint64(len(buf))
+	if l.drained != nil {
+		close(l.drained)
+		l.drained = nil
+	}
+	l.mu.Unlock()
+	if len(buf) > 0 {
+		l.writing.Store(time.Now().UnixNano())
+		if _, err := l.conn.Write(buf); err != nil {
+			end = err
+		}
+		l.writing.Store(0)
+	}
+	if end != nil {
+		l.fail(end)
+	}
+	l.mu.Lock()
+	if cap(buf) <= keepBuffer {
+		l.spare = buf
+	}
+	if l.busy = false; len(l.out) > 0 || l.last != nil {
+		l.wakeWriter()
 	}
 }
 
@@ -242,10 +254,7 @@ func (l *link) finish(err error) {
 	}
 	l.add(header{kind: frameGoodbye}, nil, ErrorOf(err))
 	l.last = err
-	select {
-	case l.kick <- struct{}{}:
-	default:
-	}
+	l.wakeWriter()
 }
 
 // refuse sends a goodbye and discards what still comes, for a bounded time, so that the goodbye is not lost in a
