@@ -100,6 +100,7 @@ type serverConn struct {
 	calls  map[uint64]*serverCall // link.mu
 	latest map[Method]time.Time   // when the last request came; link.mu
 	held   int                    // bytes of requests in handlers; link.mu
+	unary  int                    // calls that are not streams; link.mu
 	lastID uint64                 // the reader's
 }
 
@@ -371,11 +372,14 @@ func (sc *serverConn) enter(
 	sc.calls[h.id] = k
 	sc.latest[h.method] = now
 	sc.held += h.size
+	if !stream {
+		sc.unary++
+	}
 	sc.mu.Unlock()
 	return ctx, k
 }
 
-// leave removes a call and sends its answer.
+// leave removes a call and sends its answer. If no other answer could share the write, it writes the answer itself.
 func (sc *serverConn) leave(h header, k *serverCall, m Message, err error, good frameType) {
 	k.cancel()
 	a := header{kind: good, method: h.method, id: h.id}
@@ -383,16 +387,28 @@ func (sc *serverConn) leave(h header, k *serverCall, m Message, err error, good 
 		a.kind, m = frameFailure, ErrorOf(err)
 	}
 	sc.mu.Lock()
+	defer sc.mu.Unlock()
 	delete(sc.calls, h.id)
 	sc.held -= h.size
-	sc.mu.Unlock()
-	sc.answer(sc.ctx, a, m)
+	if k.window == nil {
+		sc.unary--
+	}
+	if k.window == nil && sc.unary == 0 && !sc.busy && len(sc.out) == 0 {
+		sc.busy = true
+		defer sc.write()
+	}
+	sc.addAnswer(sc.ctx, a, m)
 }
 
 // answer adds the last frame of a call. A message that can't be encoded becomes a failure.
 func (sc *serverConn) answer(ctx context.Context, h header, m Message) error {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
+	return sc.addAnswer(ctx, h, m)
+}
+
+// addAnswer is answer for a caller that holds link.mu.
+func (sc *serverConn) addAnswer(ctx context.Context, h header, m Message) error {
 	if err := sc.await(ctx); err != nil {
 		return err
 	}
