@@ -142,6 +142,7 @@ type apply struct {
 
 	verb        int          // its index
 	constructed eggs.InodeID // the file that this request constructed last
+	counted     eggs.InodeID // the constructed file, once countBlocks has seen it
 	choices     int          // how many InitiateSpan verbs came before
 	seen        *wire.Result // what a refused CDC verb saw
 
@@ -179,7 +180,7 @@ func (a *apply) run() *wire.ShardReply {
 // start reads the state, sets the group's time from the leader's clock, and ends sessions that are due. It is repeated
 // after a rollback.
 func (a *apply) start() {
-	a.constructed, a.choices, a.purged, a.risks = 0, 0, nil, nil
+	a.constructed, a.counted, a.choices, a.purged, a.risks = 0, 0, 0, nil, nil
 	a.dirs.reset(tableDirectory)
 	a.files.reset(tableFile)
 	a.transient.reset(tableTransient)

@@ -2,6 +2,7 @@ package raftshard
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
@@ -315,11 +316,17 @@ func blockSize(l *wire.Location) uint32 { return l.Stripes * l.CellSize }
 
 // countBlocks adds or removes a file's blocks in the index of disks, which repair reads.
 func (a *apply) countBlocks(file eggs.InodeID, blocks []*wire.Block, add bool) {
-	for _, b := range blocks {
+	fresh := file == a.constructed && file != a.counted // the index has no key of the file yet
+	if fresh {
+		a.counted = file
+	}
+	for i, b := range blocks {
 		k := key2(tableDisk, b.Disk, file)
 		var n uint32
-		if v, ok := a.tx.Get(k); ok && len(v) == 4 {
-			n = binary.BigEndian.Uint32(v)
+		if !fresh || slices.ContainsFunc(blocks[:i], func(c *wire.Block) bool { return c.Disk == b.Disk }) {
+			if v, ok := a.tx.Get(k); ok && len(v) == 4 {
+				n = binary.BigEndian.Uint32(v)
+			}
 		}
 		if add {
 			n++
