@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"eggsfs/eggs"
@@ -108,7 +107,7 @@ func (o *Options) fill() {
 // package comment has the formats.
 type Log struct {
 	path    string
-	store   *raftboltdb.BoltStore
+	store   logFile
 	journal *journal
 	options Options
 	log     *slog.Logger
@@ -225,7 +224,7 @@ func (l *Log) create() error {
 	}
 	h := fileHead{first: 1, next: 1, journal: l.journal.id, frame: 1}
 	l.newJournal()
-	err := l.guard(func() error { return l.store.StoreLogs(withHead(nil, h)) })
+	err := l.guard(func() error { return l.store.put(withHead(nil, h)) })
 	err = errors.Join(err, l.store.Close())
 	if err == nil {
 		err = os.Rename(fresh, l.path)
@@ -241,11 +240,7 @@ func (l *Log) create() error {
 
 func (l *Log) open(path string) error {
 	err := l.guard(func() (err error) {
-		l.store, err = raftboltdb.New(raftboltdb.Options{
-			Path:        path,
-			NoSync:      l.options.NoSync,
-			BoltOptions: boltOptions(),
-		})
+		l.store, err = openLogFile(path, l.options.NoSync)
 		return err
 	})
 	if err != nil {
