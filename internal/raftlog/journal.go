@@ -44,6 +44,8 @@ type segment struct {
 	size   int64
 	number uint64 // numbers order the segments
 	start  uint64 // number of its first frame
+
+	direct, directTried bool // see writePages
 }
 
 // journal is an append-only file, in segments. Each commit is written to it first. The package comment has
@@ -139,7 +141,7 @@ func (j *journal) syncDir(dir string) error {
 }
 
 func (j *journal) writeHeader(s *segment) error {
-	if _, err := s.file.WriteAt(segmentHeader(j.id, s), 0); err != nil {
+	if err := s.writePages(append(j.buffer(journalPage), segmentHeader(j.id, s)...), 0); err != nil {
 		return err
 	}
 	return j.sync(s)
@@ -159,8 +161,8 @@ func (j *journal) append(f *journalFrame) error {
 
 func (j *journal) write(f *journalFrame) error {
 	s := j.last()
-	j.buf = f.encode(j.buf[:0], j.id)
-	if _, err := s.file.WriteAt(j.buf, j.pos); err != nil {
+	j.buf = f.encode(j.buffer(f.encodedSize()), j.id)
+	if err := s.writePages(j.buf, j.pos); err != nil {
 		return err
 	}
 	if err := j.sync(s); err != nil {
