@@ -161,18 +161,18 @@ fuzz: ## fuzz the network decoders, a minute each
 	@for t in $$(grep -rhoE 'func (Fuzz[A-Za-z]+)' wire --include=*_test.go | cut -d' ' -f2); do \
 	  $(GO) test ./wire -run xxx -fuzz "^$$t$$" -fuzztime 60s || exit 1; done
 
-bench: build ## run the benchmarks against their targets; prints a table, writes bin/bench.json (12 minutes; BENCH_SHORT=1: 4)
+bench: build ## run the benchmarks against their targets; prints a table, writes bin/bench.json (20 minutes; BENCH_SHORT=1: 5)
 	@tools/needs.sh fusermount3 ip git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench
 
 bench-large: build ## 1,000,000 files against 10,000: create rate, memory of the servers (15 minutes)
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --million
 
-bench-peers: build ## compare a mount with go-fuse loopback, SeaweedFS and JuiceFS (15 minutes; the first time builds both)
+bench-peers: build ## compare a mount with go-fuse loopback, SeaweedFS and JuiceFS (25 minutes; needs weed, juicefs, redis-server)
 	@tools/needs.sh fusermount3 git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --peers
 
-bench-s3: build ## compare eggss3 with versitygw over a folder and SeaweedFS's gateway (8 minutes; the first time builds both)
+bench-s3: build ## compare eggss3 with versitygw over a folder and SeaweedFS's gateway (10 minutes; needs versitygw, weed)
 	@$(GO) build -C $(S3) -o $(abspath $(BIN))/ ./s3load
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts s3
 

@@ -2,8 +2,8 @@
 // prints a table with every target and whether it was met. `make bench`, `make bench-large` and `make bench-peers` run
 // it.
 //
-// Rates are taken by `eggs bench`, as a process of its own, whatever the file system. Jobs are the commands that people
-// use, such as tar and git. CPU is that of all servers, the mount and this process together. Short measurements are
-// repeated, and the table shows the median. A measurement that fails becomes a row that says why, and the others go on.
-// All processes end with the run, and their data is removed.
+// Rates are taken by `eggs bench`, as a process of its own, whatever the file system; those of data sets by this
+// process. Jobs are the commands that people use, such as tar and git. CPU is that of all servers, the mount and this
+// process together. Short measurements are repeated, and the table shows the median. A measurement that fails becomes a
+// row that says why, and the others go on. All processes end with the run, and their data is removed.
 package main

@@ -29,13 +29,13 @@ type running struct {
 // hosts lists the file systems in the order in which they are measured. Loopback's usual timeouts let the kernel
 // answer for a second without asking.
 func (e *env) hosts() []host {
-	all, few := []string{"mount", "list", "jobs", "large"}, []string{"mount", "jobs", "large"}
+	all, few := []string{"mount", "list", "jobs", "dataset", "large"}, []string{"mount", "jobs", "large"}
 	return []host{
 		{"library", "library", "", []string{"list", "large"}, e.eggsLibrary},
 		{"mount", "mount", "", all, e.eggsMount("mount", "mount:")},
 		{
 			"behind", "mount, write-behind", "timed until everything is durable",
-			[]string{"mount", "jobs"},
+			[]string{"mount", "jobs", "dataset"},
 			e.eggsMount("behind", "mount, write-behind:", "--write-behind"),
 		},
 		{"loopback", "loopback", "", few, e.loopback("loopback", "loopback:", time.Second)},
@@ -45,21 +45,24 @@ func (e *env) hosts() []host {
 			e.loopback("loopback0", "loopback, time-outs 0:", 0),
 		},
 		{"plain", "plain folder", "", few, e.plain},
-		{"seaweedfs", "SeaweedFS", seaweed.version + ", two copies, nothing synced", all, e.seaweed},
-		{"juicefs", "JuiceFS", juice.version + ", one copy, Redis synced each second", all, e.juice},
+		{"seaweedfs", "SeaweedFS", "two copies, nothing synced", all, e.seaweed},
+		{"juicefs", "JuiceFS", "one copy, Redis synced each second", all, e.juice},
 	}
+}
+
+// compares reports whether a part is measured on a system. Unless systems were chosen, dataset includes the peers.
+func (e *env) compares(part, system string) bool {
+	peer := system == "seaweedfs" || system == "juicefs"
+	return slices.Contains(e.systems, system) || part == "dataset" && peer && !e.chosen
 }
 
 // compare measures a part on each host that was asked for. One runs at a time, and has no files from before.
 func (e *env) compare(ctx context.Context, name, title string, f func(context.Context, string, *running) error) {
 	for _, h := range e.hosts() {
-		asked := e.wants(name) && slices.Contains(e.systems, h.system)
-		if !asked || !slices.Contains(h.parts, name) || ctx.Err() != nil {
+		if !e.wants(name) || !e.compares(name, h.system) || !slices.Contains(h.parts, name) || ctx.Err() != nil {
 			continue
 		}
-		if line := "- " + h.label + ": " + h.about; h.about != "" && !slices.Contains(e.rep.Machine, line) {
-			e.rep.Machine = append(e.rep.Machine, line)
-		}
+		e.rep.describe(h.label, h.about)
 		syscall.Sync() // what the one before has written is not this one's load
 		r, err := h.start(ctx)
 		if err == nil {

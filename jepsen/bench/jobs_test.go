@@ -108,11 +108,50 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// TestProgramRefused: a peer that cannot be built is not tried again for each part.
-func TestProgramRefused(t *testing.T) {
-	why := errors.New("no such version")
-	e := &env{bin: t.TempDir(), refused: map[string]error{juice.name: why}}
-	if _, err := e.program(t.Context(), juice); !errors.Is(err, why) {
-		t.Error(err)
+// TestMissingPeer: a program is taken from its variable or from PATH, and a missing one becomes a row that says so.
+func TestMissingPeer(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	t.Setenv("BENCH_WEED", "")
+	t.Setenv("BENCH_JUICEFS", filepath.Join(dir, "none"))
+	e := &env{rep: &Report{}}
+	for _, h := range e.hosts() {
+		want := map[string]string{"seaweedfs": "weed is not installed", "juicefs": "BENCH_JUICEFS: "}[h.system]
+		if want == "" {
+			continue
+		}
+		if _, err := h.start(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", h.system, err, want)
+		}
+		if !e.compares("dataset", h.system) || e.compares("jobs", h.system) {
+			t.Errorf("by default %s is compared for data sets, and only for them", h.system)
+		}
+	}
+	weed := filepath.Join(dir, "weed")
+	require.NoError(t, os.WriteFile(weed, nil, 0o755))
+	t.Setenv("BENCH_JUICEFS", weed)
+	for _, name := range []string{"weed", "juicefs"} {
+		if path, err := findProgram(name); path != weed || err != nil {
+			t.Errorf("%s: %q, %v", name, path, err)
+		}
+	}
+}
+
+// TestDatasetFiles: each size gets its rows, and a file system that returns other bytes gets no rate.
+func TestDatasetFiles(t *testing.T) {
+	e := &env{rep: &Report{}, dir: t.TempDir(), short: true, trials: 1, begin: time.Now()}
+	s := system{name: "plain", dir: e.dir, pids: func() []int { return nil }}
+	e.datasetFiles(t.Context(), "p", s, fileSets[0], 8, func() error { return nil })
+	e.datasetFiles(t.Context(), "p", s, fileSets[0], 1, func() error {
+		paths, err := filepath.Glob(filepath.Join(e.dir, "20k.1.*", "0", "3.jpg"))
+		return errors.Join(err, os.WriteFile(paths[0], make([]byte, fileSets[0].size), 0o644))
+	})
+	for key, failed := range map[string]string{
+		"plain.20k.8.put": "", "plain.20k.8.get": "", "plain.20k.1.get": "other bytes",
+	} {
+		row := e.rep.find(key)
+		if row == nil || !strings.Contains(row.Failed, failed) || (failed == "") != (len(row.Values) == 1) {
+			t.Errorf("%s: %+v", key, row)
+		}
 	}
 }

@@ -24,12 +24,15 @@ const usage = `bench [flags]: measures EggsFS on this machine and prints a table
   --json FILE    the same as JSON (default: bench.json in --bin)
   --short        a fraction of the work (BENCH_SHORT=1)
   --trials N     trials of what is short; the median is shown (BENCH_TRIALS, default 3, with --short 1)
-  --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,list,jobs,large,slow,failover,
+  --parts LIST   only these (BENCH_PARTS): start,idle,library,metrics,mount,list,jobs,dataset,large,slow,failover,
                  and on request s3, whose systems are eggss3, versitygw and seaweeds3
-  --systems LIST the file systems that mount, list, jobs and large compare (BENCH_SYSTEMS):
-                 library,mount,behind,loopback,plain, and on request seaweedfs,juicefs
-  --peers        the same as --parts mount,list,jobs,large --systems mount,behind,loopback,seaweedfs,juicefs
+  --systems LIST the file systems that mount, list, jobs, dataset and large compare (BENCH_SYSTEMS):
+                 library,mount,behind,loopback,plain, and seaweedfs,juicefs (by default only for dataset)
+  --peers        the same as --parts mount,list,jobs,dataset,large --systems mount,behind,loopback,seaweedfs,juicefs
   --million      instead: 1,000,000 files (BENCH_FILES) against 10,000
+
+weed, juicefs, redis-server and versitygw are taken from PATH, or from BENCH_WEED, BENCH_JUICEFS, BENCH_REDIS_SERVER
+and BENCH_VERSITYGW. If one is missing, its row says so.
 
 Exit codes: 0 measured (targets may be missed), 1 could not run, or interrupted, 2 usage.
 `
@@ -42,12 +45,12 @@ type env struct {
 	trials   int
 	parts    []string
 	systems  []string // that are compared
+	chosen   bool     // systems is not the default
 	rep      *Report
 	dirNames int      // names given to workers' directories so far
 	undo     []func() // what Close does, last first
 	begin    time.Time
-	made     *source          // what the jobs copy, once it is made
-	refused  map[string]error // why a peer cannot be built
+	made     *source // what the jobs copy, once it is made
 }
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -89,9 +92,7 @@ func run(args []string) int {
 	if *out == "" {
 		*out = filepath.Join(*bin, "bench.json")
 	}
-	e := &env{
-		bin: *bin, short: *short, trials: *trials, rep: &Report{}, begin: time.Now(), refused: map[string]error{},
-	}
+	e := &env{bin: *bin, short: *short, trials: *trials, rep: &Report{}, begin: time.Now()}
 	if err := e.choose(*parts, *systems, *peers); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 2
@@ -115,17 +116,19 @@ func run(args []string) int {
 
 // choose notes which parts and systems are measured. Both are lists of names, "" for the usual ones.
 func (e *env) choose(parts, systems string, peers bool) error {
-	all := []string{"start", "idle", "library", "metrics", "mount", "list", "jobs", "large", "slow", "failover"}
+	all := []string{
+		"start", "idle", "library", "metrics", "mount", "list", "jobs", "dataset", "large", "slow", "failover",
+	}
 	e.parts, e.systems = slices.Clone(all), []string{"library", "mount", "behind", "loopback", "plain"}
 	if peers {
-		e.parts = []string{"mount", "list", "jobs", "large"}
+		e.parts = []string{"mount", "list", "jobs", "dataset", "large"}
 		e.systems = []string{"mount", "behind", "loopback", "seaweedfs", "juicefs"}
 	}
 	if parts != "" {
 		e.parts = strings.Split(parts, ",")
 	}
 	if systems != "" {
-		e.systems = strings.Split(systems, ",")
+		e.systems, e.chosen = strings.Split(systems, ","), true
 	}
 	all = append(all, "s3") // it needs programs that `make bench` does not build
 	for _, name := range e.parts {
@@ -179,6 +182,7 @@ func (e *env) all(ctx context.Context) {
 	e.compare(ctx, "list", "Directories of 10,000 entries; cold lookups", e.lists)
 	files := thousands(int64(e.treeDirs() * treeFiles))
 	e.compare(ctx, "jobs", "What people do all day: "+files+" small files", e.jobs)
+	e.compare(ctx, "dataset", "Data sets", e.dataset)
 	e.compare(ctx, "large", fmt.Sprintf("Large files, %d MiB in all", e.largeSum()), e.large)
 	e.part(ctx, "slow", "Slow disks", e.slowDisk)
 	e.part(ctx, "s3", "S3", e.s3)

@@ -1,89 +1,45 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
-const buildLimit = 30 * time.Minute
-
-// peer is another file system that the Go module proxy has.
-type peer struct {
-	name, module, version string
-	pkg                   string // its program
-	tags                  string // of the build
-	cgo                   string // "1" if it needs a C compiler
-}
-
-var (
-	seaweed = peer{
-		name: "weed", module: "github.com/seaweedfs/seaweedfs", version: "v0.0.0-20261109003541-7506e5f91cd6",
-		pkg: "./weed", cgo: "0",
-	}
-	// Without the stores that are not needed, the build takes minutes less.
-	juice = peer{
-		name: "juicefs", module: "github.com/juicedata/juicefs", version: "v1.4.1", pkg: ".", cgo: "1",
-		tags: "nogateway,nowebdav,nocos,nobos,nohdfs,noibmcos,noobs,nooss,noqingstor,nosftp,noswift,noazure,nogs," +
-			"noufile,nob2,nonfs,nodragonfly,nosqlite,nomysql,nopg,notikv,nobadger,noetcd,nocifs,nostorj,noqiniu," +
-			"notos,noks3",
-	}
-)
-
-// program returns the path of p's program. It is built once, into a directory beside the binaries of EggsFS.
-func (e *env) program(ctx context.Context, p peer) (string, error) {
-	if err := e.refused[p.name]; err != nil {
-		return "", err
-	}
-	path, err := filepath.Abs(filepath.Join(e.bin, "peers", p.name+"-"+p.version))
-	if err != nil {
-		return "", err
-	}
-	if _, err := os.Stat(path); err == nil {
+// findProgram returns the path of a program of another file system: the value of the variable BENCH_ and its name, such
+// as BENCH_WEED, or else from PATH.
+func findProgram(name string) (string, error) {
+	variable := "BENCH_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+	value := os.Getenv(variable)
+	path, err := exec.LookPath(cmp.Or(value, name))
+	switch {
+	case err == nil:
 		return path, nil
+	case value != "":
+		return "", fmt.Errorf("%s: %w", variable, err)
 	}
-	e.progressf("build of %s@%s; minutes", p.module, p.version)
-	if err := e.build(ctx, p, path); err != nil {
-		e.refused[p.name] = err
-		return "", err
-	}
-	return path, nil
+	return "", fmt.Errorf("%s is not installed: add it to PATH, or set %s", name, variable)
 }
 
-// build gets the source from the module proxy and builds it where it is, as the main module: `go install` refuses
-// modules that replace others.
-func (e *env) build(ctx context.Context, p peer, path string) error {
-	ctx, cancel := context.WithTimeout(ctx, buildLimit)
-	defer cancel()
-	run := func(args ...string) ([]byte, error) {
-		cmd := exec.CommandContext(ctx, "go", args...)
-		cmd.Dir, cmd.WaitDelay, cmd.Env = e.dir, stopLimit, append(os.Environ(), "CGO_ENABLED="+p.cgo)
-		out, err := cmd.Output()
-		if err != nil {
-			if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-				out = append(out, exit.Stderr...)
-			}
-			err = fmt.Errorf("go %s %s: %w: %s", args[0], p.module, err, last(string(out), 300))
-		}
-		return out, err
-	}
-	out, err := run("mod", "download", "-json", p.module+"@"+p.version)
+// program is findProgram, and adds the program's version to the head of the report. flag makes it print that.
+func (e *env) program(ctx context.Context, name, flag string) (string, error) {
+	path, err := findProgram(name)
 	if err != nil {
-		return err
+		return "", err
 	}
-	var got struct{ Dir string }
-	if err := json.Unmarshal(out, &got); err != nil {
-		return fmt.Errorf("go mod download %s: %w", p.module, err)
+	out, _, err := command(ctx, []string{path, flag})
+	first, _, _ := strings.Cut(string(out), "\n")
+	if err == nil {
+		e.rep.describe(name, strings.Join(strings.Fields(first), " "))
 	}
-	_, err = run("build", "-C", got.Dir, "-tags", p.tags, "-o", path, p.pkg)
-	return err
+	return path, err
 }
 
 // group is the servers of another file system, and the directory with all that they write.
@@ -144,7 +100,7 @@ func (g *group) end() {
 // seaweed starts a master, two volume servers with two copies of everything, and a filer. None of them may report to
 // its makers.
 func (e *env) seaweed(ctx context.Context) (r *running, err error) {
-	weed, err := e.program(ctx, seaweed)
+	weed, err := e.program(ctx, "weed", "version")
 	if err != nil {
 		return nil, err
 	}
@@ -174,9 +130,8 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 		if err := os.MkdirAll(fmt.Sprintf("%s/vol%d", g.dir, i), 0o755); err != nil {
 			return nil, err
 		}
-		args = append(
-			args, "-ip=127.0.0.1", fmt.Sprintf("-port=%d", ports[i]), fmt.Sprintf("-port.grpc=%d", ports[i]+10_000),
-		)
+		args = append(args, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", fmt.Sprintf("-port=%d", ports[i]),
+			fmt.Sprintf("-port.grpc=%d", ports[i]+10_000))
 		if err := g.serve(at(i), weed, args...); err != nil {
 			return nil, err
 		}
@@ -201,13 +156,13 @@ func (e *env) seaweed(ctx context.Context) (r *running, err error) {
 
 // juice starts Redis with its log synced each second, and keeps data in a directory.
 func (e *env) juice(ctx context.Context) (r *running, err error) {
-	program, err := e.program(ctx, juice)
+	program, err := e.program(ctx, "juicefs", "--version")
 	if err != nil {
 		return nil, err
 	}
-	redis, err := exec.LookPath("redis-server")
+	redis, err := findProgram("redis-server")
 	if err != nil {
-		return nil, fmt.Errorf("it needs redis-server (Debian: redis-server): %w", err)
+		return nil, err
 	}
 	ports, err := freePorts(2)
 	if err != nil {
@@ -229,14 +184,14 @@ func (e *env) juice(ctx context.Context) (r *running, err error) {
 		return nil, err
 	}
 	meta := "redis://" + addr + "/1"
-	format := []string{"format", "--storage", "file", "--bucket", g.dir + "/data/", meta, "bench"}
+	format := []string{"--no-agent", "format", "--storage", "file", "--bucket", g.dir + "/data/", meta, "bench"}
 	if out, err := exec.CommandContext(ctx, program, format...).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("juicefs format: %w: %s", err, last(string(out), 300))
 	}
 	return &running{end: g.end, mount: func() (system, func(), error) {
 		return g.mount(program, func(dir, cache string) []string {
 			return []string{
-				"mount", "--no-usage-report", "--no-agent", "--metrics", fmt.Sprintf("127.0.0.1:%d", ports[1]),
+				"--no-agent", "mount", "--no-usage-report", "--metrics", fmt.Sprintf("127.0.0.1:%d", ports[1]),
 				"--cache-dir", cache, meta, dir,
 			}
 		})

@@ -50,6 +50,13 @@ func (r *Report) add(row Row) *Row {
 	return &row
 }
 
+// describe adds a line about a system to the head of the report, once.
+func (r *Report) describe(name, text string) {
+	if line := "- " + name + ": " + text; text != "" && !slices.Contains(r.Machine, line) {
+		r.Machine = append(r.Machine, line)
+	}
+}
+
 // fail appends a row that says why a measurement failed.
 func (r *Report) fail(part, what, key string, err error) {
 	r.add(Row{Part: part, What: what, Key: key, Failed: strings.Join(strings.Fields(err.Error()), " ")})

@@ -20,11 +20,6 @@ const (
 	s3Large   = 64 << 20
 )
 
-// versity is the gateway that eggss3 is made with. It keeps objects in a directory.
-var versity = peer{
-	name: "versitygw", module: "github.com/versity/versitygw", version: "v1.8.0", pkg: "./cmd/versitygw", cgo: "0",
-}
-
 // gateway is a server that speaks S3.
 type gateway struct {
 	system
@@ -94,11 +89,18 @@ func (e *env) s3Rates(ctx context.Context, s *gateway, part string) {
 			},
 		})
 	}
+	measure(job{
+		variant: "110k.8", label: "110 KB, 8 callers", trials: e.trials, only: []string{"put", "get", "reget"},
+		names: map[string]string{"get": "cold get, 110 KB, 8 callers", "reget": "warm get, 110 KB, 8 callers"},
+		args:  []string{"--cold", "--callers", "8", "--count", strconv.Itoa(pick(e, 800, 80)), "--size", "110000"},
+	})
 	for _, callers := range []int{1, 4} {
+		label := "64 MiB, " + plural(callers, "caller")
 		measure(job{
-			variant: fmt.Sprintf("64m.%d", callers), label: "64 MiB, " + plural(callers, "caller"), trials: e.trials,
-			only: []string{"write", "read"}, args: []string{
-				"--callers", strconv.Itoa(callers), "--count", strconv.Itoa(pick(e, 16, 4)),
+			variant: fmt.Sprintf("64m.%d", callers), label: label, trials: e.trials,
+			names: map[string]string{"read": "cold read, " + label, "reread": "warm read, " + label},
+			only:  []string{"write", "read", "reread"}, args: []string{
+				"--cold", "--callers", strconv.Itoa(callers), "--count", strconv.Itoa(pick(e, 16, 4)),
 				"--size", strconv.Itoa(s3Large),
 			},
 		})
@@ -163,7 +165,7 @@ func (e *env) eggsS3(ctx context.Context) (*gateway, error) {
 
 // versityS3 starts versitygw over a directory.
 func (e *env) versityS3(ctx context.Context) (*gateway, error) {
-	program, err := e.program(ctx, versity)
+	program, err := e.program(ctx, "versitygw", "--version")
 	if err != nil {
 		return nil, err
 	}
@@ -189,11 +191,11 @@ func (e *env) versityS3(ctx context.Context) (*gateway, error) {
 
 // seaweedS3 starts SeaweedFS with its gateway.
 func (e *env) seaweedS3(ctx context.Context) (*gateway, error) {
-	r, err := e.seaweed(ctx)
+	weed, err := findProgram("weed")
 	if err != nil {
 		return nil, err
 	}
-	weed, err := e.program(ctx, seaweed)
+	r, err := e.seaweed(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +212,7 @@ func (e *env) seaweedS3(ctx context.Context) (*gateway, error) {
 		number, _ := strconv.Atoi(port)
 		return []string{
 			"s3", "-filer=" + r.filer, "-ip.bind=" + host, "-port=" + port, fmt.Sprintf("-port.grpc=%d", number+10_000),
-			"-config=" + config, "-localSocket=" + g.dir + "/s3.sock",
+			"-port.iceberg=0", "-config=" + config, "-localSocket=" + g.dir + "/s3.sock",
 		}
 	})
 	if err != nil {

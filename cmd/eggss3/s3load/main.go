@@ -34,6 +34,7 @@ type load struct {
 	count   int
 	limit   time.Duration
 	pids    string
+	cold    bool
 	body    []byte
 	made    atomic.Int64 // objects with numbers below it exist
 }
@@ -52,7 +53,7 @@ func run(ctx context.Context) error {
 	endpoint := flag.String("endpoint", "", "URL of the server")
 	access := flag.String("access", "", "access key")
 	secret := flag.String("secret", "", "secret key")
-	only := flag.String("only", "put,get", "some of put, get, write, read, list, in this order")
+	only := flag.String("only", "put,get", "some of put, get, reget, write, read, reread, list, in this order")
 	flag.StringVar(&l.bucket, "bucket", "bench", "made if it is missing")
 	flag.StringVar(&l.prefix, "prefix", "t/", "of the keys")
 	flag.IntVar(&l.size, "size", 1024, "bytes of an object")
@@ -60,6 +61,7 @@ func run(ctx context.Context) error {
 	flag.IntVar(&l.count, "count", 1000, "objects at most")
 	flag.DurationVar(&l.limit, "limit", time.Hour, "how long one action takes at most")
 	flag.StringVar(&l.pids, "pids", "", "processes whose CPU counts")
+	flag.BoolVar(&l.cold, "cold", false, "drop the page cache before get and read, but not reget and reread (as root)")
 	flag.Parse()
 	l.c = s3.New(s3.Options{
 		BaseEndpoint: endpoint, Region: "us-east-1", UsePathStyle: true, RetryMaxAttempts: 1,
@@ -88,7 +90,7 @@ func run(ctx context.Context) error {
 // measure does one action until the objects or the time are over.
 func (l *load) measure(ctx context.Context, action string) (result, error) {
 	do := map[string]func(context.Context, int) error{
-		"put": l.put, "write": l.put, "get": l.get, "read": l.get,
+		"put": l.put, "write": l.put, "get": l.get, "reget": l.get, "read": l.get, "reread": l.get,
 	}[action]
 	if action == "list" {
 		return l.list(ctx)
@@ -96,9 +98,15 @@ func (l *load) measure(ctx context.Context, action string) (result, error) {
 	if do == nil {
 		return result{}, errors.New("no such action")
 	}
-	count := l.count
-	if action == "get" || action == "read" {
+	count, writes := l.count, action == "put" || action == "write"
+	if !writes {
 		count = min(count, int(l.made.Load()))
+	}
+	if l.cold && (action == "get" || action == "read") {
+		syscall.Sync() // dirty pages are not dropped
+		if err := os.WriteFile("/proc/sys/vm/drop_caches", []byte("3"), 0o200); err != nil {
+			return result{}, fmt.Errorf("--cold: cannot drop the page cache: %w", err)
+		}
 	}
 	m := newMeter(l.pids)
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -126,10 +134,10 @@ func (l *load) measure(ctx context.Context, action string) (result, error) {
 		return result{}, err
 	}
 	f := m.result(action)
-	if action == "put" || action == "write" {
+	if writes {
 		l.made.Store(int64(f.Count))
 	}
-	if action == "write" || action == "read" { // by MiB
+	if action == "write" || action == "read" || action == "reread" { // by MiB
 		mib := float64(l.size) / (1 << 20)
 		f.Rate, f.CPU = f.Rate*mib, f.CPU/mib
 	}
