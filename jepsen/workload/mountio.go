@@ -22,8 +22,9 @@ import (
 // request is one step of reading or writing a file through a mount.
 type request struct {
 	// Op is begin, rest, close, read or stat; of links lookup, symlink, put, rename or unlink; of files that may change
-	// open, append, lines, content, edit or sync.
+	// open, append, lines, content, edit or sync. With Root, see dataset.
 	Op   string `json:"op"`
+	Root string `json:"root,omitempty"` // the directory that Path and To are in
 	Path string `json:"path"`
 	Name string `json:"name"`
 	Size int    `json:"size"`
@@ -43,8 +44,9 @@ type answer struct {
 	Size  int64  `json:"size,omitempty"`
 	Sum   uint64 `json:"sum,omitempty"`
 
-	Absent bool   `json:"absent,omitempty"` // the directory is not there, as when nothing is mounted
-	Target string `json:"target,omitempty"` // of a symlink
+	Absent bool     `json:"absent,omitempty"` // the directory is not there, as when nothing is mounted
+	Target string   `json:"target,omitempty"` // of a symlink
+	Names  []string `json:"names,omitempty"`  // of a directory
 
 	Lines   []uint64 `json:"lines,omitempty"`
 	Damage  string   `json:"damage,omitempty"`  // of the lines
@@ -82,6 +84,9 @@ func ServeMount(in io.Reader, out io.Writer) error {
 }
 
 func (q *request) serve(file **os.File, a *answer) (err error) {
+	if q.Root != "" {
+		return q.dataset(file, a)
+	}
 	switch q.Op {
 	case "begin":
 		if *file, err = os.OpenFile(q.Path, os.O_WRONLY|os.O_CREATE, 0o644); err != nil {

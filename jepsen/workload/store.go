@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc64"
-	"io"
 	"math/rand/v2"
 	"sync"
 
@@ -109,15 +108,8 @@ func openName(ctx context.Context, c *client.Client, dir eggs.InodeID, name stri
 // read reads a whole file through the library.
 func (s *store) read(e *Env, c *client.Client, p int, op string, f written) {
 	_ = e.record(history.Event{Workload: s.name, Process: p, Op: op, Name: f.name},
-		func(ctx context.Context, ev *history.Event) error {
-			r, err := openName(ctx, c, s.dirs[f.dir], f.name)
-			if err != nil {
-				return err
-			}
-			defer r.Close()
-			h := crc64.New(table)
-			ev.Size, err = io.Copy(h, io.NewSectionReader(r, 0, 1<<40))
-			ev.Sum = h.Sum64()
+		func(ctx context.Context, ev *history.Event) (err error) {
+			ev.Size, ev.Sum, err = readName(ctx, c, s.dirs[f.dir], f.name)
 			return err
 		})
 }

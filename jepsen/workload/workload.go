@@ -55,7 +55,7 @@ type Env struct {
 	Releasing []sync.RWMutex
 	// StartGateway starts an S3 gateway whose buckets are the directories in the root. It runs until the run ends.
 	StartGateway func(ctx context.Context) (S3, error)
-	// Faults are the run's faults as the checkers of Sharing need them. They are set before Final.
+	// Faults are the run's faults as the checkers need them. They are set before Final.
 	Faults []history.Event
 
 	token atomic.Uint64
@@ -82,8 +82,8 @@ func All() []Workload {
 	}
 }
 
-// Known are the workloads of All and of Sharing.
-func Known() []Workload { return append(All(), Sharing()...) }
+// Known are the workloads of All, datasets, and those of Sharing.
+func Known() []Workload { return append(append(All(), &datasets{}), Sharing()...) }
 
 // Shares reports whether a workload is one of Sharing.
 func Shares(name string) bool {
@@ -102,6 +102,7 @@ var About = map[string]string{
 	"undelete": "files removed and brought back: gone, and there again with all their bytes",
 	"replicas": "state hashes of replicas at the same entry are the same",
 	"changes":  "files that mounts append to and change in place: no line lost or torn, each version whole",
+	"datasets": "runs of files of 16 KiB to 4 MiB are written, read, moved and removed: none lost or torn",
 
 	"sqlite":   "SQLite transfers and integrity checks on every mount: no commit lost, no damage",
 	"wal":      "the same in WAL mode",
