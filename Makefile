@@ -26,7 +26,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
 .PHONY: help build cluster test test-full test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
-.PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing programs-sharing soak
+.PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing jepsen-datasets programs-sharing soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
 .PHONY: bench bench-large bench-peers bench-s3 mutants proto needs clean
@@ -208,6 +208,11 @@ jepsen-sharing: build ## programs share files between three mounts under faults;
 	@$(NEEDS_SHARING)
 	@$(BIN)/eggsjepsen run --nodes 3 --time 90s --pace 500ms --workload sharing --nemesis sharing --one-write-behind --brief \
 	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/sharing $(JEPSEN)
+
+jepsen-datasets: build ## files of 16 KiB to 4 MiB under power loss, rot and full disks; SEEDS (30), JOBS (4) at once (15 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --pace 600ms --workload datasets --nemesis datasets --one-write-behind \
+	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/datasets $(JEPSEN)
 
 alerts: build ## inject the fault behind each alert, and check which alerts fire (4 minutes, as root)
 	@tools/needs.sh fusermount3 ip promtool

@@ -7,6 +7,7 @@
 //	cluster   nodes, mounts, an S3 gateway and the eggs command, as processes
 //	netns     a network for the nodes, with partitions and slow, lossy links
 //	lossy     a file system below the nodes' data, which fails and loses what was not synced
+//	ondisk    the blocks on the nodes' disks, in files and in segments
 //	nemesis   the faults, among them mistakes of an operator, and their seeded schedule
 //	workload  what clients do meanwhile
 //	history   the record of their operations
@@ -20,6 +21,9 @@
 // (workload/prune.go). Their histories include the faults, because what a program may see depends on them: only a mount
 // that has ended, or was silent for 30 s, may lose a lock or fail an operation (check/faults.go). `make jepsen-sharing`
 // runs them under faults, `make programs-sharing` without.
+//
+// The workload datasets has the file sizes of training data, 16 KiB to 4 MiB. `make jepsen-datasets` runs it under the
+// faults that matter to blocks and to pending uploads.
 //
 // Package bench measures speed with the same clusters.
 //

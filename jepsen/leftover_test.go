@@ -2,10 +2,6 @@ package jepsen
 
 import (
 	"encoding/json"
-	"errors"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,29 +11,16 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/testing/require"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/ondisk"
 	"eggsfs/wire"
 )
 
-// blocksBelow returns the files of blocks below a folder.
-func blocksBelow(t *testing.T, folder string) (paths []string) {
+// blocksBelow returns the blocks below a folder.
+func blocksBelow(t *testing.T, folder string) []ondisk.Block {
 	t.Helper()
-	require.NoError(t, filepath.WalkDir(folder, func(path string, d os.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() && isBlock(path) {
-			paths = append(paths, path)
-		}
-		if errors.Is(err, fs.ErrNotExist) { // the collector was faster, or the node was refused and has no disks
-			return nil
-		}
-		return err
-	}))
-	return paths
-}
-
-// isBlock reports whether a file is a block, whose name is 16 hexadecimal digits.
-func isBlock(path string) bool {
-	name := filepath.Base(path)
-	name = strings.TrimSuffix(name, filepath.Ext(name))
-	return len(name) == 16 && strings.Trim(name, "0123456789abcdef") == ""
+	blocks, err := ondisk.Dir{Path: folder}.Blocks()
+	require.NoError(t, err)
+	return blocks
 }
 
 // transientFile is a line of `eggs transient-files`.

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -22,6 +21,7 @@ import (
 	"eggsfs/internal/testing/seed"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/ondisk"
 	"eggsfs/wire"
 )
 
@@ -223,47 +223,33 @@ func spansOfFile(t *testing.T, l *client.Client, id eggs.InodeID) (spans [][]*wi
 func flipOneBlockOfEach(t *testing.T, c *cluster.Cluster, spans [][]*wire.Block) (undo func()) {
 	t.Helper()
 	rnd := seed.Rand(t, 0)
-	files := map[string]string{}
+	var flips []func() error
+	chosen := map[eggs.BlockID]bool{}
+	for _, blocks := range spans {
+		chosen[eggs.BlockID(blocks[rnd.IntN(len(blocks))].Id)] = false
+	}
 	for _, n := range c.Nodes() {
-		for _, path := range blocksBelow(t, n.Data+"/blocks") {
-			files[strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))] = path
+		for _, b := range blocksBelow(t, n.Data) {
+			if _, ok := chosen[b.ID]; !ok {
+				continue
+			}
+			chosen[b.ID] = true
+			bit := 8*b.Offset + rnd.Int64N(8*b.Size)
+			flip := func() error { return ondisk.Dir{Path: n.Data}.FlipBit(b.Path, bit) }
+			require.NoError(t, flip())
+			flips = append(flips, flip)
 		}
 	}
-	type flipped struct {
-		path string
-		at   int64
-		mask byte
-	}
-	var all []flipped
-	for _, blocks := range spans {
-		b := blocks[rnd.IntN(len(blocks))]
-		path := files[eggs.BlockID(b.Id).String()]
-		st, err := os.Stat(path)
-		require.NoError(t, err)
-		f := flipped{path, rnd.Int64N(st.Size()), byte(1) << rnd.IntN(8)}
-		require.NoError(t, flip(f.path, f.at, f.mask))
-		all = append(all, f)
+	for id, found := range chosen {
+		if !found {
+			t.Fatalf("block %s is on no disk", id)
+		}
 	}
 	return func() {
-		for _, f := range all {
-			if err := flip(f.path, f.at, f.mask); !os.IsNotExist(err) { // else the block was rebuilt elsewhere
+		for _, flip := range flips {
+			if err := flip(); !os.IsNotExist(err) { // else the block was rebuilt elsewhere
 				require.NoError(t, err)
 			}
 		}
 	}
-}
-
-func flip(path string, at int64, mask byte) error {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	b := make([]byte, 1)
-	if _, err := f.ReadAt(b, at); err != nil {
-		return err
-	}
-	b[0] ^= mask
-	_, err = f.WriteAt(b, at)
-	return err
 }

@@ -5,7 +5,6 @@ package jepsen
 import (
 	"context"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -33,6 +32,15 @@ func setting(t *testing.T, name string, otherwise int) int {
 	return n
 }
 
+// bytesBelow returns how many bytes of blocks are below a folder.
+func bytesBelow(t *testing.T, folder string) (size int64) {
+	t.Helper()
+	for _, b := range blocksBelow(t, folder) {
+		size += b.Size
+	}
+	return size
+}
+
 // blockBytes returns how many bytes of blocks are on each disk of a cluster.
 func blockBytes(t *testing.T, c *cluster.Cluster) (disks []int64) {
 	t.Helper()
@@ -40,19 +48,7 @@ func blockBytes(t *testing.T, c *cluster.Cluster) (disks []int64) {
 		folders, err := os.ReadDir(filepath.Join(n.Data, "blocks"))
 		require.NoError(t, err)
 		for _, f := range folders {
-			size := int64(0)
-			require.NoError(t, filepath.WalkDir(filepath.Join(n.Data, "blocks", f.Name()),
-				func(path string, d fs.DirEntry, err error) error {
-					if err != nil || !d.Type().IsRegular() || !isBlock(path) {
-						return err
-					}
-					st, err := d.Info()
-					if err == nil {
-						size += st.Size()
-					}
-					return err
-				}))
-			disks = append(disks, size)
+			disks = append(disks, bytesBelow(t, filepath.Join(n.Data, "blocks", f.Name())))
 		}
 	}
 	return disks

@@ -114,12 +114,7 @@ func TestMeasureRepair(t *testing.T) {
 		for _, name := range []string{"01", "02", "03", "04", "05", "06"} {
 			d, folder := aDisk(t, o, c.Node(2), name)
 			disks = append(disks, d)
-			require.NoError(t, filepath.Walk(folder, func(path string, st os.FileInfo, err error) error {
-				if err == nil && st.Mode().IsRegular() && isBlock(path) {
-					size += st.Size()
-				}
-				return nil
-			}))
+			size += bytesBelow(t, folder)
 			if x.wipe {
 				sh(t, "find %s -mindepth 1 -delete", folder)
 			}

@@ -35,6 +35,13 @@ var sharing = []string{
 	"kill-mount", "pause-mount", "cut-mount", "leaders", "kill-leader", "freeze", "pause-mount-long", "cut-mount-long",
 }
 
+// datasets is what "--nemesis datasets" stands for: the faults that matter to blocks and pending uploads. A fault that
+// is listed twice comes twice as often.
+var datasets = []string{
+	"power-all", "power-all", "power-one", "kill-one", "kill-mount", "pause-mount", "pause-one", "disk-late",
+	"disk-stuck", "disk-eio", "disk-full", "blocks-full", "rot-blocks", "unreadable-blocks", "lose-index",
+}
+
 // flags are the flags of the command run.
 type flags struct {
 	o         harness.Options
@@ -63,9 +70,10 @@ Exit codes: 0 all passed, 1 something failed, 2 it could not run.`,
 	l.IntVar(&f.o.Nodes, "nodes", 5, "servers, 1 to 9")
 	l.IntVar(&f.o.Voters, "replicas", 3, "voters of each group, 3 or 5")
 	l.DurationVar(&f.o.Time, "time", 2*time.Minute, "how long clients work under faults")
-	l.StringSliceVar(&f.workloads, "workload", []string{"all"}, "names from list, all (but for sharing), or sharing")
+	l.StringSliceVar(&f.workloads, "workload", []string{"all"},
+		"names from list, all (but for datasets and sharing), or sharing")
 	l.StringSliceVar(&f.nemeses, "nemesis", []string{"mixed"},
-		"names from list, mixed, all (but for long faults and operator mistakes), sharing, operator, or none")
+		"names from list, mixed, all (but for long faults and operator mistakes), sharing, datasets, operator, or none")
 	l.Uint64Var(&f.o.Seed, "seed", 0, "seed of the fault schedule (default: random)")
 	l.StringVar(&f.o.Out, "out", "run/jepsen", "folder of the report")
 	l.StringVar(&f.o.Bin, "bin", "", "folder of the binaries (default: this one's)")
@@ -237,6 +245,8 @@ func (f *flags) fill(out io.Writer) error {
 		case "none":
 		case "sharing":
 			f.o.Nemeses = append(f.o.Nemeses, sharing...)
+		case "datasets":
+			f.o.Nemeses = append(f.o.Nemeses, datasets...)
 		case "mixed", "all", "operator":
 			some := f.possible(n, out)
 			if len(some) == 0 {
@@ -321,8 +331,10 @@ func listCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out := cmd.OutOrStdout()
 			fmt.Fprintln(out, "Workloads:")
-			for _, w := range workload.All() {
-				fmt.Fprintf(out, "  %-18s %s\n", w.Name(), workload.About[w.Name()])
+			for _, w := range workload.Known() {
+				if !workload.Shares(w.Name()) {
+					fmt.Fprintf(out, "  %-18s %s\n", w.Name(), workload.About[w.Name()])
+				}
 			}
 			fmt.Fprintln(out, "\nWorkloads of programs that share files between mounts (the group sharing):")
 			for _, w := range workload.Sharing() {

@@ -11,7 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/jepsen/lossy"
-	"eggsfs/jepsen/nemesis"
+	"eggsfs/jepsen/ondisk"
 	"eggsfs/jepsen/promtool"
 )
 
@@ -129,10 +129,11 @@ var alertFaults = []alertFault{
 				return err
 			}
 			for _, d := range c.disks {
-				blocks, err := nemesis.Blocks("", d)
-				for _, path := range blocks {
-					if strings.HasPrefix(path, "a/") {
-						err = errors.Join(err, d.FlipBit(path, 4*d.Size(path)))
+				dir := ondisk.Dir{Lossy: d}
+				blocks, err := dir.Blocks()
+				for _, b := range blocks {
+					if strings.HasPrefix(b.Path, "a/") {
+						err = errors.Join(err, dir.FlipBit(b.Path, 8*b.Offset+4*b.Size))
 					}
 				}
 				if err != nil {

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"eggsfs/eggs"
-	"eggsfs/jepsen/lossy"
-	"eggsfs/jepsen/nemesis"
 )
 
 const (
@@ -37,7 +35,8 @@ func (r *run) removeAll(ctx context.Context) error {
 	}
 }
 
-// empty removes everything and waits until the nodes' collectors have left nothing, in any shard or on any disk.
+// empty removes everything and waits until the nodes' collectors have left nothing, in any shard or on any disk, and
+// the disks have their space back.
 func (r *run) empty(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, emptyLimit)
 	defer cancel()
@@ -64,25 +63,17 @@ func (r *run) empty(ctx context.Context) error {
 		}
 		out, err := r.cluster.Eggs(ctx, "check", "--count")
 		left := strings.TrimSpace(string(out))
-		files := 0
-		for i, n := range r.cluster.Nodes() {
-			if n.Removed() { // its blocks were rebuilt elsewhere, and nobody erases the old ones
-				continue
+		for _, n := range r.cluster.Nodes() {
+			if !n.Removed() { // the blocks of a removed one were rebuilt elsewhere, and nobody erases the old ones
+				err = errors.Join(err, r.target.Dir(n).CheckEmpty())
 			}
-			var d *lossy.FS
-			if i < len(r.disks) { // a node that joined later has none
-				d = r.disks[i]
-			}
-			paths, berr := nemesis.Blocks(n.Data, d)
-			files, err = files+len(paths), errors.Join(err, berr)
 		}
-		if err == nil && left == want && files == 0 {
+		if err == nil && left == want {
 			_, err = r.cluster.Eggs(ctx, "check")
 			return err
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("left after %s: %q in shards, %d files of blocks on disks (%w)", emptyLimit, left, files,
-				errors.Join(err, ctx.Err()))
+			return fmt.Errorf("left after %s: %q in shards (%w)", emptyLimit, left, errors.Join(err, ctx.Err()))
 		}
 		time.Sleep(time.Second)
 	}

@@ -2,13 +2,16 @@ package harness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"eggsfs/jepsen/cluster"
+	"eggsfs/jepsen/nemesis"
 	"eggsfs/jepsen/workload"
 )
 
@@ -37,6 +40,10 @@ func (r *run) checkFinalState(ctx context.Context) {
 		r.expect("registrations", "none is left", r.noRegistrations(fctx))
 	}
 	r.expect("fsck", "metadata and disks fit together", r.fsck(fctx))
+	if slices.Contains(r.o.Workloads, "datasets") {
+		text, err := r.countSegments()
+		r.expect("segments", text, err)
+	}
 	r.phase("final", begin)
 	r.expect("panics", "no node has panicked", r.panics())
 	if r.o.Brief {
@@ -69,6 +76,26 @@ func (r *run) recordFinalStates(ctx context.Context) {
 	}
 }
 
+// countSegments fails if no block is in a segment. Nodes fall back to block files silently, and faults and checks would
+// not notice if they could not read the format.
+func (r *run) countSegments() (string, error) {
+	count := map[bool]int{} // by InSegment
+	for _, n := range r.cluster.Nodes() {
+		blocks, err := r.target.Dir(n).Blocks()
+		if err != nil {
+			return "", err
+		}
+		for _, b := range blocks {
+			count[b.InSegment]++
+		}
+	}
+	text := fmt.Sprintf("%d blocks are in segments, %d in files", count[true], count[false])
+	if count[true] == 0 {
+		return "", errors.New(text)
+	}
+	return text, nil
+}
+
 // panics looks for a panic in the nodes' logs: after a restart nothing else would show it.
 func (r *run) panics() error {
 	for _, n := range r.cluster.Nodes() {
@@ -87,7 +114,12 @@ func (r *run) panics() error {
 
 // fsck runs eggs fsck until it finds no fault: blocks that were lost with a disk count as faults until they are
 // rebuilt. A node that has ended meanwhile, since it found damage late, is started or repaired first.
+//
+// A record of a segment whose header has rotted can vanish at a restart. Only a read or a scrub has it rebuilt.
 func (r *run) fsck(ctx context.Context) error {
+	rotted := slices.ContainsFunc(r.rep.Faults, func(f nemesis.Injected) bool {
+		return f.Kind == "rot-blocks" || f.Kind == "unreadable-blocks"
+	})
 	for end := time.Now().Add(repairLimit); ; {
 		err := r.startMissing(ctx)
 		if err == nil {
@@ -95,6 +127,9 @@ func (r *run) fsck(ctx context.Context) error {
 		}
 		if err == nil || time.Now().After(end) || ctx.Err() != nil {
 			return err
+		}
+		if rotted {
+			_, _ = r.cluster.Eggs(ctx, "scrub") // if it fails, so does fsck
 		}
 		time.Sleep(time.Second)
 	}

@@ -14,7 +14,7 @@ type Calls uint8
 // The calls that can be made to fail.
 const (
 	Read  Calls = 1
-	Write Calls = 2 // of bytes, and truncation
+	Write Calls = 2 // of bytes, truncation and fallocate(2)
 	Sync  Calls = 4
 	Names Calls = 8 // create, mkdir, rename, link, unlink
 	All   Calls = 15

@@ -2,6 +2,7 @@ package lossy
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -118,9 +119,9 @@ func (m *FS) PowerLoss(chance float64, seed uint64) (undone int, err error) {
 	return undone, m.mount()
 }
 
-// Files lists the files below a directory, "." for all, by paths below the mount point. It does not use the mount: a
-// process must not hold files of a mount that it serves when it starts another process.
-func (m *FS) Files(folder string) []string {
+// Files lists all files, by their paths below the mount point. It does not use the mount: a process must not hold files
+// of a mount that it serves when it starts another process.
+func (m *FS) Files() []string {
 	m.t.mu.Lock()
 	defer m.t.mu.Unlock()
 	var all []string
@@ -134,81 +135,64 @@ func (m *FS) Files(folder string) []string {
 			}
 		}
 	}
-	if folder == "." {
-		walk("", m.t.root)
-	} else if top := m.t.root.now[folder]; top != nil && top.dir {
-		walk(folder, top)
-	}
+	walk("", m.t.root)
 	slices.Sort(all)
 	return all
 }
 
-// Size is a file's, in bytes; 0 when it is not there.
-func (m *FS) Size(path string) int64 {
-	m.t.mu.Lock()
-	defer m.t.mu.Unlock()
-	i := m.t.root
-	for _, part := range strings.Split(filepath.Clean(path), "/") {
-		if i = i.now[part]; i == nil {
-			return 0
-		}
+// Content returns the plain file that holds the content of a file, or "" if there is no such file. Faults do not apply
+// to it, and whoever changes it must call Invalidate.
+func (m *FS) Content(path string) string {
+	if i, _ := m.find(path); i != nil {
+		return m.t.path(i)
+	}
+	return ""
+}
+
+// LosePage makes a page of a file unreadable until a hole is punched there: reads of it fail with EIO, like those of a
+// bad sector.
+func (m *FS) LosePage(path string, offset int64) error {
+	i, _ := m.find(path)
+	if i == nil {
+		return fmt.Errorf("lossy: %s: %w", path, os.ErrNotExist)
 	}
 	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.size
-}
-
-// FlipBit flips one bit of a file, given by its path below the mount point.
-func (m *FS) FlipBit(path string, bit int64) error {
-	return m.damage(path, func(i *inode) error { return FlipBit(m.t.path(i), bit) })
-}
-
-// LosePage makes a page of a file unreadable for as long as the file exists: reads of it fail with EIO, like those of
-// a bad sector.
-func (m *FS) LosePage(path string, offset int64) error {
-	return m.damage(path, func(i *inode) error {
-		i.lost.Store(offset/page + 1)
-		return nil
-	})
-}
-
-// damage changes the content of a file, and has the kernel drop what it has cached of it.
-func (m *FS) damage(path string, how func(*inode) error) error {
-	m.t.mu.Lock()
-	i, known := m.t.root, m.root.EmbeddedInode()
-	for _, part := range strings.Split(filepath.Clean(path), "/") {
-		if i = i.now[part]; i == nil {
-			m.t.mu.Unlock()
-			return fmt.Errorf("lossy: %s: %w", path, os.ErrNotExist)
-		}
-		if known != nil {
-			known = known.GetChild(part)
-		}
+	if i.lost == nil {
+		i.lost = map[int64]bool{}
 	}
-	m.t.mu.Unlock()
-	if err := how(i); err != nil {
-		return err
-	}
-	if known != nil {
-		if e := known.NotifyContent(0, 0); e != 0 && e != syscall.ENOENT {
+	i.lost[offset/page] = true
+	i.mu.Unlock()
+	return m.Invalidate(path, offset)
+}
+
+// HasLostPage reports whether a page of a file is unreadable.
+func (m *FS) HasLostPage(path string) bool {
+	i, _ := m.find(path)
+	return i != nil && i.unreadable(0, math.MaxInt64)
+}
+
+// Invalidate has the kernel drop a page of a file from its cache.
+func (m *FS) Invalidate(path string, offset int64) error {
+	if _, known := m.find(path); known != nil {
+		if e := known.NotifyContent(offset/page*page, page); e != 0 && e != syscall.ENOENT {
 			return fmt.Errorf("lossy: %s: %w", path, e)
 		}
 	}
 	return nil
 }
 
-// FlipBit flips one bit of a plain file.
-func FlipBit(path string, bit int64) error {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return err
+// find returns the inode at a path, and the kernel's if it has one.
+func (m *FS) find(path string) (*inode, *fs.Inode) {
+	m.t.mu.Lock()
+	defer m.t.mu.Unlock()
+	i, known := m.t.root, m.root.EmbeddedInode()
+	for part := range strings.SplitSeq(filepath.Clean(path), "/") {
+		if i = i.now[part]; i == nil {
+			return nil, nil
+		}
+		if known != nil {
+			known = known.GetChild(part)
+		}
 	}
-	defer f.Close()
-	var b [1]byte
-	if _, err := f.ReadAt(b[:], bit/8); err != nil {
-		return fmt.Errorf("lossy: flip a bit of %s: %w", path, err)
-	}
-	b[0] ^= 1 << (bit % 8)
-	_, err = f.WriteAt(b[:], bit/8)
-	return err
+	return i, known
 }

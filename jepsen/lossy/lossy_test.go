@@ -336,26 +336,132 @@ func TestRot(t *testing.T) {
 	if content(t, dir+"/x/f") != "aaaa" {
 		t.Fatal("not as written")
 	}
-	if f := m.Files("x"); len(f) != 1 || f[0] != "x/f" || m.Size(f[0]) != 4 || m.Size("x/g") != 0 {
+	if f := m.Files(); len(f) != 1 || f[0] != "x/f" || m.Content("x/g") != "" {
 		t.Fatalf("lists %v", f)
 	}
-	require.NoError(t, m.FlipBit("x/f", 17))
+	require.NoError(t, os.WriteFile(m.Content("x/f"), []byte("aaca"), 0))
+	require.NoError(t, m.Invalidate("x/f", 2))
 	if got := content(t, dir+"/x/f"); got != "aaca" {
 		t.Fatalf("after the rot %q", got)
 	}
-	if err := m.FlipBit("x/g", 0); !errors.Is(err, os.ErrNotExist) {
+	if err := m.LosePage("x/g", 0); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("rot of nothing: %v", err)
 	}
 
-	put(t, dir+"/x/g", strings.Repeat("b", 3*page), true)
+	put(t, dir+"/x/g", strings.Repeat("b", 4*page), true)
 	require.NoError(t, m.LosePage("x/g", page+7))
-	m.SetFault(nil) // it is forever
-	f, err := os.Open(dir + "/x/g")
+	require.NoError(t, m.LosePage("x/g", 3*page))
+	m.SetFault(nil) // it does not end the loss
+	f, err := os.OpenFile(dir+"/x/g", os.O_RDWR, 0)
 	require.NoError(t, err)
 	defer f.Close()
-	for i, want := range []error{nil, syscall.EIO, nil} {
-		if _, err := f.ReadAt(make([]byte, page), int64(i)*page); !errors.Is(err, want) {
-			t.Errorf("page %d: %v, want %v", i, err, want)
+	expect := func(errs ...error) {
+		t.Helper()
+		for i, want := range errs {
+			if _, err := f.ReadAt(make([]byte, page), int64(i)*page); !errors.Is(err, want) {
+				t.Errorf("page %d: %v, want %v", i, err, want)
+			}
+		}
+	}
+	expect(nil, syscall.EIO, nil, syscall.EIO)
+	punch(t, f, page, page)
+	expect(nil, nil, nil, syscall.EIO)
+}
+
+func punch(t *testing.T, f *os.File, off, size int64) {
+	t.Helper()
+	require.NoError(t, unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, size))
+}
+
+// TestPreallocatedFile: direct writes into preallocated space and punched holes are durable only after a sync. A hole
+// frees space, even on a full disk, and SEEK_DATA skips it.
+func TestPreallocatedFile(t *testing.T) {
+	const size = 64 * page
+	m, dir := mount(t)
+	buffer, err := unix.Mmap(-1, 0, page, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	require.NoError(t, err)
+	defer unix.Munmap(buffer)
+	write := func(f *os.File, at int64, b byte) {
+		copy(buffer, bytes.Repeat([]byte{b}, page))
+		_, err := f.WriteAt(buffer, at*page)
+		require.NoError(t, err)
+	}
+	for _, c := range []struct {
+		name string
+		do   func(f *os.File)
+		want string // the first byte of the first pages after a power loss
+	}{
+		{"allocated and written", func(f *os.File) {
+			require.NoError(t, unix.Fallocate(int(f.Fd()), 0, 0, size))
+			write(f, 0, 'a')
+			write(f, 1, 'b')
+			require.NoError(t, f.Sync())
+			syncDir(t, dir)
+		}, "ab\x00"},
+		{"direct write, not synced", func(f *os.File) { write(f, 2, 'c') }, "ab\x00"},
+		{"growth, not synced", func(f *os.File) {
+			require.NoError(t, unix.Fallocate(int(f.Fd()), 0, size, size))
+		}, "ab\x00"},
+		{"hole, not synced", func(f *os.File) { punch(t, f, 0, size) }, "ab\x00"},
+		{"hole on a full disk, synced", func(f *os.File) {
+			m.SetFault(&Fault{Calls: All, Full: true})
+			punch(t, f, 0, page)
+			punch(t, f, 2*page, size)
+			require.NoError(t, f.Sync())
+			var st unix.Stat_t
+			require.NoError(t, unix.Fstat(int(f.Fd()), &st))
+			if at, err := f.Seek(0, unix.SEEK_DATA); at != page || err != nil || st.Blocks*512 > 2*page {
+				t.Errorf("data begins at %d (%v), and takes %d bytes", at, err, st.Blocks*512)
+			}
+		}, "\x00b\x00"},
+	} {
+		f, err := os.OpenFile(dir+"/f", os.O_RDWR|os.O_CREATE|unix.O_DIRECT, 0o644)
+		require.NoError(t, err)
+		c.do(f)
+		require.NoError(t, f.Close())
+		lose(t, m, 0)
+		got := content(t, dir+"/f")
+		if len(got) != size {
+			t.Fatalf("%s: %d bytes, want %d", c.name, len(got), size)
+		}
+		if first := string([]byte{got[0], got[page], got[2*page]}); first != c.want {
+			t.Errorf("%s: the pages begin with %q, want %q", c.name, first, c.want)
+		}
+	}
+}
+
+// TestTornHole: a hole that was not synced survives a power loss in part, in whole pages.
+func TestTornHole(t *testing.T) {
+	const pages = 64
+	m, dir := mount(t)
+	put(t, dir+"/f", strings.Repeat("o", pages*page), true)
+	syncDir(t, dir)
+	f, err := os.OpenFile(dir+"/f", os.O_RDWR, 0)
+	require.NoError(t, err)
+	punch(t, f, 0, pages*page)
+	require.NoError(t, f.Close())
+	lose(t, m, 0.5)
+	got := content(t, dir+"/f")
+	kinds := map[int]bool{}
+	for p := range pages {
+		kinds[strings.Count(got[p*page:(p+1)*page], "o")] = true
+	}
+	if len(kinds) != 2 || !kinds[0] || !kinds[page] {
+		t.Errorf("pages have kept %v of their bytes, want some with none and some with all", kinds)
+	}
+}
+
+// TestFullFolder: a Fault with Match fills only the matching directories, also for statfs(2).
+func TestFullFolder(t *testing.T) {
+	m, dir := mount(t)
+	require.NoError(t, os.MkdirAll(dir+"/blocks/00", 0o755))
+	m.SetFault(&Fault{Calls: All, Full: true, Match: "blocks/"})
+	for path, full := range map[string]bool{dir: false, dir + "/blocks/00": true} {
+		var st unix.Statfs_t
+		require.NoError(t, unix.Statfs(path, &st))
+		err := os.WriteFile(path+"/f", []byte("x"), 0o644)
+		if (st.Bavail == 0) != full || errors.Is(err, syscall.ENOSPC) != full {
+			t.Errorf("%s: %d blocks are free, a write returns %v", path, st.Bavail, err)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -40,13 +41,13 @@ var (
 	_ fs.NodeOpener     = (*node)(nil)
 	_ fs.NodeFsyncer    = (*node)(nil)
 	_ fs.NodeStatfser   = (*node)(nil)
-	_ fs.NodeAllocater  = (*node)(nil)
 	_ fs.FileReader     = (*handle)(nil)
 	_ fs.FileWriter     = (*handle)(nil)
 	_ fs.FileReleaser   = (*handle)(nil)
 	_ fs.FileFlusher    = (*handle)(nil)
 	_ fs.FileGetattrer  = (*handle)(nil)
 	_ fs.FileAllocater  = (*handle)(nil)
+	_ fs.FileLseeker    = (*handle)(nil)
 	_ fs.InodeEmbedder  = (*node)(nil)
 	_ fs.NodeOpendirer  = (*node)(nil)
 	_ fs.NodeGetxattrer = (*node)(nil)
@@ -58,12 +59,15 @@ func (n *node) apply(ctx context.Context, call Calls) syscall.Errno {
 	return n.m.apply(ctx, call, n.where)
 }
 
-func (i *inode) attr(out *fuse.Attr) {
+func (t *tree) attr(i *inode, out *fuse.Attr) {
 	i.mu.Lock()
-	size := i.size
+	size, sparse := i.size, i.sparse
 	i.mu.Unlock()
 	out.Ino, out.Mode, out.Size, out.Nlink = i.id, i.mode|i.kind(), uint64(size), uint32(max(i.links, 1))
 	out.Blocks, out.Blksize = uint64(size+511)/512, page
+	if st := new(syscall.Stat_t); sparse && syscall.Stat(t.path(i), st) == nil {
+		out.Blocks = uint64(st.Blocks)
+	}
 	out.SetTimes(&i.mtime, &i.mtime, &i.mtime)
 }
 
@@ -83,7 +87,7 @@ func (i *inode) kind() uint32 {
 
 // child is the kernel's inode for i. The caller holds the tree's mutex.
 func (n *node) child(ctx context.Context, i *inode, out *fuse.EntryOut) *fs.Inode {
-	i.attr(&out.Attr)
+	n.m.t.attr(i, &out.Attr)
 	out.SetEntryTimeout(time.Hour)
 	out.SetAttrTimeout(time.Hour)
 	return n.NewInode(ctx, &node{m: n.m, i: i}, fs.StableAttr{Mode: i.kind(), Ino: i.id})
@@ -226,7 +230,7 @@ func (n *node) Getxattr(context.Context, string, []byte) (uint32, syscall.Errno)
 func (n *node) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
 	n.m.t.mu.Lock()
 	defer n.m.t.mu.Unlock()
-	n.i.attr(&out.Attr)
+	n.m.t.attr(n.i, &out.Attr)
 	out.SetTimeout(time.Hour)
 	return 0
 }
@@ -291,32 +295,34 @@ func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 		size := uint64(out.Bsize)
 		out.Blocks, out.Bfree, out.Bavail = s.capacity/size, s.free/size, s.free/size
 	}
-	if f := n.m.fault.Load(); f != nil && f.Full {
+	if f := n.m.fault.Load(); f != nil && f.Full && strings.Contains(n.where(), f.Match) {
 		out.Bfree, out.Bavail = 0, 0
 	}
 	return 0
 }
 
-// Allocate reserves space at the end of a file. Writes there succeed even with a Fault that has Grow.
-func (n *node) Allocate(ctx context.Context, _ fs.FileHandle, off, size uint64, mode uint32) syscall.Errno {
-	if mode&^unix.FALLOC_FL_KEEP_SIZE != 0 {
-		return syscall.ENOTSUP
+// Allocate reserves space or punches a hole. Writes into reserved space succeed even with a Fault that has Grow.
+func (h *handle) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
+	m, i := h.n.m, h.n.i
+	switch mode {
+	case 0, unix.FALLOC_FL_KEEP_SIZE:
+		if e := m.applyTo(ctx, Write, h.n.where, i.endsBefore(int64(off+size))); e != 0 {
+			return e
+		}
+		return fs.ToErrno(m.t.allocate(i, h.f, mode, int64(off), int64(size)))
+	case unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE:
+		if e := h.n.apply(ctx, Write); e != 0 && e != syscall.ENOSPC { // a hole needs no space
+			return e
+		}
+		return fs.ToErrno(m.t.punch(i, h.f, int64(off), int64(size)))
 	}
-	if e := n.m.applyTo(ctx, Write, n.where, n.i.endsBefore(int64(off+size))); e != 0 {
-		return e
-	}
-	n.i.mu.Lock()
-	n.i.allocated = max(n.i.allocated, int64(off+size))
-	grow := mode&unix.FALLOC_FL_KEEP_SIZE == 0 && int64(off+size) > n.i.size
-	n.i.mu.Unlock()
-	if !grow {
-		return 0
-	}
-	return fs.ToErrno(n.m.t.resize(n.i, int64(off+size)))
+	return syscall.EOPNOTSUPP
 }
 
-func (h *handle) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
-	return h.n.Allocate(ctx, nil, off, size, mode)
+// Lseek finds holes and data.
+func (h *handle) Lseek(_ context.Context, off uint64, whence uint32) (uint64, syscall.Errno) {
+	at, err := unix.Seek(int(h.f.Fd()), int64(off), int(whence))
+	return uint64(at), fs.ToErrno(err)
 }
 
 func (h *handle) Getattr(ctx context.Context, out *fuse.AttrOut) syscall.Errno {
@@ -327,7 +333,7 @@ func (h *handle) Read(ctx context.Context, dest []byte, off int64) (fuse.ReadRes
 	if e := h.n.apply(ctx, Read); e != 0 {
 		return nil, e
 	}
-	if at := (h.n.i.lost.Load() - 1) * page; at >= 0 && off < at+page && off+int64(len(dest)) > at {
+	if h.n.i.unreadable(off, int64(len(dest))) {
 		return nil, syscall.EIO
 	}
 	return fuse.ReadResultFd(h.f.Fd(), off, len(dest)), 0

@@ -1,6 +1,8 @@
 package lossy
 
 import (
+	"errors"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -8,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -28,14 +32,16 @@ type inode struct {
 	now map[string]*inode // directory: the names that programs see
 	old map[string]change // what the disk has of those that changed since the last sync
 
-	listed atomic.Bool  // it is in tree.dirty
-	lost   atomic.Int64 // the page that cannot be read, from 1; 0: none
+	listed atomic.Bool // it is in tree.dirty
 
 	mu        sync.Mutex
 	size      int64            // bytes now
 	disk      int64            // bytes on disk
 	allocated int64            // bytes that are reserved, also when the disk is full
 	pages     map[int64][]byte // the pages that differ on disk, as they are there, by number
+	punched   map[int64]bool   // those of them in which a hole was punched
+	lost      map[int64]bool   // the pages that cannot be read
+	sparse    bool             // fallocate(2) was called, so the size says nothing about the space
 }
 
 // change is what the disk has for a name that has changed: was, or nothing if that is nil. with is the other name of a
@@ -191,6 +197,67 @@ func (t *tree) write(i *inode, f *os.File, p []byte, off int64, now bool) error 
 	return nil
 }
 
+// allocate is fallocate(2) with the mode 0 or FALLOC_FL_KEEP_SIZE.
+func (t *tree) allocate(i *inode, f *os.File, mode uint32, off, size int64) error {
+	t.markDirty(i)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if err := unix.Fallocate(int(f.Fd()), mode, off, size); err != nil {
+		return err
+	}
+	i.allocated, i.sparse = max(i.allocated, off+size), true
+	if mode&unix.FALLOC_FL_KEEP_SIZE == 0 {
+		i.size = max(i.size, off+size)
+	}
+	return nil
+}
+
+// punch punches a hole. The disk keeps the old bytes until the next sync.
+func (t *tree) punch(i *inode, f *os.File, off, size int64) error {
+	t.markDirty(i)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	end := off + size
+	for at := off; at < end; { // only what has data is saved: most of a large range is a hole already
+		data, err := f.Seek(at, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
+			break
+		}
+		if err == nil {
+			at, err = f.Seek(data, unix.SEEK_HOLE)
+		}
+		if err == nil {
+			err = i.saveOld(f, data, min(at, end))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for p := range i.pages {
+		if p*page >= off && (p+1)*page <= end {
+			if i.punched == nil {
+				i.punched = map[int64]bool{}
+			}
+			i.punched[p] = true
+		}
+	}
+	maps.DeleteFunc(i.lost, func(p int64, _ bool) bool { return p*page >= off && (p+1)*page <= end })
+	i.sparse = true
+	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, size)
+}
+
+// unreadable reports whether a page of a range was lost.
+func (i *inode) unreadable(off, size int64) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for p := range i.lost {
+		if off < (p+1)*page && off+size > p*page {
+			return true
+		}
+	}
+	return false
+}
+
 // resize truncates or extends.
 func (t *tree) resize(i *inode, size int64) error {
 	f, err := os.OpenFile(t.path(i), os.O_RDWR, 0)
@@ -231,7 +298,7 @@ func (t *tree) sync(i *inode) {
 	i.mu.Unlock()
 }
 
-func (i *inode) persist() { i.pages, i.disk = nil, i.size }
+func (i *inode) persist() { i.pages, i.punched, i.disk = nil, nil, i.size }
 
 // powerLoss restores what the disk has. Each sector that was not synced is on disk with probability chance, and so are
 // the changes of each directory, all or none.
@@ -300,16 +367,20 @@ func (t *tree) undoFile(i *inode, chance float64, rng *rand.Rand) (undone int, e
 	}
 	for p, b := range i.pages {
 		undone++
-		for s := 0; s < len(b); s += sector {
+		unit := sector
+		if chance == 0 || i.punched[p] { // a file system frees whole pages
+			unit = page
+		}
+		for s := 0; s < len(b); s += unit {
 			if chance > 0 && rng.Float64() < chance && p*page+int64(s) < i.size {
 				continue
 			}
-			if _, err := f.WriteAt(b[s:min(s+sector, len(b))], p*page+int64(s)); err != nil {
+			if _, err := f.WriteAt(b[s:min(s+unit, len(b))], p*page+int64(s)); err != nil {
 				return undone, err
 			}
 		}
 	}
-	i.pages, i.size, i.disk = nil, kept, kept
+	i.pages, i.punched, i.size, i.disk = nil, nil, kept, kept
 	i.listed.Store(false)
 	return undone, nil
 }

@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"eggsfs/jepsen/cluster"
-	"eggsfs/jepsen/lossy"
 )
 
 // corruptLog kills a node, flips bits in its log, its journal or its state, and starts it. The node must not go on
@@ -23,14 +22,14 @@ func corruptLog(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, e
 		return nil, fmt.Errorf("%w: %s is damaged already", errSkipped, n.Name())
 	}
 	n.Kill()
-	d := t.disk(n)
+	d := t.Dir(n)
 	part := []string{"raft.log", "raft.log.journal", "state"}[rng.IntN(3)]
-	paths, err := regularFiles(n.Data, d, part)
+	paths, err := d.Files(part)
 	if err != nil || len(paths) == 0 {
 		return nil, fmt.Errorf("nemesis: %s has no %s to damage (%w)", n.Name(), part, err)
 	}
 	for range flippedBits {
-		err := flipBit(n.Data, d, paths[rng.IntN(len(paths))], rng)
+		err := flipBit(d, paths[rng.IntN(len(paths))], rng)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // an empty file
 			return nil, err
 		}
@@ -71,7 +70,7 @@ func corruptTables(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault
 		return nil, fmt.Errorf("%w: %s has no tables yet", errSkipped, n.Name())
 	}
 	for i := range max(flippedBits, len(tables)) {
-		err := flipBit(n.Data, t.disk(n), tables[i%len(tables)], rng)
+		err := flipBit(t.Dir(n), tables[i%len(tables)], rng)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // compacted since
 			return nil, err
 		}
@@ -94,30 +93,8 @@ func corruptTables(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault
 
 // tables lists the table files of a node's state.
 func (t *Target) tables(n *cluster.Node) ([]string, error) {
-	all, err := regularFiles(n.Data, t.disk(n), "state")
+	all, err := t.Dir(n).Files("state")
 	return slices.DeleteFunc(all, func(p string) bool { return filepath.Ext(p) != ".sst" }), err
-}
-
-// regularFiles lists the regular files at and below a path of a data directory.
-func regularFiles(data string, d *lossy.FS, path string) ([]string, error) {
-	if d != nil {
-		if d.Size(path) > 0 {
-			return []string{path}, nil
-		}
-		return d.Files(path), nil
-	}
-	var all []string
-	err := filepath.WalkDir(filepath.Join(data, path), func(p string, e fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // erased during the listing, or never there
-		}
-		if err == nil && e.Type().IsRegular() {
-			p, err = filepath.Rel(data, p)
-			all = append(all, p)
-		}
-		return err
-	})
-	return all, err
 }
 
 // repair does what the runbook says for a node whose log or state is damaged: it moves the data directory away, has the

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"sync"
 	"syscall"
@@ -12,6 +11,7 @@ import (
 
 	"eggsfs/jepsen/cluster"
 	"eggsfs/jepsen/lossy"
+	"eggsfs/jepsen/ondisk"
 )
 
 // diskKinds are faults of the file system below the data directories.
@@ -56,6 +56,7 @@ var diskKinds = []Kind{
 		Disks | Many, "disk",
 		disk(func(*rand.Rand) lossy.Fault { return lossy.Fault{Calls: lossy.All, Full: true, Grow: true} }),
 	},
+	{"blocks-full", "all block disks of all nodes are full; the data folders are not", Disks, "disk", fillDisks},
 	{
 		"power-one", "one node loses its power, and what it had not synced", Disks, "process",
 		losePower(func(int) int { return 1 }),
@@ -66,30 +67,30 @@ var diskKinds = []Kind{
 	},
 	{
 		"rot-blocks", "bits flip in blocks of two disks, always the same ones", Many, "rot",
-		damageBlocks("one bit", maxFlipped, func(t *Target, n *cluster.Node, path string, rng *rand.Rand) error {
-			return flipBit(n.Data, t.disk(n), path, rng)
+		damageBlocks("one bit", maxFlipped, func(d ondisk.Dir, b ondisk.Block, rng *rand.Rand) error {
+			return d.FlipBit(b.Path, 8*b.Offset+rng.Int64N(8*b.Size))
 		}),
 	},
 	{
 		"unreadable-blocks", "a page of some blocks of two disks, always the same ones, can't be read any more",
 		Disks | Many, "rot",
-		damageBlocks("a lost page", maxLost, func(t *Target, n *cluster.Node, path string, rng *rand.Rand) error {
-			d := t.disk(n)
-			size := d.Size(path)
-			if size == 0 {
-				return fs.ErrNotExist
-			}
-			return d.LosePage(path, rng.Int64N(size))
+		damageBlocks("a lost page", maxLost, func(d ondisk.Dir, b ondisk.Block, rng *rand.Rand) error {
+			return d.Lossy.LosePage(b.Path, b.Offset+rng.Int64N(b.Size))
 		}),
+	},
+	{
+		"lose-index", "one node is killed, and the indexes of its segments are removed or damaged", 0, "process",
+		loseIndexes,
 	},
 }
 
-// disk returns the lossy file system below a node's data, or nil.
-func (t *Target) disk(n *cluster.Node) *lossy.FS {
-	if t.Disks == nil {
-		return nil
+// Dir returns a node's data directory.
+func (t *Target) Dir(n *cluster.Node) ondisk.Dir {
+	d := ondisk.Dir{Path: n.Data}
+	if n.Index < len(t.Disks) { // a node that joined later has none
+		d.Lossy = t.Disks[n.Index]
 	}
-	return t.Disks[n.Index]
+	return d
 }
 
 func disk(fault func(rng *rand.Rand) lossy.Fault) injector {
@@ -113,6 +114,28 @@ func disk(fault func(rng *rand.Rand) lossy.Fault) injector {
 			return t.Start(ctx, []*cluster.Node{n})
 		}}, nil
 	}
+}
+
+// fillDisks fills every disk of the cluster. They must take blocks again without a restart.
+func fillDisks(_ context.Context, t *Target, rng *rand.Rand) (*activeFault, error) {
+	f := &lossy.Fault{Calls: lossy.All, Match: "blocks/", Full: true, Grow: rng.IntN(2) == 0}
+	set := func(f *lossy.Fault) {
+		for _, d := range t.Disks {
+			d.SetFault(f)
+		}
+	}
+	hits := func() (n uint64) {
+		for _, d := range t.Disks {
+			n += d.Hits()
+		}
+		return n
+	}
+	before := hits()
+	set(f)
+	return &activeFault{
+		what: fmt.Sprintf("reserved space can be written: %t", f.Grow),
+		met:  func() uint64 { return hits() - before }, heal: func() error { set(nil); return nil },
+	}, nil
 }
 
 func losePower(count func(n int) int) injector {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -105,20 +103,4 @@ func TestRunEndsAtFailedInjection(t *testing.T) {
 			t.Errorf("Run = %+v, %v", done, err)
 		}
 	})
-}
-
-// TestBlocks: rot and the count of what is left must find blocks and nothing else.
-func TestBlocks(t *testing.T) {
-	data := t.TempDir()
-	if p, err := Blocks(data, nil); err != nil || len(p) != 0 {
-		t.Fatal(p, err)
-	}
-	for _, name := range []string{"blocks/00/ab/0123456789abcdef", "blocks/00/disk.json", "blocks/00/tmp/7"} {
-		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(data, name)), 0o755))
-		require.NoError(t, os.WriteFile(filepath.Join(data, name), []byte("x"), 0o644))
-	}
-	p, err := Blocks(data, nil)
-	if err != nil || len(p) != 1 || filepath.Base(p[0]) != "0123456789abcdef" {
-		t.Fatal(p, err)
-	}
 }
