@@ -103,7 +103,8 @@ func Datasets(check string, events []history.Event) []Verdict {
 		return []Verdict{bad(check, nil, "no file was acknowledged")}
 	}
 	return []Verdict{good(check, "%d of %d files were acknowledged, %d with write-behind: none is lost or torn after "+
-		"%d moves and %d removed trees; %d reads were right", durable, len(d.files), behind, moves, len(d.trees), reads)}
+		"%d moves and %d removed trees; %d reads were right",
+		durable, len(d.files), behind, moves, len(d.trees), reads)}
 }
 
 func datasetsOf(events []history.Event) *datasets {

@@ -59,9 +59,9 @@ func (d Dir) Blocks() ([]Block, error) {
 
 // blockFileID parses the path of a block file, blocks/SS/ID.
 func blockFileID(path string) (eggs.BlockID, bool) {
-	name := filepath.Base(path)
+	name, top := filepath.Base(path), filepath.Base(filepath.Dir(filepath.Dir(path)))
 	id, err := strconv.ParseUint(name, 16, 64)
-	return eggs.BlockID(id), err == nil && len(name) == 16 && filepath.Base(filepath.Dir(filepath.Dir(path))) == "blocks"
+	return eggs.BlockID(id), err == nil && len(name) == 16 && top == "blocks"
 }
 
 // segmentSalt parses the path of a segment, segments/NUMBER-SALT.

@@ -156,14 +156,15 @@ func writeName(ctx context.Context, c *client.Client, dir eggs.InodeID, name str
 	return err
 }
 
-func readName(ctx context.Context, c *client.Client, dir eggs.InodeID, name string) (size int64, sum uint64, err error) {
+// readName returns the size and the checksum of a file.
+func readName(ctx context.Context, c *client.Client, dir eggs.InodeID, name string) (int64, uint64, error) {
 	r, err := openName(ctx, c, dir, name)
 	if err != nil {
 		return 0, 0, err
 	}
 	defer r.Close()
 	h := crc64.New(table)
-	size, err = io.Copy(h, io.NewSectionReader(r, 0, 1<<40))
+	size, err := io.Copy(h, io.NewSectionReader(r, 0, 1<<40))
 	return size, h.Sum64(), err
 }
 
