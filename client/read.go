@@ -35,6 +35,7 @@ func (c *Client) Open(ctx context.Context, id eggs.InodeID) (Reader, error) {
 		}
 		return nil, fail("Open", id, "", kind)
 	}
+	c.behind().cachePending(id)
 	r, err := c.reads.Open(ctx, id)
 	if err != nil {
 		return nil, err

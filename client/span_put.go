@@ -118,7 +118,7 @@ func (p *blockPuts) ended(i int, written bool) {
 		p.timer.Stop()
 	case p.half == 0 && 2*len(p.left) <= len(p.certs) && len(p.left) > 0:
 		p.half = took
-		wait := p.u.w.c.blocks.StallDelay(max(minStall, stallFactor*took) - took)
+		wait := p.u.w.c.blocks.StallDelay(max(p.u.stallAfter(), stallFactor*took) - took)
 		p.due = time.Now().Add(wait)
 		p.timer = time.AfterFunc(wait, p.stalled)
 	}
@@ -129,7 +129,7 @@ func (p *blockPuts) ended(i int, written bool) {
 }
 
 // stalled cancels the remaining writes, so that the span is relocated. It waits instead if there are too few other
-// disks, if the relocation budget is used up, or if the timer itself fired late.
+// disks, if the timer itself fired late, or if the relocation budget is used up and no recall can be waiting.
 func (p *blockPuts) stalled() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,9 +141,10 @@ func (p *blockPuts) stalled() {
 	for i := range p.left {
 		avoid = append(avoid, diskOf(p.certs[i]))
 	}
-	if time.Since(p.due) > minStall/4 || p.u.usableDisks(avoid) < len(p.certs) || !b.MayRelocate() {
-		p.due = time.Now().Add(minStall)
-		p.timer.Reset(minStall)
+	late := time.Since(p.due) > minStall/4
+	if late || p.u.usableDisks(avoid) < len(p.certs) || p.u.pending == nil && !b.MayRelocate() {
+		p.due = time.Now().Add(p.u.stallAfter())
+		p.timer.Reset(p.u.stallAfter())
 		return
 	}
 	for _, end := range p.left {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"eggsfs/eggs"
+	"eggsfs/internal/backlog"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
 )
@@ -27,9 +28,10 @@ type spanStream struct {
 	spanMax   int
 
 	// Guarded by w.wmu.
-	last     *spanUpload // nil before the first span
-	previous *spanUpload // the one before last
-	reader   *reader     // reads the attached spans; nil until needed
+	last     *spanUpload     // nil before the first span
+	previous *spanUpload     // the one before last
+	reader   *reader         // reads the attached spans; nil until needed
+	reserved *backlog.Buffer // see reserveBuffer
 
 	// Guarded by w.mu.
 	buf        *erasure.Buffer
@@ -60,6 +62,7 @@ func (s *spanStream) release() {
 		s.counted = false
 		s.w.c.streams.Add(-1)
 	}
+	s.reserved.Release()
 	s.start, s.fill = s.size(), 0
 	s.buf.Release()
 	s.buf = nil

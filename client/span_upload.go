@@ -27,6 +27,9 @@ type spanUpload struct {
 	written   chan struct{}   // closed when its blocks are written
 	buf       *erasure.Buffer // nil once the upload has ended; guarded by w.mu
 
+	pending *pendingOp          // the write-behind link that waits for it; nil: a caller does
+	granted []*wire.Certificate // see takeGranted
+
 	outage  blockio.Outage
 	refused []eggs.DiskID // they answered a block of it with an error
 
@@ -70,7 +73,7 @@ func (u *spanUpload) run(l erasure.Layout, prev *spanUpload) {
 	enc, err := u.encode(l)
 	if u.enc = enc; err == nil {
 		if err = u.awaitTurn(prev); err == nil {
-			err = u.transfer()
+			err = u.transfer(u.w.ctx)
 		}
 	}
 	if err == nil {
@@ -115,8 +118,8 @@ func (u *spanUpload) awaitTurn(prev *spanUpload) error {
 }
 
 // transfer initiates the span and writes its blocks. When disks fail it retries on others.
-func (u *spanUpload) transfer() error {
-	ctx, relocations := u.w.ctx, 0
+func (u *spanUpload) transfer(ctx context.Context) error {
+	relocations := 0
 	u.outage = u.w.c.blocks.NewOutage()
 	defer u.outage.End()
 	var failed, busy []eggs.DiskID
@@ -136,7 +139,7 @@ func (u *spanUpload) transfer() error {
 		if ctx.Err() != nil {
 			return &eggs.Error{Op: "client.Write", Kind: eggs.Canceled, Err: ctx.Err()}
 		}
-		if !u.w.c.rpc.Hard() || len(failures.refused) > 0 {
+		if !u.hard() || len(failures.refused) > 0 {
 			relocations++
 		}
 		if relocations > maxRelocations || try >= maxRelocations && !u.outage.Pause(ctx, failures.err) {
@@ -158,6 +161,10 @@ func (u *spanUpload) transfer() error {
 func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, replace bool) (
 	[]*wire.Certificate, error,
 ) {
+	granted, stale := u.takeGranted()
+	if granted != nil {
+		return granted, nil
+	}
 	c := u.w.c
 	for try := 0; ; try++ {
 		all := c.blocks.Unwritable()
@@ -168,8 +175,8 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 			avoid = all
 		}
 		var attach []*spanUpload
-		reply, err := u.w.request(ctx, func() (verbs []*wire.Verb) {
-			verbs, attach = u.initiateVerbs(avoid, replace)
+		reply, err := u.w.requestFor(ctx, u.pending, func() (verbs []*wire.Verb) {
+			verbs, attach = u.initiateVerbs(avoid, replace || stale)
 			return verbs
 		})
 		wide := u.enc.Layout.Parity == u.class.Parity
@@ -188,7 +195,7 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 				continue
 			}
 			want := blockio.Demand{Class: u.class, BlockSize: uint64(u.enc.Layout.BlockSize()), Refused: u.refused}
-			if !c.rpc.Hard() || !u.outage.RetryWrite(ctx, want, err) {
+			if !u.hard() || !u.outage.RetryWrite(ctx, want, err) {
 				return nil, err
 			}
 			failed = u.refused // the others may be back

@@ -13,6 +13,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backlog"
 	"eggsfs/internal/lease"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
@@ -28,7 +29,7 @@ import (
 // Limits of write-behind.
 const (
 	// maxPendingOps and maxPendingBytes bound the loss in a crash, and memory: a few kilobytes per operation, plus the
-	// content of small files.
+	// content of files, with its parity.
 	maxPendingOps   = 4096
 	maxPendingBytes = 64 << 20
 )
@@ -36,11 +37,16 @@ const (
 // writeBehind is the metadata layer that acknowledges changes before they are committed.
 type writeBehind struct {
 	*leased
+	uploads     *backlog.Uploads
+	buffers     *backlog.Buffers
+	uploadSlots chan struct{} // holds a token for each file whose blocks are being written
 
 	mu            sync.Mutex
 	all           map[*pendingOp]struct{}
 	last          map[lease.Touch]*pendingOp // the latest operation on a name or on an inode's attributes
 	next          []*pendingOp               // the batch that is being collected
+	unstarted     []*pendingOp               // links whose upload has not started
+	uploading     map[eggs.InodeID]*spanUpload
 	running       bool
 	renewing      bool
 	bytes         int
@@ -70,6 +76,10 @@ type pendingOp struct {
 	since   time.Time
 	sent    bool // guarded by writeBehind.mu
 
+	upload  *backlog.Upload // of the file that it creates; nil: the content is inline, or stored already
+	span    *spanUpload     // set with upload
+	barrier backlog.Barrier // the earlier uploads, if it removes or replaces a file
+
 	done    chan struct{}
 	overdue chan struct{} // closed when it is not committed after overdueAfter
 
@@ -81,6 +91,8 @@ func newWriteBehind(below *leased) *writeBehind {
 		leased: below, all: map[*pendingOp]struct{}{}, last: map[lease.Touch]*pendingOp{},
 		overdue: map[eggs.GroupID]int{}, finished: make(chan struct{}), waiting: make(chan struct{}, 1),
 		lost: map[eggs.InodeID]error{}, leaseRequests: newLRU[eggs.InodeID, time.Time](maxPendingOps),
+		uploads: backlog.NewUploads(), buffers: backlog.NewBuffers(), uploadSlots: make(chan struct{}, maxUploads),
+		uploading: map[eggs.InodeID]*spanUpload{},
 	}
 	below.dirty = b
 	return b
@@ -114,6 +126,11 @@ func queried(q *wire.ShardQuery) []uint64 {
 
 func (b *writeBehind) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, error) {
 	if op := ch.pending; op == nil {
+		if name, ok := lease.Displaced(ch.verbs); ok {
+			if err := b.awaitUploads(ctx, name); err != nil {
+				return nil, err
+			}
+		}
 		if err := b.flushPending(ctx, lease.Inodes(ch.touched)); err != nil {
 			return nil, err
 		}
@@ -124,6 +141,11 @@ func (b *writeBehind) commit(ctx context.Context, ch shardChange) (*wire.ShardRe
 }
 
 func (b *writeBehind) transact(ctx context.Context, r *wire.CdcRequest) (reply *wire.CdcReply, err error) {
+	if move := r.GetRenameFile(); move != nil && !move.NoReplace {
+		if err := b.awaitUploads(ctx, lease.Touch{Inode: move.ToDir, Name: move.To}); err != nil {
+			return nil, err
+		}
+	}
 	if touched, known := lease.TouchedByCDC(r); known {
 		err = b.flushPending(ctx, lease.Inodes(touched))
 	} else {
@@ -336,10 +358,7 @@ func (b *writeBehind) waitUnless(ctx context.Context, list []*pendingOp, skip fu
 	}
 	ctx, cancel := b.c.limit(ctx)
 	defer cancel()
-	select {
-	case b.waiting <- struct{}{}:
-	default:
-	}
+	b.hurry()
 	for _, op := range list {
 		select {
 		case <-op.done:
@@ -351,12 +370,23 @@ func (b *writeBehind) waitUnless(ctx context.Context, list []*pendingOp, skip fu
 	return nil
 }
 
+// hurry ends the collection of the next batch.
+func (b *writeBehind) hurry() {
+	select {
+	case b.waiting <- struct{}{}:
+	default:
+	}
+}
+
 func (b *writeBehind) sync(ctx context.Context) error {
 	if err := b.wait(ctx, b.affecting(nil)); err != nil {
 		return fail("Sync", 0, "", fmt.Errorf("%w: %s", err, describeChanges(b.affecting(nil))))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if err := b.uploads.TakeFailure(); err != nil && len(b.lost) == 0 { // its operation has not ended yet
+		b.lost[0] = err
+	}
 	for id, err := range b.lost {
 		n := len(b.lost)
 		clear(b.lost)

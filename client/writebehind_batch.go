@@ -88,6 +88,10 @@ func (b *writeBehind) awaitBatch() {
 
 // send commits operations, each after those that it depends on, and returns when all have ended.
 func (b *writeBehind) send(batch []*pendingOp) {
+	if len(batch) == 0 {
+		return
+	}
+	b.joinLinks(batch)
 	var all sync.WaitGroup
 	slots := map[eggs.GroupID]chan struct{}{}
 	for _, op := range batch {
@@ -97,11 +101,11 @@ func (b *writeBehind) send(batch []*pendingOp) {
 		}
 		free := slots[g]
 		all.Go(func() {
-			free <- struct{}{}
-			defer func() { <-free }()
 			for _, e := range op.after {
 				<-e.done
 			}
+			free <- struct{}{}
+			defer func() { <-free }()
 			b.mu.Lock()
 			op.sent, op.after = true, nil
 			b.mu.Unlock()
@@ -137,6 +141,7 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	if !op.claimed.Load() { // it failed before it was sent
 		op.local.end(0, nil, err)
 	}
+	op.upload.Release(err == nil)
 	if err != nil {
 		b.failed.Add(1)
 		b.c.log.Error("an acknowledged change is lost",

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backlog"
 	"eggsfs/internal/lease"
 	"eggsfs/wire"
 )
@@ -69,14 +70,40 @@ func (a *Attr) advanceCtime(now eggs.Time) {
 func (a *Attr) orderTime() eggs.Time { return cmp.Or(a.committedCtime, a.Ctime) }
 
 func (b *writeBehind) link(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error) {
+	if b.mayDefer(w) {
+		if replaced, deferred, err = b.tryLink(ctx, w, func(*pendingOp) {}); deferred || err != nil {
+			return replaced, deferred, err
+		}
+	}
+	return b.leased.link(ctx, w)
+}
+
+// mayDefer reports whether the cache can decide a file's link. Otherwise only the shard can.
+func (b *writeBehind) mayDefer(w *writer) bool {
 	w.mu.Lock()
+	defer w.mu.Unlock()
 	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
 	mayBeRejected = mayBeRejected || w.hasReservedName() && b.c.registrations.Acknowledge(w.dir, w.claim) == nil
+	return !mayBeRejected && (!w.ifAbsent || w.hasReservedName())
+}
+
+// mayDisplace reports whether a change that removes or replaces a file may be deferred, and sets what it must wait for.
+// old is that file, or 0.
+func (b *writeBehind) mayDisplace(old eggs.InodeID, barrier *backlog.Barrier) bool {
+	if old != 0 {
+		*barrier = b.uploads.Barrier()
+	}
+	return !barrier.Blocked()
+}
+
+// tryLink defers a link if it can. It then calls queued, with b.mu held.
+func (b *writeBehind) tryLink(ctx context.Context, w *writer, queued func(*pendingOp)) (
+	replaced eggs.InodeID, deferred bool, err error,
+) {
+	w.mu.Lock()
 	exclusive := w.hasReservedName() || w.succession.New
 	w.mu.Unlock()
-	if mayBeRejected { // only the shard can decide
-		return b.leased.link(ctx, w)
-	}
+	var barrier backlog.Barrier
 	if err := b.takeLost(w.dir); err != nil {
 		return 0, false, err
 	}
@@ -84,7 +111,7 @@ func (b *writeBehind) link(ctx context.Context, w *writer) (replaced eggs.InodeI
 		return h.cache.ApplyLocally(uint64(w.dir), []string{w.name}, func(now []lease.Entry[Attr], dir Attr) *plan {
 			replaced = eggs.InodeID(now[0].Target)
 			taken := replaced.IsDir() || replaced.Kind() == eggs.KindSymlink
-			if dir.Removed || taken || replaced != 0 && exclusive {
+			if dir.Removed || taken || replaced != 0 && exclusive || !b.mayDisplace(replaced, &barrier) {
 				return nil
 			}
 			a := w.deferLink(replaced)
@@ -92,17 +119,17 @@ func (b *writeBehind) link(ctx context.Context, w *writer) (replaced eggs.InodeI
 			return &plan{Names: now, Attr: touchTimes(dir), Creates: true}
 		})
 	})
-	if err != nil {
-		return 0, false, err
-	}
 	if local == nil {
-		return b.leased.link(ctx, w)
+		return 0, false, err
 	}
 	defer b.mu.Unlock()
 	w.spans.cacheSmall()
-	b.add(&pendingOp{
+	op := &pendingOp{
 		what: "create " + w.name, dir: w.dir, file: w.id, w: w, local: local, bytes: w.spans.fill, run: w.commitLink,
-	}, lease.Touch{Inode: uint64(w.dir), Name: w.name}, lease.Touch{Inode: uint64(w.id)})
+		barrier: barrier,
+	}
+	queued(op)
+	b.add(op, lease.Touch{Inode: uint64(w.dir), Name: w.name}, lease.Touch{Inode: uint64(w.id)})
 	return replaced, true, nil
 }
 
@@ -120,12 +147,24 @@ func (w *writer) deferLink(replaces eggs.InodeID) Attr {
 
 // commitLink commits a deferred link.
 func (w *writer) commitLink(ctx context.Context, op *pendingOp) error {
+	stored, err := op.awaitContent(nil)
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
+	if err != nil {
+		if !stored {
+			w.scrapInBackground(w.scrapVerbs(true))
+		}
+		return w.endLink(ctx, op, stored, err)
+	}
 	reply, err := w.requestFor(ctx, op, w.linkVerbs)
+	return w.endLink(ctx, op, reply != nil && eggs.KindOf(err) != eggs.BadSession, err)
+}
+
+// endLink ends the writer of a deferred link. With archive, a file that was not linked is kept. wmu is held.
+func (w *writer) endLink(ctx context.Context, op *pendingOp, archive bool, err error) error {
 	if err != nil {
 		w.setError(err)
-		if reply == nil || eggs.KindOf(err) == eggs.BadSession || !w.archiveAfter(op.done) {
+		if !archive || !w.archiveAfter(op.done) {
 			w.end(aborted)
 		}
 		w.currentClaim().Release(ctx) // the next reservation in the directory waits for this
@@ -139,11 +178,15 @@ func (w *writer) commitLink(ctx context.Context, op *pendingOp) error {
 // unlink does not cancel a pending link of the same file, since a program may have the file open.
 func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error {
 	var file eggs.InodeID
+	var barrier backlog.Barrier
 	local, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
 		return h.cache.ApplyLocally(uint64(dir), []string{name}, func(now []lease.Entry[Attr], d Attr) *plan {
 			file = eggs.InodeID(now[0].Target)
 			if d.Removed || file == 0 || file.IsDir() || target != 0 && target != file {
 				return nil // the shard returns the error
+			}
+			if !b.mayDisplace(file, &barrier) {
+				return nil
 			}
 			now[0] = lease.Entry[Attr]{Name: name, Hash: now[0].Hash}
 			return &plan{Names: now, Attr: touchTimes(d)}
@@ -157,7 +200,7 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 	}
 	defer b.mu.Unlock()
 	b.add(&pendingOp{
-		what: "unlink " + name, dir: dir, local: local, name: name, removed: file,
+		what: "unlink " + name, dir: dir, local: local, name: name, removed: file, barrier: barrier,
 		run: b.verb(dir, unlinkVerb(dir, name, file)),
 	}, lease.Touch{Inode: uint64(dir), Name: name})
 	return nil
@@ -166,6 +209,9 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 // verb returns a pendingOp.run that commits one verb.
 func (b *writeBehind) verb(to eggs.InodeID, v *wire.Verb) func(context.Context, *pendingOp) error {
 	return func(ctx context.Context, op *pendingOp) error {
+		if _, err := op.awaitContent(nil); err != nil {
+			return err
+		}
 		_, err := b.c.commit(ctx, shardChange{shard: to.Shard(), pending: op}, v)
 		return err
 	}
@@ -178,10 +224,11 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	}
 	dir, from, to := eggs.InodeID(r.FromDir), r.From, r.To
 	var file, replaced eggs.InodeID
+	var barrier backlog.Barrier
 	local, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
 		return h.cache.ApplyLocally(uint64(dir), []string{from, to}, func(now []lease.Entry[Attr], d Attr) *plan {
 			file, replaced = eggs.InodeID(now[0].Target), eggs.InodeID(now[1].Target)
-			if d.Removed || file == 0 || file.IsDir() || replaced.IsDir() {
+			if d.Removed || file == 0 || file.IsDir() || replaced.IsDir() || !b.mayDisplace(replaced, &barrier) {
 				return nil
 			}
 			moved := now[0]
@@ -198,7 +245,7 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	}
 	defer b.mu.Unlock()
 	b.add(&pendingOp{
-		what: "rename " + from, dir: dir, file: file, local: local, name: to, to: file,
+		what: "rename " + from, dir: dir, file: file, local: local, name: to, to: file, barrier: barrier,
 		run: b.verb(dir, renameVerb(&wire.Rename{
 			Dir: uint64(dir), From: from, To: to, Target: uint64(file),
 			NoReplace: replaced == 0, AssumesFree: b.c.registrations.Supported(), Replaces: uint64(replaced),

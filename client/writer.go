@@ -251,6 +251,7 @@ func (w *writer) Write(p []byte) (int, error) {
 		if err := w.usable(); err != nil {
 			return n, fail("Write", w.ID(), "", err)
 		}
+		w.spans.reserveBuffer(w.spans.fill + len(p))
 		k := w.spans.append(p)
 		n += k
 		p = p[k:]

@@ -43,6 +43,11 @@ func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, deferred b
 	}
 	stop := context.AfterFunc(ctx, w.cancel) // cancels the uploads
 	defer stop()
+	w.spans.reserved.Close(2 * w.spans.fill) // with parity
+	defer w.spans.reserved.Release()
+	if replaced, deferred, err = w.c.behind().deferUpload(ctx, w); deferred || err != nil {
+		return replaced, deferred, err
+	}
 	if err := w.spans.sendTail(); err != nil {
 		return 0, false, err
 	}

@@ -183,6 +183,11 @@ func (c *leaseChange) fillReply(reply *wire.ShardReply) {
 			fallthrough
 		case c.lease.Dir == t.Inode:
 			c.lease.Entries = append(c.lease.Entries, c.entry(view, t))
+		case c.Answered: // links in several directories: see lease.OfLink
+			if !slices.ContainsFunc(c.lease.Attrs, func(a *wire.Attr) bool { return a.Id == t.Inode }) {
+				attrs(t.Inode)
+			}
+			c.lease.Entries = append(c.lease.Entries, c.entry(view, t))
 		}
 	}
 	c.lease.Behind = c.lease.Exclusive && c.lease.Dir != 0 && !reserves(view, eggs.InodeID(c.lease.Dir)) &&

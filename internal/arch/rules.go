@@ -72,7 +72,7 @@ var Rules = []Rule{
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
 			"internal/health", "internal/rpc", "internal/blockio", "internal/registration", "internal/quota",
-			"internal/fileread",
+			"internal/fileread", "internal/backlog",
 		},
 		"knows no code of the servers",
 	},
@@ -100,6 +100,11 @@ var Rules = []Rule{
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},
 	{"internal/lease", []string{"eggs", "wire"}, "promises only; it knows no network and no state"},
 	{"internal/quota", []string{"eggs"}, "counts what a client adds to quotas; it knows no network and no names"},
+	{
+		"internal/backlog",
+		[]string{"eggs", "wire", "internal/lease"},
+		"bounds and orders the uploads of write-behind; it sends no requests",
+	},
 	{"internal/backoff", nil, "pauses only; it does not know for what"},
 	{"internal/clusterfacts", []string{"eggs", "wire", "client"}, "reads what the coordinator owns"},
 	{

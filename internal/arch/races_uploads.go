@@ -1,0 +1,50 @@
+package arch
+
+// uploadRaces are those of files that write-behind uploads after their close.
+var uploadRaces = []Race{
+	{
+		"deferred removal after a pending upload that fails", "client", "TestRemovalAfterFailedUpload",
+		"mayDisplace makes it wait for the earlier uploads",
+		cut("client/writebehind_ops.go", "if old != 0 {", "if old != 0 && !OFF {"),
+	},
+	{
+		"synchronous removal after a pending upload that fails", "client", "TestRemovalAfterFailedUpload",
+		"commit waits for the earlier uploads",
+		cut("client/writebehind.go", "lease.Displaced(ch.verbs); ok {", "lease.Displaced(ch.verbs); ok && !OFF {"),
+	},
+	{
+		"move over a file after a pending upload that fails", "client", "TestRemovalAfterFailedUpload",
+		"transact waits for the earlier uploads",
+		cut("client/writebehind.go", "move != nil && !move.NoReplace {", "move != nil && !move.NoReplace && !OFF {"),
+	},
+	{
+		"removal between the failure of an upload and its report", "client", "TestRemovalAfterFailedUpload",
+		"End keeps the failure until Sync takes it",
+		cut("internal/backlog/uploads.go", "q.failed == nil {", "q.failed == nil && !OFF {"),
+	},
+	{
+		"recall while more uploads are pending than the cluster stores in time", "client", "TestRecallWithSlowDisks",
+		"Admit waits for room in the window",
+		cut("internal/backlog/uploads.go", "q.used+cost > q.window:", "q.used+cost > q.window && !OFF:"),
+	},
+	{
+		"recall while a disk hangs", "client", "TestRecallWithHungDisk",
+		"a pending span is relocated after pendingStall",
+		cut("client/writebehind_upload.go", "if u.pending != nil {", "if u.pending != nil && !OFF {"),
+	},
+	{
+		"pending upload during an outage that outlasts the timeout", "client", "TestPendingUploadSurvivesOutage",
+		"it waits as on a hard mount",
+		cut("client/writebehind_upload.go", "return u.pending != nil ||", "return u.pending != nil && !OFF ||"),
+	},
+	{
+		"refusal of one of several links in a request", "client", "TestJoinedLinkIsRefused",
+		"each is sent again by itself",
+		cut("client/writebehind_join.go", "if refused {", "if refused && !OFF {"),
+	},
+	{
+		"eviction while several links are pending under a lock", "client", "TestFenceOfJoinedLinks",
+		"their request names the registrations of all",
+		cut("client/writebehind_join.go", "ch.fence = fence", "if !OFF {\n\t\t\tch.fence = fence\n\t\t}"),
+	},
+}

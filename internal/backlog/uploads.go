@@ -1,0 +1,220 @@
+package backlog
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"eggsfs/internal/lease"
+)
+
+const (
+	// target is how long the cluster should need for all admitted uploads and their links.
+	target = lease.MaxFlush / 4
+	// Late is the age of an upload from which no other is admitted.
+	Late = lease.MaxFlush / 2
+
+	// The window is in bytes of Cost.
+	firstWindow = 2 << 20  // before anything is measured: less than lease.MaxFlush at 10 Mbit/s
+	idleWindow  = 8 << 20  // at most, after idleAfter without uploads, since the network may have changed
+	maxWindow   = 48 << 20 // bounds memory, and the loss in a crash
+	idleAfter   = 10 * time.Second
+	maxGrowth   = 4 // times what was stored at once: caches make a short burst look fast
+
+	// blockCost is the bytes that take about as long as the request and the sync of a block.
+	blockCost = 64 << 10
+)
+
+// Cost returns the share of the window that a span takes.
+func Cost(blocks int, blockSize int64) int64 { return int64(blocks) * (blockSize + blockCost) }
+
+// Uploads are the uploads of one client. It is safe for concurrent use.
+type Uploads struct {
+	gate gate
+
+	mu       sync.Mutex
+	window   int64
+	used     int64
+	stored   int64     // the cost of all that were released as stored
+	active   time.Time // of the last release
+	admitted []*Upload // from the oldest that is not released
+	queued   []*Upload // from the oldest that has not ended; barriers share its elements
+	failed   error     // the first failure since TakeFailure
+}
+
+// Upload is the upload of one file. It is admitted, and released when the file is linked. If the file's close returns
+// in between, it is also queued and ended.
+type Upload struct {
+	// Oversized means that it exceeds the whole window. The close must wait for it, which measures the cluster.
+	Oversized bool
+
+	of       *Uploads
+	cost     int64
+	since    time.Time
+	before   int64 // Uploads.stored at that time
+	window   int64 // and Uploads.window, or cost if that is more
+	released bool
+	ended    chan struct{}
+	err      error
+}
+
+// NewUploads returns an empty backlog.
+func NewUploads() *Uploads { return &Uploads{gate: newGate(), window: firstWindow} }
+
+// Admit waits until an upload fits the window, and calls hurry whenever it has to wait. It returns nil if an earlier
+// upload is late, or if ctx is done.
+func (q *Uploads) Admit(ctx context.Context, cost int64, hurry func()) (u *Upload) {
+	q.gate.pass(ctx, func() (wait time.Duration) {
+		if u, wait = q.tryAdmit(cost); wait > 0 {
+			hurry()
+		}
+		return wait
+	})
+	return u
+}
+
+func (q *Uploads) tryAdmit(cost int64) (u *Upload, wait time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := time.Now()
+	left := q.untilLate(now)
+	if q.used == 0 && now.Sub(q.active) > idleAfter {
+		q.window = min(q.window, idleWindow)
+	}
+	u = &Upload{of: q, cost: cost, since: now, before: q.stored, window: max(q.window, cost), ended: make(chan struct{})}
+	switch {
+	case left <= 0:
+		return nil, 0
+	case q.used > 0 && q.used+cost > q.window:
+		return nil, left
+	}
+	u.Oversized = cost > q.window
+	q.used += cost
+	q.admitted = append(q.admitted, u)
+	return u, 0
+}
+
+// untilLate returns the time until the oldest upload is late. mu is held.
+func (q *Uploads) untilLate(now time.Time) time.Duration {
+	if len(q.admitted) == 0 {
+		return Late
+	}
+	return Late - now.Sub(q.admitted[0].since)
+}
+
+// Release returns the upload's share of the window. If it was stored, the rate of all uploads during its life is the
+// measure for the window. That rate is a lower bound unless the cluster is saturated, so only an upload that took too
+// long shrinks the window. Release of a nil *Upload does nothing.
+func (u *Upload) Release(stored bool) {
+	if u == nil {
+		return
+	}
+	q := u.of
+	defer q.gate.wake()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	u.released, q.active = true, time.Now()
+	q.used -= u.cost
+	for len(q.admitted) > 0 && q.admitted[0].released {
+		q.admitted = q.admitted[1:]
+	}
+	if !stored {
+		return
+	}
+	q.stored += u.cost
+	during := q.stored - u.before
+	scale := float64(target) / float64(max(q.active.Sub(u.since), time.Millisecond))
+	if scale < 1 { // the rest of its batch is not released yet
+		q.window = min(q.window, int64(scale*float64(min(u.window, during+q.used))))
+	} else {
+		q.window = max(q.window, min(int64(min(scale, maxGrowth)*float64(during)), maxWindow))
+	}
+}
+
+// Queue records that the file's close returns before the upload has ended. Later barriers wait for End.
+func (u *Upload) Queue() {
+	u.of.mu.Lock()
+	defer u.of.mu.Unlock()
+	u.of.queued = append(u.of.queued, u)
+}
+
+// End records that all blocks of a queued upload are durable, or that they never will be.
+func (u *Upload) End(err error) {
+	q := u.of
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if u.err = err; q.failed == nil {
+		q.failed = err
+	}
+	close(u.ended)
+	for len(q.queued) > 0 && q.queued[0].hasEnded() {
+		q.queued = q.queued[1:]
+	}
+}
+
+// Ended is closed by End.
+func (u *Upload) Ended() <-chan struct{} { return u.ended }
+
+// Err returns the error that End has recorded. Ended must be closed.
+func (u *Upload) Err() error { return u.err }
+
+func (u *Upload) hasEnded() bool {
+	select {
+	case <-u.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+// TakeFailure returns the first failure since the last call, which the caller must report. Later barriers ignore it.
+func (q *Uploads) TakeFailure() (err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	err, q.failed = q.failed, nil
+	return err
+}
+
+// Barrier is what a change must wait for if it removes or replaces a file. The zero value waits for nothing.
+type Barrier struct {
+	uploads []*Upload
+	failed  error
+	late    bool
+}
+
+// Barrier returns the uploads that are queued now, and a failure that is not reported yet.
+func (q *Uploads) Barrier() Barrier {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return Barrier{slices.Clip(q.queued), q.failed, len(q.queued) > 0 && time.Since(q.queued[0].since) >= Late}
+}
+
+// Blocked reports whether the barrier will fail, or may take too long for a recall.
+func (b Barrier) Blocked() bool { return b.failed != nil || b.late }
+
+// Passed reports whether Wait would succeed at once.
+func (b Barrier) Passed() bool {
+	unstored := func(u *Upload) bool { return !u.hasEnded() || u.err != nil }
+	return b.failed == nil && !slices.ContainsFunc(b.uploads, unstored)
+}
+
+// Wait waits for the uploads, and returns the error of one that has failed. ok is false if stop was closed first.
+func (b Barrier) Wait(stop <-chan struct{}) (ok bool, failed error) {
+	if b.failed != nil {
+		return true, b.failed
+	}
+	for _, u := range b.uploads {
+		if !u.hasEnded() {
+			select {
+			case <-u.ended:
+			case <-stop:
+				return false, nil
+			}
+		}
+		if u.err != nil {
+			return true, u.err
+		}
+	}
+	return true, nil
+}

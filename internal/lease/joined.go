@@ -1,0 +1,41 @@
+package lease
+
+import "eggsfs/wire"
+
+// OfLink returns the part of a lease that concerns one of several links in a request, as if that had been sent alone.
+// It returns nil if the lease does not cover the link. The entries may be of several directories, but a file has only
+// one name.
+func OfLink(l *wire.Lease, dir, file uint64) *wire.Lease {
+	for _, e := range l.GetEntries() {
+		if e.Target != file {
+			continue
+		}
+		own := &wire.Lease{Term: l.Term, Generation: l.Generation, Dir: dir, Entries: []*wire.Entry{e}}
+		for _, a := range l.Attrs {
+			if a.Id == dir || a.Id == file {
+				own.Attrs = append(own.Attrs, a)
+			}
+		}
+		return own
+	}
+	return nil
+}
+
+// Displaced returns the first name whose file the verbs would remove or replace, if it has one.
+func Displaced(verbs []*wire.Verb) (name Touch, ok bool) {
+	for _, v := range verbs {
+		switch x := v.GetVerb().(type) {
+		case *wire.Verb_Unlink:
+			return Touch{x.Unlink.GetDir(), x.Unlink.GetName()}, true
+		case *wire.Verb_LinkFile:
+			l := x.LinkFile
+			return Touch{l.GetDir(), l.GetName()}, !l.GetIfAbsent() && !l.GetArchive()
+		case *wire.Verb_Rename:
+			r := x.Rename
+			return Touch{r.GetDir(), r.GetTo()}, !r.GetNoReplace() && !r.GetExchange()
+		case *wire.Verb_Undelete:
+			return Touch{x.Undelete.GetDir(), x.Undelete.GetTo()}, x.Undelete.GetReplace()
+		}
+	}
+	return Touch{}, false
+}
