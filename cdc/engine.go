@@ -22,6 +22,7 @@ type engine struct {
 	queued     int
 	ended      uint64          // how many transactions ended since this leadership began
 	finished   []*wire.CdcDone // finished and not yet logged
+	finishedAt time.Time       // when the first of them finished
 	batchReady chan struct{}   // holds a token when finished has enough for a whole entry
 	wakeLog    chan struct{}   // holds a token when finished or preallocated has something to log
 	work       sync.WaitGroup
@@ -181,6 +182,9 @@ func (e *engine) finish(k *queuedTransaction, reply *wire.CdcReply) {
 	e.ended++
 	for _, x := range k.t.resources() {
 		e.dequeue(x)
+	}
+	if len(e.finished) == 0 {
+		e.finishedAt = time.Now()
 	}
 	e.finished = append(e.finished, &wire.CdcDone{Transaction: k.t.id, Reply: k.t.reply})
 	notify(e.wakeLog)

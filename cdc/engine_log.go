@@ -46,6 +46,14 @@ func (e *engine) takeFinished() (done []*wire.CdcDone, left int) {
 	return done, len(e.finished)
 }
 
+// finishedMayWait reports whether the finished transactions may still wait for an entry that begins others. So a steady
+// stream of requests needs no entries for them alone.
+func (e *engine) finishedMayWait() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.finished) > 0 && len(e.finished) < maxDone && time.Since(e.finishedAt) < doneDelay
+}
+
 // propose logs requests in one entry, which also reports finished transactions.
 func (e *engine) propose(rs []*wire.CdcRequest) ([]applied, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), beginTimeout)
@@ -81,9 +89,13 @@ func (e *engine) propose(rs []*wire.CdcRequest) ([]applied, error) {
 // logFinishedBatch logs one entry of finished transactions, and tries until it succeeds: reporting one twice does no
 // harm. It reports whether there is enough for another whole entry.
 func (e *engine) logFinishedBatch() bool {
+	idle, abandoned := e.preallocated.endIdle(e.c.pause.active()), e.preallocated.takeUncertain()
+	if len(idle)+len(abandoned) == 0 && e.finishedMayWait() {
+		notify(e.wakeLog)
+		return false
+	}
 	done, left := e.takeFinished()
-	done = append(done, e.preallocated.endIdle(e.c.pause.active())...)
-	abandoned := e.preallocated.takeUncertain()
+	done = append(done, idle...)
 	n := len(done) + len(abandoned)
 	if n == 0 {
 		return false

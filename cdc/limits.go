@@ -51,8 +51,8 @@ const (
 
 // Times of the engine. None of them decides an outcome, except for the wait for another transaction's lock.
 const (
-	// doneDelay is how long the log may learn later of a finished transaction, so that an entry reports many. More
-	// saves entries; less lets shards forget steps sooner.
+	// doneDelay is how long a finished transaction waits for another entry to report it; after at most twice as long it
+	// gets one of its own. More saves entries; less lets shards forget steps sooner.
 	doneDelay = 20 * time.Millisecond
 	// lastInodeLife is how long one preallocated inode waits for a mkdir. So a program that makes a directory
 	// occasionally, as tar does, waits for two commits each time, not for three. With more, shards forget steps later,
