@@ -151,7 +151,23 @@ func (a *applier) beginTransaction(r *wire.CdcRequest) applied {
 		}
 		return applied{reply: reply}
 	}
+	rec.OneStep = isOneStep(a.version, r, rec.Id)
 	return applied{txn: a.add(rec)}
+}
+
+// isOneStep reports whether a request that begins in an entry of this version runs as one step. id is the directory
+// that a mkdir makes.
+func isOneStep(version uint32, r *wire.CdcRequest, id uint64) bool {
+	var a, b uint64
+	switch op := r.Op.(type) {
+	case *wire.CdcRequest_Mkdir:
+		a, b = op.Mkdir.Dir, id
+	case *wire.CdcRequest_Rmdir:
+		a, b = op.Rmdir.Dir, op.Rmdir.Target
+	case *wire.CdcRequest_RenameFile:
+		a, b = op.RenameFile.FromDir, op.RenameFile.ToDir
+	}
+	return version >= wire.SmallFilesVersion && b != 0 && eggs.InodeID(a).Shard() == eggs.InodeID(b).Shard()
 }
 
 // add writes a transaction.

@@ -49,7 +49,10 @@ func onBoth(t *testing.T, name string, f func(t *testing.T, w *testCluster)) {
 	}
 }
 
-func newWorld(t *testing.T, set shardSet) *testCluster {
+func newWorld(t *testing.T, set shardSet) *testCluster { return newWorldAt(t, set, wire.MaxVersion) }
+
+// newWorldAt makes a cluster of that version.
+func newWorldAt(t *testing.T, set shardSet, version uint32) *testCluster {
 	w := &testCluster{t: t, network: &network{shardSet: set}, open: map[uint64]bool{}}
 	w.group = newCluster(t, 3, w.network, clock)
 	reply, err := w.try(&wire.CdcRequest{Op: &wire.CdcRequest_OpenSession{
@@ -59,7 +62,7 @@ func newWorld(t *testing.T, set shardSet) *testCluster {
 		t.Fatalf("open a session: %v, %v", reply, err)
 	}
 	w.session = reply.Session
-	w.want(w.do(factNode(1, 0, &wire.NodeFact{Address: "a:1", Protocol: wire.MaxVersion})), eggs.Other)
+	w.want(w.do(factNode(1, 0, &wire.NodeFact{Address: "a:1", Protocol: version})), eggs.Other)
 	return w
 }
 

@@ -27,7 +27,7 @@ type scenario struct {
 	preallocated bool
 }
 
-var scenarios = slices.Concat(directoryScenarios, []scenario{
+var scenarios = slices.Concat(directoryScenarios, oneStepScenarios, []scenario{
 	{"mkdir", func(w *testCluster) *wire.CdcRequest {
 		return mkdir(root, "a")
 	}, eggs.Other, 2, false},
@@ -61,10 +61,7 @@ var scenarios = slices.Concat(directoryScenarios, []scenario{
 	{"mkdir in a directory that never was", func(w *testCluster) *wire.CdcRequest {
 		return mkdir(uint64(eggs.MakeInodeID(eggs.KindDirectory, 99999)), "a")
 	}, eggs.NotExist, 0, false},
-	{"rmdir", func(w *testCluster) *wire.CdcRequest {
-		d := w.mkdir(root, "d")
-		return rmdir(d, "e", w.mkdir(d, "e"))
-	}, eggs.Other, 3, false},
+	{"rmdir", removesD, eggs.Other, 3, false},
 	{"rmdir of whatever is there", func(w *testCluster) *wire.CdcRequest {
 		w.mkdir(root, "d")
 		return rmdir(root, "d", 0)

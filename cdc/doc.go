@@ -163,6 +163,16 @@
 // The condition is checked in the apply that removes the edge, so an undelete that came first keeps its content. After
 // step 1 the file has no edge at all and only this transaction knows it, so step 3 can't be refused.
 //
+// # One step
+//
+// Since version 9 a mkdir, an rmdir that names its target, and the rename of a file are one step if both directories
+// are in one shard. That step has the verbs of all stages, which the shard applies all or none. So no lock is ever
+// seen, a refusal leaves nothing to undo, and the leases on both directories are recalled before it. What a later verb
+// needs from LockEdge the shard fills in. Such a mkdir may claim a preallocated inode, but only for its id.
+//
+// The apply that begins the transaction records the choice, so a replay sends the same steps even if the cluster's
+// version has risen since (R1). A shard leader that still writes an earlier version answers Unavailable.
+//
 // # Registrations
 //
 // Each step names the request's client, so that its own delegations and reservations are not in its way. The steps

@@ -67,7 +67,7 @@ func answered(c <-chan *wire.CdcReply) bool { synctest.Wait(); return len(c) > 0
 // verbs selects the requests that have a step with such a verb.
 func verbs(is func(v *wire.Verb) bool) func(r *wire.ShardRequest) bool {
 	return func(r *wire.ShardRequest) bool {
-		return slices.ContainsFunc(stepsOf(r), func(s *wire.ShardRequest) bool { return is(s.Verbs[0]) })
+		return slices.ContainsFunc(stepsOf(r), func(s *wire.ShardRequest) bool { return slices.ContainsFunc(s.Verbs, is) })
 	}
 }
 
@@ -243,6 +243,23 @@ func TestDoneInBulk(t *testing.T) {
 	})
 }
 
+// TestDoneWithNextRequest: while requests follow each other within doneDelay, each takes one entry, which reports the
+// one before.
+func TestDoneWithNextRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, newNamespace())
+		entries := w.group.index
+		const n = 20
+		for range n {
+			w.want(w.do(rmdir(root, "absent", 0)), eggs.NotExist)
+			time.Sleep(doneDelay/2 + tick)
+		}
+		if w.checkInvariants(); w.group.index-entries != n+1 {
+			t.Errorf("%d transactions took %d entries", n, w.group.index-entries)
+		}
+	})
+}
+
 // TestDoneOutOfTurn: when an entry has to be repeated, the end of a directory's mkdir or rmdir may be logged after the
 // removal of its parent. That is no fault, and Check must not report one.
 func TestDoneOutOfTurn(t *testing.T) {
@@ -320,21 +337,24 @@ func TestConcurrentMkdir(t *testing.T) {
 // TestNeverNone: a file or directory that moves always has one or two names, and a name that it takes over is never
 // absent.
 func TestNeverNone(t *testing.T) {
-	for _, dirs := range []bool{false, true} {
-		onBoth(t, fmt.Sprint("directories: ", dirs), func(t *testing.T, w *testCluster) {
-			d := w.mkdir(root, "d")
+	for _, what := range []string{"directory", "file", "file in one step"} {
+		onBoth(t, what, func(t *testing.T, w *testCluster) {
+			from, d := root, w.mkdir(root, "d")
+			if what == "file in one step" {
+				from = w.mkdir(root, "e")
+			}
 			var r *wire.CdcRequest
-			if dirs {
+			if what == "directory" {
 				w.mkdir(d, "b")
 				r = move(w.mkdir(root, "a"), root, "a", d, "b")
 			} else {
 				w.file(d, "b")
-				w.file(root, "a")
-				r = rename(root, "a", d, "b", false)
+				w.file(from, "a")
+				r = rename(from, "a", d, "b", false)
 			}
-			moves := w.lookup(root, "a")
+			moves := w.lookup(from, "a")
 			look := func(int, *wire.ShardRequest) error {
-				if there := w.lookup(d, "b"); there == 0 || there != moves && w.lookup(root, "a") != moves {
+				if there := w.lookup(d, "b"); there == 0 || there != moves && w.lookup(from, "a") != moves {
 					t.Errorf("%x has no name, or b is absent: %x", moves, there)
 				}
 				return nil
@@ -347,8 +367,20 @@ func TestNeverNone(t *testing.T) {
 }
 
 // TestNeverTwo: a directory that replaces another in the same parent loses its old name at the same moment. A listing
-// of the parent never has it twice, and always has the new name.
+// of the parent never has it twice, and always has the new name. Nor has a file that moves in one step two names.
 func TestNeverTwo(t *testing.T) {
+	onBoth(t, "within one shard", func(t *testing.T, w *testCluster) {
+		r := movesFile(w)
+		look := func(int, *wire.ShardRequest) error {
+			if op := r.GetRenameFile(); (w.lookup(op.FromDir, "a") == 0) == (w.lookup(op.ToDir, "b") == 0) {
+				t.Errorf("the file has two names, or none:\n%s", w.contents().dump())
+			}
+			return nil
+		}
+		w.before, w.after = look, look
+		w.want(w.do(r), eggs.Other)
+		w.checkInvariants()
+	})
 	onBoth(t, "within one parent", func(t *testing.T, w *testCluster) {
 		a, d := w.mkdir(root, "a"), w.mkdir(root, "d")
 		look := func(int, *wire.ShardRequest) error {

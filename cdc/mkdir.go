@@ -5,6 +5,9 @@ import "eggsfs/wire"
 // mkdir creates the inode, and then the edge, which makes the directory exist. If the edge is refused, it removes the
 // inode. See "mkdir" in doc.go.
 func (s *steps) mkdir(op *wire.Mkdir) (*wire.CdcReply, bool) {
+	if s.t.rec.OneStep {
+		return s.mkdirInOneStep(op)
+	}
 	id := s.t.rec.Id
 	no, ok := s.createMkdirInode(op)
 	if !ok || no != nil {
@@ -12,9 +15,7 @@ func (s *steps) mkdir(op *wire.Mkdir) (*wire.CdcReply, bool) {
 		return &wire.CdcReply{Error: no}, ok
 	}
 	s.expected = true
-	made, no, ok := s.do(stageSecond, op.Dir, &wire.Verb{Verb: &wire.Verb_CreateEdge{
-		CreateEdge: &wire.CreateEdge{Dir: op.Dir, Name: op.Name, Target: id},
-	}})
+	made, no, ok := s.do(stageSecond, op.Dir, directoryEdge(id, op))
 	switch {
 	case !ok:
 		return nil, false
@@ -29,13 +30,19 @@ func (s *steps) mkdir(op *wire.Mkdir) (*wire.CdcReply, bool) {
 }
 
 func (s *steps) createInode(id uint64, op *wire.Mkdir) (no *wire.Error, ok bool) {
-	made, no, ok := s.mustResult(stageFirst, id, &wire.Verb{Verb: &wire.Verb_CreateDirectory{
-		CreateDirectory: &wire.CreateDirectory{
-			Id: id, Owner: op.Dir, Mode: op.Mode, Uid: op.Uid, Gid: op.Gid, Delegate: op.Delegate,
-		},
-	}})
+	made, no, ok := s.mustResult(stageFirst, id, createDirectory(id, op))
 	s.delegated = made.GetRegistered().GetDelegated()
 	return no, ok
+}
+
+func createDirectory(id uint64, op *wire.Mkdir) *wire.Verb {
+	return &wire.Verb{Verb: &wire.Verb_CreateDirectory{CreateDirectory: &wire.CreateDirectory{
+		Id: id, Owner: op.Dir, Mode: op.Mode, Uid: op.Uid, Gid: op.Gid, Delegate: op.Delegate,
+	}}}
+}
+
+func directoryEdge(id uint64, op *wire.Mkdir) *wire.Verb {
+	return &wire.Verb{Verb: &wire.Verb_CreateEdge{CreateEdge: &wire.CreateEdge{Dir: op.Dir, Name: op.Name, Target: id}}}
 }
 
 func (s *steps) uncreateInode(id uint64) (no *wire.Error, ok bool) {

@@ -100,12 +100,8 @@ func (m *namespace) deliver(r *wire.ShardRequest) *wire.ShardReply {
 	if x.Transaction < f.mark {
 		return &wire.ShardReply{Error: refusal("model.Do", eggs.Stale, 0, "", "")}
 	}
-	m.time++
-	result, no := m.verb(r, x.Transaction)
-	reply := &wire.ShardReply{Error: no, Time: m.time}
-	if result != nil {
-		reply.Results = []*wire.Result{result}
-	}
+	reply := &wire.ShardReply{Time: m.time + 1}
+	reply.Results, reply.Error = m.verbs(r)
 	if f.memory[x.Transaction] == nil {
 		f.memory[x.Transaction] = map[uint32]*wire.ShardReply{}
 	}

@@ -38,8 +38,8 @@ type inodeCreation struct {
 	delegated bool
 }
 
-// claimPreallocated has the mkdirs of an entry claim the free inodes, begins to create these, and asks for as many
-// again. It returns the creation for each request, or nil.
+// claimPreallocated has the mkdirs of an entry claim the free inodes, and asks for as many again. It begins to
+// create those whose mkdirs do not run as one step. It returns the creation for each request, or nil.
 func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 	if entry.Version < 2 || e.c.machine.unfinished() > maxUnfinished/2 {
 		return nil // with so many transactions mkdirs may soon be refused, and each would leave an inode to remove
@@ -51,6 +51,7 @@ func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 		return nil
 	}
 	var claimed []*inodeCreation
+	var early []int // of claimed, those that are created now
 	mkdirs := 0
 	for i, r := range entry.Begin {
 		if r.GetMkdir() == nil {
@@ -65,7 +66,9 @@ func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 		}
 		claimed[i] = &inodeCreation{inode: p.free[0], done: make(chan struct{})}
 		entry.Taken[i] = p.free[0].id
-		p.creating[p.free[0].id] = claimed[i]
+		if !isOneStep(entry.Version, r, p.free[0].rec.Id) {
+			p.creating[p.free[0].id], early = claimed[i], append(early, i)
+		}
 		p.free = p.free[1:]
 	}
 	if mkdirs > 0 {
@@ -73,15 +76,11 @@ func (e *engine) claimPreallocated(entry *wire.CdcEntry) []*inodeCreation {
 		entry.Done = append(entry.Done, p.endFree(0)...)
 		entry.Spares = uint32(p.target)
 	}
-	for _, c := range claimed { // all steps are announced before the first one is sent
-		if c != nil {
-			e.shardSteps(c.inode.rec.Id).expect()
-		}
+	for _, i := range early { // all steps are announced before the first one is sent
+		e.shardSteps(claimed[i].inode.rec.Id).expect()
 	}
-	for i, c := range claimed {
-		if c != nil {
-			e.work.Go(func() { c.run(e, entry.Begin[i]) })
-		}
+	for _, i := range early {
+		e.work.Go(func() { claimed[i].run(e, entry.Begin[i]) })
 	}
 	return claimed
 }

@@ -28,7 +28,7 @@ type realShards struct {
 	shards map[eggs.ShardID]*realShard
 	made   atomic.Uint64 // files
 
-	version func() uint32 // nil: the oldest
+	version func() uint32
 }
 
 // realShard is a group of one.
@@ -48,7 +48,7 @@ var testKey = sync.OnceValues(auth.NewKey)
 func newRealShards(t *testing.T) shardSet {
 	key, err := testKey()
 	require.NoError(t, err)
-	return &realShards{key: key, shards: map[eggs.ShardID]*realShard{}}
+	return &realShards{key: key, shards: map[eggs.ShardID]*realShard{}, version: func() uint32 { return wire.MaxVersion }}
 }
 
 func (s *realShards) at(id eggs.ShardID) *realShard {
@@ -86,6 +86,9 @@ func (s *realShard) OnLead(f func(context.Context)) { f(context.Background()) }
 
 func (s *realShards) deliver(r *wire.ShardRequest) *wire.ShardReply {
 	reply, err := s.at(eggs.ShardID(r.Shard)).shard.Do(context.Background(), r)
+	if eggs.KindOf(err) == eggs.Unavailable {
+		return &wire.ShardReply{Error: wire.ErrorOf(err)}
+	}
 	if err != nil {
 		panic(err)
 	}

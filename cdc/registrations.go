@@ -42,6 +42,9 @@ func (s *steps) request() *wire.CdcRequest {
 // registrations returns those that a step in a directory relies on. Only steps before the commit point check any: the
 // later ones, and those of a rollback, must not be refused.
 func (s *steps) registrations(stage uint32, dir uint64) (all []*wire.RegistrationId) {
+	if s.t.rec.OneStep { // it is in all their directories
+		return s.request().GetRegistrations()
+	}
 	if stage != stageFirst && stage != stageSecond && stage != stageLockNew {
 		return nil
 	}

@@ -12,17 +12,19 @@ import (
 
 const someClient = 0xc1
 
-// withRegistrations runs f with real shards of the newest protocol.
+// withRegistrations runs f with real shards of the newest protocol, and of one without one-step transactions.
 func withRegistrations(t *testing.T, name string, f func(t *testing.T, w *testCluster, s *realShards)) {
-	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			s := newRealShards(t).(*realShards)
-			s.version = func() uint32 { return wire.MaxVersion }
-			w := newWorld(t, s)
-			f(t, w, s)
-			w.checkInvariants()
+	for _, version := range []uint32{wire.RegistrationVersion, wire.MaxVersion} {
+		t.Run(fmt.Sprint(name, ", version ", version), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newRealShards(t).(*realShards)
+				s.version = func() uint32 { return version }
+				w := newWorldAt(t, s, version)
+				f(t, w, s)
+				w.checkInvariants()
+			})
 		})
-	})
+	}
 }
 
 // delegate gives someClient the delegation of a directory.
@@ -59,14 +61,15 @@ func TestMkdirDelegates(t *testing.T) {
 			step, preallocated, taken := 1+i&1, i&2 != 0, i&4 != 0
 			name := fmt.Sprintf("%s %d, preallocated %v, taken %v", f.name, step, preallocated, taken)
 			withRegistrations(t, name, func(t *testing.T, w *testCluster, s *realShards) {
-				if taken {
-					w.file(root, "a")
+				d := w.mkdir(root, "d")
+				if w.quiesce(); taken {
+					w.file(d, "a")
 				}
 				if preallocated {
 					w.mkdir(root, "before")
 				}
 				w.inject(f, step)
-				r := mkdir(root, "a")
+				r := mkdir(d, "a")
 				r.Client, r.GetMkdir().Delegate = someClient, &wire.Delegate{Number: 1}
 				reply, want := w.do(r), "[]"
 				if !taken {
@@ -127,25 +130,26 @@ func TestFenceThroughCoordinator(t *testing.T) {
 // TestTransactionWaitsForDelegate: a transaction that a registration obstructs for long is rolled back with Locked,
 // which clients repeat, and a new leader comes to the same end.
 func TestTransactionWaitsForDelegate(t *testing.T) {
-	for name, request := range map[string]func(d, other uint64) *wire.CdcRequest{
-		"mkdir": func(d, _ uint64) *wire.CdcRequest { return mkdir(d, "n") },
-		"rmdir": func(d, _ uint64) *wire.CdcRequest { return rmdir(root, "d", d) },
-		"rename over a directory": func(_, other uint64) *wire.CdcRequest {
-			return move(other, root, "other", root, "d")
+	for name, request := range map[string]func(parent, d, other uint64) *wire.CdcRequest{
+		"mkdir": func(_, d, _ uint64) *wire.CdcRequest { return mkdir(d, "n") },
+		"rmdir": func(parent, d, _ uint64) *wire.CdcRequest { return rmdir(parent, "d", d) },
+		"rename over a directory": func(parent, _, other uint64) *wire.CdcRequest {
+			return move(other, parent, "other", parent, "d")
 		},
 	} {
 		withRegistrations(t, name, func(t *testing.T, w *testCluster, s *realShards) {
-			d, other := w.mkdir(root, "d"), w.mkdir(root, "other")
+			parent := w.mkdir(root, "parent")
+			d, other := w.mkdir(parent, "d"), w.mkdir(parent, "other")
 			s.delegate(t, d)
 			before := w.contents().dump()
-			w.want(w.do(request(d, other)), eggs.Locked)
+			w.want(w.do(request(parent, d, other)), eggs.Locked)
 			s.evict(t, d)
 			w.group.lead(1)
 			time.Sleep(lockTries * maxLockBackoff) // the replay pauses between the tries, too
 			if w.quiesce(); w.contents().dump() != before {
 				t.Fatalf("the rollback left\n%s", w.contents().dump())
 			}
-			w.want(w.do(request(d, other)), eggs.Other)
+			w.want(w.do(request(parent, d, other)), eggs.Other)
 		})
 	}
 }

@@ -8,6 +8,9 @@ import (
 // rmdir locks the edge, removes the directory's owner if the directory is empty, and ends the edge. See "rmdir" in
 // doc.go.
 func (s *steps) rmdir(op *wire.Rmdir) (*wire.CdcReply, bool) {
+	if s.t.rec.OneStep {
+		return s.rmdirInOneStep(op)
+	}
 	seen, no, ok := s.lock(op.Dir, op.Name, op.Target)
 	if !ok || no != nil {
 		return &wire.CdcReply{Error: no}, ok
@@ -25,7 +28,7 @@ func (s *steps) rmdir(op *wire.Rmdir) (*wire.CdcReply, bool) {
 		return s.unlock(op.Dir, op.Name, target, no)
 	}
 	no, ok = s.unlockMoved(op.Dir, op.Name, target)
-	return &wire.CdcReply{Error: no, Id: target}, ok
+	return &wire.CdcReply{Error: no, Id: target, Time: s.time}, ok
 }
 
 // removeOwner removes the directory that a locked edge points to. The directory remembers that edge.
@@ -37,10 +40,12 @@ func removeOwner(e *wire.EdgeSeen, plain bool) *wire.Verb {
 
 // lock locks an edge for this transaction. It returns what the edge points to, and the usage of that.
 func (s *steps) lock(dir uint64, name string, target uint64) (*wire.EdgeSeen, *wire.Error, bool) {
-	r, no, ok := s.do(stageFirst, dir, &wire.Verb{Verb: &wire.Verb_LockEdge{
-		LockEdge: &wire.LockEdge{Dir: dir, Name: name, Target: target},
-	}})
+	r, no, ok := s.do(stageFirst, dir, lockEdge(dir, name, target))
 	return r.GetEdgeSeen(), no, ok
+}
+
+func lockEdge(dir uint64, name string, target uint64) *wire.Verb {
+	return &wire.Verb{Verb: &wire.Verb_LockEdge{LockEdge: &wire.LockEdge{Dir: dir, Name: name, Target: target}}}
 }
 
 // unlock unlocks an edge, which stays as it was, and answers the refusal that caused the rollback.

@@ -98,7 +98,11 @@ func (p *scriptRunner) print(n int, r *wire.ShardRequest) error {
 	if len(r.Steps) > 0 {
 		return nil
 	}
-	verb, where := p.verb(r.Verbs[0])
+	var all []string
+	for _, v := range r.Verbs {
+		verb, where := p.verb(v)
+		all = append(all, verb+" "+where)
+	}
 	answer := "ok"
 	p.model.mu.Lock()
 	reply := p.model.fences[r.Shard].memory[r.Fence.Transaction][r.Fence.Step]
@@ -108,8 +112,7 @@ func (p *scriptRunner) print(n int, r *wire.ShardRequest) error {
 	} else if reply.Error != nil {
 		answer = eggs.Kind(reply.Error.Kind).String()
 	}
-	p.printf("  %d.%d/%d %s %s: %s", r.Fence.Transaction, r.Fence.Step>>8, r.Fence.Step&255,
-		verb, where, answer)
+	p.printf("  %d.%d/%d %s: %s", r.Fence.Transaction, r.Fence.Step>>8, r.Fence.Step&255, strings.Join(all, ", "), answer)
 	return nil
 }
 

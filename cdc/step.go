@@ -14,8 +14,9 @@ type steps struct {
 	// claimer is the mkdir for which a preallocated inode is created. The inode's own transaction has no request.
 	claimer *wire.CdcRequest
 
-	delegated bool // mkdir: the new directory was delegated to the client
-	expected  bool // the next step was announced to its batcher
+	delegated bool  // mkdir: the new directory was delegated to the client
+	expected  bool  // the next step was announced to its batcher
+	time      int64 // the shard's time at the last verb of the latest step that succeeded
 }
 
 // The stages of transactions. A step's number is stage<<8 | try, where try counts the refusals with Locked. The shard
@@ -37,12 +38,19 @@ const (
 
 // do sends one verb to the shard of inode at until it is answered. It returns the result, or the refusal and, if the
 // shard sent it, what the shard saw. ok is false when the leadership ended before, or the transaction is done already.
-func (s *steps) do(
-	stage uint32, at uint64, v *wire.Verb,
-) (r *wire.Result, no *wire.Error, ok bool) {
+func (s *steps) do(stage uint32, at uint64, v *wire.Verb) (r *wire.Result, no *wire.Error, ok bool) {
+	results, no, ok := s.doAll(stage, at, v)
+	if len(results) == 1 {
+		r = results[0]
+	}
+	return r, no, ok
+}
+
+// doAll is do for a step of several verbs. Unless it is refused, each has a result.
+func (s *steps) doAll(stage uint32, at uint64, verbs ...*wire.Verb) (r []*wire.Result, no *wire.Error, ok bool) {
 	pause := minBackoff
 	for try := range uint32(lockTries) {
-		r, no, ok = s.step(stage<<8|try, at, v)
+		r, no, ok = s.step(stage<<8|try, at, verbs)
 		if !ok || no == nil || eggs.Kind(no.Kind) != eggs.Locked {
 			return r, no, ok
 		}
@@ -63,20 +71,18 @@ func (s *steps) do(
 
 // step sends one numbered step repeatedly until there is an answer. A timeout, a lost connection or a shard
 // without leader is not an answer.
-func (s *steps) step(number uint32, at uint64, v *wire.Verb) (r *wire.Result, no *wire.Error, ok bool) {
+func (s *steps) step(number uint32, at uint64, verbs []*wire.Verb) (r []*wire.Result, no *wire.Error, ok bool) {
 	pause := minBackoff
 	for tries := 1; ; tries++ {
-		reply, err := s.send(number, at, v)
+		reply, err := s.send(number, at, verbs)
 		switch {
 		case s.e.ctx.Err() != nil:
 			return nil, nil, false
-		case err == nil && reply.GetError() == nil && len(reply.GetResults()) == 1:
-			return reply.Results[0], nil, true
+		case err == nil && reply.GetError() == nil && len(reply.GetResults()) == len(verbs):
+			s.time = reply.Time + int64(len(verbs)-1) // each verb takes the next nanosecond
+			return reply.Results, nil, true
 		case err == nil && isAnswer(reply.GetError()):
-			if len(reply.Results) == 1 {
-				r = reply.Results[0]
-			}
-			return r, reply.Error, true
+			return reply.Results, reply.Error, true
 		case err == nil && eggs.Kind(reply.GetError().GetKind()) == eggs.Stale && s.e.c.machine.get(s.t.id) == nil:
 			return nil, nil, false // an earlier engine's entry says that the transaction is done
 		}
@@ -94,7 +100,7 @@ func (s *steps) step(number uint32, at uint64, v *wire.Verb) (r *wire.Result, no
 
 // send makes one attempt, in a batch with other steps for that shard. The fence is recomputed each time, because the
 // oldest unfinished transaction changes.
-func (s *steps) send(number uint32, at uint64, v *wire.Verb) (*wire.ShardReply, error) {
+func (s *steps) send(number uint32, at uint64, verbs []*wire.Verb) (*wire.ShardReply, error) {
 	oldest := s.t.id
 	if first, ok := s.e.c.machine.oldest(); ok && first.id < oldest {
 		oldest = first.id
@@ -104,7 +110,7 @@ func (s *steps) send(number uint32, at uint64, v *wire.Verb) (*wire.ShardReply, 
 	reply, err := s.e.shardSteps(at).submit(&wire.ShardRequest{
 		Shard: uint32(eggs.InodeID(at).Shard()),
 		Fence: &wire.Fence{Transaction: s.t.id, Step: number, Oldest: oldest},
-		Verbs: []*wire.Verb{v}, Holder: s.e.holder(s.t),
+		Verbs: verbs, Holder: s.e.holder(s.t),
 		Client: s.request().GetClient(), Registrations: s.registrations(number>>8, at),
 	}, expected, maxSteps, s.e.sendSteps)
 	s.e.backoff(s.t.id, 0) // others got their answers in the same batch
@@ -119,7 +125,7 @@ func (e *engine) shardSteps(to uint64) *batcher[*wire.ShardRequest, *wire.ShardR
 // expectSteps announces the steps that a mkdir will send.
 func (e *engine) expectSteps(t *transaction) {
 	if op, ok := t.rec.GetRequest().GetOp().(*wire.CdcRequest_Mkdir); ok {
-		if t.rec.Spare == 0 {
+		if t.rec.Spare == 0 && !t.rec.OneStep {
 			e.shardSteps(t.rec.Id).expect()
 		}
 		e.shardSteps(op.Mkdir.Dir).expect()

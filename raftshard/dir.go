@@ -73,6 +73,9 @@ func (a *apply) removeOwner(v *wire.RemoveOwner) (*wire.Result, error) {
 	if v.Plain && a.entry.Version >= orderVersion && !plain(d) {
 		return nil, fail(eggs.Conflict, id, "", "somebody has set the directory up")
 	}
+	if _, e := lockedBefore(a); v.Time == 0 && e.GetTarget() == v.Dir {
+		v.Time = e.Time
+	}
 	if v.Time <= 0 {
 		return nil, fail(eggs.Invalid, id, "", "it is removed under a name")
 	}

@@ -27,7 +27,8 @@
 // Stale, Busy and Unavailable are not remembered, because nothing was executed.
 //
 // A refused verb undoes the whole request. With the refusal of a CDC verb, results has one EdgeSeen: what the name
-// pointed to.
+// pointed to. Since version 9 a step may have several verbs, of which a later one may refer to the edge that an earlier
+// one has locked.
 //
 // # Files
 //

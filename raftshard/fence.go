@@ -1,6 +1,8 @@
 package raftshard
 
 import (
+	"slices"
+
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -122,6 +124,12 @@ func edgeSeen(e *EdgeRecord, replaced uint64) *wire.Result {
 
 // createEdge makes a current edge of a directory or of a moved file.
 func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
+	if from, e := lockedBefore(a); e != nil && v.Target == 0 {
+		if eggs.InodeID(e.Target).IsDir() {
+			return nil, from.fail(eggs.CrossDir, "a directory is moved by RenameDirectory")
+		}
+		v.Target, v.Usage = e.Target, a.targetUsage(&from, e)
+	}
 	target := eggs.InodeID(v.Target)
 	if !target.Valid() || v.ReplaceFile && target.IsDir() {
 		return nil, fail(eggs.Invalid, target, v.Name, "the target of an edge")
@@ -223,6 +231,19 @@ func (a *apply) lockEdge(v *wire.LockEdge) (*wire.Result, error) {
 	res := edgeSeen(e, 0)
 	res.GetEdgeSeen().Usage = a.targetUsage(&p, e)
 	return res, nil
+}
+
+// lockedBefore returns the edge that the latest LockEdge before this verb has locked, or nil.
+func lockedBefore(a *apply) (dirEntry, *EdgeRecord) {
+	for _, v := range slices.Backward(a.req.Verbs[:a.verb]) {
+		if l := v.GetLockEdge(); l != nil && a.entry.Version >= wire.SmallFilesVersion {
+			if p, e, err := a.stepEdge(l.Dir, l.Name, l.Target); err == nil && e.Locked != 0 {
+				return p, e
+			}
+			break
+		}
+	}
+	return dirEntry{}, nil
 }
 
 // targetUsage returns the usage of an edge's target, for the directory to which it moves.

@@ -184,6 +184,9 @@ func (s *Shard) Do(ctx context.Context, req *wire.ShardRequest) (*wire.ShardRepl
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkStepVersion(req); err != nil {
+		return nil, err
+	}
 	if len(req.Steps) > 0 {
 		return s.doSteps(ctx, leases, req)
 	}

@@ -2,6 +2,8 @@ package raftshard
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"eggsfs/eggs"
@@ -21,6 +23,17 @@ func withoutHolder(r *wire.ShardRequest) *wire.ShardRequest {
 		Shard: r.Shard, Session: r.Session, Sequence: r.Sequence, Lowest: r.Lowest, Fence: r.Fence, Verbs: r.Verbs,
 		Client: r.Client, Registrations: r.Registrations,
 	}
+}
+
+// checkStepVersion fails for a step of several verbs while this leader writes entries that would refuse it, since that
+// answer would be remembered. The coordinator has seen the cluster's version rise, so it should retry.
+func (s *Shard) checkStepVersion(req *wire.ShardRequest) error {
+	several := func(r *wire.ShardRequest) bool { return r.Fence != nil && len(r.Verbs) > 1 }
+	if !several(req) && !slices.ContainsFunc(req.Steps, several) || s.version() >= wire.SmallFilesVersion {
+		return nil
+	}
+	return eggs.E("raftshard.Do", eggs.Unavailable, fmt.Sprintf(
+		"the step needs protocol %d, and this leader still uses %d", wire.SmallFilesVersion, s.version()))
 }
 
 // doSteps runs steps of the coordinator in one entry. One that would have to wait is answered Busy.

@@ -32,7 +32,7 @@ func (c *actor) dirsClient(changes int) {
 			err = c.Rename(ctx, dir, c.dirIn(dir, name), c.anyDir(), string(rune('p'+c.to(5))), c.to(4) == 0)
 		case n < 12:
 			what = "rmdir"
-			err = c.Rmdir(ctx, dir, c.dirIn(dir, name))
+			err = c.removeDir(dir, c.dirIn(dir, name))
 		case n < 14:
 			if target := c.anyDir(); target != eggs.Root {
 				what = "resurrect"
@@ -47,6 +47,20 @@ func (c *actor) dirsClient(changes int) {
 		}
 		c.checkError(what, err)
 	}
+}
+
+// removeDir usually names its target, as a mount does. Only then can the transaction be one step.
+func (c *actor) removeDir(dir eggs.InodeID, name string) error {
+	if c.to(3) == 0 {
+		return c.Rmdir(c.w.ctx, dir, name)
+	}
+	e, err := c.Lookup(c.w.ctx, dir, name)
+	if err == nil {
+		_, err = c.CDC(c.w.ctx, &wire.CdcRequest{Op: &wire.CdcRequest_Rmdir{
+			Rmdir: &wire.Rmdir{Dir: uint64(dir), Name: name, Target: uint64(e.Target)},
+		}})
+	}
+	return err
 }
 
 // dirIn returns the name of a directory in dir, or the given name if there is none.

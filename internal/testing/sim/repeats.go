@@ -47,7 +47,26 @@ func (w *World) checkRepeat(l message, m wire.Message) {
 }
 
 func (w *World) checkRepeatedStep(to eggs.GroupID, q *wire.ShardRequest, reply *wire.ShardReply) {
+	if len(q.Verbs) > 1 && reply.Error == nil {
+		w.mu.Lock()
+		w.oneSteps.count(q.Verbs)
+		w.mu.Unlock()
+	}
 	w.checkSameAnswer(answerKey{to, true, q.Fence.Transaction, uint64(q.Fence.Step)}, reply, reply.Error)
+}
+
+// oneSteps counts the successful answers to transactions of one step: of mkdirs, rmdirs and renames.
+type oneSteps [3]int
+
+func (n *oneSteps) count(verbs []*wire.Verb) {
+	switch {
+	case verbs[0].GetCreateDirectory() != nil:
+		n[0]++
+	case verbs[1].GetRemoveOwner() != nil:
+		n[1]++
+	default:
+		n[2]++
+	}
 }
 
 func (w *World) checkSameAnswer(key answerKey, reply wire.Message, refusal *wire.Error) {

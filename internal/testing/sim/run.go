@@ -40,6 +40,8 @@ type Report struct {
 	Known   int // of them, cache hits
 	trace   *trace
 	history []history.Event
+
+	oneSteps oneSteps
 }
 
 // Trace prints the last n messages.
@@ -61,7 +63,7 @@ func Run(seed Seed) *Report {
 		r.history = nil
 	}
 	w.close()
-	r.Lookups, r.Known = w.lookups, w.known
+	r.Lookups, r.Known, r.oneSteps = w.lookups, w.known, w.oneSteps
 	r.Faults, r.Sum, r.Events, r.trace = w.faults, w.trace.sum, len(w.trace.all), &w.trace
 	return r
 }

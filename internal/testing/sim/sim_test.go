@@ -60,7 +60,13 @@ func TestSeeds(t *testing.T) {
 		first, n = *seedFlag, 1
 	}
 	var lookups, known atomic.Int64
+	var steps [len(oneSteps{})]atomic.Int64
 	t.Cleanup(func() {
+		for i := range steps {
+			if !t.Failed() && n > 4 && steps[i].Load() == 0 {
+				t.Errorf("no transaction of kind %d ran as one step", i)
+			}
+		}
 		if !t.Failed() && 5*known.Load() < lookups.Load() {
 			t.Errorf("%d of %d lookups were answered by a lease: this says little about leases", known.Load(), lookups.Load())
 		}
@@ -73,9 +79,12 @@ func TestSeeds(t *testing.T) {
 			r := runSeed(t, seed)
 			lookups.Add(int64(r.Lookups))
 			known.Add(int64(r.Known))
+			for i, n := range r.oneSteps {
+				steps[i].Add(int64(n))
+			}
 			if testing.Verbose() {
-				t.Logf("%d messages in %v, which took %v; %d of %d lookups by leases; sum %x", r.Events, r.Took,
-					time.Since(began), r.Known, r.Lookups, r.Sum)
+				t.Logf("%d messages in %v, which took %v; %d of %d lookups by leases; %v in one step; sum %x", r.Events,
+					r.Took, time.Since(began), r.Known, r.Lookups, r.oneSteps, r.Sum)
 			}
 			if len(r.Faults) > 0 {
 				t.Errorf("%s\nseed %d breaks the rules:\n%s\nagain: make sim SEED=%d", r.Trace(*traceFlag), seed,

@@ -26,11 +26,13 @@ func (c *actor) soleClient(other *actor, turns int) {
 			return
 		}
 		ok := false
-		switch c.to(4) {
+		switch c.to(5) {
 		case 0:
 			ok = c.isOvertaken(dir.ID, other)
 		case 1:
 			ok = c.setsAttributes(dir.ID, other)
+		case 2:
+			ok = c.w.seed >= firstReplay || c.removesTree(dir.ID, other)
 		default:
 			ok = c.w.seed >= firstReplay || c.changesNames(dir.ID, other, names)
 		}
@@ -81,6 +83,53 @@ func (c *actor) changesNames(dir eggs.InodeID, other *actor, names map[string]ui
 	}
 	if err == nil && !maps.Equal(seen, names) {
 		c.w.fault(35, "client %d has made %v in a directory, and another one sees %v", c.id, names, seen)
+	}
+	return true
+}
+
+// removesTree fills a new directory and removes it as rm -r does, so that the rmdir finds changes pending. It reports
+// false when an outcome is unknown.
+func (c *actor) removesTree(dir eggs.InodeID, other *actor) bool {
+	ctx, token := c.w.ctx, c.token()
+	sub, err := c.Mkdir(ctx, dir, "tree", client.CreateOptions{UID: uint32(token)})
+	c.noteCreate(token, err)
+	names := check.Names[:1+c.to(len(check.Names))]
+	for _, name := range names {
+		if err == nil {
+			err = c.writeFile(sub.ID, name, c.token())
+		}
+	}
+	if err == nil && c.to(2) == 0 {
+		err = c.Sync(ctx)
+	}
+	if err == nil && c.to(2) == 0 {
+		if err = c.Rmdir(ctx, dir, "tree"); err == nil {
+			c.w.fault(35, "client %d has removed a directory in which it had created %v", c.id, names)
+		} else if eggs.KindOf(err) == eggs.NotEmpty {
+			err = nil
+		}
+	}
+	for _, name := range names {
+		if err == nil {
+			err = c.Unlink(ctx, sub.ID, name, 0)
+		}
+	}
+	if err == nil {
+		c.deposeLeader(sub.ID)
+		err = c.Rmdir(ctx, dir, "tree")
+	}
+	c.checkError("remove a tree", err)
+	if k := eggs.KindOf(err); k == eggs.NotEmpty || k == eggs.NotExist || k == eggs.Exist {
+		c.w.fault(35, "client %d removes its own tree, and was answered: %v", c.id, err)
+	}
+	if err != nil {
+		return false
+	}
+	cached, err := c.Stat(ctx, dir)
+	seen, otherErr := other.Stat(ctx, dir)
+	if err == nil && otherErr == nil && cached.Mtime != seen.Mtime {
+		c.w.fault(35, "client %d: after an rmdir the parent has mtime %d, and for another %d", c.id, cached.Mtime,
+			seen.Mtime)
 	}
 	return true
 }

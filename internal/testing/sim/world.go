@@ -53,6 +53,7 @@ type World struct {
 	lost      bool                    // a client has reported losing acknowledged changes
 	lookups   int                     // of them, lookups of holders of leases
 	known     int                     // of those, cache hits, which took no time
+	oneSteps  oneSteps
 	faults    []string
 }
 
