@@ -160,7 +160,12 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 
 // Rmdir removes an empty directory, through the coordinator. Kinds NotEmpty, NotDir, NotExist.
 func (c *Client) Rmdir(ctx context.Context, dir eggs.InodeID, name string) error {
-	target := c.meta.cachedDir(dir, name) // a request that names its target does not recall this client's leases
+	return c.rmdirExpecting(ctx, dir, name, c.meta.cachedDir(dir, name))
+}
+
+// rmdirExpecting is Rmdir for a name that probably refers to target, if that is not 0. A request that names its target
+// does not recall this client's leases, and may be one step.
+func (c *Client) rmdirExpecting(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error {
 	err := c.rmdir(ctx, &wire.Rmdir{Dir: uint64(dir), Name: name, Target: uint64(target)})
 	if target != 0 && eggs.KindOf(err) == eggs.Conflict { // the name has just got another target
 		err = c.rmdir(ctx, &wire.Rmdir{Dir: uint64(dir), Name: name})

@@ -285,15 +285,18 @@ func (o *localChange) endTransaction(r *wire.CdcRequest, reply *wire.CdcReply, e
 		return
 	}
 	e := lease.Entry[Attr]{Time: reply.Time}
-	after := func(Attr) *Attr { return nil }
+	after := func(dir Attr) *Attr {
+		switch changed := eggs.Time(reply.Time); {
+		case changed == 0: // an older coordinator
+			return nil
+		case changed > dir.orderTime():
+			dir.Mtime, dir.Ctime, dir.committedCtime = changed, changed, 0
+		}
+		return &dir
+	}
 	switch x := r.Op.(type) {
 	case *wire.CdcRequest_Mkdir:
 		e.Name, e.Target = x.Mkdir.Name, reply.Id
-		after = func(dir Attr) *Attr {
-			made := eggs.Time(reply.Time)
-			dir.Mtime, dir.Ctime, dir.committedCtime = max(dir.Mtime, made), max(dir.orderTime(), made), 0
-			return &dir
-		}
 	case *wire.CdcRequest_Rmdir:
 		e.Name = x.Rmdir.Name
 	default:

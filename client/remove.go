@@ -72,7 +72,7 @@ func (r *remover) remove(ctx context.Context, dir eggs.InodeID, e Entry) error {
 	}
 	err := r.removeContents(ctx, e.Target, dir)
 	if err == nil {
-		err = r.c.Rmdir(ctx, dir, e.Name)
+		err = r.c.rmdirExpecting(ctx, dir, e.Name, e.Target)
 	}
 	return ignoreNotExist(err)
 }

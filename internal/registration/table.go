@@ -355,6 +355,12 @@ func errEvicted(dir eggs.InodeID) error {
 // Vacate ends the registration in a directory that the client is about to remove, unless it is writing a file there.
 // That saves the recall, and the names of aborted files do not keep the directory.
 func (t *Table) Vacate(ctx context.Context, dir eggs.InodeID) error {
+	t.mu.Lock()
+	needed := t.dirs[dir] != nil
+	t.mu.Unlock()
+	if !needed { // pending unlinks may then be sent with the removal
+		return nil
+	}
 	if err := t.cfg.Namespace.Flush(ctx, dir); err != nil {
 		return err
 	}

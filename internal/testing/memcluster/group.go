@@ -63,6 +63,9 @@ func (g *group) Propose(ctx context.Context, data []byte) (any, error) {
 	if err := g.majority(ctx, "memcluster.Propose"); err != nil {
 		return nil, err
 	}
+	if d := g.w.commit.Load(); d > 0 && g.entries() > 0 {
+		time.Sleep(time.Duration(d))
+	}
 	if ctx.Err() != nil {
 		return nil, &eggs.Error{Op: "memcluster.Propose", Kind: eggs.Unavailable, Err: ctx.Err()}
 	}

@@ -44,7 +44,8 @@ type World struct {
 	wg      sync.WaitGroup
 	state   *statestore.Store
 	skew    atomic.Int64 // how far the groups' clock is ahead
-	holders lease.Streams
+	holders holders
+	commit  atomic.Int64 // set by SlowCommits
 	moving  atomic.Int64 // the group that Moving named, plus 1; 0: none
 	cdc     *cdc.CDC
 	shards  [eggs.Shards]atomic.Pointer[raftshard.Shard]
@@ -199,6 +200,23 @@ func (w *World) Shard(id eggs.ShardID) *raftshard.Shard {
 	w.shards[id].Store(s)
 	return s
 }
+
+// holders counts the recalls that it sends.
+type holders struct {
+	lease.Streams
+	recalls atomic.Int64
+}
+
+func (h *holders) Recall(holder uint64, r *wire.Recall) {
+	h.recalls.Add(1)
+	h.Streams.Recall(holder, r)
+}
+
+// Recalls returns how many recalls of leases and registrations the shards have sent.
+func (w *World) Recalls() int { return int(w.holders.recalls.Load()) }
+
+// SlowCommits has each later entry take d. In a bubble, elapsed time then counts the commits that a caller waits for.
+func (w *World) SlowCommits(d time.Duration) { w.commit.Store(int64(d)) }
 
 // direct sends the coordinator's requests to the shards.
 type direct struct{ w *World }
