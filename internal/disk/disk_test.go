@@ -61,7 +61,7 @@ func TestOpenRefusals(t *testing.T) {
 		require.NoError(t, os.WriteFile(path(name), []byte(text), 0o644))
 	}
 	write("foreign/letter", "dear")
-	write("newer/identity", "eggsfs-disk 2\nwhatever\n")
+	write("newer/identity", "eggsfs-disk 3\nwhatever\n")
 	other := open(t, Options{Path: path("other"), Cluster: 1})
 	id := other.Identity()
 	write("damaged/identity", strings.Replace(string(id.text()), "node 0", "node 1", 1))

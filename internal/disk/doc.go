@@ -16,12 +16,12 @@
 // Every name is resolved from the directory as it was at Open: when something else is
 // mounted or renamed over its path, nothing is written there. Check detects that.
 //
-// # Identity, format 1
+// # Identity, formats 1 and 2
 //
 // A text file, so that an operator can read it: lines of
 // a word, a space and a value, ended by \n, in this order:
 //
-//	eggsfs-disk 1
+//	eggsfs-disk 1, or 2 if the disk may have segments (AllowSegments)
 //	disk     16 hexadecimal digits, random
 //	cluster  16 hexadecimal digits: the cluster that made or last adopted it; 0 if it was not known
 //	node     16 hexadecimal digits: the node that made it; a disk may move

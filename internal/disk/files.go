@@ -51,11 +51,7 @@ func Ahead(file *os.File, off, n int64) {
 }
 
 // Uncache drops a file from the page cache, so that the next read asks the disk.
-func (f *Dir) Uncache(file *os.File) {
-	if f.faulty("uncache", file.Name()) == nil {
-		_ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)
-	}
-}
+func (f *Dir) Uncache(file *os.File) { f.UncacheRange(file, 0, 0) }
 
 // Send copies up to n bytes to w, from the file's current position. It uses sendfile if w can, and buf
 // otherwise.

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	formatVersion = 1
-	maxIdentity   = 4096 // bytes of the identity file: it has six short lines
+	filesFormat    = 1
+	segmentsFormat = 2
+	maxIdentity    = 4096 // bytes of the identity file: it has six short lines
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -25,11 +26,17 @@ type Identity struct {
 	Cluster eggs.ClusterID
 	Node    eggs.NodeID // that formatted it
 	Made    time.Time
+
+	Segments bool // format 2: the disk may have segments
 }
 
 // text is the identity file. See the package comment.
 func (id Identity) text() []byte {
-	s := fmt.Sprintf("eggsfs-disk %d\ndisk %s\ncluster %s\nnode %s\nmade %s\n", formatVersion,
+	format := filesFormat
+	if id.Segments {
+		format = segmentsFormat
+	}
+	s := fmt.Sprintf("eggsfs-disk %d\ndisk %s\ncluster %s\nnode %s\nmade %s\n", format,
 		id.Disk, id.Cluster, id.Node, id.Made.UTC().Format(time.RFC3339))
 	return fmt.Appendf([]byte(s), "crc %08x\n", crc32.Checksum([]byte(s), castagnoli))
 }
@@ -39,9 +46,9 @@ func parseIdentity(b []byte) (Identity, error) {
 	var version, sum uint32
 	var made string
 	s := string(b)
-	if n, _ := fmt.Sscanf(s, "eggsfs-disk %d\n", &version); n == 1 && version != formatVersion {
+	if n, _ := fmt.Sscanf(s, "eggsfs-disk %d\n", &version); n == 1 && (version == 0 || version > segmentsFormat) {
 		return id, eggs.E("", eggs.Version, fmt.Sprintf(
-			"disk format %d; this program reads %d", version, formatVersion))
+			"disk format %d; this program reads %d and %d", version, filesFormat, segmentsFormat))
 	}
 	n, err := fmt.Sscanf(s, "eggsfs-disk %d\ndisk %x\ncluster %x\nnode %x\nmade %s\ncrc %x\n",
 		&version, (*uint64)(&id.Disk), (*uint64)(&id.Cluster), (*uint64)(&id.Node), &made, &sum)
@@ -53,6 +60,7 @@ func parseIdentity(b []byte) (Identity, error) {
 		return id, eggs.E("", eggs.Corrupt, fmt.Sprintf(
 			"checksum %08x wanted, %08x found", sum, found))
 	}
+	id.Segments = version == segmentsFormat
 	id.Made, err = time.Parse(time.RFC3339, made)
 	if err != nil {
 		return id, &eggs.Error{Kind: eggs.Corrupt, Err: err}
@@ -70,6 +78,17 @@ func (f *Dir) readIdentity() (Identity, error) {
 		return id, &eggs.Error{Op: "disk.Identity", Name: f.at(identityName), Err: err}
 	}
 	return id, nil
+}
+
+// AllowSegments gives the identity format 2, which binaries without segments refuse. Identity continues to return what
+// Open found.
+func (f *Dir) AllowSegments() error {
+	id := f.identity
+	if id.Segments {
+		return nil
+	}
+	id.Segments = true
+	return f.WriteFile(identityName, id.text())
 }
 
 // format gives an empty directory an identity.

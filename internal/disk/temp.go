@@ -43,16 +43,10 @@ func Reserve(file *os.File, size int64) error {
 	}
 }
 
-// Direct turns O_DIRECT on or off for the next writes. With it they bypass the page cache, and must be whole
-// pages, from page-aligned memory, at page-aligned offsets. It reports whether the file system supports that.
+// Direct is Dir.Direct for the next writes.
 func (t *Temp) Direct(on bool) bool {
-	flag := 0
-	if on {
-		flag = unix.O_DIRECT
-	}
-	_, err := unix.FcntlInt(t.file.Fd(), unix.F_SETFL, flag)
-	t.direct = on && err == nil
-	return err == nil
+	t.direct = t.folder.Direct(t.file, on)
+	return t.direct
 }
 
 // Reserve allocates size bytes, so that a full disk shows before the data are sent.
