@@ -26,6 +26,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
 .PHONY: help build cluster test test-full test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
+.PHONY: small-blocks
 .PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing jepsen-datasets programs-sharing soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
@@ -183,6 +184,9 @@ grow: build ## long tests of growing, shrinking, repair and a million files (abo
 
 measure-grow: ## measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
 	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s
+
+small-blocks: ## put BLOCKS (1000000) blocks of 4 KiB on one disk: files, memory, start time, space after erasing (8 GiB in TMPDIR)
+	SEGMENT_BLOCKS=$(or $(BLOCKS),1000000) $(GO) test ./internal/segment -run TestScale -count=1 -v -timeout 3600s
 
 measure-leases: ## measure the cost of HOLDERS (1000) leases on one directory: changes, renewals, memory (2 minutes)
 	$(GO) test -tags grow ./jepsen -run TestMeasureHolders -count=1 -v -timeout 600s

@@ -1,0 +1,384 @@
+package segment
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/disk"
+)
+
+const (
+	// quickLoad is up to how many segments Open waits for. With more, the other disks of the node would wait for long.
+	quickLoad = 32
+	// loadFactor says how much larger the memtable is during a rebuild, which would otherwise mostly wait for syncs.
+	loadFactor = 4
+	// maxUnflushed bounds the memtable of a rebuild on a disk that is full or read-only, to about 256 MiB.
+	maxUnflushed = 4 << 20
+)
+
+// start reads the manifest, and loads the segments that it does not cover.
+func (s *Store) start() error {
+	err := s.listSegments()
+	if err != nil {
+		return err
+	}
+	if len(s.segments) > 0 {
+		_ = s.prepare() // the identity may have been restored from a copy; a read-only disk is still served
+	}
+	if err = s.readIndex(); isDamage(err) {
+		err = s.discardIndex(err)
+	}
+	if err != nil {
+		return err
+	}
+	s.loading = make(chan struct{})
+	loading, quick := s.loading, len(s.unloaded()) <= quickLoad
+	s.maintaining = true
+	go func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.finishLoading(s.load())
+	}()
+	if quick {
+		s.unlocked(func() { <-loading })
+	} else {
+		s.report("info", "adding %d segments to the index; until then its small blocks are unavailable", len(s.unloaded()))
+	}
+	return s.unusable
+}
+
+// names lists and syncs a directory, which may be missing.
+func (s *Store) names(dir string) (names []string, err error) {
+	s.unlocked(func() { names, err = s.dir.Names(dir) })
+	if errors.Is(err, eggs.NotExist) {
+		return nil, nil
+	}
+	if err == nil { // what a killed process has changed may not be durable
+		_ = s.io(func() error { return s.dir.SyncDir(dir) })
+	}
+	return names, err
+}
+
+func (s *Store) listSegments() error {
+	names, err := s.names(segmentsDir)
+	for _, name := range names {
+		number, salt, ok := parseName(name)
+		if !ok {
+			continue
+		}
+		if twin := s.segments[number]; twin != nil {
+			return &eggs.Error{
+				Op: "segment.Open", Name: s.dir.Path(), Kind: eggs.Conflict,
+				Err: fmt.Errorf("%s and %s/%s have the same number: give one a higher number than all others",
+					twin.name(), segmentsDir, name),
+			}
+		}
+		s.segments[number], s.next = &segment{number: number, salt: salt}, max(s.next, number+1)
+	}
+	return err
+}
+
+// readIndex opens the last checkpoint.
+func (s *Store) readIndex() (err error) {
+	var m *manifest
+	var runs []*run
+	s.unlocked(func() {
+		if m, err = readManifest(s.dir); err != nil {
+			return
+		}
+		for _, info := range m.runs {
+			r := &run{runInfo: info, dir: s.dir}
+			if r.file, err = s.dir.OpenFile(runName(r.ID), os.O_RDONLY); err != nil {
+				return
+			}
+			runs = append(runs, r)
+		}
+	})
+	s.runs = runs
+	if m == nil && errors.Is(err, eggs.NotExist) { // there was no checkpoint yet, or the index was deleted
+		return s.sweepIndex()
+	}
+	if err != nil {
+		return err
+	}
+	s.next, s.applied = max(s.next, m.Next), m.Applied
+	unknown := maps.Clone(s.segments)
+	for _, info := range m.segments {
+		delete(unknown, info.Number)
+		if g := s.segments[info.Number]; g != nil {
+			g.live, g.rescan = int32(info.Live), info.Rescan != 0
+			s.blocks.Add(int64(g.live))
+		} else {
+			s.dirty = true
+		}
+	}
+	for _, g := range unknown {
+		if g.number <= s.applied.Segment { // somebody has put it back
+			return eggs.E("segment.Index", eggs.Corrupt, "it lacks "+g.name())
+		}
+	}
+	return s.sweepIndex(manifestName)
+}
+
+// sweepIndex removes the files of the index, other than those of its runs and those to keep.
+func (s *Store) sweepIndex(keep ...string) error {
+	for _, r := range s.runs {
+		keep = append(keep, runName(r.ID))
+	}
+	names, err := s.names(indexDir)
+	slices.Sort(names) // the manifest comes before its runs
+	for _, name := range names {
+		if name = indexDir + "/" + name; !slices.Contains(keep, name) {
+			_ = s.io(func() error { return s.dir.Remove(name) })
+		}
+	}
+	return err
+}
+
+// discardIndex forgets the index, so that all segments are loaded.
+func (s *Store) discardIndex(cause error) error {
+	s.report("error", "rebuilding the index of small blocks: %v", cause)
+	for s.merging {
+		s.changed.Wait()
+	}
+	for _, key := range s.doomed {
+		if key != 0 {
+			s.postponed[key] = true
+		}
+	}
+	s.reset()
+	if err := s.sweepIndex(); err != nil {
+		return err
+	}
+	if _, err := s.names(indexDir); err != nil { // syncs the removals
+		return err
+	}
+	s.dirty = true
+	return s.listSegments()
+}
+
+// repair starts to rebuild the index if err, from reading it, calls for that. It reports whether the index is loading.
+func (s *Store) repair(cause error) bool {
+	if s.loading != nil {
+		return true
+	}
+	if !isDamage(cause) || s.broken != nil || s.closed {
+		return false
+	}
+	s.loading = make(chan struct{})
+	s.changed.Broadcast()
+	go func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for s.maintaining || len(s.queue) > 0 {
+			s.changed.Wait()
+		}
+		s.maintaining = true
+		// If the whole disk fails, the old index is better than what a rebuild would find.
+		if err := s.io(s.probe); err != nil {
+			s.fail(&eggs.Error{Kind: eggs.IO, Err: cause})
+			s.finishLoading(nil) // postponed erasures stay hidden, and no checkpoint lets the caller forget them
+			return
+		}
+		s.retire(true)
+		err := s.discardIndex(cause)
+		if err == nil {
+			err = s.load()
+		}
+		s.finishLoading(err)
+	}()
+	return true
+}
+
+// probe fails if the disk can't sync, or can't read the manifest either. It is called without mu.
+func (s *Store) probe() error {
+	if err := s.dir.SyncDir(segmentsDir); err != nil {
+		return err
+	}
+	file, err := s.dir.OpenFile(manifestName, os.O_RDONLY)
+	if err == nil {
+		defer file.Close()
+		s.dir.Uncache(file)
+		_, err = s.dir.ReadAt(file, make([]byte, 1), 0)
+	}
+	if disk.Unreadable(err) {
+		return err
+	}
+	return nil
+}
+
+func (s *Store) finishLoading(err error) {
+	if err != nil {
+		s.unusable = &eggs.Error{Op: "segment.Load", Name: s.dir.Path(), Kind: eggs.IO, Err: err}
+		if s.closed {
+			s.broken = errClosed
+		}
+		s.fail(s.unusable)
+	}
+	close(s.loading)
+	s.loading, s.maintaining, s.stalled = nil, false, false
+	s.changed.Broadcast()
+	for _, g := range s.segments {
+		s.noteEmpty(g)
+	}
+	s.startTidy()
+}
+
+// unloaded returns the segments that may have records which the index lacks, in order.
+func (s *Store) unloaded() (todo []*segment) {
+	for _, g := range s.segments {
+		if g.rescan || g.number > s.applied.Segment || g.number == s.applied.Segment && s.applied.Page < maxPages {
+			todo = append(todo, g)
+		}
+	}
+	slices.SortFunc(todo, func(a, b *segment) int { return cmp.Compare(a.number, b.number) })
+	return todo
+}
+
+// load completes the index. If it meets damage there, it starts over once.
+func (s *Store) load() error {
+	err := s.loadSegments()
+	if err != nil && isDamage(err) {
+		close(s.loading) // Open does not wait for this
+		s.loading = make(chan struct{})
+		if err = s.discardIndex(err); err == nil {
+			err = s.loadSegments()
+		}
+	}
+	return err
+}
+
+func (s *Store) loadSegments() error {
+	for _, g := range s.unloaded() {
+		if s.closed {
+			return errClosed
+		}
+		if err := s.loadSegment(g); err != nil {
+			return err
+		}
+		if len(s.mem) >= loadFactor*s.memLimit() {
+			if err := s.checkpoint(); err != nil && len(s.mem) > maxUnflushed {
+				return err
+			}
+		}
+	}
+	return s.erasePostponed()
+}
+
+// erasePostponed applies the erasures that came meanwhile.
+func (s *Store) erasePostponed() error {
+	for len(s.postponed) > 0 {
+		for _, key := range slices.Sorted(maps.Keys(s.postponed)) {
+			if s.closed {
+				return errClosed
+			}
+			e, err := s.locate(key)
+			if err != nil {
+				return err
+			}
+			s.remove(e)
+			delete(s.postponed, key)
+		}
+	}
+	s.postponed = map[uint64]bool{} // frees its memory
+	return nil
+}
+
+// loadSegment adds the records of a segment that the index lacks.
+func (s *Store) loadSegment(g *segment) (err error) {
+	from := 0
+	if g.number == s.applied.Segment && !g.rescan {
+		from = int(s.applied.Page)
+	}
+	// Neither a record nor a hole that a killed process has left may be relied on before it is durable.
+	if err := s.io(func() error { return s.change(g, s.dir.Datasync) }); err != nil {
+		s.fail(&eggs.Error{Kind: eggs.IO, Err: err})
+	}
+	var entries []entry
+	var result scanned
+	var end int
+	s.unlocked(func() { entries, result, end, err = s.readSegment(g, from) })
+	if err != nil {
+		return err
+	}
+	if g.rescan = result.incomplete; g.rescan {
+		s.report("error", "parts of %s cannot be read; blocks may be missing until the next start", g.name())
+	}
+	for _, e := range entries {
+		if err := s.adopt(e); err != nil {
+			return err
+		}
+		s.unsaved += int(e.pages)
+	}
+	if result.zeros < end { // written ahead before a crash
+		_ = s.io(func() error { return s.punch(g, offsetOf(result.zeros), offsetOf(end-result.zeros)) })
+	}
+	if g.number >= s.applied.Segment {
+		s.applied = position{g.number, maxPages}
+	}
+	s.unsaved, s.dirty = s.unsaved+openCost, true
+	return nil
+}
+
+// readSegment returns the records of a segment from a page on, and the pages of its file if it was scanned. It is called
+// without mu.
+func (s *Store) readSegment(g *segment, from int) (entries []entry, result scanned, pages int, err error) {
+	file, err := s.dir.OpenFile(g.name(), os.O_RDONLY)
+	if isDamage(err) {
+		return nil, scanned{incomplete: true}, 0, nil
+	}
+	if err != nil {
+		return nil, result, 0, err
+	}
+	defer file.Close()
+	s.dir.Uncache(file) // after a failed sync, the page cache has what the disk has not
+	c := s.scanner(g, file)
+	if entries, ok := c.footer(from); ok {
+		return entries, result, 0, nil
+	}
+	result, err = c.scan(from, func(r found) { entries = append(entries, r.entry) })
+	return entries, result, c.pages, err
+}
+
+// adopt adds a record that was found. Of two records of a block, one is punched only if the other one is intact.
+func (s *Store) adopt(e entry) error {
+	old, err := s.locate(e.key)
+	if err != nil || old.place == e.place {
+		return err
+	}
+	if s.holder(old) == nil {
+		s.replace(old, e)
+		return nil
+	}
+	winner, loser := e, old
+	if e.before(old.place) {
+		winner, loser = old, e
+	}
+	intact := s.intact(winner)
+	if !intact && s.intact(loser) {
+		winner, loser, intact = loser, winner, true
+	}
+	s.replace(old, winner)
+	if intact {
+		_ = s.reclaim(s.doom(loser.place, 0)) // otherwise the next checkpoint does
+	}
+	return nil
+}
+
+// intact reports whether the disk has the whole record of an entry.
+func (s *Store) intact(e entry) (ok bool) {
+	g := s.holder(e)
+	s.unlocked(func() {
+		record := make([]byte, MaxRecord)[:e.bytes()] // large, and so aligned
+		if s.readFresh(g, record, e.offset()) == nil {
+			h, valid := parseHeader(record, g.salt, int(e.page))
+			ok = valid && h.block == idOf(e.key) && h.disk == s.dir.Identity().Disk && dataIntact(record)
+		}
+	})
+	return ok
+}
