@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"eggsfs/eggs"
 )
@@ -69,14 +70,24 @@ func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
 			"the node has already opened a disk at this path; restart the node to open it again")}
 	}
 	// A failure to open is reported by the caller, or was reported at the first attempt.
-	d := openService(s.config, dc, func(level, text string) {})
-	d.report = s.report
+	var opened atomic.Bool
+	d := openService(s.config, dc, s.cache, func(level, text string) {
+		if opened.Load() {
+			s.report(level, text)
+		}
+	})
+	opened.Store(true)
+	keep := false
+	defer func() {
+		if !keep {
+			d.close() // not under s.mu: it may wait for the disk
+		}
+	}()
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
 	case <-s.stop:
-		d.close()
 		return 0, eggs.E("blockd.Attach", eggs.Unavailable, "the node is stopping")
 	default:
 	}
@@ -84,12 +95,10 @@ func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
 	d.mu.Lock()
 	err := d.gone
 	d.mu.Unlock()
-	switch {
+	switch keep = i >= 0 || err == nil; {
 	case i >= 0:
 		services[i] = d
-	case err != nil:
-		d.close()
-	default:
+	case err == nil:
 		services = append(services, d)
 	}
 	s.services = services

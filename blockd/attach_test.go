@@ -38,7 +38,7 @@ func TestKnownPathWinsOverCopy(t *testing.T) {
 // TestNoInodes: a disk without inodes reported free space, so it was chosen for blocks that it could not store.
 func TestNoInodes(t *testing.T) {
 	dir := tmpfs(t, "10m,nr_inodes=10")
-	r := newRig(t, 1, func(c *Config) { c.Disks[0].Path = dir })
+	r := newRig(t, 1, inFiles, func(c *Config) { c.Disks[0].Path = dir })
 	var err error
 	for block := eggs.BlockID(1); err == nil; block += eggs.Shards {
 		err = r.dial().put(r.disk(0).id, block, pattern(1, pageSize))

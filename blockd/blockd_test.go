@@ -3,6 +3,7 @@ package blockd
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"hash/crc32"
 	"os"
 	"path/filepath"
@@ -23,7 +24,26 @@ import (
 )
 
 // A server that is closed leaves nothing running: nodes are stopped and started in tests all day.
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(bothLayouts{m}) }
+
+// inSegments says where the rigs of this pass put small blocks.
+var inSegments bool
+
+// bothLayouts runs all tests twice: with small blocks in segments, and in files.
+type bothLayouts struct{ m *testing.M }
+
+func (b bothLayouts) Run() int {
+	for _, inSegments = range []bool{true, false} {
+		if child := os.Getenv("BLOCKD_CHILD_SEGMENTS"); child != "" && child != strconv.FormatBool(inSegments) {
+			continue
+		}
+		if code := b.m.Run(); code != 0 {
+			fmt.Println("small blocks were in segments:", inSegments)
+			return code
+		}
+	}
+	return 0
+}
 
 // The life of a block: it is put, any range of it is read, and it is checked, listed and erased.
 func TestLifeOfABlock(t *testing.T) {
@@ -74,7 +94,7 @@ func TestLifeOfABlock(t *testing.T) {
 
 // What lies on disks for years must not change by accident: the bytes of a block file.
 func TestBlockFileIsFrozen(t *testing.T) {
-	r := newRig(t, 1)
+	r := newRig(t, 1, inFiles)
 	id := eggs.MakeBlockID(3, 0xabcdef)
 	data := pattern(id, 2*pageSize)
 	require.NoError(t, r.dial().put(r.disk(0).id, id, data))
@@ -179,9 +199,7 @@ func TestRefusals(t *testing.T) {
 			}
 		})
 	}
-	if _, err := os.Stat(r.file(0, id)); err == nil {
-		t.Fatal("a refused block is there")
-	}
+	wantKind(t, r.dial().check(d, id, good.Size, 0), eggs.NotExist)
 }
 
 // Bytes that are no request get an answer that people can read, and end the connection.
@@ -210,6 +228,14 @@ func TestDamageInTransit(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.dial()
 	d := r.disk(0).id
+	small := pattern(1, 100*pageSize)
+	cert := certFor(d, 9, small)
+	for _, at := range []int{0, len(small) - 1} {
+		bad := bytes.Clone(small)
+		bad[at] ^= 0x10
+		_, err := p.call(putRequest(onWire(cert, r.keys.WriteMAC(cert))), sumsOf(small), bad)
+		wantKind(t, err, eggs.Corrupt)
+	}
 	data := pattern(1, 2*transferBytes+3*pageSize)
 	c := certFor(d, 9, data)
 	for _, at := range []int{0, pageSize + 1, transferBytes - 1, transferBytes, len(data) - 1} {
@@ -232,6 +258,9 @@ func TestDamageInTransit(t *testing.T) {
 // A flipped bit anywhere in a block's file must be found: by the reader in what it
 // reads, by check in all of it. No byte of the file is uncovered.
 func TestBitFlips(t *testing.T) {
+	if inSegments {
+		return // see TestBitFlipsInRecords
+	}
 	r := newRig(t, 1)
 	p := r.dial()
 	d := r.disk(0).id
@@ -293,6 +322,7 @@ func TestList(t *testing.T) {
 		require.NoError(t, p.put(d, id, pattern(id, pageSize)))
 		want[uint64(id)] = true
 	}
+	require.NoError(t, os.MkdirAll(filepath.Dir(r.file(0, eggs.MakeBlockID(0, 1))), 0o755))
 	require.NoError(t, os.WriteFile(r.file(0, eggs.MakeBlockID(0, 1))+".bak", nil, 0o644))
 	_, err := p.list(d, 0)
 	wantKind(t, err, eggs.Permission) // listing requires the key

@@ -1,14 +1,17 @@
 package blockd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
+	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )
 
@@ -22,11 +25,13 @@ type service struct {
 	volume  *volume
 	journal *journal // nil when it is damaged
 	marks   marks
-	blocks  atomic.Int64
+	blocks  atomic.Int64 // in files
 	slots   *slots
 	stats   counters
 	probe   probe
 	opened  time.Time
+
+	segments *segment.Store // nil when it could not be opened; the disk is gone then
 
 	// duplicate means that the disk's id is served from another directory. The status then has no id, so that the other
 	// directory is not considered failed.
@@ -48,7 +53,7 @@ type service struct {
 }
 
 // openService opens a disk. A disk that cannot be opened is one that is gone.
-func openService(c Config, dc DiskConfig, report func(level, text string)) *service {
+func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(level, text string)) *service {
 	s := &service{
 		config: dc, node: c.Node, report: report, id: dc.Want,
 		unlinking: map[eggs.BlockID]int{}, unlinked: map[eggs.ShardID]bool{},
@@ -67,9 +72,12 @@ func openService(c Config, dc DiskConfig, report func(level, text string)) *serv
 		return s
 	}
 	s.diskDir, s.id, s.opened = f, f.Identity().Disk, time.Now()
-	if err := s.load(); err != nil {
-		f.Close()
+	if err = s.openSegments(c, cache); err == nil { // first, because the journal erases what they replay
+		err = s.load()
+	}
+	if err != nil {
 		s.setGone(err)
+		s.close()
 	}
 	return s
 }
@@ -116,6 +124,7 @@ func (s *service) load() error {
 		s.setReadOnly(err)
 		return nil
 	}
+	slices.SortFunc(erased, func(a, b eggs.BlockID) int { return cmp.Compare(listKey(a), listKey(b)) }) // fewer seeks
 	for _, id := range erased {
 		if err := s.unlink(id); err != nil {
 			return err
@@ -216,7 +225,7 @@ func (s *service) noteError(err error) error {
 	switch eggs.KindOf(err) {
 	case eggs.NoSpace:
 		return &eggs.Error{Op: "blockd.Disk", Err: err, Disks: []eggs.DiskID{s.id}}
-	case eggs.Busy:
+	case eggs.Busy, eggs.Unavailable:
 		return err
 	case eggs.IO:
 		s.setReadOnly(err)
@@ -235,6 +244,11 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	st := &wire.DiskStatus{
 		Id: uint64(s.id), Path: s.config.Path, Class: uint32(s.config.Class),
 		Node: uint64(s.node), Blocks: uint64(max(s.blocks.Load(), 0)), Device: s.config.Device,
+	}
+	loading := false
+	if s.segments != nil {
+		st.Blocks += uint64(max(s.segments.Blocks(), 0))
+		loading = s.segments.Loading()
 	}
 	if s.duplicate.Load() {
 		st.Id = 0
@@ -257,7 +271,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		err = fmt.Errorf("the disk has not answered for %s", silent.Truncate(time.Second))
 	}
 	// A disk that is slow to answer can still be read; new blocks go elsewhere long before it is given up.
-	st.Writable = err == nil && silent < maxSilence
+	st.Writable = err == nil && silent < maxSilence && !loading
 	if err != nil {
 		st.Error = err.Error()
 	}
@@ -265,6 +279,9 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 }
 
 func (s *service) close() {
+	if s.segments != nil {
+		s.segments.Close(s.serving(true) == nil)
+	}
 	if s.journal != nil {
 		s.journal.close()
 	}

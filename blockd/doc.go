@@ -31,11 +31,18 @@
 // Idle connections take no slot. Beyond Config.MaxConns, a new connection replaces the one that has been idle longest.
 // It is refused with Busy only if every connection has a request.
 //
+// # Segments and files
+//
+// If Config.Segments allows it and the file system can punch holes, a block below 512 KiB is appended to a segment (see
+// package segment). Every other block, and one of zeros, gets a file. A get asks the segments first and then the file;
+// an erase removes both; a list merges them. A block that was put in both ways is listed once and counted twice.
+//
 // # Order of a put
 //
 //	certificate → mark and tombstones → free space → checksums combine to the block's →
-//	pages received, verified, written to a temporary file → data synced →
-//	marks again, rename (under the shard's lock) → directory synced → proof
+//	  segment: pages received, verified → marks again, enqueued → written and synced with the waiting puts → proof
+//	  file:    pages received, verified, written to a temporary file → data synced →
+//	           marks again, rename (under the shard's lock) → directory synced → proof
 //
 // Large blocks are written with direct I/O, out of huge pages of memory (transfer.go), into space that
 // was allocated at once; small ones through it.
@@ -54,12 +61,14 @@
 //
 // An erase notes mark and tombstone in memory, appends them to the journal, syncs it, unlinks. A put checks again
 // before its rename, under the lock of the id's shard that the unlink takes too: so it comes before the unlink and is
-// unlinked, or after the tombstone and is refused.
+// unlinked, or after the tombstone and is refused. A put into a segment checks again when it is enqueued, and the
+// erase waits for the enqueued puts of its block.
 //
 // # Files of a disk directory
 //
 //	identity tmp/   of package internal/disk
 //	erased          the journal of marks and tombstones
+//	segments/ index/  of package internal/segment
 //	blocks/SS/ID    a block; SS is its shard, ID its id, in hexadecimal
 //
 // # Block file, version 1
@@ -91,8 +100,9 @@
 //
 // A damaged record that no later one marks as durable is a torn write, and is truncated with all that
 // follows. Any other damage means that tombstones may be lost: the disk takes no more writes. The same when the journal
-// is missing. An erase is proved by the journal alone; unlinking is repeated for every record at start, and directories
-// are synced before a rewrite of the journal (when most of it is below the marks) forgets records.
+// is missing. An erase is proved by the journal alone; unlinking is repeated for every record at start, after the
+// segments' replay. Directories are synced, and the segments write a checkpoint, before a rewrite of the journal (when
+// most of it is below the marks) forgets records.
 //
 // # Failing disks
 //
@@ -105,9 +115,9 @@
 // # Invariants
 //
 //	B1  a proof of writing is given after data, header and name are synced
-//	B2  no block is renamed into place below its shard's mark, or with a tombstone
-//	B3  a proof of erasure is given after the journal holds it and the name is gone
+//	B2  no block is renamed into place or enqueued below its shard's mark, or with a tombstone
+//	B3  a proof of erasure is given after the journal holds it and the block is hidden
 //	B4  nothing is sent that has another id, disk or size than was asked for
 //	B5  memory is bounded: Config.MaxRequests × (transferBytes + table), maxHuge huge pages, and the
-//	    buffers of Config.MaxConns connections
+//	    buffers of Config.MaxConns connections, and one segment.Cache
 package blockd

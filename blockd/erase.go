@@ -53,9 +53,12 @@ func (s *service) erase(r record) error {
 	return nil
 }
 
-// unlink removes a block's name if it is there. That its directory is not
-// synced is noted: the journal repeats the unlink until it is.
+// unlink removes a block from the segments, and its file if it has one. Neither is synced: the journal repeats the
+// unlink until live has done that.
 func (s *service) unlink(id eggs.BlockID) error {
+	if err := s.segments.Erase(id); err != nil {
+		return err
+	}
 	l := &s.shards[id.Shard()]
 	l.Lock()
 	defer l.Unlock()
@@ -88,6 +91,14 @@ func (s *service) live() ([]record, error) {
 	s.mu.Unlock()
 	for shard := range dirs {
 		if err := s.diskDir.SyncDir(dirOf(shard)); err != nil {
+			return nil, err
+		}
+	}
+	switch err := s.segments.Checkpoint(); eggs.KindOf(err) {
+	case eggs.NoSpace, eggs.Busy, eggs.Unavailable:
+		return nil, errLater
+	default:
+		if err != nil {
 			return nil, err
 		}
 	}

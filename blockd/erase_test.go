@@ -73,16 +73,17 @@ func TestEraseDuringPut(t *testing.T) {
 			require.NoError(t, p.send(putRequest(onWire(cert, r.keys.WriteMAC(cert))), sumsOf(data), data[:50*pageSize]))
 			wait.Until(t, "the put has begun", func() bool {
 				names, _ := r.disk(0).diskDir.Names("tmp")
-				return len(names) == 1
+				v := r.disk(0).volume
+				v.mu.Lock()
+				defer v.mu.Unlock()
+				return byLayout(v.pending > 0, len(names) == 1)
 			})
 			require.NoError(t, r.dial().erase(d, c.erase, uint64(c.mark)))
 			_, err := p.nc.Write(data[50*pageSize:])
 			require.NoError(t, err)
 			_, err = p.receive()
 			wantKind(t, err, eggs.Stale)
-			if _, err := os.Stat(r.file(0, id)); !os.IsNotExist(err) {
-				t.Fatal("the block is there", err)
-			}
+			wantKind(t, p.check(d, id, cert.Size, 0), eggs.NotExist)
 			if names, _ := r.disk(0).diskDir.Names("tmp"); len(names) != 0 {
 				t.Fatal("left over", names)
 			}
@@ -123,7 +124,7 @@ func TestEraseRacesPut(t *testing.T) {
 // The power may fail after the journal is on the disk and before the unlink is: a
 // start unlinks what the journal says. Without it the block would be back, and leaked.
 func TestUnlinkIsRepeated(t *testing.T) {
-	r := newRig(t, 1)
+	r := newRig(t, 1, inFiles)
 	p := r.dial()
 	d := r.disk(0).id
 	id := eggs.MakeBlockID(2, 3)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,13 +49,17 @@ func (f *faults) check(op, name string) error {
 // A disk with an input/output error takes no more writes, reports the reason, and what
 // can be read of it is read; the others serve; a restart checks it again.
 func TestIOErrors(t *testing.T) {
-	for _, c := range []struct{ name, op, in string }{
+	type fault struct{ name, op, in string }
+	for _, c := range byLayout([]fault{
+		{"writing a batch", "write", "segments/"},
+		{"syncing a batch", "sync", "segments/"},
+	}, []fault{
 		{"writing data", "write", "tmp"},
 		{"syncing data", "sync", "tmp"},
 		{"giving a name", "rename", ""},
 		{"syncing a directory", "sync", "blocks"},
 		{"making a file", "open", "tmp"},
-	} {
+	}) {
 		t.Run(c.name, func(t *testing.T) {
 			var f faults
 			var events atomic.Int32
@@ -148,9 +153,12 @@ func TestReadErrors(t *testing.T) {
 	p := r.dial()
 	d := r.disk(0).id
 	require.NoError(t, p.put(d, 1, pattern(1, pageSize)))
-	f.set("open", "blocks/", unix.EMFILE)
+	f.set("open", byLayout("segments/", "blocks/"), unix.EMFILE)
 	_, _, err := p.get(d, 1, pageSize, 0, 1)
 	wantKind(t, err, eggs.Busy)
+	f.set("", "", nil)
+	r.restart() // the next put needs a new segment
+	p = r.dial()
 	f.set("open", "tmp/", unix.EMFILE)
 	wantKind(t, p.put(d, 2, pattern(2, pageSize)), eggs.Busy)
 	if st := r.status(0); !st.Writable {
@@ -458,7 +466,8 @@ func TestKill(t *testing.T) {
 	require.NoError(t, err)
 	for round := range 4 {
 		cmd := exec.Command(exe, "-test.run=^TestKill$")
-		cmd.Env = append(os.Environ(), "BLOCKD_CHILD="+dir, "TMPDIR="+t.TempDir())
+		cmd.Env = append(os.Environ(), "BLOCKD_CHILD="+dir, "TMPDIR="+t.TempDir(),
+			"BLOCKD_CHILD_SEGMENTS="+strconv.FormatBool(inSegments))
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
 		require.NoError(t, cmd.Start())

@@ -46,6 +46,9 @@ func (c *conn) get(req *wire.GetBlock) error {
 	defer c.server.end(s)
 	first := req.Offset / pageSize
 	end := (req.Offset + req.Length + pageSize - 1) / pageSize
+	if done, err := c.getRecord(s, cert, first, end); done {
+		return err
+	}
 	sums := table(int(end-first) * crcBytes)
 	defer tables.Put(sums)
 	file, _, err := openBlock(s.diskDir, cert.Block, cert.Size, first, end, *sums)
@@ -156,6 +159,9 @@ func (c *conn) check(wc *wire.Certificate) error {
 
 // verify fails with Kind Corrupt, naming the first place that is wrong.
 func (s *service) verify(cert auth.BlockCert, progress func()) error {
+	if done, err := s.verifyRecord(cert); done {
+		return err
+	}
 	sums := table(int(tableSize(cert.Size)))
 	defer tables.Put(sums)
 	file, err := s.diskDir.OpenFile(nameOf(cert.Block), os.O_RDONLY)

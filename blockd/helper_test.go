@@ -85,10 +85,24 @@ func configureRig(t testing.TB, disks int, change []func(*Config)) *rig {
 		r.config.Disks = append(r.config.Disks, DiskConfig{Path: filepath.Join(dir, fmt.Sprint(i))})
 	}
 	r.config.Auth = r.keys
+	if inSegments {
+		r.config.Segments = func() bool { return true }
+	}
 	for _, f := range change {
 		f(&r.config)
 	}
 	return r
+}
+
+// inFiles gives every block a file, in both passes.
+func inFiles(c *Config) { c.Segments = nil }
+
+// byLayout returns the value for this pass.
+func byLayout[T any](segments, files T) T {
+	if inSegments {
+		return segments
+	}
+	return files
 }
 
 func (r *rig) start() {

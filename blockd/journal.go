@@ -30,6 +30,9 @@ const (
 	journalPrealloc = 256 << 10
 )
 
+// errLater means that the journal can't be rewritten yet.
+var errLater = errors.New("later")
+
 // record is one of the journal.
 type record struct {
 	kind uint32
@@ -77,6 +80,7 @@ type journal struct {
 	file      *os.File
 	count     uint64 // records, all durable
 	rewrite   uint64 // the count from which a rewrite may be worth it
+	least     uint64 // of rewrite: compactRecords, except in tests
 	allocated int64  // bytes allocated, as far as known
 	broken    error  // set after a failed sync: nothing is appended any more
 }
@@ -120,7 +124,7 @@ func openJournal(f *disk.Dir, replay func(record)) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{diskDir: f, file: file, count: good, rewrite: compactRecords}
+	j := &journal{diskDir: f, file: file, count: good, rewrite: compactRecords, least: compactRecords}
 	if len(b) > recordBytes { // what a kill left unsynced becomes durable or goes
 		if err := j.recoverTail(b); err != nil {
 			file.Close()
@@ -215,11 +219,15 @@ func (j *journal) compact(live func() ([]record, error)) error {
 		return nil
 	}
 	records, err := live()
+	if err == errLater {
+		j.rewrite = j.count + j.least/8
+		return nil
+	}
 	if err != nil {
 		j.broken = err
 		return err
 	}
-	j.rewrite = max(compactRecords, 2*uint64(len(records)))
+	j.rewrite = max(j.least, 2*uint64(len(records)))
 	if j.count < j.rewrite {
 		return nil
 	}

@@ -1,7 +1,9 @@
 package blockd
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"eggsfs/eggs"
@@ -47,34 +49,62 @@ func (c *conn) list(req *wire.ListBlocks) error {
 	if req.After == 0 || c.listed.disk != s.id {
 		c.listed = listing{disk: s.id, shard: -1}
 	}
-	reply := &wire.BlockReply{}
-	for shard := int(after >> 56); shard < eggs.Shards; shard++ {
+	// Segments first: with more than limit blocks they tell how far files need to be listed.
+	small, err := s.segments.List(eggs.BlockID(req.After), limit+1)
+	if err != nil {
+		return c.fail(s.noteError(err), 0)
+	}
+	last := uint64(math.MaxUint64)
+	if len(small) > limit {
+		last = listKey(small[limit].Block)
+	}
+	files, err := c.listFiles(s, after, last, limit+1)
+	if err != nil {
+		return c.fail(s.noteError(err), 0)
+	}
+	var all []*wire.BlockInfo
+	for _, b := range small {
+		all = append(all, &wire.BlockInfo{Id: uint64(b.Block), Size: b.Size, Written: int64(b.Written)})
+	}
+	all = append(all, files...)
+	slices.SortStableFunc(all, func(a, b *wire.BlockInfo) int {
+		return cmp.Compare(listKey(eggs.BlockID(a.Id)), listKey(eggs.BlockID(b.Id)))
+	})
+	all = slices.CompactFunc(all, func(a, b *wire.BlockInfo) bool { return a.Id == b.Id })
+	return c.reply(&wire.BlockReply{Blocks: all[:min(limit, len(all))], End: len(all) <= limit})
+}
+
+// listFiles returns the first limit block files with keys above after, up to last.
+func (c *conn) listFiles(s *service, after, last uint64, limit int) (blocks []*wire.BlockInfo, err error) {
+	for shard := int(after >> 56); shard <= int(last>>56); shard++ {
 		c.progress()
 		if err := c.listed.read(s, shard); err != nil {
-			return c.fail(s.noteError(err), 0)
+			return nil, err
 		}
 		at, found := slices.BinarySearch(c.listed.keys, after)
 		if found {
 			at++
 		}
 		for _, k := range c.listed.keys[at:] {
-			if len(reply.Blocks) == limit {
-				return c.reply(reply)
+			if k > last {
+				return blocks, nil
 			}
 			info, err := s.diskDir.Stat(nameOf(idAt(k)))
 			if errors.Is(err, eggs.NotExist) {
 				continue // erased meanwhile
 			}
 			if err != nil {
-				return c.fail(s.noteError(err), 0)
+				return nil, err
 			}
-			reply.Blocks = append(reply.Blocks, &wire.BlockInfo{
+			blocks = append(blocks, &wire.BlockInfo{
 				Id: uint64(idAt(k)), Size: sizeOf(info.Size), Written: int64(info.Written),
 			})
+			if len(blocks) == limit {
+				return blocks, nil
+			}
 		}
 	}
-	reply.End = true
-	return c.reply(reply)
+	return blocks, nil
 }
 
 // read fills the listing with a shard's blocks, if it does not hold them yet.

@@ -57,6 +57,8 @@ func (s *service) probeNow(r *probeRun) {
 	}
 	if err != nil {
 		s.setGone(err)
+	} else {
+		s.segments.Tick()
 	}
 	s.probe.mu.Lock()
 	s.probe.space, s.probe.run = space, nil

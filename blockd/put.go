@@ -9,6 +9,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/disk"
+	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )
 
@@ -33,7 +34,13 @@ func (c *conn) put(wc *wire.Certificate) error {
 	if err := s.marks.refuse(cert.Block); err != nil {
 		return c.fail(err, left)
 	}
-	done, err := s.volume.admit(s.diskDir, fileSize(cert.Size))
+	store, need := c.putFile, fileSize(cert.Size)
+	if small, err := c.usesSegments(s, cert.Size); err != nil {
+		return c.fail(s.noteError(err), left)
+	} else if small {
+		store, need = c.putRecord, segment.HeaderBytes+int64(cert.Size)
+	}
+	done, err := s.volume.admit(s.diskDir, need)
 	if err != nil {
 		return c.fail(s.refused(err), left)
 	}
@@ -48,17 +55,7 @@ func (c *conn) put(wc *wire.Certificate) error {
 	if found := combine(*sums); found != cert.CRC {
 		return c.fail(badPage(cert.Disk, cert.Block, 0, cert.CRC, found), left)
 	}
-	t, err := s.diskDir.Temp()
-	if err != nil {
-		return c.fail(s.noteError(err), left)
-	}
-	left, err = c.receive(s, t, cert, *sums)
-	if err == nil {
-		err = s.finish(t, cert, *sums)
-	} else {
-		t.Discard()
-	}
-	switch {
+	switch left, err = store(s, cert, *sums); {
 	case errors.Is(err, errHangUp):
 		return err
 	case err != nil:
@@ -69,6 +66,39 @@ func (c *conn) put(wc *wire.Certificate) error {
 	return c.reply(&wire.BlockReply{Proof: &wire.Proof{
 		Disk: wc.Disk, Block: wc.Block, Mac: c.server.config.Auth.WriteProof(cert),
 	}})
+}
+
+// putFile receives a block into a file of its own. left is as for receive.
+func (c *conn) putFile(s *service, cert auth.BlockCert, sums []byte) (left int64, err error) {
+	t, err := s.diskDir.Temp()
+	if err != nil {
+		return int64(cert.Size), s.noteError(err)
+	}
+	if left, err = c.receive(s, t, cert, sums); err != nil {
+		t.Discard()
+		return left, err
+	}
+	return 0, s.finish(t, cert, sums)
+}
+
+// receivePages fills buf with the block's pages from off on, and verifies them. It returns how many bytes it has read.
+func (c *conn) receivePages(cert auth.BlockCert, sums, buf []byte, off int64) (have int, err error) {
+	for good := 0; good < len(buf); {
+		c.progress()
+		n, err := c.in.Read(buf[have:min(len(buf), have+wakeBytes)])
+		have += n
+		if err != nil && have < len(buf) {
+			return have, errHangUp
+		}
+		// Verified while it is still in the processor's cache.
+		whole := have / pageSize * pageSize
+		first := (off + int64(good)) / pageSize * crcBytes
+		if bad, w, f := checkPages(sums[first:], buf[good:whole]); bad >= 0 {
+			return have, badPage(cert.Disk, cert.Block, off+int64(good)+int64(bad)*pageSize, w, f)
+		}
+		good = whole
+	}
+	return have, nil
 }
 
 // receive writes the data to t as it comes, verifying each page. left is what
@@ -86,24 +116,9 @@ func (c *conn) receive(
 	direct := cert.Size >= directBytes && t.Direct(true)
 	for left > 0 {
 		want := int(min(left, int64(len(buf))))
-		have, good := 0, 0
-		off := int64(cert.Size) - left
 		c.wake.After(wakeBytes, int(left)-want)
-		for good < want {
-			c.progress()
-			n, err := c.in.Read(buf[have:min(want, have+wakeBytes)])
-			have += n
-			if err != nil && have < want {
-				return 0, errHangUp
-			}
-			// Verified while it is still in the processor's cache.
-			whole := have / pageSize * pageSize
-			first := (off + int64(good)) / pageSize * crcBytes
-			if bad, w, f := checkPages(sums[first:], buf[good:whole]); bad >= 0 {
-				return left - int64(have), badPage(
-					cert.Disk, cert.Block, off+int64(good)+int64(bad)*pageSize, w, f)
-			}
-			good = whole
+		if n, err := c.receivePages(cert, sums, buf[:want], int64(cert.Size)-left); err != nil {
+			return left - int64(n), err
 		}
 		left -= int64(want)
 		if _, err := t.Write(buf[:want]); err != nil {

@@ -11,6 +11,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/disk"
+	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )
 
@@ -26,6 +27,10 @@ type Config struct {
 
 	Adopt  func(disk.Identity) (bool, error) // see disk.Options
 	Admits func(net.Conn) bool               // asked before each request; false ends the connection. nil: all are good
+
+	// Segments is asked before each put of a small block: may it go into a segment? nil means no. A disk that has had a
+	// segment is refused by binaries that know none.
+	Segments func() bool
 
 	MaxRequests int // requests in progress, at most half of them on one disk; more wait, and then get Busy
 	MaxConns    int // open connections; one more replaces the one that has been idle longest
@@ -45,7 +50,9 @@ type DiskConfig struct {
 	Device string // shown in the disk's status
 	Refuse error  // if not nil, the disk is not opened, and is shown with this error
 
-	fault func(op, name string) error // for tests, see disk.Options
+	// For tests.
+	fault  func(op, name string) error // see disk.Options
+	limits segment.Options
 }
 
 // Defaults of Config.
@@ -75,6 +82,7 @@ type Server struct {
 	byID      map[eggs.DiskID]*service
 	volumes   map[uint64]*volume // by device
 
+	cache *segment.Cache
 	slots *slots
 	conns connTable
 
@@ -100,10 +108,11 @@ func Open(c Config) (*Server, error) {
 		config: c, log: c.Logger, services: make([]*service, len(c.Disks)),
 		byID: map[eggs.DiskID]*service{}, volumes: map[uint64]*volume{}, stop: make(chan struct{}),
 		slots: newSlots(c.MaxRequests), conns: connTable{limit: c.MaxConns, open: map[*conn]*list.Element{}},
+		cache: segment.NewCache(),
 	}
 	var opening sync.WaitGroup
 	for i, dc := range c.Disks {
-		opening.Go(func() { s.services[i] = openService(c, dc, s.report) })
+		opening.Go(func() { s.services[i] = openService(c, dc, s.cache, s.report) })
 	}
 	opening.Wait()
 	for _, expected := range []bool{true, false} { // of a disk and its copy, the one at the known path is served
@@ -202,6 +211,9 @@ func (s *Server) end(d *service) {
 // must not keep the node from stopping.
 const closeTime = 5 * time.Second
 
+// checkpointTime bounds how long Close then waits for the disks to write their indexes.
+const checkpointTime = 15 * time.Second
+
 // Close ends all connections and releases the disks.
 func (s *Server) Close() {
 	if !s.conns.close() {
@@ -219,12 +231,28 @@ func (s *Server) Close() {
 		}
 		close(quiet)
 	}()
-	select {
-	case <-quiet:
+	if !s.await(quiet, min(closeTime, s.config.Stall)) {
+		return
+	}
+	closed := make(chan struct{})
+	go func() {
+		var closing sync.WaitGroup
 		for _, d := range s.services {
-			d.close()
+			closing.Go(d.close) // it may write a checkpoint
 		}
-	case <-time.After(min(closeTime, s.config.Stall)):
+		closing.Wait()
+		close(closed)
+	}()
+	s.await(closed, checkpointTime)
+}
+
+// await reports whether done is closed in time.
+func (s *Server) await(done <-chan struct{}, limit time.Duration) bool {
+	select {
+	case <-done:
+		return true
+	case <-time.After(limit):
 		s.log.Error("a disk hangs: stopped without waiting for it")
+		return false
 	}
 }

@@ -2,6 +2,7 @@ package blockd
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -44,9 +45,15 @@ func TestUnreadableBlock(t *testing.T) {
 			const bad, good = 7 << 8, 8 << 8
 			require.NoError(t, p.put(d, bad, pattern(bad, int(c.size))))
 			require.NoError(t, p.put(d, good, pattern(good, int(c.size))))
-			f.set(c.op, nameOf(bad), c.err)
+			shared := inSegments && c.size < large // the fault is that of a whole file
+			if f.set(c.op, nameOf(bad), c.err); shared {
+				f.set(c.op, "segments/", c.err)
+			}
 			for range 2 {
 				wantKind(t, c.do(p, d, bad, c.size), eggs.Corrupt)
+			}
+			if shared {
+				f.set("", "", nil)
 			}
 			require.NoError(t, c.do(p, d, good, c.size)) // the connection is still good
 			require.NoError(t, p.put(d, 9<<8, pattern(9<<8, pageSize)))
@@ -67,7 +74,7 @@ func TestDyingDisk(t *testing.T) {
 	for id := eggs.BlockID(1); id <= maxUnreadable; id++ {
 		require.NoError(t, p.put(d, id<<8, pattern(id, pageSize)))
 	}
-	f.set("read", dirOf(0)+"/000000000000", unix.EIO)
+	f.set("read", byLayout("segments/", dirOf(0)+"/000000000000"), unix.EIO)
 	for id := eggs.BlockID(1); id <= maxUnreadable; id++ {
 		if st := r.status(0); !st.Writable {
 			t.Fatal(id, st)
@@ -85,9 +92,12 @@ func TestDyingDisk(t *testing.T) {
 
 // A block that was just written or read is in the page cache, and verifying that copy says nothing about the disk.
 func TestCheckAsksTheDisk(t *testing.T) {
+	var mu sync.Mutex
 	var ops []string
 	f := func(op, name string) error {
-		if strings.HasSuffix(name, nameOf(1)) && op != "rename" {
+		mu.Lock()
+		defer mu.Unlock()
+		if strings.Contains(name, byLayout("segments/", nameOf(1))) {
 			ops = append(ops, op)
 		}
 		return nil
@@ -95,8 +105,13 @@ func TestCheckAsksTheDisk(t *testing.T) {
 	r := newRig(t, 1, func(c *Config) { c.Disks[0].fault = f })
 	p, d := r.dial(), r.disk(0).id
 	require.NoError(t, p.put(d, 1, pattern(1, pageSize)))
+	mu.Lock()
+	ops = nil
+	mu.Unlock()
 	require.NoError(t, p.check(d, 1, pageSize, 0))
-	if got := strings.Join(ops, " "); got != "open uncache read read" {
+	mu.Lock()
+	defer mu.Unlock()
+	if got := strings.Join(ops, " "); got != byLayout("open uncache direct read", "open uncache read read") {
 		t.Fatal(got)
 	}
 }
