@@ -35,11 +35,15 @@ type world struct {
 	data string
 	stop func()
 	step uint32 // of the transaction that plants faults
+
+	filesOnly bool // every block has a file
 }
 
 // start leaves some directories and files there: small ones, and ones that have blocks.
-func start(t testing.TB) *world {
-	w := &world{TB: t, ctx: t.Context(), data: t.TempDir()}
+func start(t testing.TB) *world { return startWith(t, false) }
+
+func startWith(t testing.TB, filesOnly bool) *world {
+	w := &world{TB: t, ctx: t.Context(), data: t.TempDir(), filesOnly: filesOnly}
 	w.open()
 	for d := range 4 {
 		dir := w.mkdir(eggs.Root, fmt.Sprint("dir", d))
@@ -56,6 +60,7 @@ func (w *world) config() node.Config {
 	listen := fmt.Sprintf("127.%d.%d.2:0", byte(sum>>8), byte(sum))
 	return node.Config{
 		Data: w.data, Listen: listen, HTTP: "off", BlockServices: 8, GCInterval: time.Hour, ScrubRate: 1,
+		TestBlockFiles: w.filesOnly,
 	}
 }
 
@@ -279,7 +284,7 @@ func (w *world) blocksOfNewFile(dir eggs.InodeID, name string) []string {
 // TestBlocks takes blocks from disks and puts others there. Repair fixes that; what is beyond parity is reported, and
 // stays lost.
 func TestBlocks(t *testing.T) {
-	w := start(t)
+	w := startWith(t, true)
 	dir := w.mkdir(eggs.Root, "d")
 	w.must(w.c.SetPolicy(w.ctx, dir, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
 	before := w.blockFiles()
@@ -326,9 +331,31 @@ func TestBlocks(t *testing.T) {
 	}
 }
 
+// TestSegments: a new cluster keeps small blocks in segments. Their index can be deleted; the blocks of deleted
+// segments are found missing, and are rebuilt.
+func TestSegments(t *testing.T) {
+	w := start(t)
+	segments, err := filepath.Glob(filepath.Join(w.data, "blocks", "*", "segments", "*"))
+	if err != nil || len(segments) == 0 || len(w.blockFiles()) > 0 {
+		t.Fatal(segments, w.blockFiles(), err)
+	}
+	blocks := w.check(false).Blocks
+	w.stop()
+	w.must(os.Remove(segments[0]))
+	w.must(os.RemoveAll(filepath.Join(filepath.Dir(segments[len(segments)-1]), "..", "index")))
+	w.open()
+	if r := w.check(true); r.Repaired() != r.Found() || len(r.Unchecked) > 0 {
+		t.Fatalf("repaired %d of %v, unchecked: %q", r.Repaired(), faults(r), r.Unchecked)
+	}
+	w.collect() // the blocks that were replaced
+	if r := w.check(false); r.Found() > 0 || r.Blocks != blocks {
+		t.Fatalf("%d of %d blocks: %v", r.Blocks, blocks, faults(r))
+	}
+}
+
 // TestRebuild: a missing block counts as repaired whether fsck or a node rebuilds it.
 func TestRebuild(t *testing.T) {
-	w := start(t)
+	w := startWith(t, true)
 	dir := w.mkdir(eggs.Root, "d")
 	for _, nodeFirst := range []bool{false, true} {
 		w.must(os.Remove(w.blocksOfNewFile(dir, fmt.Sprint(nodeFirst))[0]))
@@ -361,7 +388,7 @@ func TestUnreachable(t *testing.T) {
 // than its parity makes up for, which must never pass as clean. Blocks of retired disks that are still served can be
 // read, and were reported as lost content.
 func TestRetired(t *testing.T) {
-	w := start(t)
+	w := startWith(t, true)
 	facts, err := w.c.QueryCDC(w.ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
 	w.must(err)
 	const maskRetired = 4

@@ -62,6 +62,8 @@ type Config struct {
 	// only and needs UnsafeTestKnobs.
 	TestClockFile   string
 	UnsafeTestKnobs bool
+	// TestBlockFiles gives small blocks a file each, for tests that remove blocks behind the node's back.
+	TestBlockFiles bool
 
 	// ScrubRate is how many bytes/s disks read to find rot; default 8 MiB/s; negative: no limit.
 	ScrubRate int64

@@ -63,7 +63,7 @@ func (n *Node) diskConfig(d diskIdentity) blockd.DiskConfig {
 func (n *Node) openDisks() error {
 	conf := blockd.Config{
 		Auth: n.key.Blocks(), Node: n.id, Cluster: n.identity.cluster(), Reserve: n.cfg.Reserve,
-		Adopt:  n.diskAdopter(),
+		Adopt: n.diskAdopter(), Segments: n.usesSegments,
 		Logger: n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },
 	}
 	for _, d := range n.identity.Disks {
@@ -72,6 +72,12 @@ func (n *Node) openDisks() error {
 	blocks, err := blockd.Open(conf)
 	n.blocks = blocks
 	return err
+}
+
+// usesSegments reports whether small blocks go into segments. Until the cluster's version says so, a node may go back to
+// a binary that would refuse such disks.
+func (n *Node) usesSegments() bool {
+	return n.writes() >= wire.SmallFilesVersion && !n.cfg.TestBlockFiles
 }
 
 // rememberIDs writes the ids of newly formatted disks into the identity.
@@ -171,7 +177,7 @@ func inodeProblems(me string, disks []*wire.DiskStatus) (all []*wire.Problem) {
 		if d.NoInodes {
 			all = append(all, &wire.Problem{
 				What:  fmt.Sprintf("disk %s of node %s is full: its file system has no free inodes", d.Path, me),
-				Doing: "each block needs an inode ('df -i'); enlarge the file system, remove files, or add disks",
+				Doing: "each large block needs an inode ('df -i'); enlarge the file system, remove files, or add disks",
 			})
 		}
 	}

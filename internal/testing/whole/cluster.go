@@ -48,6 +48,8 @@ type Cluster struct {
 	logf    func(format string, a ...any)
 	exists  bool // the first node has run: a node without data joins the cluster
 	clients int
+
+	blockFiles bool // no segments, so that a test can remove single blocks
 }
 
 // NewCluster prepares n nodes below directory dir. Their logs go to directory out.
@@ -88,7 +90,7 @@ func (s *Server) Start() error {
 	cfg := node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
 		BlockServices: s.disks, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host,
-		TestClockFile: s.clock, UnsafeTestKnobs: true,
+		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles,
 		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
 	if _, err := os.Stat(s.data); errors.Is(err, fs.ErrNotExist) && s.c.exists {

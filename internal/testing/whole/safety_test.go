@@ -28,6 +28,7 @@ func TestHealthyMeansSafe(t *testing.T) {
 	runScenario(t, func(s *scenario) {
 		w := &safetyRun{scenario: s, rng: seed.Rand(s.t, 33), files: map[string]*safeFile{}, removed: map[uint64]*removal{}}
 		s.Servers[0].disks, s.Servers[1].disks, s.Servers[2].disks = 1, 3+w.rng.IntN(3), 1+w.rng.IntN(3)
+		s.blockFiles = true
 		require.NoError(s.t, s.Servers[0].Start())
 		s.exists = true
 		s.connect()
