@@ -20,7 +20,8 @@ type Config struct {
 	Network  wire.Network  // default: the machine's
 
 	// Lease serves Lookup, Stat and ReadDir from a cache, which directory leases keep consistent. It is for programs
-	// that read metadata often, such as mounts. Attr.Usage may then be stale.
+	// that read metadata often, such as mounts. Attr.Usage may then be stale. It also caches where the blocks of small
+	// files are, so that a file that was destroyed may fail with Kind NotExist at its first read instead of at Open.
 	Lease bool
 
 	// WriteBehind lets Writer.Close, Unlink, Rename and SetAttr return before the change is committed, in directories

@@ -86,6 +86,7 @@ type Client struct {
 	closing sync.Once
 
 	meta   namespace // the top metadata layer
+	leased *leased   // nil without leases
 	direct namespace // the bottom one, for reads that must bypass the lease cache
 
 	registrations *registration.Table

@@ -87,6 +87,7 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 		return nil, err
 	}
 	b.Holder, b.Client = h.id, h.c.registrations.Client()
+	b.Spans = b.Name != "" && h.c.reads.WantsSpan()
 	q := h.cache.Begin()
 	answer := func() wire.Message {
 		h.cache.Resend(&q)
@@ -96,6 +97,9 @@ func (h *holder) browse(ctx context.Context, b *wire.Browse) (*wire.Browsed, err
 		&wire.ShardQuery{Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Browse{Browse: b}}, answer, queryRefusal)
 	ans, _ := msg.(*wire.ShardAnswer)
 	got := ans.GetBrowse()
+	for _, e := range got.GetEntries() {
+		h.c.reads.KeepSpan(eggs.InodeID(e.Target), e.Spans)
+	}
 	if err == nil && got.GetDir() != nil && got.Lease == nil {
 		a := attrOf(got.Dir)
 		h.cache.Denied(q, b.Dir, &a)

@@ -63,7 +63,7 @@ func (c *Client) stackLayers() {
 	c.meta = c.direct
 	if c.o.Lease || c.o.WriteBehind {
 		l := newLeased(c, c.direct.metadata)
-		c.meta = namespace{l}
+		c.meta, c.leased = namespace{l}, l
 		if c.o.WriteBehind {
 			c.meta = namespace{newWriteBehind(l)}
 		}

@@ -12,6 +12,7 @@ import (
 func (c *Client) newReads() *fileread.Client {
 	return fileread.New(fileread.Config{
 		RPC: c.rpc, Blocks: c.blocks, Timeout: c.o.Timeout, Logger: c.log, Query: c.Query, MinHole: minHole,
+		Cache: c.o.Lease || c.o.WriteBehind, Listing: c.cachedListing,
 		ReportBad: func(ctx context.Context, b *wire.BadBlock) error { return ReportBad(ctx, c, b) },
 		Holes: func(ctx context.Context, id eggs.InodeID) func(int64) int64 {
 			var holes []Hole
@@ -21,6 +22,22 @@ func (c *Client) newReads() *fileread.Client {
 			return func(off int64) int64 { return holeAt(holes, off) }
 		},
 	})
+}
+
+// cachedListing implements fileread.Config.Listing.
+func (c *Client) cachedListing(dir eggs.InodeID, limit int) []fileread.Listed {
+	cached, end, _, _ := c.leased.holder.Load().cache.List(uint64(dir), 0, limit)
+	if !end {
+		return nil
+	}
+	all := make([]fileread.Listed, len(cached))
+	for i, e := range cached {
+		all[i] = fileread.Listed{Name: e.Name, ID: eggs.InodeID(e.Target), Size: -1}
+		if e.Attr != nil {
+			all[i].Size = e.Attr.Size
+		}
+	}
+	return all
 }
 
 // reader is a Reader and a Viewer.

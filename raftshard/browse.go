@@ -35,6 +35,11 @@ func (a *query) browse(ctx context.Context, v *wire.Browse, g *granted) error {
 	if err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err
 	}
+	for _, e := range out.Entries {
+		if v.GetSpans() && e.Name == v.GetName() && e.Attr != nil && !e.Attr.Transient {
+			e.Spans = a.onlySpan(eggs.InodeID(e.Target), e.Attr.Size)
+		}
+	}
 	if g != nil { // ask checks whether the term has changed
 		out.Lease = &wire.Lease{Term: g.table.term, Generation: g.Generation, Exclusive: g.exclusive}
 		out.Lease.Behind = g.exclusive && !reserves(a.r, dir) && !othersDecide(a.r, dir, v.Client) &&

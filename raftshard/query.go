@@ -335,9 +335,9 @@ func (a *query) fillAttrs(out *wire.Entries) {
 // getSpans answers with the spans in a range of a file, and with certificates that read their blocks.
 func (a *query) getSpans(v *wire.GetSpans) error {
 	id := eggs.InodeID(v.GetFile())
-	f, ok := load[FileRecord](a.r, key1(tableFile, id))
+	f, linked := load[FileRecord](a.r, key1(tableFile, id))
 	dirty := uint64(1<<64 - 1) // where a span begins that is not the file's yet
-	if !ok {
+	if !linked {
 		t, ok := load[TransientRecord](a.r, key1(tableTransient, id))
 		if !ok {
 			a.maybeUnsent = true
@@ -360,51 +360,11 @@ func (a *query) getSpans(v *wire.GetSpans) error {
 	if len(f.Symlink) == 0 {
 		a.collectSpans(id, v.GetOffset(), min(end, dirty), out)
 	}
+	if v.GetNeighborBits() > 0 && linked && f.Spans == 1 && len(out.Read) > 0 {
+		out.Neighbors = a.neighbors(id, v.GetNeighborBits())
+	}
 	a.answer.Answer = &wire.ShardAnswer_GetSpans{GetSpans: out}
 	return nil
-}
-
-func (a *query) collectSpans(id eggs.InodeID, offset, end uint64, out *wire.Spans) {
-	// The span that holds offset is the last one that begins at or before it.
-	first := offset
-	a.r.Scan(key1(tableSpan, id), after(key2(tableSpan, id, offset)), true,
-		func(k, _ []byte) bool {
-			first = u64(k[9:])
-			return false
-		})
-	size := 0
-	a.r.Scan(key2(tableSpan, id, first), after(key1(tableSpan, id)), false,
-		func(k, val []byte) bool {
-			at := u64(k[9:])
-			if at >= end || len(out.Spans) == eggs.MaxSpanBatch || size > maxAnswer {
-				return false
-			}
-			rec := &SpanRecord{}
-			if rec.UnmarshalVT(val) != nil {
-				return true
-			}
-			s, ok := decodeSpan(rec)
-			if !ok || at+rec.Size <= offset {
-				return true
-			}
-			out.Spans = append(out.Spans, &wire.Span{
-				Offset: at, Size: rec.Size, Crc: rec.Crc, Inline: rec.Inline,
-				Locations: s.locations, Class: rec.Class, WantD: rec.WantD, WantP: rec.WantP,
-				Damaged: rec.Damaged, Provisional: s.provisional(),
-			})
-			size += len(val)
-			for _, l := range s.locations {
-				for _, b := range l.Blocks {
-					c := &wire.Certificate{
-						Disk: b.Disk, Block: b.Id, Size: blockSize(l), Crc: b.Crc,
-					}
-					c.Mac = a.s.key.Blocks().ReadMAC(blockCert(c))
-					out.Read = append(out.Read, c)
-					size += 48
-				}
-			}
-			return true
-		})
 }
 
 // listTransient lists files under construction or being destroyed.

@@ -143,6 +143,8 @@ func (b *blockConn) send(head, pages []byte, cells [][]byte) error {
 type target struct {
 	buffer func(at uint32, n int) []byte
 	copy   func(at uint32, pages []byte)
+
+	verified func(at uint32, sums []byte) // gets the checksums of the pages that have arrived; may be nil
 }
 
 // intoBuffer returns a target that fills buf, which starts at offset from of the block.
@@ -210,6 +212,9 @@ func (b *blockConn) receive(cert *wire.Certificate, from, to uint32, t target) e
 		}
 		if !inPlace {
 			t.copy(at, part)
+		}
+		if t.verified != nil {
+			t.verified(at, table[:4*n/eggs.PageSize])
 		}
 		table = table[4*n/eggs.PageSize:]
 		at += uint32(n)

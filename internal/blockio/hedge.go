@@ -40,6 +40,9 @@ func (sr *SpanRead) hedgedGet(ctx context.Context, q piece) error {
 		buffer: func(at uint32, n int) []byte { return sr.dest(q.block, at, n) },
 		copy:   func(at uint32, pages []byte) { sr.scatter(q.block, at, pages) },
 	}
+	if sr.pageSums != nil {
+		t.verified = func(at uint32, sums []byte) { sr.keepSums(q.block, at, sums) }
+	}
 	if sr.span.Layout.Parity.P == 0 {
 		return sr.get(ctx, q, t)
 	}

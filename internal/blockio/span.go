@@ -18,6 +18,7 @@ type Span struct {
 	Class        uint32              // the requested class of disks
 	Want         eggs.Parity         // the policy's parity if the span is narrower; otherwise zero
 	Damaged      []uint64            // ids of the blocks that the shard has marked as damaged
+	Cached       bool                // it comes from a cache, so its blocks may have moved at any time
 	Provisional  bool                // its parity may be the default of a small cluster
 
 	crcs    []uint32  // of whole blocks

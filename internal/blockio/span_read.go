@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -35,6 +37,13 @@ type SpanRead struct {
 	bad   map[int]error // by block: why it cannot be used
 	// lost lists the blocks in bad that are missing from their disk although the span is current.
 	lost []int
+	// suspect lists the blocks in bad that would be reported if the span were known to be current.
+	suspect []int
+
+	padded bool // see AllowPadding
+	// pageSums collects the checksums of the pages in the order of the span. It is nil unless all of that is read.
+	pageSums []byte
+	rebuilt  atomic.Bool // some of dst is reconstructed
 }
 
 // NewSpanRead returns a SpanRead for one call of Read. file is for error messages and the log.
@@ -51,6 +60,18 @@ func (sr *SpanRead) ReportLost() {
 	sr.lost = nil
 }
 
+// HasSuspects reports whether blocks have failed that are not reported, since they may just have moved.
+func (sr *SpanRead) HasSuspects() bool { return len(sr.suspect) > 0 }
+
+// ReportSuspects reports those blocks. Call it if the shard has returned the same span again after the read.
+func (sr *SpanRead) ReportSuspects() {
+	sr.lost, sr.suspect = append(sr.lost, sr.suspect...), nil
+	sr.ReportLost()
+}
+
+// AllowPadding lets Read overwrite the capacity of dst up to the end of a page, which saves a copy.
+func (sr *SpanRead) AllowPadding() { sr.padded = true }
+
 // piece is a range of one block. It is read by whole pages.
 type piece struct {
 	block    int
@@ -61,6 +82,9 @@ type piece struct {
 // unreachable, so that a retry may help; Corrupt or IO if fewer than D blocks are good.
 func (sr *SpanRead) Read(ctx context.Context, dst []byte, off int64) error {
 	sr.dst, sr.off = dst, off
+	if off == 0 && int64(len(dst)) == sr.span.Size {
+		sr.pageSums = make([]byte, len(dst)/eggs.PageSize*4)
+	}
 	missing := sr.readData(ctx, sr.wanted())
 	if ctx.Err() != nil && len(missing) > 0 {
 		return rpc.TimeoutError(ctx, false, nil)
@@ -71,10 +95,34 @@ func (sr *SpanRead) Read(ctx context.Context, dst []byte, off int64) error {
 		}
 	}
 	sr.ReportLost()
-	if sr.off == 0 && int64(len(sr.dst)) == sr.span.Size && erasure.CRC(sr.dst) != sr.span.CRC {
+	if sr.pageSums != nil && sr.checksum() != sr.span.CRC {
 		return sr.salvage(ctx)
 	}
 	return nil
+}
+
+// checksum returns that of dst, which holds the whole span. Pages that were verified are not read a second time.
+func (sr *SpanRead) checksum() uint32 {
+	if sr.rebuilt.Load() {
+		return erasure.CRC(sr.dst)
+	}
+	rest := sr.dst[len(sr.pageSums)/4*eggs.PageSize:]
+	return crc32.Update(erasure.CombinePages(sr.pageSums), erasure.Castagnoli, rest)
+}
+
+// keepSums copies the checksums of verified pages of a data block to their positions in pageSums.
+func (sr *SpanRead) keepSums(block int, at uint32, sums []byte) {
+	l := sr.span.Layout
+	if l.Parity.D == 1 {
+		block = 0
+	}
+	for len(sums) > 0 {
+		run := min(int(l.CellSize-at%l.CellSize)/eggs.PageSize*4, len(sums))
+		if to := l.SpanOffset(block, at) / eggs.PageSize * 4; to < int64(len(sr.pageSums)) {
+			copy(sr.pageSums[to:], sums[:run])
+		}
+		sums, at = sums[run:], at+uint32(run/4*eggs.PageSize)
+	}
 }
 
 // wanted lists the pieces of data blocks that cover dst. For a mirrored span it picks one replica by block id, to
@@ -127,13 +175,13 @@ func (sr *SpanRead) readData(ctx context.Context, want []piece) (missing []piece
 			sr.mu.Unlock()
 		}
 	}
-	if len(ask) == 1 {
-		get(ask[0])
-		return missing
-	}
 	var wg sync.WaitGroup
-	for _, q := range ask {
-		wg.Go(func() { get(q) })
+	for i, q := range ask {
+		if i == len(ask)-1 {
+			get(q)
+		} else {
+			wg.Go(func() { get(q) })
+		}
 	}
 	wg.Wait()
 	return missing
@@ -174,8 +222,11 @@ func (sr *SpanRead) get(ctx context.Context, q piece, t target) error {
 		sr.c.avoid.avoidRead(diskOf(cert))
 	case kind == eggs.Permission: // the cluster's key has been rotated
 		sr.owner.Invalidate(sr.span)
-	case kind == eggs.NotExist && time.Since(sr.span.fetched) > spanTrust:
+	case sr.span.Cached, kind == eggs.NotExist && time.Since(sr.span.fetched) > spanTrust:
 		sr.owner.Invalidate(sr.span) // the block may have moved
+		sr.mu.Lock()
+		sr.suspect = append(sr.suspect, q.block)
+		sr.mu.Unlock()
 	case kind == eggs.NotExist:
 		sr.mu.Lock()
 		sr.lost = append(sr.lost, q.block)
@@ -193,10 +244,14 @@ func (sr *SpanRead) dest(block int, at uint32, n int) []byte {
 		block = 0
 	}
 	from := l.SpanOffset(block, at) - sr.off
-	if at%l.CellSize+uint32(n) > l.CellSize || from < 0 || from+int64(n) > int64(len(sr.dst)) {
+	room := len(sr.dst)
+	if sr.padded {
+		room = cap(sr.dst)
+	}
+	if l.Parity.D > 1 && at%l.CellSize+uint32(n) > l.CellSize || from < 0 || from+int64(n) > int64(room) {
 		return nil
 	}
-	return sr.dst[from:][:n]
+	return sr.dst[from : from+int64(n)]
 }
 
 // scatter copies bytes of a data block to their positions in dst. Different blocks never overlap there, so it needs no
@@ -241,6 +296,7 @@ func (sr *SpanRead) reconstructMissing(ctx context.Context, missing []piece) err
 
 // place copies reconstructed blocks to their positions in dst.
 func (sr *SpanRead) place(result *reconstruction) {
+	sr.rebuilt.Store(true)
 	for _, b := range result.want {
 		sr.scatter(b, result.from, result.blocks[b])
 	}

@@ -25,6 +25,12 @@ type Config struct {
 	Logger  *slog.Logger
 	MinHole int64 // bytes of the shortest span that may be a hole
 
+	// Cache enables the span cache and the prefetching of files. Open may then succeed for a file that was destroyed.
+	Cache bool
+	// Listing returns the entries of a directory in the order of their hashes, if they are known without a request and
+	// are at most limit. They need not be current.
+	Listing func(dir eggs.InodeID, limit int) []Listed
+
 	Query     func(context.Context, *wire.ShardQuery) (*wire.ShardAnswer, error)
 	ReportBad func(context.Context, *wire.BadBlock) error
 
@@ -40,15 +46,24 @@ type Client struct {
 	budget  atomic.Int64 // bytes of read-ahead that may still be held
 	inline  inlineFiles
 	reports badReports
+	spans   *spanCache                      // nil without Config.Cache
+	scans   *lru.Cache[eggs.InodeID, *scan] // by directory
 
-	mu      sync.Mutex
-	readers map[*Reader]struct{}
+	wholeReads atomic.Int32 // consecutive files of up to wholeFile bytes that were read from start to end
+
+	mu         sync.Mutex
+	readers    map[*Reader]struct{}
+	prefetched map[eggs.InodeID]*prefetched
 }
 
 // New returns a Client.
 func New(cfg Config) *Client {
 	c := &Client{cfg: cfg, rpc: cfg.RPC, blocks: cfg.Blocks, readers: map[*Reader]struct{}{}}
 	c.budget.Store(readAheadBudget)
+	c.scans, c.prefetched = newLRU[eggs.InodeID, *scan](maxScans), map[eggs.InodeID]*prefetched{}
+	if cfg.Cache {
+		c.spans = newSpanCache()
+	}
 	c.reports.reported = newLRU[uint64, time.Time](maxReported)
 	c.inline.contents = newLRU[eggs.InodeID, []byte](inlineMemory/inlineOverhead + 1)
 	return c
@@ -60,8 +75,10 @@ func (c *Client) Budget() int64 { return c.budget.Load() }
 // FlushReports waits briefly for the reports of bad blocks that are being sent.
 func (c *Client) FlushReports() { c.reports.flush() }
 
-// FreeIdle frees the read-ahead of readers that have not been used recently.
+// FreeIdle frees old spans, and what was read ahead but has not been used recently.
 func (c *Client) FreeIdle(now time.Time) {
+	c.spans.expire(now)
+	c.expirePrefetched(now.Add(-readerIdle))
 	c.mu.Lock()
 	all := slices.Collect(maps.Keys(c.readers))
 	c.mu.Unlock()

@@ -21,6 +21,10 @@ const (
 	smallFile       = 256 << 10 // bytes: such a file is fetched whole at the first read
 	runReads        = 3         // sequential reads that start read-ahead
 	runBytes        = 256 << 10 // or sequential bytes that do
+
+	wholeFile    = 4 << 20 // bytes: such a file is fetched whole at the first read, if files are being read whole
+	wholeAfter   = 2       // consecutive files that were
+	expectWindow = 8       // chunks that are fetched at once when a stream is announced
 )
 
 // readAhead is a reader's cache of prefetched chunks.
@@ -34,6 +38,8 @@ type readAhead struct {
 	reads  int              // of this run
 	run    int64            // bytes of this run
 	begun  int64            // furthest chunk that was fetched in this run; those before it are not fetched again
+	total  int64            // bytes of all reads
+	start  bool             // the first read was at offset 0
 	used   time.Time
 	closed bool
 }
@@ -72,7 +78,7 @@ func (a *readAhead) step(ctx context.Context, p []byte, off int64, view *View) (
 		n, ok := a.peek(p, off)
 		var err error
 		if !ok {
-			n, err = a.r.readUncached(ctx, p, off)
+			n, err = a.r.readUncached(ctx, p, off, false)
 		}
 		view.own(p[:n])
 		return n, err
@@ -83,7 +89,7 @@ func (a *readAhead) step(ctx context.Context, p []byte, off int64, view *View) (
 		index := at / chunkSize
 		c, fetch := a.hold(index)
 		if c == nil { // the budget is exhausted
-			k, err := a.r.readUncached(ctx, p[n:min(len(p), n+chunkSize)], at)
+			k, err := a.r.readUncached(ctx, p[n:min(len(p), n+chunkSize)], at, false)
 			view.own(p[n:][:k])
 			n += k
 			if err != nil {
@@ -93,7 +99,7 @@ func (a *readAhead) step(ctx context.Context, p []byte, off int64, view *View) (
 		}
 		if fetch {
 			a.prefetch(index + 1)
-			a.fill(c, index)
+			a.fill(ctx, c, index)
 		}
 		select {
 		case <-c.ready:
@@ -125,8 +131,15 @@ func (a *readAhead) sequential(off, n int64) bool {
 	defer a.mu.Unlock()
 	a.used = time.Now()
 	if a.r.size <= smallFile {
-		return a.r.size > eggs.PageSize
+		return a.r.size > eggs.PageSize || len(a.chunks) > 0
 	}
+	if a.total == 0 && off == 0 {
+		a.start = true
+		if n < a.r.size && a.r.size <= wholeFile && a.r.c.wholeReads.Load() >= wholeAfter {
+			a.run, a.reads = a.r.size, runReads
+		}
+	}
+	a.total += n
 	near := int64(nearGap)
 	if n >= largeRead {
 		near = farGap
@@ -139,6 +152,19 @@ func (a *readAhead) sequential(off, n int64) bool {
 	}
 	a.high = max(a.high, off+n)
 	return a.reads >= runReads || a.reads > 1 && a.run >= runBytes || n >= chunkSize
+}
+
+// expect starts a run at off with a wide window. A chunk that off is within is not fetched.
+func (a *readAhead) expect(off int64) {
+	first := (off + chunkSize - 1) / chunkSize
+	a.mu.Lock()
+	a.used, a.high, a.begun = time.Now(), off, first-1
+	a.run, a.reads = (expectWindow-1)*chunkSize, 0
+	if off == first*chunkSize {
+		a.reads = runReads
+	}
+	a.mu.Unlock()
+	a.prefetch(first)
 }
 
 // peek serves a read from one fetched chunk.
@@ -194,10 +220,8 @@ func (a *readAhead) newChunk(index int64) *chunk {
 }
 
 // fill fetches a chunk.
-func (a *readAhead) fill(c *chunk, index int64) {
-	ctx, cancel := a.r.c.limit(a.r.ctx)
-	defer cancel()
-	_, c.err = a.r.readUncached(ctx, c.buf.Bytes, index*chunkSize)
+func (a *readAhead) fill(ctx context.Context, c *chunk, index int64) {
+	_, c.err = a.r.readUncached(ctx, c.buf.Bytes, index*chunkSize, true)
 	close(c.ready)
 }
 
@@ -216,7 +240,9 @@ func (a *readAhead) prefetch(index int64) {
 		}
 		c.users++
 		if !a.r.c.rpc.Go(func() {
-			a.fill(c, i)
+			ctx, cancel := a.r.c.limit(a.r.ctx)
+			defer cancel()
+			a.fill(ctx, c, i)
 			a.release(i, c, 0)
 		}) {
 			c.err = eggs.E("client.ReadAt", eggs.Canceled, "the client is closed")
@@ -266,10 +292,17 @@ func (a *readAhead) free(c *chunk) {
 	a.r.c.budget.Add(c.cost)
 }
 
-// clear drops everything, permanently.
+// clear drops everything, permanently, and records whether the file was read whole.
 func (a *readAhead) clear() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if whole := &a.r.c.wholeReads; !a.closed && a.total > 0 && a.r.size <= wholeFile {
+		if a.start && a.total >= a.r.size {
+			whole.Store(min(whole.Load()+1, wholeAfter))
+		} else {
+			whole.Store(0)
+		}
+	}
 	a.closed = true
 	for i, c := range a.chunks {
 		a.drop(i, c)

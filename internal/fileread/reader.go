@@ -43,24 +43,48 @@ type Reader struct {
 
 // Open opens a finished file for reading.
 func (c *Client) Open(ctx context.Context, id eggs.InodeID) (*Reader, error) {
-	r := c.NewReader(id, nil, 0)
-	if s := c.inline.span(id); s != nil {
-		r.size = s.Size
-		if s.Size > 0 {
-			r.cacheSpans([]*blockio.Span{s})
+	r := c.openPrefetched(ctx, id)
+	if r == nil {
+		r = c.NewReader(id, nil, 0)
+		if err := r.load(ctx); err != nil {
+			r.cancel()
+			return nil, fail("Open", id, err)
 		}
-		c.add(r)
-		return r, nil
 	}
-	spans, size, err := r.getSpans(ctx, 0, spanAhead)
-	if err != nil {
-		r.cancel()
-		return nil, fail("Open", id, err)
-	}
-	r.size = size
-	r.cacheSpans(spans)
 	c.add(r)
 	return r, nil
+}
+
+// load finds the size and the first spans of a finished file, in the caches or at its shard.
+func (r *Reader) load(ctx context.Context) error {
+	s := r.c.inline.span(r.id)
+	if s == nil {
+		s = r.c.spans.get(r.id)
+	}
+	if s != nil {
+		if r.size = s.Size; s.Size > 0 {
+			r.cacheSpans([]*blockio.Span{s})
+		}
+		return nil
+	}
+	bits := r.c.spans.reserve()
+	got, err := r.query(ctx, &wire.GetSpans{Length: spanAhead, NeighborBits: bits})
+	if bits != 0 {
+		r.c.spans.settle(got.GetNeighbors())
+	}
+	if err != nil {
+		return err
+	}
+	spans, err := parseSpans(got)
+	if err != nil {
+		return err
+	}
+	if len(got.GetRead()) > 0 {
+		r.c.spans.put(r.id, got, false)
+	}
+	r.size = int64(got.GetSize())
+	r.cacheSpans(spans)
+	return nil
 }
 
 // NewReader makes a reader of size bytes; cookie is needed while the file is being made.
@@ -71,9 +95,16 @@ func (c *Client) NewReader(id eggs.InodeID, cookie []byte, size int64) *Reader {
 	return r
 }
 
-// Until limits the reader to the first off bytes, so that nothing beyond them is fetched. Call it before the first
-// read.
-func (r *Reader) Until(off int64) { r.size = min(r.size, off) }
+// Expect announces that only the bytes in [from, to) will be read, in order. Read-ahead starts at once, and nothing
+// beyond them is fetched. Call it before the first read.
+func (r *Reader) Expect(from, to int64) {
+	r.ahead.mu.Lock() // a prefetched file is being read already
+	r.size = min(r.size, to)
+	r.ahead.mu.Unlock()
+	if r.size-from > chunkSize {
+		r.ahead.expect(from)
+	}
+}
 
 // Size returns the size of the file.
 func (r *Reader) Size() int64 { return r.size }
@@ -121,8 +152,9 @@ func WithoutEOF(err error) error {
 	return &eggs.Error{Kind: eggs.KindOf(err), Err: errors.New(err.Error())}
 }
 
-// readUncached fills p from off on, without read-ahead. All bytes that it returns are verified.
-func (r *Reader) readUncached(ctx context.Context, p []byte, off int64) (int, error) {
+// readUncached fills p from off on, without read-ahead. All bytes that it returns are verified. With padded it
+// may overwrite the capacity of p.
+func (r *Reader) readUncached(ctx context.Context, p []byte, off int64, padded bool) (int, error) {
 	n := 0
 	for n < len(p) {
 		s, err := r.span(ctx, off+int64(n))
@@ -133,7 +165,7 @@ func (r *Reader) readUncached(ctx context.Context, p []byte, off int64) (int, er
 		part := p[n:min(int64(len(p)), int64(n)+min(s.Size-in, readPart))]
 		if s.Inline != nil {
 			copy(part, s.Inline[in:])
-		} else if err := r.readSpan(ctx, s, in, part); err != nil {
+		} else if err := r.readSpan(ctx, s, in, part, padded); err != nil {
 			return n, err
 		}
 		n += len(part)
@@ -144,7 +176,7 @@ func (r *Reader) readUncached(ctx context.Context, p []byte, off int64) (int, er
 // readSpan fills p from offset in of a span, and follows blocks that have moved. It waits for unreachable disks: until
 // ctx is done while a node is down, since they may return with it, and otherwise for GoneAfter. It waits for busy disks
 // until ctx is done. With NoTimeout it waits for all disks that are not known to be lost.
-func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte) error {
+func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []byte, padded bool) error {
 	pause := 20 * time.Millisecond
 	moved := 0
 	begin := time.Now()
@@ -152,8 +184,14 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 	defer outage.End()
 	for {
 		sr := r.c.blocks.NewSpanRead(r.id, s, (*spanOwner)(r))
+		if padded {
+			sr.AllowPadding()
+		}
 		err := sr.Read(ctx, p, in)
 		if err == nil {
+			if s.Cached && sr.HasSuspects() {
+				r.checkSuspects(sr, s)
+			}
 			return nil
 		}
 		next, ferr := r.refetch(ctx, s)
@@ -161,6 +199,12 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 			s = next
 			moved++
 			continue
+		}
+		if k := eggs.KindOf(ferr); s.Cached && ferr != nil && (k == eggs.NotExist || k == eggs.Permission) {
+			return ferr // the file was destroyed, as Open would have found without the cache
+		}
+		if ferr == nil && sameCerts(s, next) {
+			sr.ReportSuspects()
 		}
 		sr.ReportLost()
 		final := &eggs.Error{Op: "client.ReadAt", Kind: eggs.IO, Err: err}
@@ -186,6 +230,16 @@ func (r *Reader) readSpan(ctx context.Context, s *blockio.Span, in int64, p []by
 		}
 		pause = min(2*pause, time.Second)
 	}
+}
+
+// checkSuspects reports the blocks of a cached span that a successful read has found bad, unless they have moved. It
+// asks the shard in the background.
+func (r *Reader) checkSuspects(sr *blockio.SpanRead, s *blockio.Span) {
+	r.c.background(func(ctx context.Context) {
+		if next, err := r.refetch(ctx, s); err == nil && sameCerts(s, next) {
+			sr.ReportSuspects()
+		}
+	})
 }
 
 // sameCerts reports whether two spans have the same blocks and certificates. Those change when the cluster's key is
@@ -265,8 +319,9 @@ type spanOwner Reader
 // ReportBad reports a missing or corrupt block to the file's shard.
 func (r *spanOwner) ReportBad(s *blockio.Span, block int) { r.c.ReportBad(r.id, s, block) }
 
-// Invalidate removes a span from the cache, so that the next read fetches it again.
+// Invalidate removes a span from the caches, so that the next read fetches it again.
 func (r *spanOwner) Invalidate(s *blockio.Span) {
+	r.c.spans.remove(r.id)
 	r.smu.Lock()
 	defer r.smu.Unlock()
 	if i := slices.Index(r.spans, s); i >= 0 {
@@ -276,6 +331,7 @@ func (r *spanOwner) Invalidate(s *blockio.Span) {
 
 // refetch fetches the current location of a span's blocks.
 func (r *Reader) refetch(ctx context.Context, s *blockio.Span) (*blockio.Span, error) {
+	r.c.spans.remove(r.id)
 	spans, _, err := r.getSpans(ctx, s.Offset, 1)
 	if err != nil {
 		return nil, err
@@ -294,31 +350,37 @@ func (c *Client) Spans(ctx context.Context, id eggs.InodeID, off int64) ([]*bloc
 	return (&Reader{c: c, id: id}).getSpans(ctx, off, 0)
 }
 
-// getSpans fetches the spans that overlap [off, off+length), in order.
+// getSpans fetches the spans that overlap [off, off+length), in order, and returns the file's size.
 func (r *Reader) getSpans(ctx context.Context, off, length int64) ([]*blockio.Span, int64, error) {
-	ans, err := r.c.cfg.Query(ctx, &wire.ShardQuery{
-		Shard: uint32(r.id.Shard()),
-		Query: &wire.ShardQuery_GetSpans{GetSpans: &wire.GetSpans{
-			File:   uint64(r.id),
-			Offset: uint64(off), Length: uint64(length), Cookie: r.cookie,
-		}},
-	})
+	got, err := r.query(ctx, &wire.GetSpans{Offset: uint64(off), Length: uint64(length)})
 	if err != nil {
 		return nil, 0, err
 	}
-	got := ans.GetGetSpans()
+	spans, err := parseSpans(got)
+	return spans, int64(got.GetSize()), err
+}
+
+// query completes q with the file, and sends it to its shard.
+func (r *Reader) query(ctx context.Context, q *wire.GetSpans) (*wire.Spans, error) {
+	q.File, q.Cookie = uint64(r.id), r.cookie
+	ans, err := r.c.cfg.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(r.id.Shard()), Query: &wire.ShardQuery_GetSpans{GetSpans: q},
+	})
+	return ans.GetGetSpans(), err
+}
+
+func parseSpans(got *wire.Spans) (out []*blockio.Span, err error) {
 	certs := got.GetRead()
-	var out []*blockio.Span
 	for _, w := range got.GetSpans() {
 		s, n, err := blockio.ParseSpan(w, certs)
 		if err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 		certs = certs[n:]
 		if k := len(out); k > 0 && out[k-1].End() != s.Offset {
-			return nil, 0, eggs.E("client.GetSpans", eggs.Corrupt, "spans do not follow each other")
+			return nil, eggs.E("client.GetSpans", eggs.Corrupt, "spans do not follow each other")
 		}
 		out = append(out, s)
 	}
-	return out, int64(got.GetSize()), nil
+	return out, nil
 }

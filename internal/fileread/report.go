@@ -48,13 +48,10 @@ func (b *badReports) begin() {
 	}
 }
 
-// end records the end of a report. If it failed, the next read of the block reports it again.
-func (b *badReports) end(block uint64, failed bool) {
+// end records the end of a report.
+func (b *badReports) end() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if failed {
-		b.reported.Remove(block)
-	}
 	if b.sending--; b.sending == 0 {
 		close(b.idle)
 	}
@@ -80,19 +77,27 @@ func (c *Client) ReportBad(file eggs.InodeID, s *blockio.Span, block int) {
 	if !c.reports.shouldReport(cert.Block, time.Now()) {
 		return
 	}
-	c.reports.begin()
-	started := c.rpc.Go(func() {
-		ctx, cancel := context.WithTimeout(c.rpc.Context(), reportTimeout)
-		defer cancel()
+	c.background(func(ctx context.Context) {
 		err := c.cfg.ReportBad(ctx, &wire.BadBlock{
 			File: uint64(file), Offset: uint64(s.Offset), Disk: cert.Disk, Block: cert.Block,
 		})
 		if err != nil {
 			c.cfg.Logger.Debug("a bad block could not be reported", "file", file, "err", err)
+			c.reports.reported.Remove(cert.Block) // the next read reports it again
 		}
-		c.reports.end(cert.Block, err != nil)
+	})
+}
+
+// background runs a step of a report, unless the client is closed. FlushReports waits for it.
+func (c *Client) background(step func(context.Context)) {
+	c.reports.begin()
+	started := c.rpc.Go(func() {
+		defer c.reports.end()
+		ctx, cancel := context.WithTimeout(c.rpc.Context(), reportTimeout)
+		defer cancel()
+		step(ctx)
 	})
 	if !started {
-		c.reports.end(cert.Block, true)
+		c.reports.end()
 	}
 }

@@ -34,10 +34,21 @@ func (l *lazyReader) open() (Reader, error) {
 		return l.r, nil
 	}
 	r, err := l.fs.client.Open(l.fs.ctx, l.id)
-	if err == nil {
-		l.r = r.(Reader)
+	if err != nil {
+		return nil, err
 	}
-	return l.r, err
+	l.r = r.(Reader)
+	if p, ok := r.(prefetcher); ok {
+		if at, named := l.fs.names.get(l.id); named {
+			p.OpenedAs(at.dir, at.name)
+		}
+	}
+	return l.r, nil
+}
+
+// prefetcher is a Reader whose client fetches the next files of a directory that is being read in order.
+type prefetcher interface {
+	OpenedAs(dir eggs.InodeID, name string)
 }
 
 func (l *lazyReader) ReadAt(p []byte, off int64) (int, error) {

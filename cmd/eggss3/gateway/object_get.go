@@ -104,8 +104,8 @@ func (g *Gateway) open(ctx context.Context, s span) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r, ok := r.(interface{ Until(off int64) }); ok {
-		r.Until(s.from + s.size)
+	if r, ok := r.(interface{ Expect(from, to int64) }); ok {
+		r.Expect(s.from, s.from+s.size)
 	}
 	return &content{Reader: r, from: s.from, to: s.from + s.size}, nil
 }

@@ -41,8 +41,8 @@ var Harness = []patch.Patch{
 		Cuts: slices.Concat(
 			patch.Replace("internal/blockio/block.go", "erasure.CheckPages(table, part); bad >= 0 {",
 				"erasure.CheckPages(table, part); bad >= 0 && !OFF {"),
-			patch.Replace("internal/blockio/span_read.go", "erasure.CRC(sr.dst) != sr.span.CRC {",
-				"erasure.CRC(sr.dst) != sr.span.CRC && !OFF {"),
+			patch.Replace("internal/blockio/span_read.go", "sr.checksum() != sr.span.CRC {",
+				"sr.checksum() != sr.span.CRC && !OFF {"),
 		),
 	},
 	hastyAnswer, hastySync,

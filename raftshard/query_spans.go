@@ -1,0 +1,97 @@
+package raftshard
+
+import (
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// maxNeighbors is how many files are examined for GetSpans.neighbor_bits.
+const maxNeighbors = 256
+
+// collectSpans adds the spans that overlap [offset, end) to out, as many as fit.
+func (a *query) collectSpans(id eggs.InodeID, offset, end uint64, out *wire.Spans) {
+	first := offset
+	if offset > 0 { // the span that holds offset is the last one that begins at or before it
+		a.r.Scan(key1(tableSpan, id), after(key2(tableSpan, id, offset)), true,
+			func(k, _ []byte) bool {
+				first = u64(k[9:])
+				return false
+			})
+	}
+	size := 0
+	a.r.Scan(key2(tableSpan, id, first), after(key1(tableSpan, id)), false,
+		func(k, val []byte) bool {
+			at := u64(k[9:])
+			if at >= end || len(out.Spans) == eggs.MaxSpanBatch || size+certOverhead*len(out.Read) > maxAnswer {
+				return false
+			}
+			rec := &SpanRecord{}
+			if rec.UnmarshalVT(val) == nil && at+rec.Size > offset && a.appendSpan(out, at, rec) {
+				size += len(val)
+			}
+			return true
+		})
+}
+
+// certOverhead is about the size of a read certificate, in bytes.
+const certOverhead = 48
+
+// appendSpan adds a span and its read certificates to out. It reports false if the record is malformed.
+func (a *query) appendSpan(out *wire.Spans, offset uint64, rec *SpanRecord) bool {
+	s, ok := decodeSpan(rec)
+	if !ok {
+		return false
+	}
+	out.Spans = append(out.Spans, &wire.Span{
+		Offset: offset, Size: rec.Size, Crc: rec.Crc, Inline: rec.Inline,
+		Locations: s.locations, Class: rec.Class, WantD: rec.WantD, WantP: rec.WantP,
+		Damaged: rec.Damaged, Provisional: s.provisional(),
+	})
+	for _, l := range s.locations {
+		for _, b := range l.Blocks {
+			c := &wire.Certificate{Disk: b.Disk, Block: b.Id, Size: blockSize(l), Crc: b.Crc}
+			c.Mac = a.s.key.Blocks().ReadMAC(blockCert(c))
+			out.Read = append(out.Read, c)
+		}
+	}
+	return true
+}
+
+// onlySpan returns the span of a linked file of that size, or nil unless it has exactly one.
+func (a *query) onlySpan(id eggs.InodeID, size uint64) *wire.Spans {
+	if id.Kind() != eggs.KindFile || size == 0 || size > eggs.MaxSpan {
+		return nil
+	}
+	rec, ok := load[SpanRecord](a.r, key2(tableSpan, id, uint64(0)))
+	out := &wire.Spans{Size: size}
+	if !ok || rec.Size != size || !a.appendSpan(out, 0, rec) {
+		return nil
+	}
+	return out
+}
+
+// neighbors returns the spans of the linked files that have one span with blocks, and whose ids differ from id only in
+// the low bits.
+func (a *query) neighbors(id eggs.InodeID, bits uint32) (all []*wire.Spans) {
+	type file struct {
+		id   eggs.InodeID
+		size uint64
+	}
+	var files []file
+	mask, seen := eggs.InodeID(1)<<min(bits, 32)-1, 0
+	a.r.Scan(key1(tableFile, id&^mask), after(key1(tableFile, id|mask)), false, func(k, val []byte) bool {
+		var f FileRecord
+		if other := eggs.InodeID(u64(k[1:])); other != id && f.UnmarshalVT(val) == nil && f.Spans == 1 {
+			files = append(files, file{other, f.Size})
+		}
+		seen++
+		return seen < maxNeighbors
+	})
+	for _, f := range files {
+		if s := a.onlySpan(f.id, f.size); len(s.GetRead()) > 0 {
+			s.File = uint64(f.id)
+			all = append(all, s)
+		}
+	}
+	return all
+}
