@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"eggsfs/eggs"
@@ -107,7 +108,7 @@ func (o *Options) fill() {
 // package comment has the formats.
 type Log struct {
 	path    string
-	store   logFile
+	store   *raftboltdb.BoltStore
 	journal *journal
 	options Options
 	log     *slog.Logger
@@ -224,7 +225,7 @@ func (l *Log) create() error {
 	}
 	h := fileHead{first: 1, next: 1, journal: l.journal.id, frame: 1}
 	l.newJournal()
-	err := l.guard(func() error { return l.store.put(withHead(nil, h)) })
+	err := l.guard(func() error { return l.store.StoreLogs(withHead(nil, h)) })
 	err = errors.Join(err, l.store.Close())
 	if err == nil {
 		err = os.Rename(fresh, l.path)
@@ -240,7 +241,11 @@ func (l *Log) create() error {
 
 func (l *Log) open(path string) error {
 	err := l.guard(func() (err error) {
-		l.store, err = openLogFile(path, l.options.NoSync)
+		l.store, err = raftboltdb.New(raftboltdb.Options{
+			Path:        path,
+			NoSync:      l.options.NoSync,
+			BoltOptions: boltOptions(),
+		})
 		return err
 	})
 	if err != nil {

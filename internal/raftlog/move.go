@@ -160,7 +160,7 @@ func (l *Log) move(frames []*journalFrame) error {
 		recs = append(recs, f.recs...)
 	}
 	err := l.timed("raftlog.Log.move", l.options.move, func() error {
-		return l.store.put(withHead(recs, h))
+		return l.store.StoreLogs(withHead(recs, h))
 	})
 	if err != nil {
 		return l.fail("raftlog.Log.move", err)
@@ -178,7 +178,7 @@ func (l *Log) move(frames []*journalFrame) error {
 func (l *Log) removeSome() error {
 	to := min(l.removed+removeRecords, l.fileFirst)
 	err := l.timed("raftlog.Log.truncate", l.options.move, func() error {
-		return l.store.remove(l.removed, to)
+		return l.store.DeleteRange(l.removed, to-1)
 	})
 	if err != nil {
 		return l.fail("raftlog.Log.truncate", err)

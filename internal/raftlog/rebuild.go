@@ -17,7 +17,7 @@ const rebuildChunk = 2048
 // rebuild reads and checks all records, and finds out where those of each group are.
 func (l *Log) rebuild() error {
 	var head raft.Log
-	if err := l.guard(func() error { return l.store.get(headSequence, &head) }); err != nil {
+	if err := l.guard(func() error { return l.store.GetLog(headSequence, &head) }); err != nil {
 		return l.readFault(headSequence, err)
 	}
 	h, err := parseHead(&head)
@@ -26,7 +26,7 @@ func (l *Log) rebuild() error {
 	}
 	l.first, l.next, l.fileFirst = h.first, h.next, h.first
 	var oldest uint64
-	err = l.guard(func() (err error) { oldest, err = l.store.oldest(); return err })
+	err = l.guard(func() (err error) { oldest, err = l.store.FirstIndex(); return err })
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (l *Log) rebuild() error {
 	}
 	l.removed = min(oldest, l.first)
 	var beyond raft.Log
-	err = l.guard(func() error { return l.store.get(l.next, &beyond) })
+	err = l.guard(func() error { return l.store.GetLog(l.next, &beyond) })
 	if !errors.Is(err, raft.ErrLogNotFound) {
 		return fmt.Errorf("%w: a record with sequence %d, that the head does not know (%v)", errRecord,
 			l.next, err)
@@ -90,7 +90,7 @@ func (l *Log) readInfos(from uint64, marks []recordInfo) error {
 	for i := range marks {
 		sequence := from + uint64(i)
 		r = raft.Log{}
-		if err := l.guard(func() error { return l.store.get(sequence, &r) }); err != nil {
+		if err := l.guard(func() error { return l.store.GetLog(sequence, &r) }); err != nil {
 			return l.readFault(sequence, err)
 		}
 		var err error
@@ -117,7 +117,7 @@ func (l *Log) read(id eggs.GroupID, index, sequence uint64, out *raft.Log) error
 	*out = raft.Log{}
 	if r := l.pending.get(sequence); r != nil {
 		*out = *r
-	} else if err := l.guard(func() error { return l.store.get(sequence, out) }); err != nil {
+	} else if err := l.guard(func() error { return l.store.GetLog(sequence, out) }); err != nil {
 		return fmt.Errorf("%w: sequence %d, group %v, index %d: %w", errRecord, sequence, id, index, err)
 	}
 	m, err := openRecord(out, sequence)
