@@ -80,7 +80,7 @@ func TestOpenRefusals(t *testing.T) {
 		{"another disk", Options{Path: path("other"), Want: 5}, eggs.Conflict, id.Disk.String()},
 		{"another cluster's disk", Options{Path: path("other"), Cluster: 2}, eggs.WrongCluster, "belongs to"},
 		{"a damaged identity", Options{Path: path("damaged")}, eggs.Corrupt, "checksum"},
-		{"a newer format", Options{Path: path("newer")}, eggs.Version, "format 2"},
+		{"a newer format", Options{Path: path("newer")}, eggs.Version, "format 3"},
 		{"a disk in use", Options{Path: path("locked")}, eggs.InUse, "another process"},
 		{"a file", Options{Path: path("foreign/letter")}, eggs.IO, "not a directory"},
 	} {
