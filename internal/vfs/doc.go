@@ -142,8 +142,9 @@
 // applied: at the latest before they are published (unsettled.go). While that lookup times out, the name cannot be
 // used, and a publish that would bring it back fails.
 //
-// With client.Config.WriteBehind, small files and changes of names are acknowledged before they are durable. The mount
-// waits for all of them at fsync(2) of a file or a directory, and at the close of a file for which fsync(2) was called.
+// With client.Config.WriteBehind, files of up to 4 MiB and changes of names are acknowledged before they are durable.
+// The mount waits for all of them at fsync(2) of a file or a directory, and at the close of a file for which fsync(2)
+// was called.
 //
 // # File locks
 //
