@@ -100,7 +100,7 @@ func (x *writeBehindTest) wantLock(c *client.Client, name string, want bool, ran
 func TestRegistrationCommits(t *testing.T) {
 	withDelegate(t, func(x *delegateTest) {
 		const files = 10
-		burst := func(c *client.Client, what string, o client.CreateOptions, extra int) {
+		burst := func(c *client.Client, what string, o client.CreateOptions, want int) {
 			w, err := c.Create(bg, x.dir, "unused", client.CreateOptions{Unregistered: true}) // a session, and ids
 			x.ok(err)
 			w.Abort()
@@ -113,17 +113,17 @@ func TestRegistrationCommits(t *testing.T) {
 			x.ok(c.Sync(bg))
 			during := x.commits(x.dir)
 			time.Sleep(idle)
-			if n, after := during-before, x.commits(x.dir)-during; n != files+extra || after != 1 {
-				x.Errorf("%s: %d commits for %d files, and %d afterwards; want %d and 1", what, n, files, after, files+extra)
+			if n, after := during-before, x.commits(x.dir)-during; n != want || after != 1 {
+				x.Errorf("%s: %d commits for %d files, and %d afterwards; want %d and 1", what, n, files, after, want)
 			}
 			x.wantRegistrations(0)
 		}
 		_, _, _, err := x.wb.ReadDir(bg, x.dir, 0, 1, false) // the shard's first lease is logged
 		x.ok(err)
-		burst(x.wb, "new directory", exclusively, 0)
+		burst(x.wb, "new directory", exclusively, 1) // write-behind joins the links
 		x.wantDeferred(files)
-		burst(x.other, "old directory", exclusively, 1)
-		burst(x.w.Client(), "library", client.CreateOptions{}, 1)
+		burst(x.other, "old directory", exclusively, files+1)
+		burst(x.w.Client(), "library", client.CreateOptions{}, files+1)
 	})
 }
 

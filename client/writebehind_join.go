@@ -18,7 +18,7 @@ import (
 const (
 	maxJoined      = 128       // files; each has at most 8 verbs
 	maxJoinedBytes = 512 << 10 // of inline content
-	// joinWait is how long a batch waits for its uploads. After that the other changes are sent, before they are overdue.
+	// joinWait is how long a batch waits for its uploads. Then the other changes are sent, before they are overdue.
 	joinWait = overdueAfter * 3 / 4
 )
 

@@ -13,12 +13,12 @@ const minFree = 1 << 30
 
 // HasRoom reports whether enough disks are reachable and far from full, so that a span of a class will very likely be
 // stored. Otherwise the close should wait, to report the error.
-func HasRoom(disks []*wire.RouteDisk, reachable func(eggs.DiskID) bool, avoid []eggs.DiskID, class eggs.SpanClass) bool {
+func HasRoom(disks []*wire.RouteDisk, up func(eggs.DiskID) bool, avoid []eggs.DiskID, class eggs.SpanClass) bool {
 	need := class.Parity.Blocks()
 	for _, d := range disks {
 		id := eggs.DiskID(d.Id)
 		if !d.Writable || d.Free < minFree || class.Class != eggs.ClassAny && uint8(d.Class) != class.Class ||
-			!reachable(id) || slices.Contains(avoid, id) {
+			!up(id) || slices.Contains(avoid, id) {
 			continue
 		}
 		if need--; need == 0 {

@@ -82,14 +82,16 @@ func (q *Uploads) tryAdmit(cost int64) (u *Upload, wait time.Duration) {
 	if q.used == 0 && now.Sub(q.active) > idleAfter {
 		q.window = min(q.window, idleWindow)
 	}
-	u = &Upload{of: q, cost: cost, since: now, before: q.stored, window: max(q.window, cost), ended: make(chan struct{})}
 	switch {
 	case left <= 0:
 		return nil, 0
 	case q.used > 0 && q.used+cost > q.window:
 		return nil, left
 	}
-	u.Oversized = cost > q.window
+	u = &Upload{
+		Oversized: cost > q.window, of: q, cost: cost, since: now, before: q.stored, window: max(q.window, cost),
+		ended: make(chan struct{}),
+	}
 	q.used += cost
 	q.admitted = append(q.admitted, u)
 	return u, 0
