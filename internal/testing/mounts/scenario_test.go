@@ -128,6 +128,7 @@ func runScenario(t *testing.T, seed uint64, newWorkload func(*scenario) workload
 	bubble.Run(t, func(t *testing.T) {
 		s := newScenario(t, seed, &text)
 		defer func() { err = s.end() }()
+		useBlocks(t, s.observer, seed)
 		for range 2 + s.rng.IntN(2) {
 			s.machines = append(s.machines, s.boot(s.rng.IntN(2) == 0))
 		}

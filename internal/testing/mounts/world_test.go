@@ -115,6 +115,7 @@ func newWorld(t *testing.T, s uint64, history io.Writer) *world {
 	}
 	w.cluster = memcluster.New(t, memcluster.Config{Network: w.net.Host(clusterHost)})
 	w.observer = w.cluster.Client()
+	useBlocks(t, w.observer, s)
 	memcluster.Mkdir(t, w.observer, eggs.Root, path.Base(writeOnceDir))
 	dir := memcluster.Mkdir(t, w.observer, eggs.Root, path.Base(changeableDir))
 	policy := &wire.Policies{Files: &wire.FilesPolicy{Changeable: true}}
@@ -125,6 +126,17 @@ func newWorld(t *testing.T, s uint64, history io.Writer) *world {
 		w.mounts = append(w.mounts, w.start())
 	}
 	return w
+}
+
+// useBlocks stores even tiny files in blocks for odd seeds, so that write-behind has to upload them.
+func useBlocks(t *testing.T, c *client.Client, seed uint64) {
+	if seed%2 == 0 {
+		return
+	}
+	policy := &wire.Policies{Inline: &wire.InlinePolicy{MaxSize: 1}}
+	if err := c.SetPolicy(t.Context(), eggs.Root, policy, 0); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (w *world) next() int {
