@@ -190,8 +190,8 @@ func (c *leaseChange) fillReply(reply *wire.ShardReply) {
 			c.lease.Entries = append(c.lease.Entries, c.entry(view, t))
 		}
 	}
-	c.lease.Behind = c.lease.Exclusive && c.lease.Dir != 0 && !reserves(view, eggs.InodeID(c.lease.Dir)) &&
-		!othersDecide(view, eggs.InodeID(c.lease.Dir), c.client) && c.s.isBehind(c.table, c.holder)
+	c.lease.Behind = c.lease.Exclusive && c.lease.Dir != 0 && c.s.isBehind(c.table, c.holder) &&
+		!reserves(view, eggs.InodeID(c.lease.Dir)) && !othersDecide(view, eggs.InodeID(c.lease.Dir), c.client)
 }
 
 // entry returns what a name is after the change.
