@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
@@ -90,4 +91,80 @@ func TestRmdirPlain(t *testing.T) {
 	if err := c.RmdirPlain(bg, eggs.Root, "plain"); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestRmdirBesidePendingChanges: write-behind has acknowledged changes in a directory, and their requests are delayed
+// or refused at first. An rmdir has the outcome that it would have after them, and none of them is lost.
+func TestRmdirBesidePendingChanges(t *testing.T) {
+	late := func(x *writeBehindTest) { x.w.Refuse(wire.MethodShard, 6, eggs.E("test", eggs.Unavailable, "")) }
+	mode := uint32(0o700)
+	for name, tc := range map[string]struct {
+		then func(x *writeBehindTest) // after the unlinks
+		want eggs.Kind
+	}{
+		"late unlinks": {late, eggs.Other},
+		"unlinks that are refused together": {func(x *writeBehindTest) {
+			x.w.Refuse(wire.MethodShard, 1, eggs.E("test", eggs.Exist, ""))
+		}, eggs.Other},
+		"a late create": {func(x *writeBehindTest) {
+			x.put("new")
+			late(x)
+		}, eggs.NotEmpty},
+		"a late chmod": {func(x *writeBehindTest) {
+			x.ok(x.wb.Sync(bg))
+			_, err := x.wb.SetAttr(bg, x.dir, client.SetAttr{Mode: &mode})
+			x.ok(err)
+			late(x)
+		}, eggs.Other},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Run(t, func(t *testing.T) {
+				x := newWriteBehindTest(t)
+				parent := x.dir
+				x.dir = mkdir(t, x.wb, parent, "sub")
+				x.put("a")
+				x.put("b")
+				time.Sleep(5 * time.Second) // the registration ends
+				_, err := x.wb.Lookup(bg, parent, "sub")
+				x.ok(err)
+				x.ok(x.wb.Unlink(bg, x.dir, "a", 0))
+				x.ok(x.wb.Unlink(bg, x.dir, "b", 0))
+				x.wantDeferred(4)
+				tc.then(x)
+				if err := x.wb.Rmdir(bg, parent, "sub"); (err == nil) != (tc.want == eggs.Other) ||
+					err != nil && eggs.KindOf(err) != tc.want {
+					t.Errorf("rmdir: %v, want %v", err, tc.want)
+				}
+				x.ok(x.wb.Sync(bg))
+				if _, err := x.other.Lookup(bg, parent, "sub"); (err == nil) != (tc.want == eggs.NotEmpty) {
+					t.Errorf("another client's lookup: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// TestParentTimesAfterTransaction: under an exclusive lease the parent's attributes stay cached after a mkdir and an
+// rmdir, and are the shard's. A mkdir used to leave an mtime that lay in the future.
+func TestParentTimesAfterTransaction(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		x := newWriteBehindTest(t)
+		for _, change := range []func(){
+			func() { mkdir(t, x.wb, x.dir, "sub") },
+			func() { x.ok(x.wb.Rmdir(bg, x.dir, "sub")) },
+		} {
+			time.Sleep(time.Second) // the other client has not read it lately
+			future := eggs.TimeOf(time.Now().Add(time.Hour))
+			_, err := x.wb.SetAttr(bg, x.dir, client.SetAttr{Mtime: &future})
+			x.ok(err)
+			change()
+			before := x.w.Count(wire.MethodShardQuery)
+			cached, err := x.wb.Stat(bg, x.dir)
+			x.ok(x.count(before, x.w.Count(wire.MethodShardQuery), err))
+			stored, err := x.w.Client().Stat(bg, x.dir)
+			if x.ok(err); cached.Mtime != stored.Mtime || cached.Ctime != stored.Ctime {
+				t.Errorf("cached are %+v, and stored %+v", cached, stored)
+			}
+		}
+	})
 }

@@ -24,7 +24,7 @@ import (
 // (package lease).
 //
 // Pending operations are committed in batches (writebehind_batch.go). Every other request, reads included, first waits
-// for the pending operations in the directories that it concerns.
+// for the pending operations in the directories that it concerns. Only an rmdir is sent together with unlinks.
 
 // Limits of write-behind.
 const (
@@ -86,6 +86,8 @@ type pendingOp struct {
 	claimed atomic.Bool // a request has taken over local
 }
 
+func (op *pendingOp) isUnlink() bool { return op.removed != 0 }
+
 func newWriteBehind(below *leased) *writeBehind {
 	b := &writeBehind{
 		leased: below, all: map[*pendingOp]struct{}{}, last: map[lease.Touch]*pendingOp{},
@@ -146,6 +148,12 @@ func (b *writeBehind) transact(ctx context.Context, r *wire.CdcRequest) (reply *
 			return nil, err
 		}
 	}
+	if b.followsUnlinks(r) { // they are committed while the coordinator logs it, and usually arrive first
+		b.hurry()
+		if reply, err = b.leased.transact(ctx, r); eggs.KindOf(err) != eggs.NotEmpty {
+			return reply, err
+		}
+	}
 	if touched, known := lease.TouchedByCDC(r); known {
 		err = b.flushPending(ctx, lease.Inodes(touched))
 	} else {
@@ -161,6 +169,18 @@ func (b *writeBehind) transact(ctx context.Context, r *wire.CdcRequest) (reply *
 		b.leaseRequests.Add(eggs.InodeID(reply.Id), time.Time{})
 	}
 	return reply, err
+}
+
+// followsUnlinks reports whether r is an rmdir before which a few unlinks are pending, and nothing else. It may
+// overtake those, since it then fails with NotEmpty. Any other change would be lost.
+func (b *writeBehind) followsUnlinks(r *wire.CdcRequest) bool {
+	op := r.GetRmdir()
+	if op.GetTarget() == 0 {
+		return false
+	}
+	pending := b.affecting([]uint64{op.Dir, op.Target})
+	other := func(op *pendingOp) bool { return !op.isUnlink() }
+	return len(pending) > 0 && len(pending) <= maxJoined && !slices.ContainsFunc(pending, other)
 }
 
 // beforeBrowse makes the first lease of a new directory exclusive, since its creator will probably fill it.

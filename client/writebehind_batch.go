@@ -91,7 +91,7 @@ func (b *writeBehind) send(batch []*pendingOp) {
 	if len(batch) == 0 {
 		return
 	}
-	b.joinLinks(batch)
+	b.join(batch)
 	var all sync.WaitGroup
 	slots := map[eggs.GroupID]chan struct{}{}
 	for _, op := range batch {

@@ -11,8 +11,8 @@ import (
 	"eggsfs/wire"
 )
 
-// The files of a batch share their requests, and so their log entries. A request is atomic: if the shard refuses it,
-// each file is sent by itself, and gets its own outcome.
+// The files of a batch share their requests, and so their log entries. So do the unlinks in a directory. A request is
+// atomic: if the shard refuses it, each operation is sent by itself, and gets its own outcome.
 
 // Limits of joined requests.
 const (
@@ -76,8 +76,8 @@ func (b *writeBehind) initiateJoined(ops []*pendingOp) {
 	}
 }
 
-// joinLinks waits for the uploads of a batch, and makes the links that depend on nothing else share their requests.
-func (b *writeBehind) joinLinks(batch []*pendingOp) {
+// join waits for the uploads of a batch, and makes the links and unlinks that depend on nothing else share requests.
+func (b *writeBehind) join(batch []*pendingOp) {
 	b.startUploads()
 	ctx, cancel := context.WithTimeout(context.Background(), joinWait)
 	defer cancel()
@@ -89,7 +89,7 @@ func (b *writeBehind) joinLinks(batch []*pendingOp) {
 	for _, op := range batch {
 		stored := op.upload == nil || isClosed(op.upload.Ended()) && op.upload.Err() == nil
 		follows := slices.ContainsFunc(op.after, func(e *pendingOp) bool { return !isClosed(e.done) })
-		if op.w != nil && stored && op.barrier.Passed() && !follows {
+		if (op.w != nil || op.isUnlink()) && stored && op.barrier.Passed() && !follows {
 			op.sent, ready = true, append(ready, op)
 		}
 	}
@@ -98,13 +98,17 @@ func (b *writeBehind) joinLinks(batch []*pendingOp) {
 		session *rpc.Session
 		holder  *holder
 		dir     eggs.InodeID
+		unlink  bool
 	}
 	acrossDirs := b.c.rpc.Map().Routes.GetProtocol() >= wire.SmallFilesVersion // older leaders describe only one
 	for _, part := range joinable(ready, func(op *pendingOp) key {
-		if acrossDirs {
-			return key{op.w.session(), op.local.holder, 0}
+		switch {
+		case op.isUnlink():
+			return key{nil, op.local.holder, op.dir, true}
+		case acrossDirs:
+			return key{op.w.session(), op.local.holder, 0, false}
 		}
-		return key{op.w.session(), op.local.holder, op.dir}
+		return key{op.w.session(), op.local.holder, op.dir, false}
 	}) {
 		if len(part) == 1 {
 			continue
@@ -114,13 +118,17 @@ func (b *writeBehind) joinLinks(batch []*pendingOp) {
 		done := make(chan struct{})
 		go func() { // send waits for it through the operations
 			defer close(done)
-			refused, err = b.linkJoined(part)
+			refused, err = b.commitJoined(part)
 		}()
 		for _, op := range part {
+			alone := op.run
 			op.run = func(ctx context.Context, op *pendingOp) error {
 				<-done
 				if refused {
-					return op.w.commitLink(ctx, op)
+					return alone(ctx, op)
+				}
+				if op.isUnlink() {
+					return err
 				}
 				op.w.wmu.Lock()
 				defer op.w.wmu.Unlock()
@@ -130,18 +138,29 @@ func (b *writeBehind) joinLinks(batch []*pendingOp) {
 	}
 }
 
-// linkJoined certifies and links files in one request. refused means that it has certainly had no effect.
-func (b *writeBehind) linkJoined(ops []*pendingOp) (refused bool, err error) {
-	ch := shardChange{shard: ops[0].w.shard, session: ops[0].w.session(), pending: ops[0], local: ops[0].local}
+// verbs returns those of a link or an unlink, and the claim of the exclusive name that they link, if any.
+func (op *pendingOp) verbs() ([]*wire.Verb, *registration.Claim) {
+	if op.isUnlink() {
+		return []*wire.Verb{unlinkVerb(op.dir, op.name, op.removed)}, nil
+	}
+	op.w.mu.Lock()
+	defer op.w.mu.Unlock()
+	if op.w.hasReservedName() {
+		return op.w.linkVerbs(), op.w.claim
+	}
+	return op.w.linkVerbs(), nil
+}
+
+// commitJoined links or unlinks files in one request. refused means that it has certainly had no effect.
+func (b *writeBehind) commitJoined(ops []*pendingOp) (refused bool, err error) {
+	ch := shardChange{shard: ops[0].dir.Shard(), pending: ops[0], local: ops[0].local}
+	if w := ops[0].w; w != nil {
+		ch.shard, ch.session = w.shard, w.session()
+	}
 	changes := make([]registration.Change, len(ops))
 	for i, op := range ops {
-		op.w.mu.Lock()
-		verbs := op.w.linkVerbs()
-		changes[i] = registration.Change{Touched: lease.Touched(verbs), Acknowledged: op.local.ack}
-		if op.w.hasReservedName() {
-			changes[i].Claim = op.w.claim
-		}
-		op.w.mu.Unlock()
+		verbs, claim := op.verbs()
+		changes[i] = registration.Change{Touched: lease.Touched(verbs), Claim: claim, Acknowledged: op.local.ack}
 		ch.verbs = append(ch.verbs, verbs...)
 	}
 	var reply *wire.ShardReply
@@ -157,7 +176,11 @@ func (b *writeBehind) linkJoined(ops []*pendingOp) (refused bool, err error) {
 	}
 	for _, op := range ops {
 		op.claimed.Store(true)
-		op.local.end(ch.shard, lease.OfLink(reply.Lease, uint64(op.dir), uint64(op.file)), nil)
+		if op.isUnlink() {
+			op.local.end(ch.shard, lease.OfName(reply.Lease, op.name), nil)
+		} else {
+			op.local.end(ch.shard, lease.OfLink(reply.Lease, uint64(op.dir), uint64(op.file)), nil)
+		}
 	}
 	return false, nil
 }

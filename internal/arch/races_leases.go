@@ -3,7 +3,7 @@ package arch
 import "slices"
 
 // leaseRaces are those of directories that are leased or delegated to clients.
-var leaseRaces = slices.Concat(delegationRaces, uploadRaces, []Race{
+var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []Race{
 	{
 		"lease given while the directory changes", "internal/lease", "TestGrantDuringChange",
 		saysGrantChanging, grantChanging,

@@ -21,6 +21,18 @@ func OfLink(l *wire.Lease, dir, file uint64) *wire.Lease {
 	return nil
 }
 
+// OfName is OfLink for a request that changes several names of one directory.
+func OfName(l *wire.Lease, name string) *wire.Lease {
+	for _, e := range l.GetEntries() {
+		if e.Name == name {
+			return &wire.Lease{
+				Term: l.Term, Generation: l.Generation, Dir: l.Dir, Entries: []*wire.Entry{e}, Attrs: l.Attrs,
+			}
+		}
+	}
+	return nil
+}
+
 // Displaced returns the first name whose file the verbs would remove or replace, if it has one.
 func Displaced(verbs []*wire.Verb) (name Touch, ok bool) {
 	for _, v := range verbs {

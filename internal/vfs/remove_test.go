@@ -80,15 +80,15 @@ func (m *clusterFS) makeDir(parent eggs.InodeID, name string, files int) eggs.In
 }
 
 // TestRemovalCost counts what rm -r costs the cluster, for a directory of ten files in its parent's shard and in
-// another one, and for a directory that has five of them and ten files. TestRemovalRequests in package fuse counts
-// the kernel's requests.
+// another one, and for a directory that has five of them and ten files. With write-behind, each rmdir in that one
+// also sends the unlinks that were listed before it. TestRemovalRequests in package fuse counts the kernel's requests.
 func TestRemovalCost(t *testing.T) {
 	for _, tc := range []struct {
 		behind          bool
 		near, far, tree removalCost
 	}{
 		{false, removalCost{10, 0, 1, 11, 0, 12}, removalCost{10, 0, 1, 13, 0, 14}, removalCost{60, 0, 6, 66, 0, 72}},
-		{true, removalCost{10, 0, 1, 11, 0, 3}, removalCost{10, 0, 1, 13, 0, 5}, removalCost{60, 0, 6, 66, 0, 18}},
+		{true, removalCost{1, 0, 1, 2, 0, 2}, removalCost{1, 0, 1, 4, 0, 4}, removalCost{10, 0, 6, 16, 0, 12}},
 	} {
 		runInCluster(t, client.Options{WriteBehind: tc.behind}, &wire.Policies{}, func(m *clusterFS) {
 			m.config.DirTimeout = time.Second
