@@ -26,7 +26,7 @@ type Config struct {
 
 	// WriteBehind lets Writer.Close, Unlink, Rename and SetAttr return before the change is committed, in directories
 	// on which this client has an exclusive lease. Client.Sync and Close wait for the pending changes. It implies
-	// Lease.
+	// Lease. If the content of a closed file is lost, no file is removed or replaced until Sync has reported that.
 	WriteBehind bool
 
 	// MountPoint is where the program has mounted the file system, if it has. It is shown in the list of clients.

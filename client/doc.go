@@ -14,7 +14,7 @@
 // Each node recalls its leases over a stream (lease_nodes.go). Nodes of protocol 3 and older grant no leases.
 //
 // With Config.WriteBehind, changes under an exclusive lease are acknowledged first and committed in batches
-// (writebehind.go).
+// (writebehind.go). Files of up to 4 MiB are then uploaded after their Close (writebehind_upload.go).
 //
 // # Registrations
 //
