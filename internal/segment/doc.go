@@ -84,7 +84,8 @@
 // Open reads the records after the last checkpoint, from the disk and after a sync. A scan tries every page, so a
 // damaged header hides only its own record. A record with damaged data is a torn write and is ignored, unless a later
 // batch shows that it was durable. Of two records of a block, the later one wins unless only the earlier one is intact.
-// A segment with pages that can't be read is kept, and scanned again at the next Open.
+// A segment with pages that can't be read is kept, and scanned again at the next Open. Until then the index keeps a
+// tombstone of every erased block.
 //
 // A missing or damaged index is rebuilt in the background, also when a request finds the damage. Meanwhile erasures are
 // queued, and other requests fail with Kind Unavailable.

@@ -44,7 +44,7 @@ func (s *Store) Erase(id eggs.BlockID) error {
 	case s.closed:
 		return errClosed
 	case s.loading == nil && s.unusable == nil && err == nil:
-		s.remove(e)
+		s.remove(key, e)
 		s.startTidy()
 	case len(s.postponed) >= maxPostponed:
 		return eggs.E("segment.Erase", eggs.Busy, fmt.Sprintf("%d erasures wait for the index", maxPostponed))
@@ -55,9 +55,9 @@ func (s *Store) Erase(id eggs.BlockID) error {
 }
 
 // remove erases the block whose present entry is e.
-func (s *Store) remove(e entry) {
-	if e.pages > 0 && s.replace(e, entry{key: e.key}) {
-		_ = s.reclaim(s.doom(e.place, e.key)) // otherwise the next checkpoint does, or fails
+func (s *Store) remove(key uint64, e entry) {
+	if (e.pages > 0 || s.incomplete) && s.replace(e, entry{key: key}) {
+		_ = s.reclaim(s.doom(e.place, key)) // otherwise the next checkpoint does, or fails
 	}
 }
 
@@ -176,7 +176,7 @@ func (s *Store) removeEmpty() error {
 	}
 	delete(s.empty, g.number)
 	if s.dirty = true; kept {
-		g.rescan, s.wanted = true, true
+		g.rescan, s.incomplete, s.wanted = true, true, true
 		s.report("error", "%s has blocks that the index lacks; the next start adds them", g.name())
 		return nil
 	}

@@ -30,6 +30,10 @@ type index struct {
 	applied position // the records before it are in the index, or doomed
 	unsaved int      // pages that a replay would read
 	dirty   bool     // the manifest is out of date
+
+	// incomplete means that a segment must be scanned again. Every erasure then leaves a tombstone, and none is
+	// dropped, so that the scan does not bring an erased block back.
+	incomplete bool
 }
 
 func closeRuns(runs []*run) {
@@ -210,7 +214,7 @@ func (s *Store) checkpoint() error {
 // flush turns the frozen memtable into a run. If there were no segments when it was frozen, all entries are void.
 func (s *Store) flush(void bool) error {
 	var r *run
-	frozen, oldest := s.frozen, len(s.runs) == 0
+	frozen, oldest := s.frozen, len(s.runs) == 0 && !s.incomplete
 	err := s.io(func() (err error) {
 		if _, err = s.dir.Stat(indexDir); errors.Is(err, eggs.NotExist) {
 			err = s.dir.Mkdir(indexDir)
@@ -273,7 +277,7 @@ func (s *Store) mergeStart() (from int, ok bool) {
 			from, newer = i, all
 		}
 	}
-	if all > 2*uint64(max(s.blocks.Load(), 0))+uint64(s.memLimit()) {
+	if all > 2*uint64(max(s.blocks.Load(), 0))+uint64(s.memLimit()) && !s.incomplete {
 		return 0, len(s.runs) > 1
 	}
 	return from, len(s.runs) >= mergeFrom && from < len(s.runs)-1
@@ -308,6 +312,7 @@ func (s *Store) merge(from int, inputs []*run, loading chan struct{}) bool {
 	var r *run
 	var complete bool
 	var readErr error
+	oldest := from == 0 && !s.incomplete
 	err := s.io(func() (err error) {
 		if !s.fits(inputs) {
 			return nil
@@ -317,7 +322,7 @@ func (s *Store) merge(from int, inputs []*run, loading chan struct{}) bool {
 			readErr = w.err
 			return nil
 		}
-		if complete, readErr = s.copyMerged(w, inputs, from == 0, current); !complete {
+		if complete, readErr = s.copyMerged(w, inputs, oldest, current); !complete {
 			w.run.discard()
 			return w.err
 		}

@@ -47,7 +47,7 @@ func (s *Store) start() error {
 	if quick {
 		s.unlocked(func() { <-loading })
 	} else {
-		s.report("info", "adding %d segments to the index; until then its small blocks are unavailable", len(s.unloaded()))
+		s.report("info", "small blocks are unavailable until %d segments are indexed", len(s.unloaded()))
 	}
 	return s.unusable
 }
@@ -112,6 +112,7 @@ func (s *Store) readIndex() (err error) {
 		delete(unknown, info.Number)
 		if g := s.segments[info.Number]; g != nil {
 			g.live, g.rescan = int32(info.Live), info.Rescan != 0
+			s.incomplete = s.incomplete || g.rescan
 			s.blocks.Add(int64(g.live))
 		} else {
 			s.dirty = true
@@ -223,7 +224,9 @@ func (s *Store) finishLoading(err error) {
 	close(s.loading)
 	s.loading, s.maintaining, s.stalled = nil, false, false
 	s.changed.Broadcast()
+	s.incomplete = false
 	for _, g := range s.segments {
+		s.incomplete = s.incomplete || g.rescan
 		s.noteEmpty(g)
 	}
 	s.startTidy()
@@ -281,7 +284,7 @@ func (s *Store) erasePostponed() error {
 			if err != nil {
 				return err
 			}
-			s.remove(e)
+			s.remove(key, e)
 			delete(s.postponed, key)
 		}
 	}
@@ -306,11 +309,13 @@ func (s *Store) loadSegment(g *segment) (err error) {
 	if err != nil {
 		return err
 	}
+	again := g.rescan
 	if g.rescan = result.incomplete; g.rescan {
+		s.incomplete = true
 		s.report("error", "parts of %s cannot be read; blocks may be missing until the next start", g.name())
 	}
 	for _, e := range entries {
-		if err := s.adopt(e); err != nil {
+		if err := s.adopt(e, again); err != nil {
 			return err
 		}
 		s.unsaved += int(e.pages)
@@ -325,8 +330,8 @@ func (s *Store) loadSegment(g *segment) (err error) {
 	return nil
 }
 
-// readSegment returns the records of a segment from a page on, and the pages of its file if it was scanned. It is called
-// without mu.
+// readSegment returns the records of a segment from a page on, and the pages of its file if it was scanned. It is
+// called without mu.
 func (s *Store) readSegment(g *segment, from int) (entries []entry, result scanned, pages int, err error) {
 	file, err := s.dir.OpenFile(g.name(), os.O_RDONLY)
 	if isDamage(err) {
@@ -346,10 +351,15 @@ func (s *Store) readSegment(g *segment, from int) (entries []entry, result scann
 }
 
 // adopt adds a record that was found. Of two records of a block, one is punched only if the other one is intact.
-func (s *Store) adopt(e entry) error {
+// again means that an earlier start may have missed the record, so that its block may have been erased since.
+func (s *Store) adopt(e entry, again bool) error {
 	old, err := s.locate(e.key)
 	if err != nil || old.place == e.place {
 		return err
+	}
+	if again && old == (entry{key: e.key}) {
+		_ = s.reclaim(s.doom(e.place, e.key)) // otherwise the next checkpoint does
+		return nil
 	}
 	if s.holder(old) == nil {
 		s.replace(old, e)

@@ -435,7 +435,8 @@ func TestTwoRecordsOfABlock(t *testing.T) {
 	r.want(1, 2)
 }
 
-// TestUnreadableSegment: records that a start can't read must not be forgotten, or their segment removed.
+// TestUnreadableSegment: records that a start can't read must not be forgotten, or their segment removed. Nor must
+// those come back that are erased meanwhile. Guard: Store.adopt punches a record whose block has a tombstone.
 func TestUnreadableSegment(t *testing.T) {
 	r := newRig(t, Options{})
 	r.put(1, 2)
@@ -444,10 +445,10 @@ func TestUnreadableSegment(t *testing.T) {
 	r.open()
 	r.idle()
 	r.put(3)
-	require.NoError(t, r.Checkpoint())
+	require.NoError(t, errors.Join(r.Erase(block(2)), r.Checkpoint()))
 	r.setFault(nil)
 	r.restart(true)
-	r.want(1, 2, 3)
+	r.want(1, 3)
 }
 
 // TestWrongCount: an error in the count of a segment's records must not lose them. Guard: Store.removeEmpty scans it.
