@@ -63,8 +63,10 @@ func (n *Node) diskConfig(d diskIdentity) blockd.DiskConfig {
 func (n *Node) openDisks() error {
 	conf := blockd.Config{
 		Auth: n.key.Blocks(), Node: n.id, Cluster: n.identity.cluster(), Reserve: n.cfg.Reserve,
-		Adopt: n.diskAdopter(), Segments: n.usesSegments,
-		Logger: n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },
+		Adopt: n.diskAdopter(),
+		// Below this version a node may go back to a binary that refuses disks with segments.
+		Segments: func() bool { return n.writes() >= wire.SmallFilesVersion && !n.cfg.TestBlockFiles },
+		Logger:   n.log, Event: n.events.add, Admits: func(c net.Conn) bool { return n.outdated(c) == nil },
 	}
 	for _, d := range n.identity.Disks {
 		conf.Disks = append(conf.Disks, n.diskConfig(d))
@@ -72,12 +74,6 @@ func (n *Node) openDisks() error {
 	blocks, err := blockd.Open(conf)
 	n.blocks = blocks
 	return err
-}
-
-// usesSegments reports whether small blocks go into segments. Until the cluster's version says so, a node may go back to
-// a binary that would refuse such disks.
-func (n *Node) usesSegments() bool {
-	return n.writes() >= wire.SmallFilesVersion && !n.cfg.TestBlockFiles
 }
 
 // rememberIDs writes the ids of newly formatted disks into the identity.
