@@ -112,9 +112,9 @@ func (c *conn) serve(req *wire.BlockRequest) error {
 	}
 	switch {
 	case req.GetPut() != nil:
-		return c.put(req.GetPut().Certificate)
+		return c.write(req.GetPut().Certificate, true, c.put)
 	case req.GetZeros() != nil:
-		return c.putZeros(req.GetZeros().Certificate)
+		return c.write(req.GetZeros().Certificate, false, c.putZeros)
 	case req.GetGet() != nil:
 		return c.get(req.GetGet())
 	case req.GetErase() != nil:

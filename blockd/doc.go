@@ -50,6 +50,8 @@
 // A repeated put of a block that exists rewrites it: the bytes are the same, and the proof is about bytes that
 // were just verified.
 //
+// An open certificate names no size or checksum; the writer chooses them with its first put (open_certificate.go).
+//
 // # Late writes
 //
 // A write that was delayed in the network must not bring an erased block back. No clock decides that. Block ids of a
@@ -120,4 +122,5 @@
 //	B4  nothing is sent that has another id, disk or size than was asked for
 //	B5  memory is bounded: Config.MaxRequests × (transferBytes + table), maxHuge huge pages, and the
 //	    buffers of Config.MaxConns connections, and one segment.Cache
+//	B6  an open certificate writes no block that exists, or is being written, with another size or checksum
 package blockd

@@ -86,6 +86,8 @@ type Server struct {
 	slots *slots
 	conns connTable
 
+	openPuts openPuts
+
 	stop chan struct{}
 	work sync.WaitGroup
 }

@@ -18,6 +18,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
 	"eggsfs/internal/blockio"
+	"eggsfs/internal/blocklease"
 	"eggsfs/internal/erasure"
 	"eggsfs/internal/fileread"
 	"eggsfs/internal/lease"
@@ -90,6 +91,7 @@ type Client struct {
 	direct namespace // the bottom one, for reads that must bypass the lease cache
 
 	registrations *registration.Table
+	blockLeases   *blocklease.Pool
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
 	shortages shortages
@@ -200,7 +202,7 @@ func New(o Options) (*Client, error) {
 	c.ctx = c.rpc.Context()
 	c.reads = c.newReads()
 	c.stackLayers()
-	c.registrations = newRegistrations(c)
+	c.registrations, c.blockLeases = newRegistrations(c), c.newBlockLeases()
 	c.spawn(c.tick)
 	return c, nil
 }
@@ -220,6 +222,7 @@ func (c *Client) tick() {
 			c.blocks.CloseIdle(now)
 			c.reads.FreeIdle(now)
 			c.files.keepWriters(now)
+			c.blockLeases.EndIdle(now)
 			erasure.FreeIdle(now.Add(-buffersIdle))
 			c.spawn(c.renewKey)
 		}
@@ -229,6 +232,7 @@ func (c *Client) tick() {
 // Close ends the client. Open writers are aborted, reserved names and locks are released, and open readers fail.
 func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
+		c.blockLeases.Close()
 		err = c.meta.close()
 		c.registrations.Close()
 		c.reads.FlushReports()

@@ -94,7 +94,7 @@ func (u *spanUpload) putBlocks(ctx context.Context, certs []*wire.Certificate) (
 			mu.Lock()
 			defer mu.Unlock()
 			failures.add(diskOf(cert), perr)
-			if ctx.Err() == nil && !blockio.IsBusy(perr) {
+			if ctx.Err() == nil && !blockio.IsBusy(perr) && !(cert.Open && refusesSlot(perr)) {
 				u.w.c.blocks.AvoidWrites(diskOf(cert), perr)
 			}
 		})

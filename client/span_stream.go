@@ -5,6 +5,7 @@ import (
 	"eggsfs/internal/backlog"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
+	"eggsfs/wire"
 )
 
 // Limits of spans that are being written.
@@ -43,6 +44,8 @@ type spanStream struct {
 	unattached []*spanUpload // initiated but not attached, in order
 	attached   int64         // bytes that the shard's file has
 	holes      []Hole        // in order
+
+	leased *wire.AddLeasedSpan // the blocks that hold the buffered bytes, during publishLeased; guarded by w.mu
 }
 
 func newSpanStream(w *writer, f effective) spanStream {

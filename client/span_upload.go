@@ -233,20 +233,25 @@ func (u *spanUpload) initiateVerbs(avoid []eggs.DiskID, replace bool) (verbs []*
 			verbs = append(verbs, constructVerb(&wire.Construct{}))
 		}
 	}
-	l := u.enc.Layout
-	init := &wire.InitiateSpan{
-		File: file, Cookie: cookie, Offset: uint64(offset), Size: uint64(u.size), After: uint64(w.id),
-		Crc: u.enc.CRC, D: uint32(l.Parity.D), P: uint32(l.Parity.P), Stripes: uint32(l.Stripes),
-		CellSize: l.CellSize, Class: uint32(u.class.Class),
-		BlockCrcs: u.enc.BlockCRCs, StripeCrcs: u.enc.StripeCRCs, Replace: replace, ByDefault: w.spans.byDefault,
-	}
-	if p := u.class.Parity; p != l.Parity {
+	init := u.describe()
+	init.File, init.Cookie, init.Offset, init.After, init.Replace = file, cookie, uint64(offset), uint64(w.id), replace
+	if p := u.class.Parity; p != u.enc.Layout.Parity {
 		init.WantD, init.WantP = uint32(p.D), uint32(p.P)
 	}
 	for _, d := range avoid {
 		init.Blacklist = append(init.Blacklist, uint64(d))
 	}
 	return append(verbs, &wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: init}}), attach
+}
+
+// describe returns the span's layout and checksums.
+func (u *spanUpload) describe() *wire.InitiateSpan {
+	l := u.enc.Layout
+	return &wire.InitiateSpan{
+		Size: uint64(u.size), Crc: u.enc.CRC, D: uint32(l.Parity.D), P: uint32(l.Parity.P), Stripes: uint32(l.Stripes),
+		CellSize: l.CellSize, Class: uint32(u.class.Class), BlockCrcs: u.enc.BlockCRCs, StripeCrcs: u.enc.StripeCRCs,
+		ByDefault: u.w.spans.byDefault,
+	}
 }
 
 // parseInitiated records the cookies and attached spans of a reply, and returns its certificates.

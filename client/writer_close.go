@@ -48,6 +48,9 @@ func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, deferred b
 	if replaced, deferred, err = w.c.behind().deferUpload(ctx, w); deferred || err != nil {
 		return replaced, deferred, err
 	}
+	if replaced, done, err := w.publishLeased(ctx); done {
+		return replaced, false, err
+	}
 	if err := w.spans.sendTail(); err != nil {
 		return 0, false, err
 	}
@@ -64,7 +67,7 @@ func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, deferred b
 }
 
 // contentVerbs construct the file if necessary, attach the uploaded spans, and add the buffered bytes as an inline
-// span. mu is held.
+// or leased span. mu is held.
 func (w *writer) contentVerbs() (verbs []*wire.Verb) {
 	if w.cookie == nil {
 		verbs = append(verbs, w.attrs.construct(w.dir, w.name))
@@ -72,6 +75,10 @@ func (w *writer) contentVerbs() (verbs []*wire.Verb) {
 	verbs = append(verbs, w.spans.attachVerbs(w.spans.unattached)...)
 	if w.spans.fill == 0 {
 		return verbs
+	}
+	if v := w.spans.leased; v != nil {
+		v.Span.File, v.Span.Cookie = w.fileRef(), w.cookie
+		return append(verbs, &wire.Verb{Verb: &wire.Verb_AddLeasedSpan{AddLeasedSpan: v}})
 	}
 	data := w.spans.buf.Bytes[:w.spans.fill]
 	return append(verbs, &wire.Verb{Verb: &wire.Verb_AddInline{AddInline: &wire.AddInline{

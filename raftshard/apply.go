@@ -143,7 +143,8 @@ type apply struct {
 	verb        int          // its index
 	constructed eggs.InodeID // the file that this request constructed last
 	counted     eggs.InodeID // the constructed file, once countBlocks has seen it
-	choices     int          // how many InitiateSpan verbs came before
+	riskless    eggs.InodeID // a file that is known to have no stored RiskRecord
+	choices     int          // how many of the leader's choices earlier verbs have used
 	seen        *wire.Result // what a refused CDC verb saw
 
 	dirs      records[DirectoryRecord, *DirectoryRecord]
@@ -180,7 +181,7 @@ func (a *apply) run() *wire.ShardReply {
 // start reads the state, sets the group's time from the leader's clock, and ends sessions that are due. It is repeated
 // after a rollback.
 func (a *apply) start() {
-	a.constructed, a.counted, a.choices, a.purged, a.risks = 0, 0, 0, nil, nil
+	a.constructed, a.counted, a.riskless, a.choices, a.purged, a.risks = 0, 0, 0, 0, nil, nil
 	a.dirs.reset(tableDirectory)
 	a.files.reset(tableFile)
 	a.transient.reset(tableTransient)
@@ -360,6 +361,10 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 		return verb("InitiateSpan", x.InitiateSpan, a.initiateSpan)
 	case *wire.Verb_CertifySpan:
 		return verb("CertifySpan", x.CertifySpan, a.certifySpan)
+	case *wire.Verb_LeaseBlocks, *wire.Verb_AddLeasedSpan, *wire.Verb_EndBlockLease:
+		if a.entry.Version >= wire.SmallFilesVersion {
+			return blockLeaser{a}.do(v)
+		}
 	case *wire.Verb_AdoptSpan:
 		if a.entry.Version >= leaseVersion { // before, it is unknown
 			return verb("AdoptSpan", x.AdoptSpan, a.adoptSpan)

@@ -252,17 +252,18 @@ func (a *apply) nextBlock() eggs.BlockID {
 	return id
 }
 
-// mark returns H, the lowest block id in any uncertified span, or the next id without one. No block below it will be
-// written any more.
+// mark returns H, the lowest block id in any uncertified span or block lease, or the next id without one. No block
+// below it will be written any more.
 func (a *apply) mark() uint64 { return mark(a.tx, a.m.shard, a.state.block) }
 
 func mark(r statestore.Reader, shard eggs.ShardID, next uint64) uint64 {
 	h := uint64(eggs.MakeBlockID(shard, next))
-	r.Scan([]byte{tableUncertified}, []byte{tableUncertified + 1}, false,
-		func(k, _ []byte) bool {
+	for _, table := range []byte{tableUncertified, tableBlockLease} {
+		r.Scan([]byte{table}, []byte{table + 1}, false, func(k, _ []byte) bool {
 			h = min(h, u64(k[1:]))
 			return false
 		})
+	}
 	return h
 }
 

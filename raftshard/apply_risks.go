@@ -49,7 +49,11 @@ func (a *apply) risksOf(id eggs.InodeID) *RiskRecord {
 			return f.rec
 		}
 	}
-	rec, stored := load[RiskRecord](a.tx, key1(tableRisks, id))
+	var rec *RiskRecord
+	stored := false
+	if id != a.constructed && id != a.riskless {
+		rec, stored = load[RiskRecord](a.tx, key1(tableRisks, id))
+	}
 	if !stored {
 		rec = &RiskRecord{Spans: make([]uint64, safety.NumberOfRisks)}
 	}

@@ -33,6 +33,7 @@ func Check(r statestore.Reader, shard eggs.ShardID) []*wire.Fault {
 	c.linked()
 	c.transients()
 	c.spans()
+	c.blockLeases()
 	c.owners()
 	c.usage()
 	c.indexes()

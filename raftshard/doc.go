@@ -45,7 +45,11 @@
 //
 // The last span of a file is CLEAN, DIRTY (it has blocks, and no proof yet that they are written) or CONDEMNED (its
 // blocks are being erased). A CONDEMNED span can only be removed. The mark H of an erase certificate is the lowest
-// block id in any DIRTY span, or the next id when there is none: a block below it will never be written again.
+// block id in any DIRTY span or block lease, or the next id when there is none: a block below it will never be written
+// again.
+//
+// A block lease has block ids and disks for spans whose content is not known yet (block_lease.go, docs/adr/0036). It
+// ends with its last slot, when its session returns it, or by the collector after two minutes.
 //
 // A snapshot edge is removed only if it is still what the caller says. If that leaves two deletion markers in a row,
 // the later one is removed too.

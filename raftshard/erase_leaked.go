@@ -10,10 +10,10 @@ import (
 // MaxLeaked is how many blocks one EraseLeaked names: its answer is some 100 KiB.
 const MaxLeaked = 2000
 
-// EraseLeaked returns erase certificates for those of the named blocks that no span of this shard has. They stay
-// valid: a block gets its id together with its span, once, so a block that has an id and is in no span now will never
-// be in one again. EraseLeaked fails with Kind Corrupt when the shard can't read all its spans, as the blocks of a
-// damaged one may still be saved.
+// EraseLeaked returns erase certificates for those of the named blocks that no span or block lease of this shard
+// has. They stay valid: a block gets its id together with its span or lease, once, so a block that has an id and is in
+// neither now will never be in a span again. EraseLeaked fails with Kind Corrupt when the shard can't read all its
+// spans, as the blocks of a damaged one may still be saved.
 func (s *Shard) EraseLeaked(ctx context.Context, q *wire.EraseLeaked) (*wire.LeakedBlocks, error) {
 	const op = "raftshard.EraseLeaked"
 	if len(q.Blocks) != len(q.Disks) || len(q.Blocks) > MaxLeaked {

@@ -25,6 +25,7 @@ import (
 //	'p' file offset             SpanRecord
 //	'r' disk file               count(4) of the file's blocks on the disk
 //	'h' block                   file offset: an uncertified span, by its lowest block id
+//	'B' block                   blockLease, by its lowest block id. Since version 9
 //	'l' session number/2^14     the leased and unused ids of files with such numbers: of each
 //	                            the rest of its number(2), in increasing order
 //	'v' dir hash name           ReservationRecord
@@ -70,6 +71,7 @@ const (
 	tableSpan        = 'p'
 	tableDisk        = 'r'
 	tableUncertified = 'h'
+	tableBlockLease  = 'B'
 	tableLease       = 'l'
 	tableReserved    = 'v'
 	tableReservedBy  = 'w'

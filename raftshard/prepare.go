@@ -53,6 +53,8 @@ type preparation struct {
 	key         *auth.Key
 	blocks      Blocks
 	topology    func() safety.Topology
+	writable    func(eggs.DiskID) bool
+	guarded     bool // the caller's key has a role
 	entry       *wire.ShardEntry
 	req         *wire.ShardRequest
 	constructed eggs.InodeID                    // the file constructed last; 0: its id is not known yet
@@ -99,6 +101,18 @@ func (p *preparation) verb(i uint32, v *wire.Verb) {
 		p.cookie(i, x.CertifySpan.GetFile(), x.CertifySpan.GetCookie())
 		if !p.written(x.CertifySpan) {
 			p.entry.Unproven = append(p.entry.Unproven, i)
+		}
+	case *wire.Verb_LeaseBlocks:
+		p.entry.Choices = append(p.entry.Choices, p.chooseSlots(x.LeaseBlocks))
+	case *wire.Verb_AddLeasedSpan:
+		p.cookie(i, x.AddLeasedSpan.GetSpan().GetFile(), x.AddLeasedSpan.GetSpan().GetCookie())
+		p.entry.Choices = append(p.entry.Choices, p.confirmSlot(x.AddLeasedSpan))
+		if !p.slotWritten(x.AddLeasedSpan) {
+			p.entry.Unproven = append(p.entry.Unproven, i)
+		}
+	case *wire.Verb_EndBlockLease:
+		if p.guarded { // it could leak blocks by calling their slots unsent
+			p.entry.Denied = append(p.entry.Denied, i)
 		}
 	case *wire.Verb_AdoptSpan:
 		p.cookie(i, x.AdoptSpan.GetFile(), x.AdoptSpan.GetCookie())
@@ -159,12 +173,12 @@ func (p *preparation) choose(v *wire.InitiateSpan) *wire.Choice {
 	for _, d := range v.Apart {
 		c.Apart = append(c.Apart, eggs.DiskID(d))
 	}
-	t, s := p.lastSpan(id)
+	t, s := p.lastSpan(eggs.InodeID(v.File)) // a file that this request constructs has none
 	if s != nil && wire.SpanState(t.State) == wire.SpanState_DIRTY && v.Offset == t.File.Last &&
 		!v.Replace && sameSpan(s, v) {
 		return nil
 	}
-	if s == nil {
+	if s == nil && eggs.InodeID(v.After) != id {
 		_, s = p.lastSpan(eggs.InodeID(v.After))
 	}
 	if s != nil {
@@ -267,6 +281,10 @@ func signReply(key *auth.Key, reply *wire.ShardReply) *wire.ShardReply {
 			for _, c := range x.SpanInitiated.Certificates {
 				c.Mac = key.Blocks().WriteMAC(blockCert(c))
 			}
+		case *wire.Result_BlocksLeased:
+			for _, c := range x.BlocksLeased.Certificates {
+				c.Mac = key.Blocks().OpenMAC(blockCert(c))
+			}
 		case *wire.Result_SpanCondemned:
 			for _, c := range x.SpanCondemned.Erase {
 				c.Mac = key.Blocks().EraseMAC(blockCert(c))
@@ -305,6 +323,7 @@ func (s *Shard) prepare(
 ) (*wire.ShardReply, []byte, error) {
 	p := preparation{
 		view: lazyView{group: s.group}, key: s.key, blocks: s.blocks, topology: s.topology, req: req,
+		writable: s.writable, guarded: wire.Guarded(ctx),
 		entry: &wire.ShardEntry{
 			Clock: int64(s.clock()), Version: s.version(), Request: req, Term: s.entryTerm(t.term),
 		},
@@ -320,7 +339,7 @@ func (s *Shard) prepare(
 	if err := p.prepareRegistrations(t); err != nil {
 		return nil, nil, err
 	}
-	if wire.Guarded(ctx) { // the cluster's own key may destroy anything
+	if p.guarded { // the cluster's own key may destroy anything
 		if refusal, err := p.checkJoins(); refusal != nil || err != nil {
 			return refusal, nil, err
 		}

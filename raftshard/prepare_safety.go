@@ -14,10 +14,20 @@ func (p *preparation) describeChoice(v *wire.InitiateSpan, choice *wire.Choice) 
 	if p.entry.Version < safety.Version {
 		return
 	}
+	choice.Deliberate = p.deliberate(v)
+	p.describeNodes(choice.Disks)
+}
+
+// deliberate reports whether a directory's policy has chosen a span's parity. Released clients don't set by_default.
+// Less parity than the default has shows that they follow another policy.
+func (p *preparation) deliberate(v *wire.InitiateSpan) bool {
+	return !v.GetByDefault() && max(v.GetP(), v.GetWantP()) < uint32(p.topology().Parity)
+}
+
+// describeNodes adds the nodes of chosen disks to the entry.
+func (p *preparation) describeNodes(disks []uint64) {
 	t := p.topology()
-	// Released clients don't set by_default. Less parity than the default has shows that they follow another policy.
-	choice.Deliberate = !v.ByDefault && max(v.P, v.WantP) < uint32(t.Parity)
-	for _, disk := range choice.Disks {
+	for _, disk := range disks {
 		if !slices.Contains(p.entry.Disks, disk) {
 			p.addNode(t, eggs.DiskID(disk))
 		}

@@ -391,6 +391,9 @@ func (a *query) listTransient(v *wire.ListTransient) error {
 			size += 48 + len(t.Name)
 			return true
 		})
+	if v.GetDue() && v.GetAfter() == 0 {
+		out.BlockLeases = expiredBlockLeases(a.r, eggs.Time(due), limit)
+	}
 	a.answer.Answer = &wire.ShardAnswer_ListTransient{ListTransient: out}
 	return nil
 }

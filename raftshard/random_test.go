@@ -69,7 +69,8 @@ type randomShard struct {
 	certs   map[uint64][]*wire.Certificate
 	past    []*wire.RemoveSnapshotEdge
 	leased  []uint64
-	held    []uint64 // locking transactions
+	held    []uint64     // locking transactions
+	slots   []leasedSlot // the free ones
 
 	reports []*wire.ChangedDir // that were made, sent or not
 	risen   bool               // the cluster's version has risen to widthVersion
@@ -219,6 +220,7 @@ func (w *randomShard) step(i int) {
 		w.attributes, w.reserve, w.undelete, w.undelete, w.time, w.leader, w.lease, w.garbage,
 		w.adopt, w.adopt, w.exchange, w.recordState, w.recordState, w.report, w.report, w.widen, w.widen,
 		w.join, w.join, w.order, w.blockFile, w.blockFile, w.mark, w.mark, w.moveDisk, w.assess,
+		w.leaseBlocks, w.addLeasedSpan, w.addLeasedSpan, w.endBlockLease,
 	}
 	actions[rapid.IntRange(0, len(actions)-1).Draw(w.t, fmt.Sprint("action", i))]()
 }

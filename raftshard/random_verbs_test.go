@@ -459,6 +459,11 @@ func (w *randomShard) collect() {
 
 // safeToErase: no block that a writer may still write is below the mark.
 func (w *randomShard) safeToErase(e *wire.Certificate) {
+	for _, s := range w.slots {
+		if c := s.certs[0]; c.Block < e.Mark || c.Block == e.Block {
+			w.t.Fatalf("block %x is leased; %x is erased with mark %x", c.Block, e.Block, e.Mark)
+		}
+	}
 	for _, id := range w.open {
 		if !w.dirty[id] {
 			continue
@@ -503,6 +508,8 @@ func (w *randomShard) garbage() {
 		{},
 		{Verb: &wire.Verb_LinkFile{}},
 		{Verb: &wire.Verb_InitiateSpan{}},
+		{Verb: &wire.Verb_LeaseBlocks{}},
+		{Verb: &wire.Verb_AddLeasedSpan{}},
 		linkVerb(id, nil, id, name, false), inlineVerb(id, nil, id, name),
 		{Verb: &wire.Verb_Unlink{Unlink: &wire.Unlink{Dir: id, Name: name}}},
 		{Verb: &wire.Verb_Rename{Rename: &wire.Rename{Dir: uint64(eggs.Root), From: name, To: "a"}}},

@@ -67,6 +67,9 @@ type Config struct {
 	// Topology returns the nodes of the disks and the default parity. It is called for each new span.
 	// nil: none is known.
 	Topology func() safety.Topology
+	// Writable reports whether a disk accepts new blocks: it is not read-only, draining or retired. It is called for
+	// each block of a leased span. nil: any that is not retired.
+	Writable func(eggs.DiskID) bool
 }
 
 // Limits of what a shard does at once.
@@ -91,6 +94,7 @@ type Shard struct {
 	logger   *slog.Logger
 	version  func() uint32
 	topology func() safety.Topology
+	writable func(eggs.DiskID) bool
 	changes  atomic.Int64
 	bytes    atomic.Int64
 	queries  atomic.Int64
@@ -105,7 +109,7 @@ type Shard struct {
 func New(c Config) *Shard {
 	s := &Shard{
 		id: c.Shard, group: c.Group, machine: c.Machine, key: c.Key, blocks: c.Blocks,
-		clock: c.Clock, logger: c.Logger, holders: c.Holders, topology: c.Topology,
+		clock: c.Clock, logger: c.Logger, holders: c.Holders, topology: c.Topology, writable: c.Writable,
 	}
 	if s.topology == nil {
 		s.topology = func() safety.Topology { return safety.Topology{} }
@@ -123,6 +127,9 @@ func New(c Config) *Shard {
 	}
 	if s.blocks == nil {
 		s.blocks = noBlocks{}
+	}
+	if s.writable == nil {
+		s.writable = func(d eggs.DiskID) bool { return !s.blocks.Retired(d) }
 	}
 	if s.clock == nil {
 		s.clock = func() eggs.Time { return eggs.TimeOf(time.Now()) }

@@ -148,7 +148,11 @@ func (a *apply) initiateSpan(v *wire.InitiateSpan) (*wire.Result, error) {
 		return nil, fail(eggs.Unavailable, id, "", "no disks were chosen; ask again")
 	}
 	a.recordNodes()
-	s := a.newSpan(v, choice.Disks)
+	blocks := make([]*wire.Block, len(choice.Disks))
+	for i, d := range choice.Disks {
+		blocks[i] = &wire.Block{Disk: d, Id: uint64(a.nextBlock())}
+	}
+	s := newSpan(v, blocks)
 	s.SpanRecord.Deliberate = choice.Deliberate
 	a.wants(s, v)
 	a.appendSpan(id, t, s)
@@ -157,7 +161,7 @@ func (a *apply) initiateSpan(v *wire.InitiateSpan) (*wire.Result, error) {
 	return initiated(s), nil
 }
 
-// choice returns what the leader chose for this InitiateSpan.
+// choice returns what the leader chose for this verb.
 func (a *apply) choice() *wire.Choice {
 	i := a.choices
 	a.choices++
@@ -176,15 +180,13 @@ func goodChoice(disks []uint64, n int) bool {
 	return len(disks) == n
 }
 
-// newSpan gives each chosen disk a block.
-func (a *apply) newSpan(v *wire.InitiateSpan, disks []uint64) *span {
+// newSpan makes a span of blocks, and gives them their checksums.
+func newSpan(v *wire.InitiateSpan, blocks []*wire.Block) *span {
 	l := &wire.Location{
-		D: v.D, P: v.P, Stripes: v.Stripes, CellSize: v.CellSize, StripeCrcs: v.StripeCrcs,
+		D: v.D, P: v.P, Stripes: v.Stripes, CellSize: v.CellSize, StripeCrcs: v.StripeCrcs, Blocks: blocks,
 	}
-	for i, d := range disks {
-		l.Blocks = append(l.Blocks, &wire.Block{
-			Disk: d, Id: uint64(a.nextBlock()), Crc: v.BlockCrcs[i],
-		})
+	for i, b := range blocks {
+		b.Crc = v.BlockCrcs[i]
 	}
 	return &span{
 		SpanRecord: &SpanRecord{Size: v.Size, Crc: v.Crc, Class: v.Class},
@@ -282,6 +284,9 @@ func (a *apply) certifySpan(v *wire.CertifySpan) (*wire.Result, error) {
 	}
 	a.tx.Delete(key1(tableUncertified, s.lowest()))
 	a.certified(t, s)
+	if t.File.Spans == 1 && s.SpanRecord.Risks == 0 {
+		a.riskless = id
+	}
 	return nil, nil
 }
 

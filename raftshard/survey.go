@@ -38,6 +38,7 @@ func Survey(r statestore.Reader, q *wire.SurveyGroup, emit func(*wire.Survey) er
 	}
 	if parts&SurveyBlocks != 0 {
 		s.blocks()
+		s.leasedBlocks()
 	}
 	if len(q.Find) > 0 {
 		s.names(q.Find)

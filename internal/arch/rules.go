@@ -72,7 +72,7 @@ var Rules = []Rule{
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
 			"internal/health", "internal/rpc", "internal/blockio", "internal/registration", "internal/quota",
-			"internal/fileread", "internal/backlog",
+			"internal/fileread", "internal/backlog", "internal/blocklease",
 		},
 		"knows no code of the servers",
 	},
@@ -98,6 +98,7 @@ var Rules = []Rule{
 	},
 	{"internal/health", []string{"eggs", "wire", "internal/safety", "internal/display"}, "pure; it sends no requests"},
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},
+	{"internal/blocklease", []string{"eggs", "wire", "internal/rpc"}, "leased block ids; it knows no files"},
 	{"internal/lease", []string{"eggs", "wire"}, "promises only; it knows no network and no state"},
 	{"internal/quota", []string{"eggs"}, "counts what a client adds to quotas; it knows no network and no names"},
 	{

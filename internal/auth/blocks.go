@@ -101,6 +101,16 @@ func (b *Blocks) CheckWrite(c BlockCert, mac []byte) bool {
 		uint64(c.Disk), uint64(c.Block), uint64(c.Size), uint64(c.CRC))
 }
 
+// OpenMAC lets its holder write a block once, with any size and CRC: disk, block.
+func (b *Blocks) OpenMAC(c BlockCert) []byte {
+	return b.make('o', c.Disk, uint64(c.Disk), uint64(c.Block))
+}
+
+// CheckOpen reports whether mac is c's OpenMAC.
+func (b *Blocks) CheckOpen(c BlockCert, mac []byte) bool {
+	return b.check(mac, 'o', c.Disk, uint64(c.Disk), uint64(c.Block))
+}
+
 // ReadMAC lets its holder read a block: disk, block, size.
 func (b *Blocks) ReadMAC(c BlockCert) []byte {
 	return b.make('r', c.Disk, uint64(c.Disk), uint64(c.Block), uint64(c.Size))

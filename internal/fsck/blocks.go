@@ -19,7 +19,8 @@ type shardBlocks struct {
 	next     uint64 // the lowest block id that was never handed out
 	blocks   []block
 	spans    []span
-	unjudged string // why there may be more spans; empty: these are all
+	leased   map[place]bool // blocks of block leases, which may or may not exist
+	unjudged string         // why there may be more spans; empty: these are all
 }
 
 // block is one block of a span.
@@ -40,6 +41,15 @@ type span struct {
 func (h *shardBlocks) take(w *wire.Survey) {
 	h.next = max(h.next, w.NextBlock)
 	for _, s := range w.Spans {
+		if s.File == 0 {
+			if h.leased == nil {
+				h.leased = map[place]bool{}
+			}
+			for i, b := range s.Blocks {
+				h.leased[place{s.Disks[i], b}] = true
+			}
+			continue
+		}
 		at := int32(len(h.spans))
 		h.spans = append(h.spans, span{
 			file: s.File, offset: s.Offset, size: s.BlockSize, n: uint16(len(s.Blocks)),
@@ -163,7 +173,9 @@ func (d *disks) compare(ctx context.Context, s eggs.ShardID, h *shardBlocks) err
 		lost, extra := match(mine, disk.blocks, h)
 		missing = append(missing, lost...)
 		for _, b := range extra {
-			leaked[0], leaked[1] = append(leaked[0], id), append(leaked[1], b)
+			if !h.leased[place{id, b}] {
+				leaked[0], leaked[1] = append(leaked[0], id), append(leaked[1], b)
+			}
 		}
 	}
 	if err := d.reportMissing(ctx, s, h, missing); err != nil {

@@ -25,6 +25,7 @@
 //	                            something that was deleted when it was
 //	a file without a name       when its deadline is past: at once if it lost its last version,
 //	                            2 h after the last change if it was never finished
+//	a block lease               2 minutes after it was given; its unused blocks become a file without a name
 //
 // A removed directory inherits its policy from the directory that had it last, removed or not. No newer versions appear
 // in a removed directory. So KeepVersions holds there only as long as it holds the directory's own name. After that the

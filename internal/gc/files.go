@@ -23,7 +23,7 @@ const (
 
 // transients destroys the files of a shard that are past their deadline.
 func (g *Collector) transients(ctx context.Context, shard eggs.ShardID, t *tally) error {
-	for after := uint64(0); ; {
+	for after, endLeases := uint64(0), true; ; endLeases = false {
 		ans, err := g.c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(shard),
 			Query: &wire.ShardQuery_ListTransient{ListTransient: &wire.ListTransient{
@@ -34,6 +34,13 @@ func (g *Collector) transients(ctx context.Context, shard eggs.ShardID, t *tally
 			return err
 		}
 		got := ans.GetListTransient()
+		if leases := got.GetBlockLeases(); endLeases && len(leases) > 0 {
+			for _, id := range leases {
+				_, err := g.change(ctx, shard, endBlockLease(id))
+				t.check(err)
+			}
+			continue // their blocks are in transient files now
+		}
 		var small, large []eggs.InodeID
 		for _, f := range got.GetFiles() {
 			after = f.Id
@@ -77,6 +84,10 @@ func (g *Collector) removeSmall(
 
 func condemn(id eggs.InodeID) *wire.Verb {
 	return &wire.Verb{Verb: &wire.Verb_CondemnSpan{CondemnSpan: &wire.CondemnSpan{File: uint64(id)}}}
+}
+
+func endBlockLease(id uint64) *wire.Verb {
+	return &wire.Verb{Verb: &wire.Verb_EndBlockLease{EndBlockLease: &wire.EndBlockLease{Lease: id}}}
 }
 
 func removeFile(id eggs.InodeID) *wire.Verb {

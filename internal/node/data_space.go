@@ -134,7 +134,7 @@ func shardGrows(r *wire.ShardRequest) bool {
 	return slices.ContainsFunc(r.Verbs, func(v *wire.Verb) bool {
 		switch v.Verb.(type) {
 		case *wire.Verb_Construct, *wire.Verb_AddInline, *wire.Verb_InitiateSpan, *wire.Verb_Symlink,
-			*wire.Verb_SetXattr:
+			*wire.Verb_SetXattr, *wire.Verb_LeaseBlocks, *wire.Verb_AddLeasedSpan:
 			return true
 		}
 		return false

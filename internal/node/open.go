@@ -74,6 +74,7 @@ func (n *Node) addGroups(groups []int) error {
 		n.shards[shard].Store(raftshard.New(raftshard.Config{
 			Shard: shard, Group: n.host.Group(shard.Group()), Machine: m, Key: n.key, Blocks: n.router,
 			Clock: n.clock, Logger: n.log, Version: n.writes, Holders: &n.holders, Topology: n.router.Topology,
+			Writable: n.router.Writable,
 		}))
 	}
 	if machines[eggs.CDCGroup] != nil {

@@ -174,6 +174,13 @@ func (r *router) Choose(want raftshard.BlockChoice) ([]eggs.DiskID, error) {
 	return r.chooser.Choose(r.Routes(), want, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 }
 
+// Writable reports whether a disk accepts new blocks, by the routes that Choose uses.
+func (r *router) Writable(d eggs.DiskID) bool {
+	return slices.ContainsFunc(r.Routes().GetDisks(), func(x *wire.RouteDisk) bool {
+		return x.Id == uint64(d) && x.Writable
+	})
+}
+
 // Retired reports whether a disk is retired according to the durable facts that this node has. A retired disk stays
 // so. It implements raftshard.Blocks.
 func (r *router) Retired(d eggs.DiskID) bool {

@@ -87,6 +87,9 @@ func (n *Node) request(conn net.Conn, r *bufio.Reader) error {
 		Disk: d.ID, Block: eggs.BlockID(cert.Block), Size: cert.Size,
 		CRC: cert.Crc, Mark: cert.Mark,
 	}
+	if keys := n.w.Key.Blocks(); cert.Open && keys.CheckOpen(c, cert.Mac) {
+		cert.Mac = keys.WriteMAC(c)
+	}
 	switch op := req.Op.(type) {
 	case *wire.BlockRequest_Put:
 		return d.put(conn, r, c, cert.Mac)

@@ -47,6 +47,12 @@ func (w *World) Retired(d eggs.DiskID) bool {
 	return w.states[d] == "retired"
 }
 
+func (w *World) writable(d eggs.DiskID) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.states[d] == ""
+}
+
 // SetDisk makes a disk "draining" or "retired", in the durable facts too. The state "" makes it usable again.
 func (w *World) SetDisk(ctx context.Context, c client.Operator, d eggs.DiskID, state string) {
 	w.TB.Helper()

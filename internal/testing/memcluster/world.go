@@ -185,7 +185,7 @@ func (w *World) Shard(id eggs.ShardID) *raftshard.Shard {
 	s := raftshard.New(raftshard.Config{
 		Shard: id, Group: g, Machine: m,
 		Key: w.Key, Blocks: w, Clock: w.clock, Version: func() uint32 { return wire.MaxVersion },
-		Holders: &w.holders, Topology: w.Topology,
+		Holders: &w.holders, Topology: w.Topology, Writable: w.writable,
 	})
 	for { // until its first entry is applied
 		v := g.Local()

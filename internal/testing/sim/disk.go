@@ -72,7 +72,11 @@ func (w *World) putBlock(ctx context.Context, from uint64, c *wire.Certificate) 
 
 func (d *disk) put(c *wire.Certificate) (*wire.Proof, error) {
 	cert := certOf(c)
-	if !d.w.key.Blocks().CheckWrite(cert, c.Mac) {
+	check := d.w.key.Blocks().CheckWrite
+	if c.Open {
+		check = d.w.key.Blocks().CheckOpen
+	}
+	if !check(cert, c.Mac) {
 		return nil, eggs.E("sim.Put", eggs.Permission, "wrong certificate")
 	}
 	if d.w.retired(d.id) {
@@ -138,9 +142,9 @@ func (w *World) retired(d eggs.DiskID) bool {
 	return w.disk(d).dead.Load()
 }
 
-// wanted reports whether a block belongs to a span that is being written.
+// wanted reports whether a block belongs to a span that is being written, or to a free slot of a block lease.
 func (w *World) wanted(b eggs.BlockID) bool {
-	found := false
+	found := leasedBlocks(w.group(b.Shard().Group()).now(), b.Shard())[b]
 	w.eachSpan(w.group(b.Shard().Group()).now(), func(s storedSpan) {
 		for _, x := range s.blocks() {
 			found = found || s.state == wire.SpanState_DIRTY && x.Id == uint64(b)

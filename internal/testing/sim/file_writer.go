@@ -54,6 +54,9 @@ func (c *actor) write() *file {
 		_, err := c.create(w.to.dir, w.to.name, w.f.token, c.to(2) == 0)
 		return w.linked(err)
 	}
+	if c.to(4) == 0 {
+		return w.writeLeased()
+	}
 	for range 1 + c.to(3) {
 		if !w.span() {
 			return nil // the collector removes what is left

@@ -21,7 +21,7 @@ func (w *World) inspect() {
 			continue
 		}
 		w.report(g.id, raftshard.Check(r, eggs.ShardID(g.id)))
-		w.checkBlocks(r)
+		w.checkBlocks(r, eggs.ShardID(g.id))
 		w.checkMemory(g.id, r)
 		each(r, 'd', func(k, v []byte) { owners[u64(k[1:])] = record[raftshard.DirectoryRecord](v).Owner })
 	}
@@ -43,15 +43,14 @@ func (w *World) report(g eggs.GroupID, faults []*wire.Fault) {
 }
 
 // checkBlocks checks that certified blocks are on their disks (21), and that disks have no other blocks (24).
-func (w *World) checkBlocks(r keys) {
-	known := map[eggs.BlockID]bool{}
-	var shard eggs.ShardID
+func (w *World) checkBlocks(r keys, shard eggs.ShardID) {
+	known := leasedBlocks(r, shard)
 	w.eachSpan(r, func(s storedSpan) {
 		lost := 0
 		for _, l := range s.locations {
 			for _, b := range l.Blocks {
 				id, disk := eggs.BlockID(b.Id), eggs.DiskID(b.Disk)
-				shard, known[id] = id.Shard(), true
+				known[id] = true
 				switch {
 				case w.retired(disk):
 					lost++

@@ -98,5 +98,12 @@ func (n *node) Retired(id eggs.DiskID) bool {
 	return false
 }
 
+// writable reports whether a disk takes blocks, as far as the node knows.
+func (n *node) writable(id eggs.DiskID) bool {
+	return slices.ContainsFunc(n.clusterMap().Disks, func(d *wire.RouteDisk) bool {
+		return d.Id == uint64(id) && d.Writable
+	})
+}
+
 // topology tells the node's shards where the disks are.
 func (n *node) topology() safety.Topology { return safety.NewTopology(nil, n.clusterMap()) }

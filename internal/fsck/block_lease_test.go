@@ -1,0 +1,45 @@
+package fsck_test
+
+import (
+	"hash/crc32"
+	"net"
+	"testing"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// TestLeasedBlocks: the blocks of a lease are neither missing nor leaked, whether or not they are written. When the
+// lease has ended, the collector erases them.
+func TestLeasedBlocks(t *testing.T) {
+	w := &world{TB: t, ctx: t.Context(), data: t.TempDir()}
+	w.open()
+	reply, err := w.c.Shard(w.ctx, eggs.Root.Shard(), &wire.Verb{Verb: &wire.Verb_LeaseBlocks{
+		LeaseBlocks: &wire.LeaseBlocks{Count: 2, D: 1, P: 1},
+	}})
+	w.must(err)
+	cert := reply.Results[0].GetBlocksLeased().Certificates[0]
+	cert.Size, cert.Crc = eggs.PageSize, crc32.Checksum(make([]byte, eggs.PageSize), crc32.MakeTable(crc32.Castagnoli))
+	conn, err := net.Dial("tcp", w.c.Routes().Nodes[0].Address)
+	w.must(err)
+	defer conn.Close()
+	_, err = conn.Write([]byte(wire.PlainBlockMagic))
+	w.must(err)
+	put := &wire.BlockRequest{Op: &wire.BlockRequest_Zeros{Zeros: &wire.PutZeros{Certificate: cert}}}
+	w.must(wire.WriteBlockFrame(conn, put))
+	var proof wire.BlockReply
+	w.must(wire.ReadBlockFrame(conn, &proof))
+	w.must(proof.Error.AsError())
+
+	if r := w.check(false); r.Found() > 0 || r.Blocks != 0 {
+		t.Errorf("%d blocks in files, and the faults %v", r.Blocks, faults(r))
+	}
+	_, err = w.c.Shard(w.ctx, eggs.Root.Shard(), &wire.Verb{Verb: &wire.Verb_EndBlockLease{
+		EndBlockLease: &wire.EndBlockLease{Lease: cert.Block},
+	}})
+	w.must(err)
+	w.collect()
+	if left, _, err := w.c.ListBlocks(w.ctx, eggs.DiskID(cert.Disk), 0, 0); err != nil || len(left) > 0 {
+		t.Errorf("left on the disk: %v, %v", left, err)
+	}
+}

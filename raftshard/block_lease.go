@@ -1,0 +1,289 @@
+package raftshard
+
+import (
+	"encoding/binary"
+	"fmt"
+	"iter"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/statestore"
+	"eggsfs/wire"
+)
+
+// BlockLeaseLife is how long a block lease lasts before the collector may end it, in nanoseconds of the group's time.
+// It is several times as long as clients use one. Until then it holds the shard's mark down.
+const BlockLeaseLife eggs.Time = 120 * 1e9
+
+// blockLease has block ids and disks for spans that are not known yet. It is stored as
+//
+//	session(8) deadline(8) first(8) free(4) d(1) p(1), and the disk(8) of each block of each slot
+type blockLease struct {
+	session  uint64
+	deadline eggs.Time
+	first    uint64 // the counter of its first block; the others follow
+	free     uint32 // a bit for each slot that is in no span
+	d, p     uint8
+	disks    []byte
+}
+
+const blockLeaseHeader = 30
+
+func (l *blockLease) encode() []byte {
+	b := make([]byte, 0, blockLeaseHeader+len(l.disks))
+	b = binary.BigEndian.AppendUint64(b, l.session)
+	b = binary.BigEndian.AppendUint64(b, uint64(l.deadline))
+	b = binary.BigEndian.AppendUint64(b, l.first)
+	b = binary.BigEndian.AppendUint32(b, l.free)
+	return append(append(b, l.d, l.p), l.disks...)
+}
+
+// decodeBlockLease returns nil if v is not a lease with a free slot. The result refers to v.
+func decodeBlockLease(v []byte) *blockLease {
+	if len(v) < blockLeaseHeader {
+		return nil
+	}
+	l := &blockLease{
+		session: u64(v), deadline: eggs.Time(u64(v[8:])), first: u64(v[16:]), free: binary.BigEndian.Uint32(v[24:]),
+		d: v[28], p: v[29], disks: v[blockLeaseHeader:],
+	}
+	if l.d == 0 || l.free == 0 || l.free>>(len(l.disks)/8/l.width()) != 0 {
+		return nil
+	}
+	return l
+}
+
+func (l *blockLease) width() int { return int(l.d) + int(l.p) }
+
+// id returns the lease's id, which is that of its first block.
+func (l *blockLease) id(shard eggs.ShardID) uint64 { return uint64(eggs.MakeBlockID(shard, l.first)) }
+
+// freeSlots yields the numbers of the slots that are in no span.
+func (l *blockLease) freeSlots() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for slot := range wire.MaxLeaseSlots {
+			if l.free>>slot&1 != 0 && !yield(slot) {
+				return
+			}
+		}
+	}
+}
+
+// blocks returns the blocks of a slot, without checksums.
+func (l *blockLease) blocks(shard eggs.ShardID, slot int) []*wire.Block {
+	blocks := make([]*wire.Block, l.width())
+	for i := range blocks {
+		n := slot*l.width() + i
+		blocks[i] = &wire.Block{Disk: u64(l.disks[8*n:]), Id: uint64(eggs.MakeBlockID(shard, l.first+uint64(n)))}
+	}
+	return blocks
+}
+
+// freeSlotAt returns the free slot that begins with a block, or -1.
+func (l *blockLease) freeSlotAt(shard eggs.ShardID, block uint64) int {
+	for slot := range l.freeSlots() {
+		if uint64(eggs.MakeBlockID(shard, l.first+uint64(slot*l.width()))) == block {
+			return slot
+		}
+	}
+	return -1
+}
+
+// blockLeaser applies the verbs of block leases.
+type blockLeaser struct{ *apply }
+
+func (a blockLeaser) do(v *wire.Verb) (*wire.Result, string, error) {
+	switch x := v.Verb.(type) {
+	case *wire.Verb_LeaseBlocks:
+		return verb("LeaseBlocks", x.LeaseBlocks, a.leaseBlocks)
+	case *wire.Verb_AddLeasedSpan:
+		return verb("AddLeasedSpan", x.AddLeasedSpan, a.addLeasedSpan)
+	}
+	return verb("EndBlockLease", v.GetEndBlockLease(), a.endBlockLease)
+}
+
+// blockLease returns a stored lease, or nil.
+func (a blockLeaser) blockLease(id uint64) *blockLease {
+	v, _ := a.tx.Get(key1(tableBlockLease, id))
+	return decodeBlockLease(v)
+}
+
+// checkLeaseBlocks refuses leases that are invalid in any state.
+func checkLeaseBlocks(v *wire.LeaseBlocks) error {
+	switch {
+	case v.D == 0 || v.D > eggs.MaxParity || v.P > eggs.MaxParity:
+		return fail(eggs.Invalid, 0, "", "parity")
+	case v.Count == 0 || v.Count > wire.MaxLeaseSlots || v.Count*(v.D+v.P) > wire.MaxLeaseBlocks:
+		return fail(eggs.Invalid, 0, "", "number of slots")
+	case v.Class > 255 || len(v.Blacklist) > maxBlacklist || v.BlockSize > wire.MaxOpenBlock:
+		return fail(eggs.Invalid, 0, "", "class, blacklist or block size")
+	}
+	return nil
+}
+
+// leaseBlocks gives each chosen disk a block id, and returns open certificates. signReply makes their MACs.
+func (a blockLeaser) leaseBlocks(v *wire.LeaseBlocks) (*wire.Result, error) {
+	choice := a.choice()
+	if err := checkLeaseBlocks(v); err != nil {
+		return nil, err
+	}
+	if err := choice.Error.AsError(); err != nil {
+		return nil, &eggs.Error{Kind: eggs.KindOf(err), Err: err}
+	}
+	l := &blockLease{
+		session: a.req.Session, deadline: a.now + BlockLeaseLife, first: a.state.block,
+		free: uint32(uint64(1)<<v.Count - 1), d: uint8(v.D), p: uint8(v.P),
+	}
+	good := len(choice.Disks) == int(v.Count)*l.width()
+	for disks := range slices.Chunk(choice.Disks, l.width()) {
+		good = good && goodChoice(disks, l.width())
+	}
+	if !good {
+		return nil, fail(eggs.Unavailable, 0, "", "no disks were chosen; ask again")
+	}
+	a.recordNodes()
+	r := &wire.BlocksLeased{}
+	for _, disk := range choice.Disks {
+		l.disks = binary.BigEndian.AppendUint64(l.disks, disk)
+		r.Certificates = append(r.Certificates, &wire.Certificate{Disk: disk, Block: uint64(a.nextBlock()), Open: true})
+	}
+	a.tx.Set(key1(tableBlockLease, l.id(a.m.shard)), l.encode())
+	return &wire.Result{Result: &wire.Result_BlocksLeased{BlocksLeased: r}}, nil
+}
+
+// addLeasedSpan moves the blocks of a slot into a CLEAN span. The leader has checked the proofs' MACs. The lease's
+// deadline does not matter: no block of it is erased as long as it is stored.
+func (a blockLeaser) addLeasedSpan(v *wire.AddLeasedSpan) (*wire.Result, error) {
+	choice, in := a.choice(), v.Span
+	if in == nil || len(v.Proofs) == 0 {
+		return nil, fail(eggs.Invalid, 0, "", "the span or its proofs are missing")
+	}
+	id, t, err := a.writing(in.File)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkSpan(id, in); err != nil {
+		return nil, err
+	}
+	if err := atEnd(id, t, in.Offset, in.Size); err != nil {
+		return nil, err
+	}
+	l := a.blockLease(v.Lease)
+	if l == nil {
+		return nil, fail(eggs.Expired, id, "", "the block lease has ended")
+	}
+	slot := l.freeSlotAt(a.m.shard, v.Proofs[0].GetBlock())
+	if slot < 0 {
+		return nil, fail(eggs.Expired, id, "", "the blocks are not a free slot of the lease")
+	}
+	if in.D != uint32(l.d) || in.P != uint32(l.p) {
+		return nil, fail(eggs.Invalid, id, "", "the lease is for another parity")
+	}
+	blocks := l.blocks(a.m.shard, slot)
+	if err := proves(id, blocks, v.Proofs); err != nil {
+		return nil, err
+	}
+	if a.listed(a.entry.Unproven) {
+		return nil, fail(eggs.Permission, id, "", "wrong proof")
+	}
+	if err := choice.Error.AsError(); err != nil {
+		return nil, &eggs.Error{Inode: id, Kind: eggs.KindOf(err), Err: err}
+	}
+	if l.free &^= 1 << slot; l.free == 0 {
+		a.tx.Delete(key1(tableBlockLease, v.Lease))
+	} else {
+		a.tx.Set(key1(tableBlockLease, v.Lease), l.encode())
+	}
+	s := newSpan(in, blocks)
+	s.SpanRecord.Deliberate = choice.Deliberate
+	a.appendSpan(id, t, s)
+	a.certified(t, s)
+	return nil, nil
+}
+
+// endBlockLease removes a lease. The slots that may have been written become the locations of one CONDEMNED span in a
+// scratch file, which the collector destroys as any other.
+func (a blockLeaser) endBlockLease(v *wire.EndBlockLease) (*wire.Result, error) {
+	l := a.blockLease(v.Lease)
+	switch {
+	case l == nil:
+		return nil, nil
+	case l.session != a.req.Session && l.deadline > a.now:
+		return nil, fail(eggs.Conflict, 0, "", "the block lease is another session's")
+	case l.session == a.req.Session && !a.listed(a.entry.Denied):
+		l.free &^= v.Unsent
+	}
+	s := &span{SpanRecord: &SpanRecord{Size: eggs.CellAlign}}
+	for slot := range l.freeSlots() {
+		s.locations = append(s.locations, &wire.Location{
+			D: uint32(l.d), P: uint32(l.p), Stripes: 1, CellSize: eggs.CellAlign, StripeCrcs: []uint32{0},
+			Blocks: l.blocks(a.m.shard, slot),
+		})
+	}
+	a.tx.Delete(key1(tableBlockLease, v.Lease))
+	if len(s.locations) > 0 {
+		now := int64(a.now)
+		id := a.nextID(eggs.KindFile)
+		r := &TransientRecord{File: &FileRecord{Ctime: now, Mtime: now, Atime: now}, Deadline: now}
+		a.appendSpan(id, r, s)
+		r.State = uint32(wire.SpanState_CONDEMNED)
+		a.transient.add(id, r)
+	}
+	return nil, nil
+}
+
+// expiredBlockLeases lists leases whose deadline is not after due.
+func expiredBlockLeases(r statestore.Reader, due eggs.Time, limit int) (ids []uint64) {
+	r.Scan([]byte{tableBlockLease}, []byte{tableBlockLease + 1}, false, func(k, v []byte) bool {
+		l := decodeBlockLease(v)
+		if l != nil && l.deadline <= due {
+			ids = append(ids, u64(k[1:]))
+		}
+		return len(ids) < limit
+	})
+	return ids
+}
+
+// leasedBlocks reports each free slot as an unfinished span without a file, so that its blocks count as neither missing
+// nor leaked.
+func (s *surveyor) leasedBlocks() {
+	s.scan(tableBlockLease, func(k, v []byte) {
+		l := decodeBlockLease(v)
+		if l == nil {
+			s.out.Faults = append(s.out.Faults, &wire.Fault{
+				Invariant: Unjudged, Text: fmt.Sprintf("block lease %x can't be read", k[1:]),
+			})
+			return
+		}
+		for slot := range l.freeSlots() {
+			out := &wire.SurveySpan{D: uint32(l.d), Unfinished: true}
+			for _, b := range l.blocks(s.shard, slot) {
+				out.Disks, out.Blocks = append(out.Disks, b.Disk), append(out.Blocks, b.Id)
+			}
+			s.out.Spans = append(s.out.Spans, out)
+			s.add(2 + len(out.Blocks))
+		}
+	})
+}
+
+// blockLeases checks the free slots against the spans, which were read before.
+func (c *checker) blockLeases() {
+	next := uint64(eggs.MakeBlockID(c.shard, c.state.block))
+	c.scan(tableBlockLease, func(k, v []byte) {
+		l := decodeBlockLease(v)
+		if l == nil || l.id(c.shard) != u64(k[1:]) {
+			c.fault(0, "the value of key %x cannot be read", k)
+			return
+		}
+		for slot := range l.freeSlots() {
+			for _, b := range l.blocks(c.shard, slot) {
+				if file, ok := c.blocks[b.Id]; ok {
+					c.fault(20, "block %x is free in lease %x, and in a span of %v or another lease", b.Id, k[1:], file)
+				} else if b.Id >= next {
+					c.fault(20, "lease %x: block %x was never handed out", k[1:], b.Id)
+				}
+				c.blocks[b.Id] = 0
+			}
+		}
+	})
+}
