@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"net"
 	"os"
 	"slices"
+
+	"golang.org/x/sys/unix"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
@@ -74,7 +77,7 @@ func (c *conn) get(req *wire.GetBlock) error {
 		size = 0
 	}
 	c.progress()
-	if _, err := c.nc.Write(*head); err != nil {
+	if err := c.writeHead(*head, size > 0); err != nil {
 		return errHangUp
 	}
 	s.stats.out.Add(uint64(end-first) * pageSize)
@@ -82,6 +85,26 @@ func (c *conn) get(req *wire.GetBlock) error {
 		return nil
 	}
 	return c.send(s, cert.Block, file, off, int64(size))
+}
+
+// writeHead writes the beginning of an answer. If more follows, the kernel holds it back to go out with that, which
+// saves a packet and a wake-up of the peer.
+func (c *conn) writeHead(head []byte, more bool) error {
+	if tcp, ok := c.nc.(*net.TCPConn); ok && more {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			_ = raw.Write(func(fd uintptr) bool { // after an error, Write below waits or fails
+				if n, err := unix.SendmsgN(int(fd), head, nil, nil, unix.MSG_MORE|unix.MSG_NOSIGNAL); err == nil {
+					head = head[n:]
+				}
+				return true
+			})
+		}
+	}
+	if len(head) == 0 {
+		return nil
+	}
+	_, err := c.nc.Write(head)
+	return err
 }
 
 // send copies a part of a file to the peer, by sendfile where the connection can.
