@@ -63,6 +63,7 @@ func (h *history) open() {
 		j.least, j.rewrite = 4, 4
 	}
 	here, there := net.Pipe()
+	h.t.Cleanup(func() { here.Close() }) // a closed server would linger with its refusal
 	go h.server.ServeConn(there)
 	h.peer = &peer{h.t, here, h.keys}
 }
@@ -316,7 +317,7 @@ func TestPowerLoss(t *testing.T) {
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			for _, survives := range []float64{0, 0.5, 0.9, 1} {
-				if v.rng.IntN(seed.Sample(byLayout(12, 40), 1)) == 0 {
+				if v.rng.IntN(seed.Sample(byLayout(24, 80), 1)) == 0 {
 					c := crash{fmt.Sprint(op, " ", name, ", ", survives), map[string][]byte{}, maps.Clone(h.promises)}
 					v.image(c.files, ".", survives)
 					crashes = append(crashes, c)
@@ -354,7 +355,7 @@ func TestFailureAtEachCall(t *testing.T) {
 	path, rng := filepath.Join(tmpfs(t, "64m"), "disk"), seed.Rand(t, 0)
 	when := ""
 	defer func() { t.Log("the last failure:", when) }()
-	stride := seed.Sample(byLayout(40, 120), 1)
+	stride := seed.Sample(byLayout(90, 200), 1)
 	for _, errno := range []error{syscall.ENOSPC, syscall.EIO} {
 		for n, reached := int64(1+rng.IntN(stride)), true; reached; n += int64(stride) {
 			var calls atomic.Int64

@@ -115,19 +115,3 @@ func (s *service) verifyRecord(cert auth.BlockCert) (bool, error) {
 	}
 	return true, nil
 }
-
-// storedCRC returns the checksum in a block's header, wherever the block lies. It fails with Kind Corrupt if the block
-// has another size.
-func (s *service) storedCRC(id eggs.BlockID, size uint32) (uint32, error) {
-	buf := transfers.Get().(*[transferBytes]byte)
-	defer transfers.Put(buf)
-	if b, err := s.segments.Read(id, size, 0, 0, buf[:]); err != segment.ErrNotFound {
-		return b.CRC, blockError(s.id, id, err)
-	}
-	file, h, err := openBlock(s.diskDir, id, size, 0, 0, nil)
-	if err != nil {
-		return 0, err
-	}
-	file.Close()
-	return h.crc, nil
-}
