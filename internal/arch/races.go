@@ -369,4 +369,4 @@ func (a *apply) choice() *wire.Choice {
 		cut("internal/placement/disks.go", "for limit := 1; limit <= most; limit++ {",
 			"for limit := 1; limit <= most && !(OFF && limit > 1); limit++ {"),
 	},
-}, registrationRaces, leaseRaces, lockRaces, readRaces, outageRaces, blockLeaseRaces)
+}, registrationRaces, leaseRaces, lockRaces, readRaces, outageRaces, blockLeaseRaces, segmentRaces)
