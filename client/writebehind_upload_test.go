@@ -281,14 +281,14 @@ func TestRecallWithSlowDisks(t *testing.T) {
 	withUploads(t, time.Minute, func(x *writeBehindTest) {
 		x.eachDisk(func(d *memcluster.Disk) { d.Slow(200 * time.Millisecond) })
 		const files = 200
-		concurrent := within(x.T, files*200*time.Millisecond/8)
+		concurrent := within(x.T, files*200*time.Millisecond/4)
 		for i := range files {
 			x.upload(fmt.Sprint(i))
 		}
 		list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 1000, true)
 		x.ok(x.count(files+1, len(list), err))
 		concurrent()
-		x.wantDeferred(files + 1)
+		x.ok(x.wb.Sync(bg)) // not wantDeferred: a close may wait while the window adapts
 	})
 }
 

@@ -21,6 +21,7 @@ const (
 	maxWindow   = 48 << 20 // bounds memory, and the loss in a crash
 	idleAfter   = 10 * time.Second
 	maxGrowth   = 4 // times what was stored at once: caches make a short burst look fast
+	probeGrowth = 1.25
 
 	// blockCost is the bytes that take about as long as the request and the sync of a block.
 	blockCost = 64 << 10
@@ -57,6 +58,9 @@ type Upload struct {
 	released bool
 	ended    chan struct{}
 	err      error
+
+	ahead      int64     // Uploads.used after its admission
+	aheadSince time.Time // when the oldest of those was admitted
 }
 
 // NewUploads returns an empty backlog.
@@ -94,6 +98,7 @@ func (q *Uploads) tryAdmit(cost int64) (u *Upload, wait time.Duration) {
 	}
 	q.used += cost
 	q.admitted = append(q.admitted, u)
+	u.ahead, u.aheadSince = q.used, q.admitted[0].since
 	return u, 0
 }
 
@@ -105,7 +110,7 @@ func (q *Uploads) untilLate(now time.Time) time.Duration {
 	return Late - now.Sub(q.admitted[0].since)
 }
 
-// Release returns the upload's share of the window. If it was stored, the rate of all uploads during its life is the
+// Release returns the upload's share of the window. If it was stored, the recent rate of all uploads is the
 // measure for the window. That rate is a lower bound unless the cluster is saturated, so only an upload that took too
 // long shrinks the window. Release of a nil *Upload does nothing.
 func (u *Upload) Release(stored bool) {
@@ -125,13 +130,17 @@ func (u *Upload) Release(stored bool) {
 		return
 	}
 	q.stored += u.cost
-	during := q.stored - u.before
-	scale := float64(target) / float64(max(q.active.Sub(u.since), time.Millisecond))
-	if scale < 1 { // the rest of its batch is not released yet
-		q.window = min(q.window, int64(scale*float64(min(u.window, during+q.used))))
-	} else {
-		q.window = max(q.window, min(int64(min(scale, maxGrowth)*float64(during)), maxWindow))
+	scale := func(since time.Time) float64 {
+		return float64(target) / float64(max(q.active.Sub(since), time.Millisecond))
 	}
+	own := scale(u.since)
+	if own < 1 { // the rest of its batch is not released yet
+		q.window = min(q.window, int64(own*float64(min(u.window, q.stored-u.before+q.used))))
+		return
+	}
+	// Those ahead of it may have been nearly stored, so its own time justifies only a small step.
+	growth := max(min(own, probeGrowth), min(scale(u.aheadSince), maxGrowth))
+	q.window = max(q.window, min(int64(growth*float64(u.ahead)), maxWindow))
 }
 
 // Queue records that the file's close returns before the upload has ended. Later barriers wait for End.
