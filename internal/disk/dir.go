@@ -32,7 +32,7 @@ type Options struct {
 	Adopt func(Identity) (bool, error)
 
 	// Fault is for tests. It is called with an operation (sync, write, open, read, send, uncache, rename, remove,
-	// check, direct, truncate, punch) and a name, and returns the error that the system call should seem to return.
+	// check, direct, overwrite, punch) and a name, and returns the error that the system call should seem to return.
 	Fault func(op, name string) error
 }
 

@@ -48,18 +48,6 @@ func (f *Dir) WritevAt(file *os.File, bufs [][]byte, off int64) error {
 	return nil
 }
 
-// Truncate sets the size of a file opened with OpenFile.
-func (f *Dir) Truncate(file *os.File, size int64) error {
-	err := f.faulty("truncate", file.Name())
-	if err == nil {
-		err = file.Truncate(size)
-	}
-	if err != nil {
-		return wrap("disk.Truncate", file.Name(), err)
-	}
-	return nil
-}
-
 // Punch frees a range of a file, which then reads as zeros. That is durable after Datasync. If the file system can't
 // do it, the error is errors.ErrUnsupported.
 func (f *Dir) Punch(file *os.File, off, n int64) error {
@@ -90,11 +78,12 @@ func (f *Dir) CanPunch() (bool, error) {
 	return err == nil, err
 }
 
-// Overwrites reports whether the file system changes data in place. A copy-on-write one allocates for every write.
+// Overwrites reports whether the file system changes data in place. A copy-on-write one may free nothing for a hole
+// that is smaller than its extent or record.
 func (f *Dir) Overwrites() bool {
 	const zfs = 0x2fc12fc1
 	var st unix.Statfs_t
-	if unix.Fstatfs(f.fd, &st) != nil {
+	if errors.Is(f.faulty("overwrite", f.Path()), errors.ErrUnsupported) || unix.Fstatfs(f.fd, &st) != nil {
 		return false
 	}
 	switch uint32(st.Type) {

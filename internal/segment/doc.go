@@ -30,7 +30,7 @@
 //	4092  4 CRC32C of the 4092 bytes before
 //
 // Salt and page number keep stored data from passing for a header. An erased record is a hole. No page is used twice,
-// and a segment is appended to only by the process that created it. Zeros may follow the last record.
+// and a segment is appended to only by the process that created it.
 //
 // A sealed segment ends with a hole of one page and a footer of whole pages. The footer has an entry, as in a run, for
 // each record, erased or not, then zeros, and in its last 32 bytes:
@@ -43,9 +43,8 @@
 // # Writing
 //
 // The first waiting put writes the records of all waiting puts with one pwritev(2), by direct I/O if possible, and
-// calls fdatasync(2) once. A write into space that is new or only preallocated makes that sync commit metadata as well.
-// So a small batch that extends the file writes up to 2 MiB of zeros after itself, which the next batches overwrite.
-// After a failed write or sync the segment gets no more records, and those of the batch are punched.
+// calls fdatasync(2) once. After a failed write or sync the segment gets no more records, and those of the batch are
+// punched.
 //
 // # Index, version 1
 //

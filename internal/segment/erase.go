@@ -110,7 +110,7 @@ func (s *Store) punch(g *segment, off, n int64) error {
 	return s.change(g, func(file *os.File) error {
 		err := s.dir.Punch(file, off, n)
 		if errors.Is(err, errors.ErrUnsupported) {
-			return s.dir.WriteAt(file, zeros()[:pageSize], off)
+			return s.dir.WriteAt(file, make([]byte, pageSize), off)
 		}
 		return err
 	})

@@ -303,14 +303,13 @@ func (s *Store) loadSegment(g *segment) (err error) {
 		s.fail(&eggs.Error{Kind: eggs.IO, Err: err})
 	}
 	var entries []entry
-	var result scanned
-	var end int
-	s.unlocked(func() { entries, result, end, err = s.readSegment(g, from) })
+	var incomplete bool
+	s.unlocked(func() { entries, incomplete, err = s.readSegment(g, from) })
 	if err != nil {
 		return err
 	}
 	again := g.rescan
-	if g.rescan = result.incomplete; g.rescan {
+	if g.rescan = incomplete; g.rescan {
 		s.incomplete = true
 		s.report("error", "parts of %s cannot be read; blocks may be missing until the next start", g.name())
 	}
@@ -320,9 +319,6 @@ func (s *Store) loadSegment(g *segment) (err error) {
 		}
 		s.unsaved += int(e.pages)
 	}
-	if result.zeros < end { // written ahead before a crash
-		_ = s.io(func() error { return s.punch(g, offsetOf(result.zeros), offsetOf(end-result.zeros)) })
-	}
 	if g.number >= s.applied.Segment {
 		s.applied = position{g.number, maxPages}
 	}
@@ -330,24 +326,24 @@ func (s *Store) loadSegment(g *segment) (err error) {
 	return nil
 }
 
-// readSegment returns the records of a segment from a page on, and the pages of its file if it was scanned. It is
+// readSegment returns the records of a segment from a page on, and whether unreadable pages may hide more. It is
 // called without mu.
-func (s *Store) readSegment(g *segment, from int) (entries []entry, result scanned, pages int, err error) {
+func (s *Store) readSegment(g *segment, from int) (entries []entry, incomplete bool, err error) {
 	file, err := s.dir.OpenFile(g.name(), os.O_RDONLY)
 	if isDamage(err) {
-		return nil, scanned{incomplete: true}, 0, nil
+		return nil, true, nil
 	}
 	if err != nil {
-		return nil, result, 0, err
+		return nil, false, err
 	}
 	defer file.Close()
 	s.dir.Uncache(file) // after a failed sync, the page cache has what the disk has not
 	c := s.scanner(g, file)
 	if entries, ok := c.footer(from); ok {
-		return entries, result, 0, nil
+		return entries, false, nil
 	}
-	result, err = c.scan(from, func(r found) { entries = append(entries, r.entry) })
-	return entries, result, c.pages, err
+	incomplete, err = c.scan(from, func(r found) { entries = append(entries, r.entry) })
+	return entries, incomplete, err
 }
 
 // adopt adds a record that was found. Of two records of a block, one is punched only if the other one is intact.

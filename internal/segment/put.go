@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,19 +11,8 @@ import (
 	"eggsfs/eggs"
 )
 
-const (
-	// maxBatch is how many records share a write, which takes 1024 buffers at most.
-	maxBatch = 512
-	// zeroAhead is how many pages of zeros follow a batch that extends its segment, at most: 2 MiB.
-	zeroAhead = 512
-	// smallBatch is the size in pages below which committing metadata costs more than writing the bytes twice.
-	smallBatch = 64
-	// zerosShare says which part of the free space zeros may take: many disks may share a small file system.
-	zerosShare = 64
-)
-
-// zeros is page-aligned, as every large allocation is.
-var zeros = sync.OnceValue(func() []byte { return make([]byte, 64*pageSize) })
+// maxBatch is how many records share a write, which takes 1024 buffers at most.
+const maxBatch = 512
 
 // appender is the state of the puts.
 type appender struct {
@@ -39,13 +27,11 @@ type appender struct {
 // tail is the segment that is appended to.
 type tail struct {
 	*segment
-	file       *os.File
-	direct     bool
-	overwrites bool
-	end        int // first page after the records
-	written    int // first page after the zeros
-	entries    []entry
-	bufs       [][]byte
+	file    *os.File
+	direct  bool
+	end     int // first page after the records
+	entries []entry
+	bufs    [][]byte
 }
 
 // Put is a put that has been enqueued.
@@ -60,8 +46,8 @@ type Put struct {
 
 func (p *Put) pages() int { return len(p.record) / pageSize }
 
-// Accepts reports whether the store takes blocks, which requires a file system that can punch holes. It must be asked
-// before each Enqueue, and waits if the index lags behind.
+// Accepts reports whether the store takes blocks, which requires a file system on which a hole frees its space. It must
+// be asked before each Enqueue, and waits if the index lags behind.
 func (s *Store) Accepts() (bool, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,11 +56,17 @@ func (s *Store) Accepts() (bool, error) {
 	}
 	if !s.probed {
 		var can bool
-		if err := s.io(func() (err error) { can, err = s.dir.CanPunch(); return err }); err != nil {
+		err := s.io(func() (err error) {
+			if s.dir.Overwrites() {
+				can, err = s.dir.CanPunch()
+			}
+			return err
+		})
+		if err != nil {
 			return false, err
 		}
 		if !can && !s.probed {
-			s.report("info", "its file system cannot punch holes, so small blocks get a file each")
+			s.report("info", "its file system is copy-on-write or cannot punch holes, so small blocks get a file each")
 		}
 		s.probed, s.canPunch = true, can
 	}
@@ -162,7 +154,7 @@ func (s *Store) makeRoom(pages int) error {
 			_ = s.dir.Remove(t.name())
 			return err
 		}
-		t.direct, t.overwrites = s.dir.Direct(t.file, true), s.dir.Overwrites()
+		t.direct = s.dir.Direct(t.file, true)
 		return nil
 	})
 	if err == nil {
@@ -198,7 +190,7 @@ func (s *Store) commit() int {
 		n, pages = n+1, pages+p.pages()
 	}
 	batch := s.queue[:n:n]
-	err := s.io(func() error { return s.write(t, batch, pages) })
+	err := s.io(func() error { return s.write(t, batch) })
 	t.end += pages
 	var doomed []place
 	for _, p := range batch {
@@ -228,22 +220,14 @@ func (s *Store) commit() int {
 }
 
 // write makes a batch durable at the end of t. It is called without mu.
-func (s *Store) write(t *tail, batch []*Put, pages int) error {
+func (s *Store) write(t *tail, batch []*Put) error {
 	for _, p := range batch {
 		p.header.put(p.record)
-	}
-	end, ahead := t.end+pages, 0
-	if end > t.written && pages < smallBatch && t.overwrites && t.end >= 2*pages {
-		// No more than the segment holds already: a disk with few blocks takes little space.
-		ahead = min(zeroAhead, t.end, s.options.SegmentBytes/pageSize-end, int(s.spare()/zerosShare/pageSize))
 	}
 	write := func() error {
 		bufs := t.bufs[:0]
 		for _, p := range batch {
 			bufs = append(bufs, p.record)
-		}
-		for left := ahead * pageSize; left > 0; left -= len(zeros()) {
-			bufs = append(bufs, zeros()[:min(left, len(zeros()))])
 		}
 		t.bufs = bufs
 		defer clear(bufs)
@@ -257,7 +241,6 @@ func (s *Store) write(t *tail, batch []*Put, pages int) error {
 	if err != nil {
 		return err
 	}
-	t.written = max(t.written, end+ahead)
 	return s.dir.Datasync(t.file)
 }
 
@@ -271,9 +254,6 @@ func (s *Store) retire(seal bool) {
 	if seal && t.live > 0 {
 		_ = s.io(func() error { // a segment without a footer is scanned
 			s.dir.Direct(t.file, false)
-			if err := s.dir.Truncate(t.file, offsetOf(t.end)); err != nil {
-				return err
-			}
 			return s.dir.WriteAt(t.file, makeFooter(t.salt, t.entries), offsetOf(t.end+1))
 		})
 	}

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -22,12 +21,6 @@ const (
 type found struct {
 	entry
 	intact bool // its data are, too
-}
-
-// scanned is what a scan says of the segment as a whole.
-type scanned struct {
-	incomplete bool // records may be hidden by pages that can't be read
-	zeros      int  // from this page on, the file has only zeros and holes
 }
 
 // scanner finds the records of a segment.
@@ -106,22 +99,21 @@ func (c *scanner) fill(page, n int) error {
 	return nil
 }
 
-// scan yields the records from a page on, in no order, without those that may be torn writes. It fails only with errors
-// that say nothing about the disk.
-func (c *scanner) scan(from int, yield func(found)) (result scanned, err error) {
+// scan yields the records from a page on, in no order, without those that may be torn writes. It reports whether pages
+// that can't be read may hide more, and fails only with errors that say nothing about the disk.
+func (c *scanner) scan(from int, yield func(found)) (incomplete bool, err error) {
 	if err := c.measure(); err != nil {
-		return result, err
+		return false, err
 	}
 	var damaged []entry // not known to have been durable
 	unread := false     // one of them could not be read
-	result.zeros = from
 	for page := c.skipHoles(from); page < c.pages; page = c.skipHoles(page) {
 		if c.unreadable >= maxUnreadable {
-			return scanned{incomplete: true, zeros: c.pages}, nil
+			return true, nil
 		}
 		b, err := c.read(page, 1)
 		if err != nil && !disk.Unreadable(err) {
-			return result, err
+			return false, err
 		}
 		var h header
 		ok := false
@@ -129,10 +121,8 @@ func (c *scanner) scan(from int, yield func(found)) (result scanned, err error) 
 			h, ok = parseHeader(b, c.salt, page)
 		}
 		if !ok {
-			result.incomplete = result.incomplete || err != nil
-			if page++; !bytes.Equal(b, zeros()[:pageSize]) {
-				result.zeros = page
-			}
+			incomplete = incomplete || err != nil
+			page++
 			continue
 		}
 		for len(damaged) > 0 && int(damaged[0].page) < h.batch {
@@ -143,17 +133,15 @@ func (c *scanner) scan(from int, yield func(found)) (result scanned, err error) 
 		e := h.entry(c.number)
 		switch b, err = c.read(page, int(e.pages)); {
 		case err != nil && !disk.Unreadable(err):
-			return result, err
+			return false, err
 		case err == nil && dataIntact(b):
 			yield(found{e, true})
 		default:
 			damaged, unread = append(damaged, e), unread || err != nil
 		}
 		page += int(e.pages)
-		result.zeros = page
 	}
-	result.incomplete = result.incomplete || unread
-	return result, nil
+	return incomplete || unread, nil
 }
 
 // footer returns the records from a page on that are not erased, and false if that takes a scan.

@@ -18,7 +18,7 @@ const loadPatience = time.Second
 // Options configure a Store.
 type Options struct {
 	Cache   *Cache
-	Reserve uint64 // bytes of the file system that zeros and large merges leave free
+	Reserve uint64 // bytes of the file system that large merges leave free
 
 	// Failed is called once, at the first I/O error after which the store writes nothing more. Report is called with
 	// events for the operator. Neither may call the store.

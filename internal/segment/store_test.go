@@ -293,25 +293,16 @@ func TestFormatIsFrozen(t *testing.T) {
 	}
 }
 
-// TestCalls: a lone put is one write and one sync, and so are all puts that wait meanwhile. A get is one read. Most
-// puts overwrite zeros, so that their sync commits no metadata.
+// TestCalls: a lone put is one write and one sync, and so are all puts that wait meanwhile. A get is one read.
 func TestCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Options{})
 		r.put(1)
-		extended := 0
-		for n := 100; n < 160; n++ {
-			before := r.active.written
+		for n := 100; n < 102; n++ {
 			r.wantCalls("write sync", func() { require.NoError(t, r.putData(n, content(n, 27))) })
-			if r.active.written > before {
-				extended++
-			}
-		}
-		if r.active.overwrites && extended > 8 {
-			t.Errorf("%d of 60 puts have extended the file", extended)
 		}
 		r.wantCalls("open read", func() { require.NoError(t, r.get(100, 27)) })
-		r.wantCalls("read", func() { require.NoError(t, r.get(150, 27)) })
+		r.wantCalls("read", func() { require.NoError(t, r.get(101, 27)) })
 		r.wantCalls("write sync write sync", func() {
 			release := r.holdNext("sync")
 			for n := 2; n < 12; n++ {
@@ -525,6 +516,15 @@ func TestLimitedFileSystems(t *testing.T) {
 	require.NoError(t, errors.Join(r.Erase(block(2)), r.Erase(block(4))))
 	if r.idle(); len(r.files("segments/*")) > 0 {
 		t.Fatal(r.files("segments/*"))
+	}
+}
+
+// TestCopyOnWrite: a hole frees its space there only with all records of its extent, so the store takes no blocks.
+func TestCopyOnWrite(t *testing.T) {
+	r := newRig(t, Options{})
+	r.failAll("overwrite", "", syscall.EOPNOTSUPP)
+	if accepts, err := r.Accepts(); accepts || err != nil {
+		t.Fatal(accepts, err)
 	}
 }
 
