@@ -58,7 +58,7 @@ func TestCheckFindsRegistrationFaults(t *testing.T) {
 				t.Errorf("%s is not seen as %d: %v", row.what, row.want, faults)
 			}
 		}
-		maps.DeleteFunc(whole, func(k string, _ []byte) bool { return IsRegistrationKey([]byte(k)) })
+		maps.DeleteFunc(whole, func(k string, _ []byte) bool { return SkippedByRestore([]byte(k)) })
 		if faults := Check(whole, x.s.id); len(faults) > 0 {
 			t.Errorf("without registrations: %v", faults)
 		}

@@ -49,7 +49,7 @@
 // again.
 //
 // A block lease has block ids and disks for spans whose content is not known yet (block_lease.go, docs/adr/0036). It
-// ends with its last slot, when its session returns it, or by the collector after two minutes.
+// ends with its last slot, when its session returns it, or by the collector after two minutes. A restore drops it.
 //
 // A snapshot edge is removed only if it is still what the caller says. If that leaves two deletion markers in a row,
 // the later one is removed too.

@@ -37,10 +37,11 @@ func Revive(k, v []byte, now eggs.Time) []byte {
 	return v
 }
 
-// IsRegistrationKey reports whether a key belongs to a registration. A restore leaves those out: their clients belong
-// to the cluster that was backed up.
-func IsRegistrationKey(k []byte) bool {
-	return len(k) > 0 && bytes.IndexByte(registrationTables, k[0]) >= 0
+// SkippedByRestore reports whether a key belongs to a registration or a block lease. Their clients belong to the
+// cluster that was backed up. A slot that is free in the backup may be in a file of a newer one, so the collector must
+// not end its lease: without the lease its blocks are leaked blocks, which only the operator erases.
+func SkippedByRestore(k []byte) bool {
+	return len(k) > 0 && (k[0] == tableBlockLease || bytes.IndexByte(registrationTables, k[0]) >= 0)
 }
 
 var registrationTables = []byte{

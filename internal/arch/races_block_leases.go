@@ -34,4 +34,9 @@ var blockLeaseRaces = []Race{
 		"addLeasedSpan removes the slot from the lease, in the same apply",
 		off("raftshard/block_lease.go", "a.tx.Set(key1(tableBlockLease, v.Lease), l.encode())"),
 	},
+	{
+		"a slot is linked after the backup that is restored", "internal/fsck", "TestRestoreWithBlockLease",
+		"a restore drops block leases",
+		cut("raftshard/revive.go", "k[0] == tableBlockLease ||", "k[0] == tableBlockLease && !OFF ||"),
+	},
 }

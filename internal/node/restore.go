@@ -255,7 +255,7 @@ func (n *Node) seedGroup(
 	now := n.clock()
 	next := func() (k, v []byte, err error) {
 		k, v, err = in.Next()
-		for err == nil && raftshard.IsRegistrationKey(k) {
+		for err == nil && raftshard.SkippedByRestore(k) {
 			k, v, err = in.Next()
 		}
 		if err == nil {
