@@ -23,6 +23,8 @@ const (
 	idleAfter = 5 * time.Second
 	// useFor is how long a lease is used: well within its life, and that of a replaced key's certificates.
 	useFor = 30 * time.Second
+	// retryAfter is how long a series asks for no lease after too few disks were found for one.
+	retryAfter = 30 * time.Second
 	// requestTime bounds a request, and closeTime the wait of Close for all of them.
 	requestTime = 10 * time.Second
 	closeTime   = 2 * time.Second
@@ -60,8 +62,9 @@ type series struct {
 	disks   uint64 // the sum of the usable disks' ids
 	files   int
 	last    time.Time
-	leasing bool     // a request is in flight
-	leases  []*lease // those with slots to give out, oldest first
+	refused time.Time // when too few disks were last found for a lease
+	leasing bool      // a request is in flight
+	leases  []*lease  // those with slots to give out, oldest first
 }
 
 type lease struct {
@@ -113,7 +116,7 @@ func (p *Pool) Take(kind Kind, blockSize uint32, avoid []eggs.DiskID) *Slot {
 	s.files, s.last = s.files+1, now
 	slot := p.take(s)
 	count := min(s.files, wire.MaxLeaseSlots, maxBlocks/kind.Parity.Blocks())
-	if s.files >= FirstAfter && !s.leasing && s.left() <= count/2 {
+	if s.files >= FirstAfter && !s.leasing && s.left() <= count/2 && now.Sub(s.refused) >= retryAfter {
 		s.leasing = true
 		v := &wire.LeaseBlocks{
 			Count: uint32(count), D: uint32(kind.Parity.D), P: uint32(kind.Parity.P), Class: uint32(kind.Class),
@@ -163,7 +166,8 @@ func (p *Pool) take(s *series) *Slot {
 	return slot
 }
 
-// request leases slots for a series. A failure ends the series, so that the next attempt comes some files later.
+// request leases slots for a series. A shortage of disks delays the next attempt by retryAfter. Any other failure ends
+// the series, so that the next attempt comes some files later.
 func (p *Pool) request(s *series, v *wire.LeaseBlocks) {
 	l := &lease{series: s, requested: time.Now(), slots: int(v.Count)}
 	reply, err := p.commit(s.kind.Shard, &wire.Verb{Verb: &wire.Verb_LeaseBlocks{LeaseBlocks: v}})
@@ -174,6 +178,9 @@ func (p *Pool) request(s *series, v *wire.LeaseBlocks) {
 	defer p.mu.Unlock()
 	s.leasing = false
 	switch {
+	case eggs.KindOf(err) == eggs.NoSpace:
+		p.cfg.Logger.Debug("too few disks for a block lease", "shard", s.kind.Shard, "err", err)
+		s.refused = time.Now()
 	case len(l.certs) != l.slots*s.kind.Parity.Blocks():
 		p.cfg.Logger.Debug("no blocks were leased", "shard", s.kind.Shard, "err", err)
 		p.end(s)

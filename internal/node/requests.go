@@ -88,7 +88,8 @@ func (r *requests) count(ctx context.Context, method int, took time.Duration, re
 			return
 		}
 		kind = eggs.Kind(refusal.Kind)
-		if kind == eggs.NoSpace && refusal.Op != noDataSpace && methods[method].name == "initiate_span" {
+		name := methods[method].name
+		if kind == eggs.NoSpace && refusal.Op != noDataSpace && (name == "initiate_span" || name == "lease_blocks") {
 			return // too few disks have space for the span, and the client makes a narrower one
 		}
 	} else if err == nil {

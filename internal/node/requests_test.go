@@ -13,13 +13,14 @@ import (
 // and write narrower ones. That once raised the alert that requests fail, with no request that had failed for a program.
 func TestNarrowSpansAreNoFailure(t *testing.T) {
 	for op, failed := range map[string]uint64{"node.Choose": 0, noDataSpace: 1} {
-		var r requests
-		method := methodOf(&wire.ShardRequest{Verbs: []*wire.Verb{
-			{Verb: &wire.Verb_InitiateSpan{InitiateSpan: &wire.InitiateSpan{}}},
-		}})
-		r.count(t.Context(), method, time.Second, &wire.ShardReply{Error: wire.ErrorOf(eggs.E(op, eggs.NoSpace, ""))}, nil)
-		if got := r.failed[method].Load(); got != failed {
-			t.Errorf("%s: %d failures", op, got)
+		for _, verb := range []*wire.Verb{{Verb: &wire.Verb_InitiateSpan{}}, {Verb: &wire.Verb_LeaseBlocks{}}} {
+			var r requests
+			method := methodOf(&wire.ShardRequest{Verbs: []*wire.Verb{verb}})
+			reply := &wire.ShardReply{Error: wire.ErrorOf(eggs.E(op, eggs.NoSpace, ""))}
+			r.count(t.Context(), method, time.Second, reply, nil)
+			if got := r.failed[method].Load(); got != failed {
+				t.Errorf("%s refuses %s: %d failures", op, methods[method].name, got)
+			}
 		}
 	}
 }
