@@ -15,6 +15,10 @@ import (
 // It is several times as long as clients use one. Until then it holds the shard's mark down.
 const BlockLeaseLife eggs.Time = 120 * 1e9
 
+// endedLeaseSize is the nominal size of the span and the blocks of an ended lease; an erase ignores it. It is above the
+// size up to which collectors take a file for an inline one, and batch its removal with that of others.
+const endedLeaseSize = 64 << 10
+
 // blockLease has block ids and disks for spans that are not known yet. It is stored as
 //
 //	session(8) deadline(8) first(8) free(4) d(1) p(1), and the disk(8) of each block of each slot
@@ -213,10 +217,10 @@ func (a blockLeaser) endBlockLease(v *wire.EndBlockLease) (*wire.Result, error) 
 	case l.session == a.req.Session && !a.listed(a.entry.Denied):
 		l.free &^= v.Unsent
 	}
-	s := &span{SpanRecord: &SpanRecord{Size: eggs.CellAlign}}
+	s := &span{SpanRecord: &SpanRecord{Size: endedLeaseSize}}
 	for slot := range l.freeSlots() {
 		s.locations = append(s.locations, &wire.Location{
-			D: uint32(l.d), P: uint32(l.p), Stripes: 1, CellSize: eggs.CellAlign, StripeCrcs: []uint32{0},
+			D: uint32(l.d), P: uint32(l.p), Stripes: 1, CellSize: endedLeaseSize, StripeCrcs: []uint32{0},
 			Blocks: l.blocks(a.m.shard, slot),
 		})
 	}
