@@ -54,7 +54,8 @@ func (g *Group) addWaiter(w waiter) bool {
 // state.
 func (g *Group) ViewAt(ctx context.Context, index uint64) (statestore.View, error) {
 	const op = "raftgroup.Group.ViewAt"
-	g.announceCommit() // followers may have the entry without knowing that it is committed
+	// Followers may have the entry without knowing that it is committed. Before the wait it may not exist yet.
+	defer g.announceCommit()
 	w := waiter{index: index, ready: make(chan struct{}), view: make(chan statestore.View, 1)}
 	if !g.addWaiter(w) {
 		return g.Local(), nil

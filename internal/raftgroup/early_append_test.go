@@ -1,7 +1,9 @@
 package raftgroup
 
 import (
+	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -167,4 +169,33 @@ func TestLazyCommit(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestViewAtOfQuietGroup: followers get the state after an entry that is proposed while all replicas wait for it, even
+// if too few entries follow to fill a batch.
+func TestViewAtOfQuietGroup(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timers.Commit = time.Hour })
+		require.NoError(t, c.put(0, "a=1", time.Minute))
+		time.Sleep(5 * time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		index := c.leader(0).host.Group(0).raft.LastIndex() + 2
+		var all sync.WaitGroup
+		for _, x := range c.nodes {
+			all.Go(func() {
+				v, err := x.host.Group(0).ViewAt(ctx, index)
+				if err != nil {
+					t.Errorf("node %s: %v", x.id, err)
+					return
+				}
+				v.Close()
+			})
+		}
+		time.Sleep(time.Second)
+		for range 3 {
+			require.NoError(t, c.put(0, "a=2", time.Minute))
+		}
+		all.Wait()
+	})
 }
