@@ -26,10 +26,12 @@ import (
 //	               key with a role, and the host names of nodes
 //	8  2026-12-26  clients register in the directories in which they write or lock, and shards keep their delegations,
 //	               reserved names and locks: see package raftshard (since da9ecaf)
-//	9  2026-12-26  small files: disks keep small blocks in segments, see package blockd. The coordinator runs a
-//	               transaction within one shard as one step: see package cdc. Shards lease blocks, which disks write
-//	               with open certificates: see package raftshard. Shards return spans with lookups and with those of
-//	               other files: see package fileread. One reply has links of several directories: see lease.OfLink
+//	9  2026-12-26  small files (since 647fda1b). Disks keep small blocks in segments, and have identity format 2 then:
+//	               see packages blockd, segment and disk. The coordinator runs a transaction within one shard as one
+//	               step, whose verbs may refer to the edge that an earlier one locked: see packages cdc and raftshard.
+//	               Shards lease blocks, which disks write with open certificates, and the collector ends expired
+//	               leases: see packages raftshard, blocklease and gc. Shards return spans with lookups and with those
+//	               of other files: see package fileread. One reply has links of several directories: see lease.OfLink
 //
 // A change that raises it adds a line, and follows these rules:
 //

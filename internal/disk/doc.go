@@ -28,6 +28,8 @@
 //	made     RFC 3339
 //	crc      8 hexadecimal digits: CRC32C of all that is before this line
 //
+// Format 2 exists since commit b6b7c7bd, and is written from cluster version 9 on.
+//
 // # Crash safety
 //
 // A file is written under tmp/, its data synced, renamed to its name, and the

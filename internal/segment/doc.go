@@ -11,6 +11,8 @@
 // Nothing is created before the first put. The disk's identity then becomes format 2 first, because binaries that know
 // only format 1 would prove the erasure of blocks that they can't see.
 //
+// Version 1 of segments and of the index exists since commit 548fe7aa, and is written from cluster version 9 on.
+//
 // # Segment, version 1
 //
 // Numbers are little-endian, and a page has 4096 bytes. A segment has no header: it is a sequence of records from page
