@@ -53,6 +53,7 @@ func TestEvictionAfterRecall(t *testing.T) {
 		b.link(eggs.Locked, &wire.LinkFile{Name: "n", IfAbsent: true})
 		a.update(eggs.Other, &wire.Register{Delegation: wire.Register_RETURN})
 		a.stayAlive(time.Minute)
+		time.Sleep(time.Second / 2) // a tick that read the state before WANT would take the next recall for answered
 		again := a.update(eggs.Other, &wire.Register{Delegation: wire.Register_WANT})
 		if st := a.heartbeat(); st.Recall != 0 || !again.Delegated {
 			t.Fatal("the answer has not ended the recall", st)
