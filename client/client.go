@@ -255,6 +255,14 @@ var _ Syncer = (*Client)(nil)
 // them was lost, it fails once with Kind IO.
 func (c *Client) Sync(ctx context.Context) error { return c.meta.sync(ctx) }
 
+// Flush is Sync for a caller that may be unable to pass the error on: ErrUnreportedLoss lasts until the next Sync.
+func (c *Client) Flush(ctx context.Context) error {
+	if b := c.behind(); b != nil {
+		return b.awaitAll(ctx, false)
+	}
+	return nil
+}
+
 // Pending returns how many changes have returned but are not committed yet.
 func (c *Client) Pending() int { return c.meta.pendingCount() }
 

@@ -142,7 +142,8 @@ func (p *blockPuts) stalled() {
 		avoid = append(avoid, diskOf(p.certs[i]))
 	}
 	late := time.Since(p.due) > minStall/4
-	if late || p.u.usableDisks(avoid) < len(p.certs) || p.u.pending == nil && !b.MayRelocate() {
+	tooFew := p.u.usableDisks(avoid) < len(p.certs) && !p.u.narrowsAround(avoid)
+	if late || tooFew || p.u.pending == nil && !b.MayRelocate() {
 		p.due = time.Now().Add(p.u.stallAfter())
 		p.timer.Reset(p.u.stallAfter())
 		return

@@ -156,8 +156,8 @@ func (u *spanUpload) transfer(ctx context.Context) error {
 }
 
 // initiate requests disks for the span. failed are those on which it has failed. If there are too few disks for the
-// policy, it waits as long as a restart takes, and then uses a narrower layout. The busy disks are avoided only if
-// enough others remain.
+// policy, it waits as long as a restart takes, unless it is pending, and then uses a narrower layout. The busy disks
+// are avoided only if enough others remain.
 func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, replace bool) (
 	[]*wire.Certificate, error,
 ) {
@@ -169,9 +169,10 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 	for try := 0; ; try++ {
 		all := c.blocks.Unwritable()
 		own := slices.DeleteFunc(slices.Clone(failed), func(d eggs.DiskID) bool { return !slices.Contains(all, d) })
+		hurried := try < 2 && len(busy) == 0 && u.narrowsAround(all)
 		all = append(all, busy...)
 		avoid := own
-		if try%2 == 0 { // disks on which other spans failed are avoided, too, unless that leaves too few
+		if try%2 == 0 || hurried { // disks on which other spans failed are avoided, too, unless that leaves too few
 			avoid = all
 		}
 		var attach []*spanUpload
@@ -187,8 +188,8 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 		switch {
 		case eggs.KindOf(err) != eggs.NoSpace:
 			return nil, err
-		case try%2 == 0 && len(all) > len(own):
-		case !wide || u.shortageLasts(ctx):
+		case try%2 == 0 && len(all) > len(own) && !hurried:
+		case !wide || u.pending != nil || u.shortageLasts(ctx):
 			if ok, nerr := u.narrow(own); nerr != nil {
 				return nil, nerr
 			} else if ok {

@@ -38,6 +38,7 @@ const (
 type writeBehind struct {
 	*leased
 	uploads     *backlog.Uploads
+	links       backlog.Links
 	buffers     *backlog.Buffers
 	uploadSlots chan struct{} // holds a token for each file whose blocks are being written
 
@@ -78,7 +79,8 @@ type pendingOp struct {
 
 	upload  *backlog.Upload // of the file that it creates; nil: the content is inline, or stored already
 	span    *spanUpload     // set with upload
-	barrier backlog.Barrier // the earlier uploads, if it removes or replaces a file
+	barrier backlog.Barrier // the earlier links, if it removes or replaces a file
+	link    *backlog.Link   // of the file that it creates; nil: barriers ignore it
 
 	done    chan struct{}
 	overdue chan struct{} // closed when it is not committed after overdueAfter
@@ -87,6 +89,8 @@ type pendingOp struct {
 }
 
 func (op *pendingOp) isUnlink() bool { return op.removed != 0 }
+
+func (op *pendingOp) group() eggs.GroupID { return op.dir.Shard().Group() }
 
 func newWriteBehind(below *leased) *writeBehind {
 	b := &writeBehind{
@@ -129,7 +133,7 @@ func queried(q *wire.ShardQuery) []uint64 {
 func (b *writeBehind) commit(ctx context.Context, ch shardChange) (*wire.ShardReply, error) {
 	if op := ch.pending; op == nil {
 		if name, ok := lease.Displaced(ch.verbs); ok {
-			if err := b.awaitUploads(ctx, name); err != nil {
+			if err := b.awaitLinks(ctx, name, ch.verbs[0].GetUnlink() != nil); err != nil {
 				return nil, err
 			}
 		}
@@ -144,7 +148,7 @@ func (b *writeBehind) commit(ctx context.Context, ch shardChange) (*wire.ShardRe
 
 func (b *writeBehind) transact(ctx context.Context, r *wire.CdcRequest) (reply *wire.CdcReply, err error) {
 	if move := r.GetRenameFile(); move != nil && !move.NoReplace {
-		if err := b.awaitUploads(ctx, lease.Touch{Inode: move.ToDir, Name: move.To}); err != nil {
+		if err := b.awaitLinks(ctx, lease.Touch{Inode: move.ToDir, Name: move.To}, false); err != nil {
 			return nil, err
 		}
 	}
@@ -247,7 +251,7 @@ func (b *writeBehind) awaitCommit(ctx context.Context, g eggs.GroupID) bool {
 	b.mu.Lock()
 	found := false
 	for op := range b.all {
-		found = found || op.dir.Shard().Group() == g
+		found = found || op.group() == g
 	}
 	finished := b.finished
 	b.mu.Unlock()
@@ -339,13 +343,16 @@ func (b *writeBehind) flush(list []*pendingOp) {
 		return
 	}
 	listed := make(map[*pendingOp]bool, len(list))
+	whole := map[eggs.GroupID]bool{} // a barrier waits for links in any directory of its group
 	for _, op := range list {
-		listed[op] = true
+		if listed[op] = true; !op.barrier.Passed() {
+			whole[op.group()] = true
+		}
 	}
 	var now, later []*pendingOp
 	b.mu.Lock()
 	for _, op := range b.next {
-		if listed[op] {
+		if listed[op] || whole[op.group()] {
 			now = append(now, op)
 		} else {
 			later = append(later, op)
@@ -398,14 +405,19 @@ func (b *writeBehind) hurry() {
 	}
 }
 
-func (b *writeBehind) sync(ctx context.Context) error {
+func (b *writeBehind) sync(ctx context.Context) error { return b.awaitAll(ctx, true) }
+
+// awaitAll waits for the pending operations, and reports a loss once. With resume, files may be removed again.
+func (b *writeBehind) awaitAll(ctx context.Context, resume bool) error {
 	if err := b.wait(ctx, b.affecting(nil)); err != nil {
 		return fail("Sync", 0, "", fmt.Errorf("%w: %s", err, describeChanges(b.affecting(nil))))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err := b.uploads.TakeFailure(); err != nil && len(b.lost) == 0 { // its operation has not ended yet
-		b.lost[0] = err
+	if resume {
+		if err := b.links.TakeFailure(); err != nil && len(b.lost) == 0 { // Flush has reported it
+			b.lost[0] = err
+		}
 	}
 	for id, err := range b.lost {
 		n := len(b.lost)

@@ -104,6 +104,7 @@ func (b *writeBehind) send(batch []*pendingOp) {
 			for _, e := range op.after {
 				<-e.done
 			}
+			_, _ = op.barrier.Wait(nil) // without a slot, which those links may need; run gets the outcome
 			free <- struct{}{}
 			defer func() { <-free }()
 			b.mu.Lock()
@@ -149,6 +150,7 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	op.link.End(err)
 	if err != nil {
 		for _, id := range []eggs.InodeID{op.dir, op.file} {
 			if id != 0 && b.lost[id] == nil && len(b.lost) < maxPendingOps {

@@ -83,7 +83,12 @@ func (b *writeBehind) join(batch []*pendingOp) {
 	defer cancel()
 	var ready []*pendingOp
 	for _, op := range batch {
-		_, _ = op.awaitContent(ctx.Done())
+		if op.upload != nil {
+			select {
+			case <-op.upload.Ended():
+			case <-ctx.Done():
+			}
+		}
 	}
 	b.mu.Lock()
 	for _, op := range batch {

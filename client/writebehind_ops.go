@@ -88,12 +88,19 @@ func (b *writeBehind) mayDefer(w *writer) bool {
 }
 
 // mayDisplace reports whether a change that removes or replaces a file may be deferred, and sets what it must wait for.
-// old is that file, or 0.
-func (b *writeBehind) mayDisplace(old eggs.InodeID, barrier *backlog.Barrier) bool {
+// old is that file in dir, or 0. For unlinked see backlog.Links.Barrier.
+func (b *writeBehind) mayDisplace(dir, old eggs.InodeID, unlinked int64, barrier *backlog.Barrier) bool {
 	if old != 0 {
-		*barrier = b.uploads.Barrier()
+		*barrier = b.links.Barrier(unlinked)
 	}
-	return !barrier.Blocked()
+	return !barrier.Blocked(dir.Shard().Group())
+}
+
+func sizeOrAny(a *Attr) int64 {
+	if a == nil {
+		return backlog.AnySize
+	}
+	return a.Size
 }
 
 // tryLink defers a link if it can. It then calls queued, with b.mu held.
@@ -111,7 +118,7 @@ func (b *writeBehind) tryLink(ctx context.Context, w *writer, queued func(*pendi
 		return h.cache.ApplyLocally(uint64(w.dir), []string{w.name}, func(now []lease.Entry[Attr], dir Attr) *plan {
 			replaced = eggs.InodeID(now[0].Target)
 			taken := replaced.IsDir() || replaced.Kind() == eggs.KindSymlink
-			if dir.Removed || taken || replaced != 0 && exclusive || !b.mayDisplace(replaced, &barrier) {
+			if dir.Removed || taken || replaced != 0 && exclusive || !b.mayDisplace(w.dir, replaced, 0, &barrier) {
 				return nil
 			}
 			a := w.deferLink(replaced)
@@ -128,7 +135,13 @@ func (b *writeBehind) tryLink(ctx context.Context, w *writer, queued func(*pendi
 		what: "create " + w.name, dir: w.dir, file: w.id, w: w, local: local, bytes: w.spans.fill, run: w.commitLink,
 		barrier: barrier,
 	}
-	queued(op)
+	if queued(op); w.spans.size() > 0 {
+		inline := int64(w.spans.fill)
+		if w.spans.start > 0 {
+			inline = 0
+		}
+		op.link = b.links.Queue(op.group(), inline)
+	}
 	b.add(op, lease.Touch{Inode: uint64(w.dir), Name: w.name}, lease.Touch{Inode: uint64(w.id)})
 	return replaced, true, nil
 }
@@ -147,7 +160,7 @@ func (w *writer) deferLink(replaces eggs.InodeID) Attr {
 
 // commitLink commits a deferred link.
 func (w *writer) commitLink(ctx context.Context, op *pendingOp) error {
-	stored, err := op.awaitContent(nil)
+	stored, err := op.awaitContent()
 	w.wmu.Lock()
 	defer w.wmu.Unlock()
 	if err != nil {
@@ -185,7 +198,7 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 			if d.Removed || file == 0 || file.IsDir() || target != 0 && target != file {
 				return nil // the shard returns the error
 			}
-			if !b.mayDisplace(file, &barrier) {
+			if !b.mayDisplace(dir, file, sizeOrAny(now[0].Attr), &barrier) {
 				return nil
 			}
 			now[0] = lease.Entry[Attr]{Name: name, Hash: now[0].Hash}
@@ -209,7 +222,7 @@ func (b *writeBehind) unlink(ctx context.Context, dir eggs.InodeID, name string,
 // verb returns a pendingOp.run that commits one verb.
 func (b *writeBehind) verb(to eggs.InodeID, v *wire.Verb) func(context.Context, *pendingOp) error {
 	return func(ctx context.Context, op *pendingOp) error {
-		if _, err := op.awaitContent(nil); err != nil {
+		if _, err := op.awaitContent(); err != nil {
 			return err
 		}
 		_, err := b.c.commit(ctx, shardChange{shard: to.Shard(), pending: op}, v)
@@ -228,7 +241,8 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 	local, err := b.applyLocally(ctx, dir, func(h *holder) (*lease.LocalChange[Attr], lease.State) {
 		return h.cache.ApplyLocally(uint64(dir), []string{from, to}, func(now []lease.Entry[Attr], d Attr) *plan {
 			file, replaced = eggs.InodeID(now[0].Target), eggs.InodeID(now[1].Target)
-			if d.Removed || file == 0 || file.IsDir() || replaced.IsDir() || !b.mayDisplace(replaced, &barrier) {
+			isFile := file != 0 && !file.IsDir()
+			if d.Removed || !isFile || replaced.IsDir() || !b.mayDisplace(dir, replaced, 0, &barrier) {
 				return nil
 			}
 			moved := now[0]

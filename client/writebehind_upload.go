@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -56,6 +57,12 @@ func (b *writeBehind) deferUpload(ctx context.Context, w *writer) (replaced eggs
 	if b == nil || s.start > 0 || s.inline(s.fill) || size > backlog.MaxFile || !b.mayDefer(w) {
 		return 0, false, nil
 	}
+	w.mu.Lock()
+	constructed := w.cookie != nil
+	w.mu.Unlock()
+	if constructed { // initiateJoined constructs each of its files
+		return 0, false, nil
+	}
 	data, class, cluster := s.buf.Bytes[:size], s.class(size), b.c.rpc.Map()
 	l, err := erasure.Plan(size, class.Parity, s.cell())
 	if err != nil || size >= minHole && blockio.OnlyZeros(nil, [][]byte{data}) ||
@@ -82,7 +89,6 @@ func (b *writeBehind) deferUpload(ctx context.Context, w *writer) (replaced eggs
 		w.mu.Lock()
 		s.buf, s.start, s.fill, w.pinned = nil, size, 0, true
 		w.mu.Unlock()
-		admitted.Queue()
 		b.unstarted, b.uploading[w.id] = append(b.unstarted, op), op.span
 	})
 	if !deferred {
@@ -159,10 +165,20 @@ func (u *spanUpload) takeGranted() (certs []*wire.Certificate, replace bool) {
 	}
 	avoid := u.w.c.blocks.Unwritable()
 	failed := func(c *wire.Certificate) bool { return slices.Contains(avoid, diskOf(c)) }
-	if slices.ContainsFunc(certs, failed) && u.usableDisks(avoid) >= len(certs) {
+	if slices.ContainsFunc(certs, failed) && (u.usableDisks(avoid) >= len(certs) || u.narrowsAround(avoid)) {
 		return nil, true
 	}
 	return certs, false
+}
+
+// narrowsAround reports whether the span is written narrower rather than wait for some disks, because a recall may be
+// waiting for it. Repair widens it later.
+func (u *spanUpload) narrowsAround(avoid []eggs.DiskID) (ok bool) {
+	if u.pending == nil {
+		return false
+	}
+	_, ok = u.class.Parity.Fit(u.usableDisks(avoid))
+	return ok
 }
 
 // hard reports whether the upload waits for the end of an outage. A pending one has no caller who could retry.
@@ -194,36 +210,39 @@ func (b *writeBehind) cachePending(id eggs.InodeID) {
 	}
 }
 
-// awaitContent waits for the operation's own upload, and for the earlier ones if it removes or replaces a file. stored
-// is false if its own has failed.
-func (op *pendingOp) awaitContent(stop <-chan struct{}) (stored bool, err error) {
+// awaitContent waits for the operation's own upload, and for the earlier links if it removes or replaces a file. stored
+// is false if its upload has failed.
+func (op *pendingOp) awaitContent() (stored bool, err error) {
 	if op.upload != nil {
-		select {
-		case <-op.upload.Ended():
-		case <-stop:
-			return false, eggs.Timeout
-		}
-		if err := op.upload.Err(); err != nil {
-			return false, err
+		if <-op.upload.Ended(); op.upload.Err() != nil {
+			return false, op.upload.Err()
 		}
 	}
-	ok, failed := op.barrier.Wait(stop)
-	if !ok {
-		return true, eggs.Timeout
-	}
+	_, failed := op.barrier.Wait(nil)
 	return true, keptAfter(failed)
 }
 
-// awaitUploads precedes a synchronous change that removes or replaces the file of a name, if there is one.
-func (b *writeBehind) awaitUploads(ctx context.Context, name lease.Touch) error {
-	barrier := b.uploads.Barrier()
+// awaitLinks precedes a synchronous change that removes or replaces the file of a name, if there is one.
+func (b *writeBehind) awaitLinks(ctx context.Context, name lease.Touch, unlinks bool) error {
+	var size int64
+	if unlinks {
+		size = backlog.AnySize
+	}
+	barrier := b.links.Barrier(size)
 	if barrier.Passed() {
 		return nil
 	}
-	if _, err := b.lookupName(ctx, eggs.InodeID(name.Inode), name.Name); err != nil {
+	e, err := b.lookupName(ctx, eggs.InodeID(name.Inode), name.Name)
+	if err != nil {
 		return ignoreNotExist(err)
 	}
+	if unlinks {
+		if barrier = b.links.Barrier(sizeOrAny(e.Attr)); barrier.Passed() {
+			return nil
+		}
+	}
 	b.startUploads()
+	b.hurry()
 	ctx, cancel := b.c.limit(ctx)
 	defer cancel()
 	ok, failed := barrier.Wait(ctx.Done())
@@ -233,12 +252,16 @@ func (b *writeBehind) awaitUploads(ctx context.Context, name lease.Touch) error 
 	return keptAfter(failed)
 }
 
-// keptAfter is the error of a removal or replacement that follows a failed upload, or nil. It hides the cause's Kind,
+// ErrUnreportedLoss is wrapped by the error, of Kind IO, of a call that would remove or replace a file after
+// Config.WriteBehind has lost another one. The call has had no effect, and may be repeated after Sync.
+var ErrUnreportedLoss = errors.New(
+	"no file is removed or replaced until fsync(2) or `eggs sync` has reported this loss")
+
+// keptAfter is the error of a removal or replacement that follows a lost file, or nil. It hides the cause's Kind,
 // on which callers would act.
 func keptAfter(failed error) error {
 	if failed == nil {
 		return nil
 	}
-	return eggs.E("", eggs.IO, "no file is removed or replaced until fsync(2) or `eggs sync` has reported this loss: "+
-		failed.Error())
+	return &eggs.Error{Kind: eggs.IO, Err: fmt.Errorf("%w: %s", ErrUnreportedLoss, failed.Error())}
 }

@@ -23,8 +23,13 @@ var blockFile = content(20_000)
 
 // withUploads runs f with a client that has stored one file of blocks, and so has its lease and ids.
 func withUploads(t *testing.T, timeout time.Duration, f func(x *writeBehindTest)) {
+	withDisks(t, 3, timeout, f)
+}
+
+// withDisks is withUploads with so many disks in each of the three nodes.
+func withDisks(t *testing.T, disks int, timeout time.Duration, f func(x *writeBehindTest)) {
 	bubble.Run(t, func(t *testing.T) {
-		w := memcluster.New(t, memcluster.Config{Disks: 3, Network: inMemory(t)})
+		w := memcluster.New(t, memcluster.Config{Disks: disks, Network: inMemory(t)})
 		x := &writeBehindTest{T: t, w: w, other: w.ClientWith(client.Options{Lease: true})}
 		x.wb = w.ClientWith(client.Options{WriteBehind: true, Timeout: timeout})
 		x.dir = mkdir(t, x.wb, eggs.Root, "dir")
@@ -275,20 +280,119 @@ func TestRecallWithHungDisk(t *testing.T) {
 	})
 }
 
+// TestRecallWithoutSpareDisk: each pending span needs all disks, and one hangs or its node dies. The spans become
+// narrower, so another client still sees all files at its first request.
+func TestRecallWithoutSpareDisk(t *testing.T) {
+	for disks, data := range map[int][]byte{1: blockFile, 2: content(1 << 20)} {
+		for what, fault := range map[string]func(x *writeBehindTest){
+			"hung disk": func(x *writeBehindTest) { x.w.Disks()[0].Stall(true) },
+			"dead node": func(x *writeBehindTest) {
+				x.w.Nodes[(x.w.Leader(x.dir.Shard().Group())+1)%len(x.w.Nodes)].Stop()
+			},
+		} {
+			t.Run(fmt.Sprint(disks, "/", what), func(t *testing.T) {
+				withDisks(t, disks, time.Minute, func(x *writeBehindTest) {
+					x.openWindow()
+					put(x.T, x.wb, x.dir, "a", data)
+					put(x.T, x.wb, x.dir, "b", data)
+					x.ok(x.count(2, x.wb.Pending(), nil))
+					fault(x)
+					inTime := within(x.T, 2*lease.Trust)
+					list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 1000, true)
+					x.ok(x.count(3, len(list), err))
+					inTime()
+					x.w.Disks()[0].Stall(false)
+					e, err := x.other.Lookup(bg, x.dir, "b")
+					x.ok(err)
+					wantContent(x.T, x.other, e.Target, data)
+				})
+			})
+		}
+	}
+}
+
+// TestRemovalWaitsForLink: the shard of a copy is down, before or after its blocks are written. The removal of the
+// original in another shard neither returns nor takes effect until the copy has its name.
+func TestRemovalWaitsForLink(t *testing.T) {
+	for what, data := range map[string][]byte{"blocks": blockFile, "inline": []byte("data")} {
+		for _, leased := range []bool{true, false} {
+			t.Run(fmt.Sprint(what, "/", leased), func(t *testing.T) {
+				withUploads(t, time.Hour, func(x *writeBehindTest) {
+					source := x.dir
+					for i := 0; source.Shard() == x.dir.Shard(); i++ {
+						source = mkdir(x.T, x.other, eggs.Root, fmt.Sprint("source", i))
+					}
+					time.Sleep(time.Minute)
+					put(x.T, x.wb, source, "original", data)
+					x.ok(x.wb.Sync(bg))
+					if !leased {
+						_, err := x.other.Stat(bg, source)
+						x.ok(err)
+					}
+					x.eachDisk(func(d *memcluster.Disk) { d.Slow(2 * client.BatchDelay) })
+					put(x.T, x.wb, x.dir, "copy", data)
+					if x.ok(x.count(1, x.wb.Pending(), nil)); what == "blocks" {
+						time.Sleep(2 * client.BatchDelay) // they are being written
+					}
+					g := x.dir.Shard().Group()
+					leader := x.w.Leader(g)
+					x.w.Lead(g, memcluster.Nobody)
+					removed := make(chan error, 1)
+					go func() { removed <- x.wb.Unlink(bg, source, "original", 0) }()
+					time.Sleep(5 * time.Second)
+					if _, err := x.other.Lookup(bg, source, "original"); err != nil || len(removed) > 0 {
+						x.Errorf("the original: %v; Unlink has returned: %v", err, len(removed) > 0)
+					}
+					x.w.Lead(g, leader)
+					x.ok(<-removed)
+					x.ok(x.wb.Sync(bg))
+				})
+			})
+		}
+	}
+}
+
+// TestRecallSendsAwaitedLinks: a recall of the original's directory does not wait for the batch of the copy. More
+// unlinks than may be in flight don't keep the link from being sent.
+func TestRecallSendsAwaitedLinks(t *testing.T) {
+	withUploads(t, time.Minute, func(x *writeBehindTest) {
+		source := mkdir(x.T, x.wb, eggs.Root, "source")
+		if source.Shard() != x.dir.Shard() {
+			x.Fatal("the directories are in two shards")
+		}
+		const files = 300
+		for i := range files {
+			put(x.T, x.wb, source, fmt.Sprint(i), nil)
+		}
+		x.ok(x.wb.Sync(bg))
+		x.upload("copy")
+		for i := range files {
+			x.ok(x.wb.Unlink(bg, source, fmt.Sprint(i), 0))
+		}
+		x.ok(x.count(files+1, x.wb.Pending(), nil))
+		inTime := within(x.T, client.BatchDelay/2)
+		x.wantUploaded(source, 0)
+		inTime()
+		x.wantUploaded(x.dir, 2)
+	})
+}
+
 // TestRecallWithSlowDisks: a program writes faster than the disks. It is slowed to their rate, so that another client
 // sees every file that was closed.
 func TestRecallWithSlowDisks(t *testing.T) {
 	withUploads(t, time.Minute, func(x *writeBehindTest) {
 		x.eachDisk(func(d *memcluster.Disk) { d.Slow(200 * time.Millisecond) })
 		const files = 200
-		concurrent := within(x.T, files*200*time.Millisecond/4)
+		// The window starts at 8 files and settles at 15 or more. The order of goroutines decides whether those form one
+		// batch or two, so at worst half of them are written at a time.
+		concurrent := within(x.T, files*200*time.Millisecond/6)
 		for i := range files {
 			x.upload(fmt.Sprint(i))
 		}
 		list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 1000, true)
 		x.ok(x.count(files+1, len(list), err))
 		concurrent()
-		x.ok(x.wb.Sync(bg)) // not wantDeferred: a close may wait while the window adapts
+		x.wantDeferred(files + 1)
 	})
 }
 

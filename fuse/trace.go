@@ -27,6 +27,8 @@ func (t traced) done(op string, id eggs.InodeID, name string, start time.Time, e
 	t.log.Debug(op, args...)
 }
 
+func (t traced) Flush(ctx context.Context) error { return vfs.Flush(ctx, t.Backend) }
+
 func (t traced) Lookup(ctx context.Context, dir eggs.InodeID, name string) (e client.Entry, err error) {
 	defer t.done("lookup", dir, name, time.Now(), &err)
 	return t.Backend.Lookup(ctx, dir, name)

@@ -20,7 +20,7 @@ var uploadRaces = []Race{
 	{
 		"removal between the failure of an upload and its report", "client", "TestRemovalAfterFailedUpload",
 		"End keeps the failure until Sync takes it",
-		cut("internal/backlog/uploads.go", "q.failed == nil {", "q.failed == nil && !OFF {"),
+		cut("internal/backlog/links.go", "case q.failed == nil:", "case q.failed == nil && !OFF:"),
 	},
 	{
 		"recall while more uploads are pending than the cluster stores in time", "client", "TestRecallWithSlowDisks",
@@ -31,6 +31,31 @@ var uploadRaces = []Race{
 		"recall while a disk hangs", "client", "TestRecallWithHungDisk",
 		"a pending span is relocated after pendingStall",
 		cut("client/writebehind_upload.go", "if u.pending != nil {", "if u.pending != nil && !OFF {"),
+	},
+	{
+		"recall while a disk hangs and there is no spare", "client", "TestRecallWithoutSpareDisk",
+		"a pending span is narrowed at once",
+		cut("client/writebehind_upload.go", "if u.pending == nil {", "if u.pending == nil || OFF {"),
+	},
+	{
+		"crash between the removal of a file and the link of its copy", "client", "TestRemovalWaitsForLink",
+		"barriers wait for the links of earlier files",
+		cut("client/writebehind_ops.go", "w.spans.size() > 0 {", "w.spans.size() > 0 && !OFF {"),
+	},
+	{
+		"recall of a removal while another shard is down", "client", "TestRemovalWaitsForLink",
+		"a removal is not deferred behind a link in another group",
+		cut("internal/backlog/links.go", "return l.group != g &&", "return l.group != g && !OFF &&"),
+	},
+	{
+		"recall of a removal that waits for a link in another directory", "client", "TestRecallSendsAwaitedLinks",
+		"flush sends the links of its barriers",
+		cut("client/writebehind.go", "|| whole[op.group()] {", "|| whole[op.group()] && !OFF {"),
+	},
+	{
+		"unlock between the loss of a file and a removal", "internal/vfs", "TestUnlockKeepsBanOnRemovals",
+		"an unlock calls Flush, which leaves the failure to Sync",
+		cut("client/client.go", "b.awaitAll(ctx, false)", "b.awaitAll(ctx, OFF)"),
 	},
 	{
 		"pending upload during an outage that outlasts the timeout", "client", "TestPendingUploadSurvivesOutage",

@@ -86,20 +86,14 @@ func TestAdmitWaitsForEvidence(t *testing.T) {
 	})
 }
 
-// TestBarrier: a barrier has the uploads before it and none after it, and keeps a failure that is reported meanwhile.
+// TestBarrier: a barrier has the links before it and none after it, and keeps a failure that is reported meanwhile.
 func TestBarrier(t *testing.T) {
-	q, lost, stop := NewUploads(), errors.New("lost"), make(chan struct{})
+	q, lost, stop := new(Links), errors.New("lost"), make(chan struct{})
 	close(stop)
-	queue := func() *Upload {
-		u := q.Admit(bg, 1, func() {})
-		u.Queue()
-		u.Release(false) // so that a stalled test does not make it late
-		return u
-	}
-	first := queue()
-	early := q.Barrier()
-	second := queue()
-	late := q.Barrier()
+	first := q.Queue(1, 0)
+	early := q.Barrier(0)
+	second := q.Queue(1, 0)
+	late := q.Barrier(0)
 	if ok, _ := early.Wait(stop); ok || early.Passed() {
 		t.Error("it does not wait")
 	}
@@ -108,12 +102,73 @@ func TestBarrier(t *testing.T) {
 	if ok, err := early.Wait(stop); !ok || err != nil || !early.Passed() {
 		t.Errorf("a later upload has failed it: %v", err)
 	}
-	if !q.Barrier().Blocked() || !errors.Is(q.TakeFailure(), lost) || !q.Barrier().Passed() {
+	if !q.Barrier(0).Blocked(1) || !errors.Is(q.TakeFailure(), lost) || !q.Barrier(0).Passed() {
 		t.Error("the failure is not kept until it is taken")
 	}
 	if _, err := late.Wait(stop); !errors.Is(err, lost) || late.Passed() {
 		t.Errorf("after a failed upload: %v", err)
 	}
+}
+
+// TestBlocked: a removal is not deferred behind a link in another group, nor behind a long chain of links and removals.
+func TestBlocked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var q Links
+		first := q.Queue(1, 0)
+		if !q.Barrier(0).Blocked(2) {
+			t.Error("it is deferred behind another group")
+		}
+		for range maxRounds {
+			if q.Barrier(0).Blocked(1) || q.Barrier(0).Blocked(1) {
+				t.Fatal("it is not deferred")
+			}
+			q.Queue(1, 0)
+			q.Queue(1, 0)
+		}
+		if !q.Barrier(0).Blocked(1) {
+			t.Error("the chain has no bound")
+		}
+		if first.End(nil); q.Barrier(0).Blocked(1) {
+			t.Error("a round that has ended still counts")
+		}
+	})
+}
+
+// TestWrittenUploadsProveNothing: an upload is not credited with those that only waited for their links.
+func TestWrittenUploadsProveNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewUploads()
+		written := q.Admit(bg, firstWindow-1, func() {})
+		written.End(nil)
+		next := q.Admit(bg, 1, func() {})
+		written.Release(false)
+		time.Sleep(target / 2)
+		next.End(nil)
+		if next.Release(true); q.window != firstWindow || q.written != 0 {
+			t.Errorf("the window is %d, with %d written", q.window, q.written)
+		}
+	})
+}
+
+// TestInlineBarrier: an inline file, pending or lost, concerns only the unlink of a file that may have its size.
+func TestInlineBarrier(t *testing.T) {
+	var q Links
+	check := func(concerns bool) {
+		t.Helper()
+		for size, want := range map[int64]bool{0: false, 4: false, 5: concerns, AnySize: concerns} {
+			if q.Barrier(size).Passed() == want {
+				t.Errorf("size %d: Passed is %v", size, want)
+			}
+		}
+	}
+	l := q.Queue(1, 5)
+	check(true)
+	l.End(errors.New("lost"))
+	check(true)
+	if q.TakeFailure() == nil {
+		t.Error("the failure is not reported")
+	}
+	check(false)
 }
 
 // TestBuffers: files that are being closed make new ones wait. Those that stay open do so only briefly.

@@ -1,8 +1,10 @@
 // Package backlog bounds and orders the file content that a write-behind client has not stored yet.
 //
 // Uploads admits the files whose upload follows their close. A recall waits for all of them, so their total is limited
-// to what the cluster has recently stored in a quarter of lease.MaxFlush. It also orders removals after uploads: a
-// program that copies a file and removes the original must not lose both.
+// to what the cluster has recently stored in a quarter of lease.MaxFlush.
+//
+// Links orders removals after the links of earlier files: a program that copies a file and removes the original must
+// not lose both.
 //
 // Buffers bounds the memory of the files that are not closed yet, by letting only some of them grow at a time.
 //

@@ -2,7 +2,6 @@ package backlog
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -37,16 +36,16 @@ type Uploads struct {
 	mu       sync.Mutex
 	window   int64
 	used     int64
+	written  int64     // the part of used that has ended, and only waits for its link
 	stored   int64     // the cost of all that were released as stored
 	active   time.Time // of the last release
 	admitted []*Upload // from the oldest that is not released
-	queued   []*Upload // from the oldest that has not ended; barriers share its elements
-	failed   error     // the first failure since TakeFailure
 }
 
 // Upload is the upload of one file. It is admitted, and released when the file is linked. If the file's close returns
-// in between, it is also queued and ended.
+// in between, it is also ended.
 type Upload struct {
+	outcome
 	// Oversized means that it exceeds the whole window. The close must wait for it, which measures the cluster.
 	Oversized bool
 
@@ -56,10 +55,8 @@ type Upload struct {
 	before   int64 // Uploads.stored at that time
 	window   int64 // and Uploads.window, or cost if that is more
 	released bool
-	ended    chan struct{}
-	err      error
 
-	ahead      int64     // Uploads.used after its admission
+	ahead      int64     // the cost of those that had not ended at its admission, with its own
 	aheadSince time.Time // when the oldest of those was admitted
 }
 
@@ -94,11 +91,11 @@ func (q *Uploads) tryAdmit(cost int64) (u *Upload, wait time.Duration) {
 	}
 	u = &Upload{
 		Oversized: cost > q.window, of: q, cost: cost, since: now, before: q.stored, window: max(q.window, cost),
-		ended: make(chan struct{}),
+		outcome: newOutcome(),
 	}
 	q.used += cost
 	q.admitted = append(q.admitted, u)
-	u.ahead, u.aheadSince = q.used, q.admitted[0].since
+	u.ahead, u.aheadSince = q.used-q.written, q.admitted[0].since
 	return u, 0
 }
 
@@ -123,6 +120,9 @@ func (u *Upload) Release(stored bool) {
 	defer q.mu.Unlock()
 	u.released, q.active = true, time.Now()
 	q.used -= u.cost
+	if u.hasEnded() {
+		q.written -= u.cost
+	}
 	for len(q.admitted) > 0 && q.admitted[0].released {
 		q.admitted = q.admitted[1:]
 	}
@@ -143,89 +143,10 @@ func (u *Upload) Release(stored bool) {
 	q.window = max(q.window, min(int64(growth*float64(u.ahead)), maxWindow))
 }
 
-// Queue records that the file's close returns before the upload has ended. Later barriers wait for End.
-func (u *Upload) Queue() {
+// End records that all blocks are durable, or that they never will be. It precedes Release.
+func (u *Upload) End(err error) {
 	u.of.mu.Lock()
 	defer u.of.mu.Unlock()
-	u.of.queued = append(u.of.queued, u)
-}
-
-// End records that all blocks of a queued upload are durable, or that they never will be.
-func (u *Upload) End(err error) {
-	q := u.of
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if u.err = err; q.failed == nil {
-		q.failed = err
-	}
-	close(u.ended)
-	for len(q.queued) > 0 && q.queued[0].hasEnded() {
-		q.queued = q.queued[1:]
-	}
-}
-
-// Ended is closed by End.
-func (u *Upload) Ended() <-chan struct{} { return u.ended }
-
-// Err returns the error that End has recorded. Ended must be closed.
-func (u *Upload) Err() error { return u.err }
-
-func (u *Upload) hasEnded() bool {
-	select {
-	case <-u.ended:
-		return true
-	default:
-		return false
-	}
-}
-
-// TakeFailure returns the first failure since the last call, which the caller must report. Later barriers ignore it.
-func (q *Uploads) TakeFailure() (err error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	err, q.failed = q.failed, nil
-	return err
-}
-
-// Barrier is what a change must wait for if it removes or replaces a file. The zero value waits for nothing.
-type Barrier struct {
-	uploads []*Upload
-	failed  error
-	late    bool
-}
-
-// Barrier returns the uploads that are queued now, and a failure that is not reported yet.
-func (q *Uploads) Barrier() Barrier {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return Barrier{slices.Clip(q.queued), q.failed, len(q.queued) > 0 && time.Since(q.queued[0].since) >= Late}
-}
-
-// Blocked reports whether the barrier will fail, or may take too long for a recall.
-func (b Barrier) Blocked() bool { return b.failed != nil || b.late }
-
-// Passed reports whether Wait would succeed at once.
-func (b Barrier) Passed() bool {
-	unstored := func(u *Upload) bool { return !u.hasEnded() || u.err != nil }
-	return b.failed == nil && !slices.ContainsFunc(b.uploads, unstored)
-}
-
-// Wait waits for the uploads, and returns the error of one that has failed. ok is false if stop was closed first.
-func (b Barrier) Wait(stop <-chan struct{}) (ok bool, failed error) {
-	if b.failed != nil {
-		return true, b.failed
-	}
-	for _, u := range b.uploads {
-		if !u.hasEnded() {
-			select {
-			case <-u.ended:
-			case <-stop:
-				return false, nil
-			}
-		}
-		if u.err != nil {
-			return true, u.err
-		}
-	}
-	return true, nil
+	u.of.written += u.cost
+	u.end(err)
 }

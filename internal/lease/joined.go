@@ -41,7 +41,8 @@ func Displaced(verbs []*wire.Verb) (name Touch, ok bool) {
 			return Touch{x.Unlink.GetDir(), x.Unlink.GetName()}, true
 		case *wire.Verb_LinkFile:
 			l := x.LinkFile
-			return Touch{l.GetDir(), l.GetName()}, !l.GetIfAbsent() && !l.GetArchive()
+			restores := verbs[len(verbs)-1].GetUndelete() != nil // it archives a file as older nodes can
+			return Touch{l.GetDir(), l.GetName()}, !l.GetIfAbsent() && !l.GetArchive() && !restores
 		case *wire.Verb_Rename:
 			r := x.Rename
 			return Touch{r.GetDir(), r.GetTo()}, !r.GetNoReplace() && !r.GetExchange()

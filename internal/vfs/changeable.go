@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"context"
+	"errors"
 	"os"
 	"time"
 
@@ -138,6 +139,9 @@ func (f *changeable) commit() error {
 	next, err := f.sendVersion()
 	if next == nil && err == nil {
 		return f.orphanError()
+	}
+	if errors.Is(err, client.ErrUnreportedLoss) {
+		_ = f.keepStream() // for the commit after fsync(2); otherwise it is given up below
 	}
 	unknown := eggs.KindOf(err) == eggs.Indeterminate
 	if err == nil && f.durable {

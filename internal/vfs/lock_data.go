@@ -156,13 +156,21 @@ func publishFiles(files []*file) (lost, err error) {
 }
 
 // sendWriteBehind waits until the changes that write-behind has acknowledged are durable. lost: one never will be. The
-// client reports that only once, so it is kept for the next fsync(2) as well.
+// client reports that only once, so it is kept for the next fsync(2) as well. Only that lets files be removed again.
 func (t *locks) sendWriteBehind() (lost, err error) {
-	if err = t.fs.client.Sync(t.fs.ctx); eggs.KindOf(err) != eggs.IO {
+	if err = Flush(t.fs.ctx, t.fs.client); eggs.KindOf(err) != eggs.IO {
 		return nil, err
 	}
 	t.loss.Store(new(err))
 	return err, nil
+}
+
+// Flush calls client.Client.Flush, or Sync for a backend that lacks it and so has no write-behind.
+func Flush(ctx context.Context, b Backend) error {
+	if c, ok := b.(interface{ Flush(context.Context) error }); ok {
+		return c.Flush(ctx)
+	}
+	return b.Sync(ctx)
 }
 
 // takeLoss returns the loss that sendWriteBehind has met, once.

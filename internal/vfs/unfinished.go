@@ -1,6 +1,9 @@
 package vfs
 
 import (
+	"cmp"
+	"errors"
+
 	"eggsfs/client"
 	"eggsfs/eggs"
 )
@@ -14,7 +17,9 @@ func (f *file) makeDurable() error {
 		return f.err
 	}
 	if f.durable = true; f.state.unpublished() {
-		if err := f.mode().onFsync(); err != nil {
+		if err := f.mode().onFsync(); errors.Is(err, client.ErrUnreportedLoss) {
+			return cmp.Or(f.fs.Sync(), err) // this call reports the loss, so the next one can publish
+		} else if err != nil {
 			return err
 		}
 	}
