@@ -121,12 +121,11 @@ func (s *service) load() error {
 	})
 	if err != nil {
 		s.journal = nil
-		s.setReadOnly(err)
-		return nil
+		s.setReadOnly(err) // the erases before the damage still count
 	}
 	slices.SortFunc(erased, func(a, b eggs.BlockID) int { return cmp.Compare(listKey(a), listKey(b)) }) // fewer seeks
 	for _, id := range erased {
-		if err := s.unlink(id); err != nil {
+		if err := errors.Join(s.segments.Replay(id), s.removeFile(id)); err != nil && s.journal != nil {
 			return err
 		}
 	}

@@ -33,9 +33,10 @@
 //
 // # Segments and files
 //
-// If Config.Segments allows it and the file system can punch holes, a block below 512 KiB is appended to a segment (see
-// package segment). Every other block, and one of zeros, gets a file. A get asks the segments first and then the file;
-// an erase removes both; a list merges them. A block that was put in both ways is listed once and counted twice.
+// If Config.Segments allows it and the file system can punch holes and is not copy-on-write, a block below 512 KiB is
+// appended to a segment (see package segment). Every other block, and one of zeros, gets a file. A get asks the
+// segments first and then the file; an erase removes both; a list merges them. A block that was put in both ways is
+// listed once and counted twice.
 //
 // # Order of a put
 //
@@ -121,6 +122,8 @@
 //	B3  a proof of erasure is given after the journal holds it and the block is hidden
 //	B4  nothing is sent that has another id, disk or size than was asked for
 //	B5  memory is bounded: Config.MaxRequests × (transferBytes + table), maxHuge huge pages, and the
-//	    buffers of Config.MaxConns connections, and one segment.Cache
+//	    buffers of Config.MaxConns connections, and one segment.Cache. A disk that rebuilds its index adds 64 MB
+//	    of waiting erasures, or as many as its journal has, and up to 256 MiB if it can't write the index. A disk
+//	    that is too full for a checkpoint adds about 100 bytes for each erasure until one succeeds
 //	B6  an open certificate writes no block that exists, or is being written, with another size or checksum
 package blockd

@@ -59,6 +59,11 @@ func (s *service) unlink(id eggs.BlockID) error {
 	if err := s.segments.Erase(id); err != nil {
 		return err
 	}
+	return s.removeFile(id)
+}
+
+// removeFile removes a block's file, if it has one.
+func (s *service) removeFile(id eggs.BlockID) error {
 	l := &s.shards[id.Shard()]
 	l.Lock()
 	defer l.Unlock()

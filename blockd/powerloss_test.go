@@ -354,7 +354,8 @@ func TestPowerLoss(t *testing.T) {
 func TestFailureAtEachCall(t *testing.T) {
 	path, rng := filepath.Join(tmpfs(t, "64m"), "disk"), seed.Rand(t, 0)
 	when := ""
-	defer func() { t.Log("the last failure:", when) }()
+	runs := map[error]int{}
+	defer func() { t.Log("runs:", runs, "the last failure:", when) }()
 	stride := seed.Sample(byLayout(90, 200), 1)
 	for _, errno := range []error{syscall.ENOSPC, syscall.EIO} {
 		for n, reached := int64(1+rng.IntN(stride)), true; reached; n += int64(stride) {
@@ -368,6 +369,7 @@ func TestFailureAtEachCall(t *testing.T) {
 			})
 			h.run(func() {})
 			h.server.Close()
+			runs[errno]++
 			reached = calls.Load() >= n
 			checkDisk(t, path, h.promises)
 		}

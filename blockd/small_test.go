@@ -207,3 +207,46 @@ func TestDeletedSegment(t *testing.T) {
 	wantKind(t, r.dial().check(d, 1, pageSize, 0), eggs.NotExist)
 	require.NoError(t, r.dial().put(d, 1, pattern(1, pageSize)))
 }
+
+// TestLongJournalDuringRebuild: the disk is served even if its journal has more erases than may wait for the index.
+func TestLongJournalDuringRebuild(t *testing.T) {
+	if !inSegments {
+		return
+	}
+	var hold atomic.Bool
+	gate := make(chan struct{})
+	r := newRig(t, 1, func(c *Config) {
+		c.Disks[0].limits = segment.Options{SegmentBytes: 2 * pageSize, MaxPostponed: 1}
+		c.Disks[0].fault = func(op, name string) error {
+			if hold.Load() && op == "read" && strings.Contains(name, "segments/") {
+				<-gate
+			}
+			return nil
+		}
+	})
+	defer close(gate)
+	p, d := r.dial(), r.disk(0).id
+	for n := range uint64(36) { // more segments than a start waits for
+		require.NoError(t, p.put(d, eggs.MakeBlockID(1, n+1), pattern(1, pageSize)))
+	}
+	require.NoError(t, errors.Join(p.erase(d, eggs.MakeBlockID(1, 1), 0), p.erase(d, eggs.MakeBlockID(1, 2), 0)))
+	r.stop()
+	require.NoError(t, os.RemoveAll(filepath.Join(r.config.Disks[0].Path, "index")))
+	hold.Store(true)
+	r.start()
+	require.NoError(t, r.disk(0).serving(true))
+}
+
+// TestErasesBeforeJournalDamage: the records before the damage are replayed.
+func TestErasesBeforeJournalDamage(t *testing.T) {
+	r := newRig(t, 1)
+	d := r.disk(0).id
+	require.NoError(t, r.dial().put(d, 1, pattern(1, pageSize)))
+	r.stop()
+	b := record{kind: kindErased, id: 1}.append(journalHead(d), 0)
+	b = record{kind: kindErased, id: 2}.append(append(b, make([]byte, recordBytes)...), 2)
+	require.NoError(t, os.WriteFile(r.journalPath(), b, 0o644))
+	r.start()
+	wantKind(t, r.disk(0).serving(true), eggs.BadDisk)
+	wantKind(t, r.dial().check(d, 1, pageSize, 0), eggs.NotExist)
+}

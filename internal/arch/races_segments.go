@@ -15,7 +15,7 @@ var segmentRaces = []Race{
 	{
 		"crash between a repeated put and the punch of the old record", "internal/segment", "TestTwoRecordsOfABlock",
 		"Store.adopt verifies the winner",
-		cut("internal/segment/load.go", "intact := s.intact(winner)", "intact := OFF || s.intact(winner)"),
+		cut("internal/segment/load.go", "s.intact(winner); !intact {", "s.intact(winner); !intact && !OFF {"),
 	},
 	{
 		"block erased while its segment can't be read", "internal/segment", "TestUnreadableSegment",
@@ -26,6 +26,11 @@ var segmentRaces = []Race{
 		"segment removed by a wrong count of its records", "internal/segment", "TestWrongCount",
 		"Store.removeEmpty scans it",
 		cut("internal/segment/erase.go", "kept = kept || r.intact })", "kept = kept || r.intact && !OFF })"),
+	},
+	{
+		"segment that looks empty while it is loaded", "internal/segment", "TestEmptyWhileLoading",
+		"Store.removeEmpty checks the count again",
+		cut("internal/segment/erase.go", "if !s.isEmpty(g) {", "if !s.isEmpty(g) && !OFF {"),
 	},
 	{
 		"journal rewritten before its holes are durable", "internal/segment", "TestCheckpointSyncsHoles",

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/eggs"
 )
 
 // Direct turns O_DIRECT on or off for a file opened with OpenFile, and reports whether it is on. Transfers must then be
@@ -91,6 +93,13 @@ func (f *Dir) Overwrites() bool {
 		return false
 	}
 	return true
+}
+
+// ExactHoles reports whether Extent can be relied on for single pages of a file. Where blocks are larger, a punched
+// page may be just zeros, and some versions of ZFS report new data as a hole.
+func (f *Dir) ExactHoles(file *os.File) bool {
+	var st unix.Stat_t
+	return f.Overwrites() && unix.Fstat(int(file.Fd()), &st) == nil && st.Blksize <= eggs.PageSize
 }
 
 // Extent returns the first range at or after off that is not a hole. If there is none, start is math.MaxInt64. A file

@@ -40,7 +40,8 @@
 //	0 8 magic "EGGSFTR\x01"   8 8 salt   16 4 entries   20 8 zero   28 4 CRC32C of the footer before it
 //
 // The footer only saves a scan, and is not synced. It is used if the file system reports the hole before it, which
-// shows that it reports the holes of erased records too.
+// shows that it reports the holes of erased records too. On a file system that is copy-on-write or has blocks larger
+// than a page, neither footers nor holes are relied on, and a scan reads every page.
 //
 // # Writing
 //
@@ -66,7 +67,7 @@
 //
 //	8 magic "EGGSIDX\x01"   8 disk id   4 next segment number   4 + 4 segment and page before which the runs cover all
 //	records   4 number of segments   4 number of runs
-//	each segment        4 number   2 live records   2 1 if it must be scanned again
+//	each segment        4 number   2 live records   2 if it must be scanned again, 1 + its failed scans
 //	each run, by age    8 id   8 entries   4 pages   256 × (8 + 8) lowest and highest key of each shard
 //	4 CRC32C of all before
 //
@@ -85,8 +86,12 @@
 // Open reads the records after the last checkpoint, from the disk and after a sync. A scan tries every page, so a
 // damaged header hides only its own record. A record with damaged data is a torn write and is ignored, unless a later
 // batch shows that it was durable. Of two records of a block, the later one wins unless only the earlier one is intact.
-// A segment with pages that can't be read is kept, and scanned again at the next Open. Until then the index keeps a
-// tombstone of every erased block.
+// The data of a record that a scan ignores stay on the disk until their segment is removed, also after an erase.
+//
+// A segment with an unreadable page that may be a header is kept, and scanned again at the next Open. Until then the
+// index keeps a tombstone of every erased block, 24 bytes each; a rebuild meanwhile loses them. The third such scan in
+// a row punches those pages. It does not if the segment has no readable page, or 64 unreadable ones: the tombstones
+// then collect until the file is deleted or the disk replaced.
 //
 // A missing or damaged index is rebuilt in the background, also when a request finds the damage. Meanwhile erasures are
 // queued, and other requests fail with Kind Unavailable.
@@ -94,8 +99,9 @@
 // # Invariants
 //
 //	S1  a put succeeds after its record, the segment's name and format 2 of the identity are durable
-//	S2  a record is punched only if its block was erased, its put failed, or another record of the block is durable
+//	S2  a record is punched only if its block was erased, its put failed, another record of the block is durable,
+//	    it is a damaged duplicate, or its header was unreadable at three starts
 //	S3  the manifest forgets a record only after its hole is durable
-//	S4  a segment is removed only if the index has no record in it and a scan finds none
+//	S4  a segment is removed only if the index has no record in it and a scan reads all of it and finds none
 //	S5  an erase comes after the puts of its block that were enqueued before it
 package segment

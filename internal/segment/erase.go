@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"os"
 	"slices"
 
@@ -23,7 +24,13 @@ type garbage struct {
 
 // Erase removes a block, if it is there, after the puts of it that are enqueued. The caller enqueues no more of them.
 // The erasure is durable after Checkpoint.
-func (s *Store) Erase(id eggs.BlockID) error {
+func (s *Store) Erase(id eggs.BlockID) error { return s.erase(id, s.options.MaxPostponed) }
+
+// Replay is Erase for the caller's journal after Open. It is not refused, however many erasures wait for the index.
+func (s *Store) Replay(id eggs.BlockID) error { return s.erase(id, math.MaxInt) }
+
+// erase takes mu.
+func (s *Store) erase(id eggs.BlockID, limit int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for slices.ContainsFunc(s.queue, func(p *Put) bool { return p.header.block == id }) {
@@ -46,8 +53,8 @@ func (s *Store) Erase(id eggs.BlockID) error {
 	case s.loading == nil && s.unusable == nil && err == nil:
 		s.remove(key, e)
 		s.startTidy()
-	case len(s.postponed) >= maxPostponed:
-		return eggs.E("segment.Erase", eggs.Busy, fmt.Sprintf("%d erasures wait for the index", maxPostponed))
+	case len(s.postponed) >= limit:
+		return eggs.E("segment.Erase", eggs.Busy, fmt.Sprintf("%d erasures wait for the index", len(s.postponed)))
 	default:
 		s.postponed[key] = true
 	}
@@ -144,9 +151,13 @@ func (s *Store) syncGarbage() (err error) {
 
 func (s *Store) isActive(g *segment) bool { return s.active != nil && s.active.segment == g }
 
+func (s *Store) isEmpty(g *segment) bool {
+	return g.live == 0 && g.doomed == 0 && !g.rescan && !s.isActive(g) && s.segments[g.number] == g
+}
+
 // noteEmpty has a segment removed if nothing is left in it.
 func (s *Store) noteEmpty(g *segment) {
-	if g.live == 0 && g.doomed == 0 && !g.rescan && !s.isActive(g) && s.segments[g.number] == g {
+	if s.isEmpty(g) {
 		s.empty[g.number] = g
 	}
 }
@@ -161,11 +172,16 @@ func (s *Store) removeEmpty() error {
 	if g == nil {
 		return nil
 	}
-	var kept bool
+	if !s.isEmpty(g) { // it was being loaded
+		delete(s.empty, g.number)
+		return nil
+	}
+	var kept, unread bool
 	err := s.io(func() error {
 		return s.change(g, func(file *os.File) error {
-			_, err := s.scanner(g, file).scan(0, func(r found) { kept = kept || r.intact })
-			if err != nil || kept {
+			c := s.scanner(g, file)
+			_, err := c.scan(0, func(r found) { kept = kept || r.intact })
+			if unread = c.unreadable > 0; err != nil || kept || unread {
 				return err
 			}
 			return s.dir.Remove(g.name())
@@ -178,6 +194,9 @@ func (s *Store) removeEmpty() error {
 	if s.dirty = true; kept {
 		g.rescan, s.incomplete, s.wanted = true, true, true
 		s.report("error", "%s has blocks that the index lacks; the next start adds them", g.name())
+		return nil
+	}
+	if unread { // its erased records take no space, and the next start tries again
 		return nil
 	}
 	s.unlinked = true

@@ -186,7 +186,7 @@ func (s *Store) checkpoint() error {
 	for _, g := range s.segments {
 		info := segmentInfo{Number: g.number, Live: uint16(g.live)}
 		if g.rescan {
-			info.Rescan = 1
+			info.Rescan = 1 + uint16(g.failures)
 		}
 		m.segments = append(m.segments, info)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -19,6 +20,8 @@ const (
 	loadFactor = 4
 	// maxUnflushed bounds the memtable of a rebuild on a disk that is full or read-only, to about 256 MiB.
 	maxUnflushed = 4 << 20
+	// maxFailures is at how many starts in a row a page must be unreadable to count as lost.
+	maxFailures = 3
 )
 
 // start reads the manifest, and loads the segments that it does not cover.
@@ -112,6 +115,7 @@ func (s *Store) readIndex() (err error) {
 		delete(unknown, info.Number)
 		if g := s.segments[info.Number]; g != nil {
 			g.live, g.rescan = int32(info.Live), info.Rescan != 0
+			g.failures = uint8(min(max(info.Rescan, 1)-1, maxFailures))
 			s.incomplete = s.incomplete || g.rescan
 			s.blocks.Add(int64(g.live))
 		} else {
@@ -147,9 +151,12 @@ func (s *Store) discardIndex(cause error) error {
 	for s.merging {
 		s.changed.Wait()
 	}
-	for _, key := range s.doomed {
+	var surplus []place // of failed and repeated puts
+	for p, key := range s.doomed {
 		if key != 0 {
 			s.postponed[key] = true
+		} else {
+			surplus = append(surplus, p)
 		}
 	}
 	s.reset()
@@ -160,7 +167,13 @@ func (s *Store) discardIndex(cause error) error {
 		return err
 	}
 	s.dirty = true
-	return s.listSegments()
+	err := s.listSegments()
+	for _, p := range surplus {
+		if s.segments[p.segment] != nil {
+			s.doom(p, 0)
+		}
+	}
+	return err
 }
 
 // repair starts to rebuild the index if err, from reading it, calls for that. It reports whether the index is loading.
@@ -276,7 +289,7 @@ func (s *Store) loadSegments() error {
 // erasePostponed applies the erasures that came meanwhile.
 func (s *Store) erasePostponed() error {
 	for len(s.postponed) > 0 {
-		for _, key := range slices.Sorted(maps.Keys(s.postponed)) {
+		for i, key := range slices.Sorted(maps.Keys(s.postponed)) {
 			if s.closed {
 				return errClosed
 			}
@@ -286,6 +299,9 @@ func (s *Store) erasePostponed() error {
 			}
 			s.remove(key, e)
 			delete(s.postponed, key)
+			if (i+1)%(loadFactor*s.memLimit()) == 0 {
+				_ = s.checkpoint() // a full disk must erase, too
+			}
 		}
 	}
 	s.postponed = map[uint64]bool{} // frees its memory
@@ -304,15 +320,13 @@ func (s *Store) loadSegment(g *segment) (err error) {
 	}
 	var entries []entry
 	var incomplete bool
-	s.unlocked(func() { entries, incomplete, err = s.readSegment(g, from) })
+	var hidden []int
+	s.unlocked(func() { entries, incomplete, hidden, err = s.readSegment(g, from) })
 	if err != nil {
 		return err
 	}
 	again := g.rescan
-	if g.rescan = incomplete; g.rescan {
-		s.incomplete = true
-		s.report("error", "parts of %s cannot be read; blocks may be missing until the next start", g.name())
-	}
+	s.noteScan(g, incomplete, hidden)
 	for _, e := range entries {
 		if err := s.adopt(e, again); err != nil {
 			return err
@@ -326,29 +340,57 @@ func (s *Store) loadSegment(g *segment) (err error) {
 	return nil
 }
 
-// readSegment returns the records of a segment from a page on, and whether unreadable pages may hide more. It is
-// called without mu.
-func (s *Store) readSegment(g *segment, from int) (entries []entry, incomplete bool, err error) {
+// noteScan decides whether a segment is scanned again. That costs a tombstone for every erasure on the disk, so pages
+// that stay unreadable are punched in the end. Their blocks are restored as any that are missing.
+func (s *Store) noteScan(g *segment, incomplete bool, hidden []int) {
+	s.wanted = s.wanted || g.rescan || incomplete // the manifest counts the failures
+	if g.rescan = incomplete; !incomplete {
+		g.failures = 0
+		return
+	}
+	g.failures = min(g.failures+1, maxFailures)
+	if g.failures == maxFailures && len(hidden) > 0 {
+		var err error
+		for _, page := range hidden {
+			err = errors.Join(err, s.io(func() error { return s.punch(g, offsetOf(page), pageSize) }))
+		}
+		if s.punched[g.number] = true; err == nil {
+			g.rescan, g.failures = false, 0
+			s.report("error", "%d pages of %s stay unreadable; blocks that began there are lost", len(hidden), g.name())
+			return
+		}
+	}
+	s.incomplete = true
+	s.report("error", "parts of %s cannot be read; blocks may be missing, and the next start tries again", g.name())
+}
+
+// readSegment returns the records of a segment from a page on, and whether unreadable pages may hide more. hidden
+// is as in scanner. It is called without mu.
+func (s *Store) readSegment(g *segment, from int) (entries []entry, incomplete bool, hidden []int, err error) {
 	file, err := s.dir.OpenFile(g.name(), os.O_RDONLY)
 	if isDamage(err) {
-		return nil, true, nil
+		return nil, true, nil, nil
 	}
 	if err != nil {
-		return nil, false, err
+		return nil, false, nil, err
 	}
 	defer file.Close()
 	s.dir.Uncache(file) // after a failed sync, the page cache has what the disk has not
 	c := s.scanner(g, file)
 	if entries, ok := c.footer(from); ok {
-		return entries, false, nil
+		return entries, false, nil, nil
 	}
 	incomplete, err = c.scan(from, func(r found) { entries = append(entries, r.entry) })
-	return entries, incomplete, err
+	return entries, incomplete, c.hidden, err
 }
 
-// adopt adds a record that was found. Of two records of a block, one is punched only if the other one is intact.
+// adopt adds a record that was found. Of two records of a block, one is punched only if it is damaged or the other one
+// is intact.
 // again means that an earlier start may have missed the record, so that its block may have been erased since.
 func (s *Store) adopt(e entry, again bool) error {
+	if _, doomed := s.doomed[e.place]; doomed {
+		return nil
+	}
 	old, err := s.locate(e.key)
 	if err != nil || old.place == e.place {
 		return err
@@ -365,26 +407,33 @@ func (s *Store) adopt(e entry, again bool) error {
 	if e.before(old.place) {
 		winner, loser = old, e
 	}
-	intact := s.intact(winner)
-	if !intact && s.intact(loser) {
-		winner, loser, intact = loser, winner, true
+	var unread error
+	if intact, _ := s.intact(winner); !intact {
+		if intact, unread = s.intact(loser); intact {
+			winner, loser = loser, winner
+		}
 	}
 	s.replace(old, winner)
-	if intact {
-		_ = s.reclaim(s.doom(loser.place, 0)) // otherwise the next checkpoint does
+	if unread != nil { // it may be the only good record, and must not outlive an erasure of its block
+		s.segments[loser.segment].rescan, s.incomplete = true, true
+		return nil
 	}
+	_ = s.reclaim(s.doom(loser.place, 0)) // otherwise the next checkpoint does
 	return nil
 }
 
-// intact reports whether the disk has the whole record of an entry.
-func (s *Store) intact(e entry) (ok bool) {
+// intact reports whether the disk has the whole record of an entry. It fails if it can't tell.
+func (s *Store) intact(e entry) (ok bool, err error) {
 	g := s.holder(e)
 	s.unlocked(func() {
 		record := make([]byte, MaxRecord)[:e.bytes()] // large, and so aligned
-		if s.readFresh(g, record, e.offset()) == nil {
+		if err = s.readFresh(g, record, e.offset()); err == nil {
 			h, valid := parseHeader(record, g.salt, int(e.page))
 			ok = valid && h.block == idOf(e.key) && h.disk == s.dir.Identity().Disk && dataIntact(record)
 		}
 	})
-	return ok
+	if err == io.EOF {
+		return false, nil
+	}
+	return ok, err
 }

@@ -29,6 +29,7 @@ type scanner struct {
 	salt   uint64
 	file   *os.File
 	readAt func(b []byte, off int64) (int, error)
+	dense  bool // the holes that the file system reports are not relied on
 
 	pages      int // of the file
 	start, end int // the last extent that was asked for, in pages
@@ -36,12 +37,14 @@ type scanner struct {
 	at         int // first page of window
 	careful    int // below this page, a large read has failed
 	unreadable int
+	readable   bool  // the scan could read a page
+	hidden     []int // unreadable pages that may be headers; nil if the scan gave up, or could read nothing
 }
 
 // scanner is called without mu, as the methods of its result are.
 func (s *Store) scanner(g *segment, file *os.File) *scanner {
 	return &scanner{
-		number: g.number, salt: g.salt, file: file,
+		number: g.number, salt: g.salt, file: file, dense: !s.dir.ExactHoles(file),
 		readAt: func(b []byte, off int64) (int, error) { return s.dir.ReadAt(file, b, off) },
 	}
 }
@@ -52,6 +55,9 @@ func (c *scanner) measure() error {
 		return &eggs.Error{Op: "segment.Scan", Kind: eggs.IO, Err: err}
 	}
 	c.pages, c.start, c.end = int(min(size/pageSize, 2*maxPages)), 0, 0
+	if c.dense {
+		c.end = c.pages
+	}
 	return nil
 }
 
@@ -106,7 +112,7 @@ func (c *scanner) scan(from int, yield func(found)) (incomplete bool, err error)
 		return false, err
 	}
 	var damaged []entry // not known to have been durable
-	unread := false     // one of them could not be read
+	var hidden []int
 	for page := c.skipHoles(from); page < c.pages; page = c.skipHoles(page) {
 		if c.unreadable >= maxUnreadable {
 			return true, nil
@@ -115,13 +121,16 @@ func (c *scanner) scan(from int, yield func(found)) (incomplete bool, err error)
 		if err != nil && !disk.Unreadable(err) {
 			return false, err
 		}
+		c.readable = c.readable || err == nil
 		var h header
 		ok := false
 		if err == nil && page < maxPages {
 			h, ok = parseHeader(b, c.salt, page)
 		}
 		if !ok {
-			incomplete = incomplete || err != nil
+			if err != nil {
+				hidden = append(hidden, page)
+			}
 			page++
 			continue
 		}
@@ -129,24 +138,28 @@ func (c *scanner) scan(from int, yield func(found)) (incomplete bool, err error)
 			yield(found{entry: damaged[0]})
 			damaged = damaged[1:]
 		}
-		unread = unread && len(damaged) > 0
 		e := h.entry(c.number)
 		switch b, err = c.read(page, int(e.pages)); {
 		case err != nil && !disk.Unreadable(err):
 			return false, err
-		case err == nil && dataIntact(b):
+		case err != nil: // it may have been proved
+			yield(found{entry: e})
+		case dataIntact(b):
 			yield(found{e, true})
 		default:
-			damaged, unread = append(damaged, e), unread || err != nil
+			damaged = append(damaged, e)
 		}
 		page += int(e.pages)
 	}
-	return incomplete || unread, nil
+	if c.readable {
+		c.hidden = hidden
+	}
+	return len(hidden) > 0, nil
 }
 
 // footer returns the records from a page on that are not erased, and false if that takes a scan.
 func (c *scanner) footer(from int) (live []entry, ok bool) {
-	if c.measure() != nil || c.pages < 2 || c.fill(c.pages-1, 1) != nil {
+	if c.dense || c.measure() != nil || c.pages < 2 || c.fill(c.pages-1, 1) != nil {
 		return nil, false
 	}
 	n, ok := footerEntries(c.window, c.salt)

@@ -28,6 +28,7 @@ type Options struct {
 	// For tests; 0 means the default.
 	SegmentBytes int
 	MemEntries   int
+	MaxPostponed int
 }
 
 // segment is a segment file.
@@ -36,6 +37,7 @@ type segment struct {
 	live      int32 // records in the index
 	doomed    int32 // records that are yet to be punched
 	rescan    bool  // it may have records that the index lacks
+	failures  uint8 // scans in a row that have met unreadable pages, up to maxFailures
 	forgotten bool  // guarded by Cache.mu
 	salt      uint64
 }
@@ -86,6 +88,7 @@ var errClosed = eggs.E("segment.Store", eggs.Unavailable, "closed")
 // background.
 func Open(dir *disk.Dir, o Options) (*Store, error) {
 	o.SegmentBytes = cmp.Or(o.SegmentBytes, maxPages*pageSize)
+	o.MaxPostponed = cmp.Or(o.MaxPostponed, maxPostponed)
 	s := &Store{dir: dir, options: o, next: 1}
 	s.changed.L = &s.mu
 	s.mu.Lock()
@@ -124,7 +127,8 @@ func (s *Store) reset() {
 	})
 }
 
-// Close waits for the background tasks and closes the files. With save it spares the next Open a long replay.
+// Close waits for the background tasks and closes the files. With save it makes the erasures durable, and spares the
+// next Open a long replay.
 func (s *Store) Close(save bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -140,7 +144,7 @@ func (s *Store) close(save bool) {
 	}
 	save = save && s.broken == nil
 	s.retire(save)
-	if save && (s.unsaved >= cheapReplay || len(s.obsolete) > 0) {
+	if save && (s.unsaved >= cheapReplay || len(s.obsolete) > 0 || len(s.punched) > 0) {
 		_ = s.checkpoint() // Failed has the error
 	}
 	s.unusable, s.broken = errClosed, errClosed

@@ -508,6 +508,7 @@ func TestLimitedFileSystems(t *testing.T) {
 		b, err := os.ReadFile(name)
 		require.NoError(t, errors.Join(err, os.WriteFile(name, b, 0o644)))
 	}
+	r.removeIndex()
 	r.failAll("punch", "", syscall.EOPNOTSUPP)
 	r.open()
 	require.NoError(t, r.Erase(block(3)))
