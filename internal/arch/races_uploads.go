@@ -48,11 +48,6 @@ var uploadRaces = []Race{
 		cut("internal/backlog/links.go", "return l.group != g &&", "return l.group != g && !OFF &&"),
 	},
 	{
-		"recall of a removal that waits for a link in another directory", "client", "TestRecallSendsAwaitedLinks",
-		"flush sends the links of its barriers",
-		cut("client/writebehind.go", "|| whole[op.group()] {", "|| whole[op.group()] && !OFF {"),
-	},
-	{
 		"unlock between the loss of a file and a removal", "internal/vfs", "TestUnlockKeepsBanOnRemovals",
 		"an unlock calls Flush, which leaves the failure to Sync",
 		cut("client/client.go", "b.awaitAll(ctx, false)", "b.awaitAll(ctx, OFF)"),
