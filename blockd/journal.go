@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 
+	"golang.org/x/sys/unix"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
 )
@@ -82,7 +84,8 @@ type journal struct {
 	rewrite   uint64 // the count from which a rewrite may be worth it
 	least     uint64 // of rewrite: compactRecords, except in tests
 	allocated int64  // bytes allocated, as far as known
-	broken    error  // set after a failed sync: nothing is appended any more
+	torn      bool   // a batch has found no space, and parts of it may follow the records
+	broken    error  // set after any other failure: nothing is appended any more
 }
 
 // batch is what one sync makes durable. It is bounded by the number of connections.
@@ -160,9 +163,22 @@ func (j *journal) end() int64 { return recordBytes * int64(j.count+1) }
 func (j *journal) cut() error {
 	err := j.file.Truncate(j.end())
 	if err != nil {
-		return &eggs.Error{Op: "blockd.Journal", Name: j.file.Name(), Kind: eggs.IO, Err: err}
+		return j.ioError(err)
 	}
 	return j.diskDir.Datasync(j.file)
+}
+
+func (j *journal) ioError(err error) error {
+	return &eggs.Error{Op: "blockd.Journal", Name: j.file.Name(), Kind: eggs.IO, Err: err}
+}
+
+// fail ends the appends. Its error has Kind IO whatever the cause, so that the disk is reported as failed.
+func (j *journal) fail(err error) error {
+	if eggs.KindOf(err) != eggs.IO {
+		err = j.ioError(err)
+	}
+	j.broken = err
+	return err
 }
 
 // append makes a record durable. live returns what must be kept when the
@@ -188,9 +204,29 @@ func (j *journal) append(r record, live func() ([]record, error)) error {
 	return b.err
 }
 
+// write appends a batch. A full disk fails only this batch, also if the sync reports it, as XFS and thin volumes do.
 func (j *journal) write(records []record) error {
 	if j.broken != nil {
 		return j.broken
+	}
+	err := j.writeAndSync(records)
+	switch j.torn = err != nil; {
+	case err == nil:
+		j.count += uint64(len(records))
+	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
+		return &eggs.Error{Op: "blockd.Journal", Kind: eggs.NoSpace, Err: err}
+	default:
+		return j.fail(err)
+	}
+	return nil
+}
+
+func (j *journal) writeAndSync(records []record) error {
+	if j.torn {
+		j.allocated = 0
+		if err := j.cut(); err != nil {
+			return err
+		}
 	}
 	out := make([]byte, 0, len(records)*recordBytes)
 	for _, r := range records {
@@ -200,17 +236,9 @@ func (j *journal) write(records []record) error {
 		j.allocated = j.end() + journalPrealloc
 	}
 	if err := j.diskDir.WriteAt(j.file, out, j.end()); err != nil {
-		if !errors.Is(err, eggs.NoSpace) || j.cut() != nil {
-			j.broken = err
-		}
 		return err
 	}
-	if err := j.diskDir.Datasync(j.file); err != nil {
-		j.broken = err
-		return err
-	}
-	j.count += uint64(len(records))
-	return nil
+	return j.diskDir.Datasync(j.file)
 }
 
 // compact rewrites the journal when most of its records are no longer needed.
@@ -224,8 +252,7 @@ func (j *journal) compact(live func() ([]record, error)) error {
 		return nil
 	}
 	if err != nil {
-		j.broken = err
-		return err
+		return j.fail(err)
 	}
 	j.rewrite = max(j.least, 2*uint64(len(records)))
 	if j.count < j.rewrite {
@@ -236,7 +263,7 @@ func (j *journal) compact(live func() ([]record, error)) error {
 		out = r.append(out, uint64(len(records))) // they become durable together
 	}
 	err = j.diskDir.WriteFile(journalName, out)
-	if errors.Is(err, eggs.NoSpace) {
+	if errors.Is(err, eggs.NoSpace) && j.hasName() {
 		return nil // the old one is still there, and good
 	}
 	var file *os.File
@@ -244,12 +271,23 @@ func (j *journal) compact(live func() ([]record, error)) error {
 		file, err = j.diskDir.OpenFile(journalName, os.O_RDWR)
 	}
 	if err != nil {
-		j.broken = err
-		return err
+		return j.fail(err)
 	}
 	j.file.Close()
 	j.file, j.count, j.allocated = file, uint64(len(records)), 0
 	return nil
+}
+
+// hasName reports whether the open file is still the journal. A rewrite can fail after its rename.
+func (j *journal) hasName() bool {
+	named, err := j.diskDir.OpenFile(journalName, os.O_RDONLY)
+	if err != nil {
+		return false
+	}
+	defer named.Close()
+	a, errNamed := named.Stat()
+	b, errOpen := j.file.Stat()
+	return errNamed == nil && errOpen == nil && os.SameFile(a, b)
 }
 
 func (j *journal) close() {
