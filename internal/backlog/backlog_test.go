@@ -119,8 +119,10 @@ func TestBlocked(t *testing.T) {
 			t.Error("it is deferred behind another group")
 		}
 		for range maxRounds {
-			if q.Barrier(0).Blocked(1) || q.Barrier(0).Blocked(1) {
-				t.Fatal("it is not deferred")
+			for range 2 { // two removals in a row are one round
+				if q.Barrier(0).Blocked(1) {
+					t.Fatal("it is not deferred")
+				}
 			}
 			q.Queue(1, 0)
 			q.Queue(1, 0)
