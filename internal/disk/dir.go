@@ -141,6 +141,9 @@ func (f *Dir) Check() error {
 		}
 	}
 	id, err := f.readIdentity()
+	if eggs.KindOf(err) == eggs.NotExist { // on FUSE, an open can fail while AllowSegments replaces the file
+		id, err = f.readIdentity()
+	}
 	if err != nil {
 		return err
 	}

@@ -308,3 +308,20 @@ func TestDirect(t *testing.T) {
 		t.Fatal(len(b), err)
 	}
 }
+
+// On FUSE, an open that overlaps the replacement of the identity can fail with ENOENT. The disk is still there.
+func TestCheckWhileIdentityIsReplaced(t *testing.T) {
+	replacing := false
+	f := open(t, Options{Path: t.TempDir(), Fault: func(op, name string) error {
+		if op == "open" && name == identityName && replacing {
+			replacing = false
+			return os.ErrNotExist
+		}
+		return nil
+	}})
+	replacing = true
+	require.NoError(t, f.Check())
+	if replacing {
+		t.Error("Check did not open the identity")
+	}
+}
