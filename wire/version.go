@@ -32,6 +32,7 @@ import (
 //	               Shards lease blocks, which disks write with open certificates, and the collector ends expired
 //	               leases: see packages raftshard, blocklease and gc. Shards return spans with lookups and with those
 //	               of other files: see package fileread. One reply has links of several directories: see lease.OfLink
+//	10 2026-12-27  large clusters:
 //
 // A change that raises it adds a line, and follows these rules:
 //
@@ -44,10 +45,13 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 9
+const newest = 10
 
 // SmallFilesVersion is the first protocol version with segments.
 const SmallFilesVersion = 9
+
+// LargeClusterVersion is the first protocol version in which storage nodes repair and scrub.
+const LargeClusterVersion = 10
 
 // oldest is the version of the last release.
 const oldest = 2
