@@ -32,7 +32,7 @@ import (
 //	               Shards lease blocks, which disks write with open certificates, and the collector ends expired
 //	               leases: see packages raftshard, blocklease and gc. Shards return spans with lookups and with those
 //	               of other files: see package fileread. One reply has links of several directories: see lease.OfLink
-//	10 2026-12-27  large clusters:
+//	10 2026-12-27  large clusters (since 0fc3af7d).
 //
 // A change that raises it adds a line, and follows these rules:
 //
