@@ -162,7 +162,7 @@ fuzz: ## fuzz the network decoders, a minute each
 	@for t in $$(grep -rhoE 'func (Fuzz[A-Za-z]+)' wire --include=*_test.go | cut -d' ' -f2); do \
 	  $(GO) test ./wire -run xxx -fuzz "^$$t$$" -fuzztime 60s || exit 1; done
 
-bench: build ## run the benchmarks against their targets; prints a table, writes bin/bench.json (20 minutes; BENCH_SHORT=1: 5)
+bench: build ## run the benchmarks against their targets; prints a table, writes bin/bench.json (30 minutes; BENCH_SHORT=1: 5)
 	@tools/needs.sh fusermount3 ip git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench
 
@@ -173,7 +173,7 @@ bench-peers: build ## compare a mount with go-fuse loopback, SeaweedFS and Juice
 	@tools/needs.sh fusermount3 git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --peers
 
-bench-s3: build ## compare eggss3 with versitygw over a folder and SeaweedFS's gateway (10 minutes; needs versitygw, weed)
+bench-s3: build ## compare eggss3 with versitygw over a folder and SeaweedFS's gateway (12 minutes; needs versitygw, weed)
 	@$(GO) build -C $(S3) -o $(abspath $(BIN))/ ./s3load
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts s3
 
