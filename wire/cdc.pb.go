@@ -1813,7 +1813,8 @@ type CdcAnswer struct {
 	Parent        uint64                 `protobuf:"fixed64,3,opt,name=parent,proto3" json:"parent,omitempty"` // of get_parent: 0 when root or unknown
 	Stat          *CdcStatAnswer         `protobuf:"bytes,4,opt,name=stat,proto3" json:"stat,omitempty"`
 	Check         *Faults                `protobuf:"bytes,5,opt,name=check,proto3" json:"check,omitempty"`
-	Keys          []*KeyFact             `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"` // of list_keys, by id
+	Keys          []*KeyFact             `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`                               // of list_keys, by id
+	FactsDelta    *FactsDelta            `protobuf:"bytes,7,opt,name=facts_delta,json=factsDelta,proto3" json:"facts_delta,omitempty"` // of get_facts; since version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1890,6 +1891,13 @@ func (x *CdcAnswer) GetKeys() []*KeyFact {
 	return nil
 }
 
+func (x *CdcAnswer) GetFactsDelta() *FactsDelta {
+	if x != nil {
+		return x.FactsDelta
+	}
+	return nil
+}
+
 // ListKeys lists the restricted keys. They are not part of Facts, which everyone may read.
 type ListKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1927,8 +1935,11 @@ func (*ListKeys) Descriptor() ([]byte, []int) {
 	return file_wire_cdc_proto_rawDescGZIP(), []int{20}
 }
 
+// GetFacts asks for the facts. With deltas, the answer has a FactsDelta. Since version 10.
 type GetFacts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deltas        bool                   `protobuf:"varint,1,opt,name=deltas,proto3" json:"deltas,omitempty"`
+	Base          []byte                 `protobuf:"bytes,2,opt,name=base,proto3" json:"base,omitempty"` // digest of the facts that the caller has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1963,6 +1974,98 @@ func (*GetFacts) Descriptor() ([]byte, []int) {
 	return file_wire_cdc_proto_rawDescGZIP(), []int{21}
 }
 
+func (x *GetFacts) GetDeltas() bool {
+	if x != nil {
+		return x.Deltas
+	}
+	return false
+}
+
+func (x *GetFacts) GetBase() []byte {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
+// FactsDelta describes the facts of an answer. Without base they are whole. With base and without digest they are
+// unchanged, and absent. Otherwise their lists have only the entries that the edits insert, as in RoutesDelta.
+type FactsDelta struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Base          []byte                 `protobuf:"bytes,2,opt,name=base,proto3" json:"base,omitempty"`
+	NodeEdits     []uint32               `protobuf:"varint,3,rep,packed,name=node_edits,json=nodeEdits,proto3" json:"node_edits,omitempty"`
+	DiskEdits     []uint32               `protobuf:"varint,4,rep,packed,name=disk_edits,json=diskEdits,proto3" json:"disk_edits,omitempty"`
+	GroupEdits    []uint32               `protobuf:"varint,5,rep,packed,name=group_edits,json=groupEdits,proto3" json:"group_edits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FactsDelta) Reset() {
+	*x = FactsDelta{}
+	mi := &file_wire_cdc_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FactsDelta) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FactsDelta) ProtoMessage() {}
+
+func (x *FactsDelta) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_cdc_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FactsDelta.ProtoReflect.Descriptor instead.
+func (*FactsDelta) Descriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *FactsDelta) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *FactsDelta) GetBase() []byte {
+	if x != nil {
+		return x.Base
+	}
+	return nil
+}
+
+func (x *FactsDelta) GetNodeEdits() []uint32 {
+	if x != nil {
+		return x.NodeEdits
+	}
+	return nil
+}
+
+func (x *FactsDelta) GetDiskEdits() []uint32 {
+	if x != nil {
+		return x.DiskEdits
+	}
+	return nil
+}
+
+func (x *FactsDelta) GetGroupEdits() []uint32 {
+	if x != nil {
+		return x.GroupEdits
+	}
+	return nil
+}
+
 type Facts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cluster       uint64                 `protobuf:"fixed64,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -1980,7 +2083,7 @@ type Facts struct {
 
 func (x *Facts) Reset() {
 	*x = Facts{}
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2095,7 @@ func (x *Facts) String() string {
 func (*Facts) ProtoMessage() {}
 
 func (x *Facts) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[22]
+	mi := &file_wire_cdc_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2108,7 @@ func (x *Facts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Facts.ProtoReflect.Descriptor instead.
 func (*Facts) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{22}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Facts) GetCluster() uint64 {
@@ -2080,7 +2183,7 @@ type GetParent struct {
 
 func (x *GetParent) Reset() {
 	*x = GetParent{}
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2195,7 @@ func (x *GetParent) String() string {
 func (*GetParent) ProtoMessage() {}
 
 func (x *GetParent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[23]
+	mi := &file_wire_cdc_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2208,7 @@ func (x *GetParent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetParent.ProtoReflect.Descriptor instead.
 func (*GetParent) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{23}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetParent) GetDir() uint64 {
@@ -2123,7 +2226,7 @@ type CdcStat struct {
 
 func (x *CdcStat) Reset() {
 	*x = CdcStat{}
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2238,7 @@ func (x *CdcStat) String() string {
 func (*CdcStat) ProtoMessage() {}
 
 func (x *CdcStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[24]
+	mi := &file_wire_cdc_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2251,7 @@ func (x *CdcStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStat.ProtoReflect.Descriptor instead.
 func (*CdcStat) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{24}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
 }
 
 type CdcStatAnswer struct {
@@ -2165,7 +2268,7 @@ type CdcStatAnswer struct {
 
 func (x *CdcStatAnswer) Reset() {
 	*x = CdcStatAnswer{}
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2280,7 @@ func (x *CdcStatAnswer) String() string {
 func (*CdcStatAnswer) ProtoMessage() {}
 
 func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[25]
+	mi := &file_wire_cdc_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2293,7 @@ func (x *CdcStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcStatAnswer.ProtoReflect.Descriptor instead.
 func (*CdcStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{25}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CdcStatAnswer) GetRunning() uint64 {
@@ -2252,7 +2355,7 @@ type CdcEntry struct {
 
 func (x *CdcEntry) Reset() {
 	*x = CdcEntry{}
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2367,7 @@ func (x *CdcEntry) String() string {
 func (*CdcEntry) ProtoMessage() {}
 
 func (x *CdcEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[26]
+	mi := &file_wire_cdc_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2380,7 @@ func (x *CdcEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcEntry.ProtoReflect.Descriptor instead.
 func (*CdcEntry) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{26}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CdcEntry) GetClock() int64 {
@@ -2339,7 +2442,7 @@ type CdcDone struct {
 
 func (x *CdcDone) Reset() {
 	*x = CdcDone{}
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2454,7 @@ func (x *CdcDone) String() string {
 func (*CdcDone) ProtoMessage() {}
 
 func (x *CdcDone) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[27]
+	mi := &file_wire_cdc_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2467,7 @@ func (x *CdcDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcDone.ProtoReflect.Descriptor instead.
 func (*CdcDone) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{27}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CdcDone) GetTransaction() uint64 {
@@ -2396,7 +2499,7 @@ type CdcTransaction struct {
 
 func (x *CdcTransaction) Reset() {
 	*x = CdcTransaction{}
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2511,7 @@ func (x *CdcTransaction) String() string {
 func (*CdcTransaction) ProtoMessage() {}
 
 func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[28]
+	mi := &file_wire_cdc_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2421,7 +2524,7 @@ func (x *CdcTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcTransaction.ProtoReflect.Descriptor instead.
 func (*CdcTransaction) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{28}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CdcTransaction) GetRequest() *CdcRequest {
@@ -2481,7 +2584,7 @@ type CdcState struct {
 
 func (x *CdcState) Reset() {
 	*x = CdcState{}
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2596,7 @@ func (x *CdcState) String() string {
 func (*CdcState) ProtoMessage() {}
 
 func (x *CdcState) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_cdc_proto_msgTypes[29]
+	mi := &file_wire_cdc_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2609,7 @@ func (x *CdcState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CdcState.ProtoReflect.Descriptor instead.
 func (*CdcState) Descriptor() ([]byte, []int) {
-	return file_wire_cdc_proto_rawDescGZIP(), []int{29}
+	return file_wire_cdc_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CdcState) GetVersion() uint32 {
@@ -2715,18 +2818,31 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\bcdc_stat\x18\x03 \x01(\v2\x12.eggs.wire.CdcStatH\x00R\acdcStat\x12-\n" +
 	"\x05check\x18\x04 \x01(\v2\x15.eggs.wire.CheckShardH\x00R\x05check\x122\n" +
 	"\tlist_keys\x18\x05 \x01(\v2\x13.eggs.wire.ListKeysH\x00R\blistKeysB\a\n" +
-	"\x05query\"\xf2\x01\n" +
+	"\x05query\"\xaa\x02\n" +
 	"\tCdcAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12&\n" +
 	"\x05facts\x18\x02 \x01(\v2\x10.eggs.wire.FactsR\x05facts\x12\x16\n" +
 	"\x06parent\x18\x03 \x01(\x06R\x06parent\x12,\n" +
 	"\x04stat\x18\x04 \x01(\v2\x18.eggs.wire.CdcStatAnswerR\x04stat\x12'\n" +
 	"\x05check\x18\x05 \x01(\v2\x11.eggs.wire.FaultsR\x05check\x12&\n" +
-	"\x04keys\x18\x06 \x03(\v2\x12.eggs.wire.KeyFactR\x04keys\"\n" +
+	"\x04keys\x18\x06 \x03(\v2\x12.eggs.wire.KeyFactR\x04keys\x126\n" +
+	"\vfacts_delta\x18\a \x01(\v2\x15.eggs.wire.FactsDeltaR\n" +
+	"factsDelta\"\n" +
 	"\n" +
-	"\bListKeys\"\n" +
+	"\bListKeys\"6\n" +
+	"\bGetFacts\x12\x16\n" +
+	"\x06deltas\x18\x01 \x01(\bR\x06deltas\x12\x12\n" +
+	"\x04base\x18\x02 \x01(\fR\x04base\"\x97\x01\n" +
 	"\n" +
-	"\bGetFacts\"\xbd\x02\n" +
+	"FactsDelta\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x12\n" +
+	"\x04base\x18\x02 \x01(\fR\x04base\x12\x1d\n" +
+	"\n" +
+	"node_edits\x18\x03 \x03(\rR\tnodeEdits\x12\x1d\n" +
+	"\n" +
+	"disk_edits\x18\x04 \x03(\rR\tdiskEdits\x12\x1f\n" +
+	"\vgroup_edits\x18\x05 \x03(\rR\n" +
+	"groupEdits\"\xbd\x02\n" +
 	"\x05Facts\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12\x18\n" +
@@ -2786,7 +2902,7 @@ func file_wire_cdc_proto_rawDescGZIP() []byte {
 	return file_wire_cdc_proto_rawDescData
 }
 
-var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_wire_cdc_proto_goTypes = []any{
 	(*CdcRequest)(nil),         // 0: eggs.wire.CdcRequest
 	(*CdcReply)(nil),           // 1: eggs.wire.CdcReply
@@ -2810,23 +2926,24 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*CdcAnswer)(nil),          // 19: eggs.wire.CdcAnswer
 	(*ListKeys)(nil),           // 20: eggs.wire.ListKeys
 	(*GetFacts)(nil),           // 21: eggs.wire.GetFacts
-	(*Facts)(nil),              // 22: eggs.wire.Facts
-	(*GetParent)(nil),          // 23: eggs.wire.GetParent
-	(*CdcStat)(nil),            // 24: eggs.wire.CdcStat
-	(*CdcStatAnswer)(nil),      // 25: eggs.wire.CdcStatAnswer
-	(*CdcEntry)(nil),           // 26: eggs.wire.CdcEntry
-	(*CdcDone)(nil),            // 27: eggs.wire.CdcDone
-	(*CdcTransaction)(nil),     // 28: eggs.wire.CdcTransaction
-	(*CdcState)(nil),           // 29: eggs.wire.CdcState
-	(*OpenSession)(nil),        // 30: eggs.wire.OpenSession
-	(*RegistrationId)(nil),     // 31: eggs.wire.RegistrationId
-	(*Error)(nil),              // 32: eggs.wire.Error
-	(*Delegate)(nil),           // 33: eggs.wire.Delegate
-	(*CheckShard)(nil),         // 34: eggs.wire.CheckShard
-	(*Faults)(nil),             // 35: eggs.wire.Faults
+	(*FactsDelta)(nil),         // 22: eggs.wire.FactsDelta
+	(*Facts)(nil),              // 23: eggs.wire.Facts
+	(*GetParent)(nil),          // 24: eggs.wire.GetParent
+	(*CdcStat)(nil),            // 25: eggs.wire.CdcStat
+	(*CdcStatAnswer)(nil),      // 26: eggs.wire.CdcStatAnswer
+	(*CdcEntry)(nil),           // 27: eggs.wire.CdcEntry
+	(*CdcDone)(nil),            // 28: eggs.wire.CdcDone
+	(*CdcTransaction)(nil),     // 29: eggs.wire.CdcTransaction
+	(*CdcState)(nil),           // 30: eggs.wire.CdcState
+	(*OpenSession)(nil),        // 31: eggs.wire.OpenSession
+	(*RegistrationId)(nil),     // 32: eggs.wire.RegistrationId
+	(*Error)(nil),              // 33: eggs.wire.Error
+	(*Delegate)(nil),           // 34: eggs.wire.Delegate
+	(*CheckShard)(nil),         // 35: eggs.wire.CheckShard
+	(*Faults)(nil),             // 36: eggs.wire.Faults
 }
 var file_wire_cdc_proto_depIdxs = []int32{
-	30, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
+	31, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
 	2,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
 	3,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
 	4,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
@@ -2839,35 +2956,36 @@ var file_wire_cdc_proto_depIdxs = []int32{
 	10, // 10: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
 	14, // 11: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
 	16, // 12: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	31, // 13: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	32, // 14: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	33, // 15: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	32, // 13: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	33, // 14: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	34, // 15: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
 	9,  // 16: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
 	12, // 17: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
 	15, // 18: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
 	17, // 19: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
 	21, // 20: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	23, // 21: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	24, // 22: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	34, // 23: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	24, // 21: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	25, // 22: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	35, // 23: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
 	20, // 24: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	32, // 25: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	22, // 26: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	25, // 27: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	35, // 28: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	33, // 25: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	23, // 26: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	26, // 27: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	36, // 28: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
 	17, // 29: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	9,  // 30: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	12, // 31: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	13, // 32: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	0,  // 33: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	27, // 34: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	1,  // 35: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	0,  // 36: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	22, // 30: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	9,  // 31: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	12, // 32: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	13, // 33: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	0,  // 34: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	28, // 35: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	1,  // 36: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	0,  // 37: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	38, // [38:38] is the sub-list for method output_type
+	38, // [38:38] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -2906,7 +3024,7 @@ func file_wire_cdc_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cdc_proto_rawDesc), len(file_wire_cdc_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

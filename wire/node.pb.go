@@ -72,7 +72,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{20, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -176,10 +176,13 @@ func (x *Hello) GetStart() int64 {
 	return 0
 }
 
-// WatchRoutes subscribes to the cluster map. Each frame has the whole map. After the first, one is sent when the map
-// changes, at most 20 per second.
+// WatchRoutes subscribes to the cluster map. After the first frame, one is sent when the map changes, at most 20 per
+// second. Each has the whole map, unless the subscriber accepts deltas.
 type WatchRoutes struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Since version 10.
+	Deltas        bool   `protobuf:"varint,1,opt,name=deltas,proto3" json:"deltas,omitempty"`
+	Layout        []byte `protobuf:"bytes,2,opt,name=layout,proto3" json:"layout,omitempty"` // Routes.layout of the map that the subscriber has, from any node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -214,6 +217,20 @@ func (*WatchRoutes) Descriptor() ([]byte, []int) {
 	return file_wire_node_proto_rawDescGZIP(), []int{1}
 }
 
+func (x *WatchRoutes) GetDeltas() bool {
+	if x != nil {
+		return x.Deltas
+	}
+	return false
+}
+
+func (x *WatchRoutes) GetLayout() []byte {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
 type Routes struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Cluster uint64                 `protobuf:"fixed64,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -229,6 +246,9 @@ type Routes struct {
 	Key           string      `protobuf:"bytes,9,opt,name=key,proto3" json:"key,omitempty"`                                        // id of the cluster key, "" while some nodes may lack it; keys signed by others need renewal
 	DefaultSpans  *SpanPolicy `protobuf:"bytes,10,opt,name=default_spans,json=defaultSpans,proto3" json:"default_spans,omitempty"` // the default policy, fitted to the disks of each failure domain; since version 7
 	Protocol      uint32      `protobuf:"varint,11,opt,name=protocol,proto3" json:"protocol,omitempty"`                            // the cluster's version; since version 8
+	// Only in the frames of a subscription with deltas; see package internal/delta. Since version 10.
+	Layout        []byte       `protobuf:"bytes,12,opt,name=layout,proto3" json:"layout,omitempty"` // digest of nodes and disks, without alive and free
+	Delta         *RoutesDelta `protobuf:"bytes,13,opt,name=delta,proto3" json:"delta,omitempty"`   // nodes, disks, leaders and terms have only the entries that it refers to
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -340,6 +360,114 @@ func (x *Routes) GetProtocol() uint32 {
 	return 0
 }
 
+func (x *Routes) GetLayout() []byte {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
+func (x *Routes) GetDelta() *RoutesDelta {
+	if x != nil {
+		return x.Delta
+	}
+	return nil
+}
+
+// RoutesDelta says how a map differs from the one that the subscriber has. Edits are triples of counts: keep entries of
+// the old list, drop entries of it, insert the next entries of this frame's list. The rest of the old list is kept.
+type RoutesDelta struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Base          uint64                 `protobuf:"varint,1,opt,name=base,proto3" json:"base,omitempty"` // version of the previous frame; 0 in the first
+	BaseLayout    []byte                 `protobuf:"bytes,2,opt,name=base_layout,json=baseLayout,proto3" json:"base_layout,omitempty"`
+	NodeEdits     []uint32               `protobuf:"varint,3,rep,packed,name=node_edits,json=nodeEdits,proto3" json:"node_edits,omitempty"`
+	DiskEdits     []uint32               `protobuf:"varint,4,rep,packed,name=disk_edits,json=diskEdits,proto3" json:"disk_edits,omitempty"`
+	Groups        []uint32               `protobuf:"varint,5,rep,packed,name=groups,proto3" json:"groups,omitempty"` // parallel to leaders and terms
+	Down          []uint32               `protobuf:"varint,6,rep,packed,name=down,proto3" json:"down,omitempty"`     // positions of all nodes that are not alive
+	Free          []uint64               `protobuf:"varint,7,rep,packed,name=free,proto3" json:"free,omitempty"`     // of all disks; empty: unchanged
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoutesDelta) Reset() {
+	*x = RoutesDelta{}
+	mi := &file_wire_node_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoutesDelta) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoutesDelta) ProtoMessage() {}
+
+func (x *RoutesDelta) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoutesDelta.ProtoReflect.Descriptor instead.
+func (*RoutesDelta) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RoutesDelta) GetBase() uint64 {
+	if x != nil {
+		return x.Base
+	}
+	return 0
+}
+
+func (x *RoutesDelta) GetBaseLayout() []byte {
+	if x != nil {
+		return x.BaseLayout
+	}
+	return nil
+}
+
+func (x *RoutesDelta) GetNodeEdits() []uint32 {
+	if x != nil {
+		return x.NodeEdits
+	}
+	return nil
+}
+
+func (x *RoutesDelta) GetDiskEdits() []uint32 {
+	if x != nil {
+		return x.DiskEdits
+	}
+	return nil
+}
+
+func (x *RoutesDelta) GetGroups() []uint32 {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *RoutesDelta) GetDown() []uint32 {
+	if x != nil {
+		return x.Down
+	}
+	return nil
+}
+
+func (x *RoutesDelta) GetFree() []uint64 {
+	if x != nil {
+		return x.Free
+	}
+	return nil
+}
+
 type RouteNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -352,7 +480,7 @@ type RouteNode struct {
 
 func (x *RouteNode) Reset() {
 	*x = RouteNode{}
-	mi := &file_wire_node_proto_msgTypes[3]
+	mi := &file_wire_node_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -364,7 +492,7 @@ func (x *RouteNode) String() string {
 func (*RouteNode) ProtoMessage() {}
 
 func (x *RouteNode) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[3]
+	mi := &file_wire_node_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -377,7 +505,7 @@ func (x *RouteNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteNode.ProtoReflect.Descriptor instead.
 func (*RouteNode) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{3}
+	return file_wire_node_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RouteNode) GetId() uint64 {
@@ -423,7 +551,7 @@ type RouteDisk struct {
 
 func (x *RouteDisk) Reset() {
 	*x = RouteDisk{}
-	mi := &file_wire_node_proto_msgTypes[4]
+	mi := &file_wire_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -435,7 +563,7 @@ func (x *RouteDisk) String() string {
 func (*RouteDisk) ProtoMessage() {}
 
 func (x *RouteDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[4]
+	mi := &file_wire_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -448,7 +576,7 @@ func (x *RouteDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RouteDisk.ProtoReflect.Descriptor instead.
 func (*RouteDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{4}
+	return file_wire_node_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RouteDisk) GetId() uint64 {
@@ -502,14 +630,18 @@ func (x *RouteDisk) GetDomain() string {
 
 // NodeStatus is a node's report about itself.
 type GetNodeStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Since version 10.
+	GroupsOnly    bool      `protobuf:"varint,1,opt,name=groups_only,json=groupsOnly,proto3" json:"groups_only,omitempty"` // only id, cluster and groups are wanted
+	Facts         *GetFacts `protobuf:"bytes,2,opt,name=facts,proto3" json:"facts,omitempty"`                              // the facts that the caller has
+	Members       []byte    `protobuf:"bytes,3,opt,name=members,proto3" json:"members,omitempty"`                          // digest of the live members that the caller knows
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetNodeStatus) Reset() {
 	*x = GetNodeStatus{}
-	mi := &file_wire_node_proto_msgTypes[5]
+	mi := &file_wire_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +653,7 @@ func (x *GetNodeStatus) String() string {
 func (*GetNodeStatus) ProtoMessage() {}
 
 func (x *GetNodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[5]
+	mi := &file_wire_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,42 +666,66 @@ func (x *GetNodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetNodeStatus.ProtoReflect.Descriptor instead.
 func (*GetNodeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{5}
+	return file_wire_node_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GetNodeStatus) GetGroupsOnly() bool {
+	if x != nil {
+		return x.GroupsOnly
+	}
+	return false
+}
+
+func (x *GetNodeStatus) GetFacts() *GetFacts {
+	if x != nil {
+		return x.Facts
+	}
+	return nil
+}
+
+func (x *GetNodeStatus) GetMembers() []byte {
+	if x != nil {
+		return x.Members
+	}
+	return nil
 }
 
 type NodeStatus struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
-	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	Version       string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	Started       int64                  `protobuf:"varint,4,opt,name=started,proto3" json:"started,omitempty"`
-	Ready         bool                   `protobuf:"varint,5,opt,name=ready,proto3" json:"ready,omitempty"`
-	Groups        []*GroupStatus         `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty"`
-	Disks         []*DiskStatus          `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
-	Events        []*Event               `protobuf:"bytes,8,rep,name=events,proto3" json:"events,omitempty"`
-	Problems      []*Problem             `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"`
-	Cluster       uint64                 `protobuf:"fixed64,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Domain        string                 `protobuf:"bytes,11,opt,name=domain,proto3" json:"domain,omitempty"`
-	Http          string                 `protobuf:"bytes,12,opt,name=http,proto3" json:"http,omitempty"`
-	Memory        uint64                 `protobuf:"varint,13,opt,name=memory,proto3" json:"memory,omitempty"` // bytes resident
-	CpuSeconds    float64                `protobuf:"fixed64,14,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
-	Members       []*MemberStatus        `protobuf:"bytes,15,rep,name=members,proto3" json:"members,omitempty"`                             // membership according to gossip
-	Cdc           *CdcStatAnswer         `protobuf:"bytes,16,opt,name=cdc,proto3" json:"cdc,omitempty"`                                     // on the CDC's leader
-	Facts         *Facts                 `protobuf:"bytes,17,opt,name=facts,proto3" json:"facts,omitempty"`                                 // this node's copy
-	NarrowSpans   uint64                 `protobuf:"varint,18,opt,name=narrow_spans,json=narrowSpans,proto3" json:"narrow_spans,omitempty"` // in the shards that it leads: spans that are narrower than their policy
-	Minutes       []*Minute              `protobuf:"bytes,19,rep,name=minutes,proto3" json:"minutes,omitempty"`                             // its activity in each minute of the last hour; the last one is incomplete
-	Work          *Work                  `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`                                   // its activity since it started
-	Safety        *Safety                `protobuf:"bytes,21,opt,name=safety,proto3" json:"safety,omitempty"`                               // of the shards that it leads; since version 7
-	Host          string                 `protobuf:"bytes,22,opt,name=host,proto3" json:"host,omitempty"`                                   // its host name; since version 7
-	Lineage       *Lineage               `protobuf:"bytes,23,opt,name=lineage,proto3" json:"lineage,omitempty"`                             // of a restored cluster; since version 7
-	Backup        *BackupStatus          `protobuf:"bytes,24,opt,name=backup,proto3" json:"backup,omitempty"`                               // of a node that makes automatic backups; since version 7
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	Address     string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	Version     string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	Started     int64                  `protobuf:"varint,4,opt,name=started,proto3" json:"started,omitempty"`
+	Ready       bool                   `protobuf:"varint,5,opt,name=ready,proto3" json:"ready,omitempty"`
+	Groups      []*GroupStatus         `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty"`
+	Disks       []*DiskStatus          `protobuf:"bytes,7,rep,name=disks,proto3" json:"disks,omitempty"`
+	Events      []*Event               `protobuf:"bytes,8,rep,name=events,proto3" json:"events,omitempty"`
+	Problems    []*Problem             `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"`
+	Cluster     uint64                 `protobuf:"fixed64,10,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Domain      string                 `protobuf:"bytes,11,opt,name=domain,proto3" json:"domain,omitempty"`
+	Http        string                 `protobuf:"bytes,12,opt,name=http,proto3" json:"http,omitempty"`
+	Memory      uint64                 `protobuf:"varint,13,opt,name=memory,proto3" json:"memory,omitempty"` // bytes resident
+	CpuSeconds  float64                `protobuf:"fixed64,14,opt,name=cpu_seconds,json=cpuSeconds,proto3" json:"cpu_seconds,omitempty"`
+	Members     []*MemberStatus        `protobuf:"bytes,15,rep,name=members,proto3" json:"members,omitempty"`                             // membership according to gossip
+	Cdc         *CdcStatAnswer         `protobuf:"bytes,16,opt,name=cdc,proto3" json:"cdc,omitempty"`                                     // on the CDC's leader
+	Facts       *Facts                 `protobuf:"bytes,17,opt,name=facts,proto3" json:"facts,omitempty"`                                 // this node's copy
+	NarrowSpans uint64                 `protobuf:"varint,18,opt,name=narrow_spans,json=narrowSpans,proto3" json:"narrow_spans,omitempty"` // in the shards that it leads: spans that are narrower than their policy
+	Minutes     []*Minute              `protobuf:"bytes,19,rep,name=minutes,proto3" json:"minutes,omitempty"`                             // its activity in each minute of the last hour; the last one is incomplete
+	Work        *Work                  `protobuf:"bytes,20,opt,name=work,proto3" json:"work,omitempty"`                                   // its activity since it started
+	Safety      *Safety                `protobuf:"bytes,21,opt,name=safety,proto3" json:"safety,omitempty"`                               // of the shards that it leads; since version 7
+	Host        string                 `protobuf:"bytes,22,opt,name=host,proto3" json:"host,omitempty"`                                   // its host name; since version 7
+	Lineage     *Lineage               `protobuf:"bytes,23,opt,name=lineage,proto3" json:"lineage,omitempty"`                             // of a restored cluster; since version 7
+	Backup      *BackupStatus          `protobuf:"bytes,24,opt,name=backup,proto3" json:"backup,omitempty"`                               // of a node that makes automatic backups; since version 7
+	// Since version 10.
+	FactsDelta     *FactsDelta `protobuf:"bytes,25,opt,name=facts_delta,json=factsDelta,proto3" json:"facts_delta,omitempty"`              // see GetFacts
+	MembersOmitted bool        `protobuf:"varint,26,opt,name=members_omitted,json=membersOmitted,proto3" json:"members_omitted,omitempty"` // the live members are those of the request; members lists them only if tcp_only
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_wire_node_proto_msgTypes[6]
+	mi := &file_wire_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +737,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[6]
+	mi := &file_wire_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +750,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{6}
+	return file_wire_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeStatus) GetId() uint64 {
@@ -765,6 +921,20 @@ func (x *NodeStatus) GetBackup() *BackupStatus {
 	return nil
 }
 
+func (x *NodeStatus) GetFactsDelta() *FactsDelta {
+	if x != nil {
+		return x.FactsDelta
+	}
+	return nil
+}
+
+func (x *NodeStatus) GetMembersOmitted() bool {
+	if x != nil {
+		return x.MembersOmitted
+	}
+	return false
+}
+
 // BackupStatus is the state of a node's automatic backups.
 type BackupStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -779,7 +949,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wire_node_proto_msgTypes[7]
+	mi := &file_wire_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +961,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[7]
+	mi := &file_wire_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +974,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{7}
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BackupStatus) GetDir() string {
@@ -859,7 +1029,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +1041,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +1054,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -960,7 +1130,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1142,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1155,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Work) GetTime() int64 {
@@ -1055,7 +1225,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1237,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1250,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -1114,7 +1284,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1126,7 +1296,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1139,7 +1309,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -1227,7 +1397,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1409,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1422,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -1361,7 +1531,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1373,7 +1543,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1386,7 +1556,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -1445,7 +1615,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1457,7 +1627,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1470,7 +1640,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -1526,7 +1696,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1538,7 +1708,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1551,7 +1721,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Event) GetTime() int64 {
@@ -1586,7 +1756,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1598,7 +1768,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1781,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Problem) GetWhat() string {
@@ -1648,7 +1818,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1830,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1843,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -1706,7 +1876,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +1888,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +1901,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -1753,7 +1923,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1765,7 +1935,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1778,7 +1948,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -1811,7 +1981,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1993,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +2006,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -1857,7 +2027,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1869,7 +2039,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1882,7 +2052,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -1910,7 +2080,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2092,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2105,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -1970,7 +2140,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2152,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2165,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -2014,7 +2184,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2196,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2209,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -2059,7 +2229,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2071,7 +2241,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2084,7 +2254,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -2105,7 +2275,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2117,7 +2287,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2130,7 +2300,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -2163,7 +2333,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2175,7 +2345,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2188,7 +2358,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 type ListClientsReply struct {
@@ -2200,7 +2370,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2382,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2395,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -2252,7 +2422,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2434,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2447,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -2351,7 +2521,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2533,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2546,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 type Pong struct {
@@ -2389,7 +2559,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +2571,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +2584,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -2442,7 +2612,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2454,7 +2624,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2467,7 +2637,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -2493,7 +2663,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2675,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2688,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -2568,7 +2738,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2580,7 +2750,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2593,7 +2763,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -2629,7 +2799,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2811,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2824,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -2682,7 +2852,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +2864,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +2877,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -2746,8 +2916,10 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bsoftware\x18\x05 \x01(\tR\bsoftware\x12&\n" +
 	"\x05error\x18\x06 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12,\n" +
 	"\aprocess\x18\a \x01(\v2\x12.eggs.wire.ProcessR\aprocess\x12\x14\n" +
-	"\x05start\x18\b \x01(\x03R\x05start\"\r\n" +
-	"\vWatchRoutes\"\xf8\x02\n" +
+	"\x05start\x18\b \x01(\x03R\x05start\"=\n" +
+	"\vWatchRoutes\x12\x16\n" +
+	"\x06deltas\x18\x01 \x01(\bR\x06deltas\x12\x16\n" +
+	"\x06layout\x18\x02 \x01(\fR\x06layout\"\xbe\x03\n" +
 	"\x06Routes\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12*\n" +
@@ -2760,7 +2932,20 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x03key\x18\t \x01(\tR\x03key\x12:\n" +
 	"\rdefault_spans\x18\n" +
 	" \x01(\v2\x15.eggs.wire.SpanPolicyR\fdefaultSpans\x12\x1a\n" +
-	"\bprotocol\x18\v \x01(\rR\bprotocol\"c\n" +
+	"\bprotocol\x18\v \x01(\rR\bprotocol\x12\x16\n" +
+	"\x06layout\x18\f \x01(\fR\x06layout\x12,\n" +
+	"\x05delta\x18\r \x01(\v2\x16.eggs.wire.RoutesDeltaR\x05delta\"\xc0\x01\n" +
+	"\vRoutesDelta\x12\x12\n" +
+	"\x04base\x18\x01 \x01(\x04R\x04base\x12\x1f\n" +
+	"\vbase_layout\x18\x02 \x01(\fR\n" +
+	"baseLayout\x12\x1d\n" +
+	"\n" +
+	"node_edits\x18\x03 \x03(\rR\tnodeEdits\x12\x1d\n" +
+	"\n" +
+	"disk_edits\x18\x04 \x03(\rR\tdiskEdits\x12\x16\n" +
+	"\x06groups\x18\x05 \x03(\rR\x06groups\x12\x12\n" +
+	"\x04down\x18\x06 \x03(\rR\x04down\x12\x12\n" +
+	"\x04free\x18\a \x03(\x04R\x04free\"c\n" +
 	"\tRouteNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -2773,8 +2958,12 @@ const file_wire_node_proto_rawDesc = "" +
 	"\bcapacity\x18\x04 \x01(\x04R\bcapacity\x12\x12\n" +
 	"\x04free\x18\x05 \x01(\x04R\x04free\x12\x1a\n" +
 	"\bwritable\x18\x06 \x01(\bR\bwritable\x12\x16\n" +
-	"\x06domain\x18\a \x01(\tR\x06domain\"\x0f\n" +
-	"\rGetNodeStatus\"\xd0\x06\n" +
+	"\x06domain\x18\a \x01(\tR\x06domain\"u\n" +
+	"\rGetNodeStatus\x12\x1f\n" +
+	"\vgroups_only\x18\x01 \x01(\bR\n" +
+	"groupsOnly\x12)\n" +
+	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
+	"\amembers\x18\x03 \x01(\fR\amembers\"\xb1\a\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -2802,7 +2991,10 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x06safety\x18\x15 \x01(\v2\x11.eggs.wire.SafetyR\x06safety\x12\x12\n" +
 	"\x04host\x18\x16 \x01(\tR\x04host\x12,\n" +
 	"\alineage\x18\x17 \x01(\v2\x12.eggs.wire.LineageR\alineage\x12/\n" +
-	"\x06backup\x18\x18 \x01(\v2\x17.eggs.wire.BackupStatusR\x06backup\"\x85\x01\n" +
+	"\x06backup\x18\x18 \x01(\v2\x17.eggs.wire.BackupStatusR\x06backup\x126\n" +
+	"\vfacts_delta\x18\x19 \x01(\v2\x15.eggs.wire.FactsDeltaR\n" +
+	"factsDelta\x12'\n" +
+	"\x0fmembers_omitted\x18\x1a \x01(\bR\x0emembersOmitted\"\x85\x01\n" +
 	"\fBackupStatus\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x1f\n" +
 	"\vinterval_ns\x18\x02 \x01(\x03R\n" +
@@ -2971,95 +3163,101 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_wire_node_proto_goTypes = []any{
 	(ChangeMembers_Change)(0),  // 0: eggs.wire.ChangeMembers.Change
 	(*Hello)(nil),              // 1: eggs.wire.Hello
 	(*WatchRoutes)(nil),        // 2: eggs.wire.WatchRoutes
 	(*Routes)(nil),             // 3: eggs.wire.Routes
-	(*RouteNode)(nil),          // 4: eggs.wire.RouteNode
-	(*RouteDisk)(nil),          // 5: eggs.wire.RouteDisk
-	(*GetNodeStatus)(nil),      // 6: eggs.wire.GetNodeStatus
-	(*NodeStatus)(nil),         // 7: eggs.wire.NodeStatus
-	(*BackupStatus)(nil),       // 8: eggs.wire.BackupStatus
-	(*Minute)(nil),             // 9: eggs.wire.Minute
-	(*Work)(nil),               // 10: eggs.wire.Work
-	(*Durations)(nil),          // 11: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 12: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 13: eggs.wire.DiskStatus
-	(*DiskWork)(nil),           // 14: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 15: eggs.wire.MemberStatus
-	(*Event)(nil),              // 16: eggs.wire.Event
-	(*Problem)(nil),            // 17: eggs.wire.Problem
-	(*HostGroup)(nil),          // 18: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 19: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 20: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 21: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 22: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 23: eggs.wire.AddDiskReply
-	(*ChangeKey)(nil),          // 24: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 25: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 26: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 27: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 28: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 29: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 30: eggs.wire.ClientConnection
-	(*Ping)(nil),               // 31: eggs.wire.Ping
-	(*Pong)(nil),               // 32: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 33: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 34: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 35: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 36: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 37: eggs.wire.KeptLease
-	(*Error)(nil),              // 38: eggs.wire.Error
-	(*Process)(nil),            // 39: eggs.wire.Process
-	(*SpanPolicy)(nil),         // 40: eggs.wire.SpanPolicy
-	(*CdcStatAnswer)(nil),      // 41: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 42: eggs.wire.Facts
-	(*Safety)(nil),             // 43: eggs.wire.Safety
-	(*Lineage)(nil),            // 44: eggs.wire.Lineage
-	(*RegistrationState)(nil),  // 45: eggs.wire.RegistrationState
+	(*RoutesDelta)(nil),        // 4: eggs.wire.RoutesDelta
+	(*RouteNode)(nil),          // 5: eggs.wire.RouteNode
+	(*RouteDisk)(nil),          // 6: eggs.wire.RouteDisk
+	(*GetNodeStatus)(nil),      // 7: eggs.wire.GetNodeStatus
+	(*NodeStatus)(nil),         // 8: eggs.wire.NodeStatus
+	(*BackupStatus)(nil),       // 9: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 10: eggs.wire.Minute
+	(*Work)(nil),               // 11: eggs.wire.Work
+	(*Durations)(nil),          // 12: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 13: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 14: eggs.wire.DiskStatus
+	(*DiskWork)(nil),           // 15: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 16: eggs.wire.MemberStatus
+	(*Event)(nil),              // 17: eggs.wire.Event
+	(*Problem)(nil),            // 18: eggs.wire.Problem
+	(*HostGroup)(nil),          // 19: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 20: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 21: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 22: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 23: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 24: eggs.wire.AddDiskReply
+	(*ChangeKey)(nil),          // 25: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 26: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 27: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 28: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 29: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 30: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 31: eggs.wire.ClientConnection
+	(*Ping)(nil),               // 32: eggs.wire.Ping
+	(*Pong)(nil),               // 33: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 34: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 35: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 36: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 37: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 38: eggs.wire.KeptLease
+	(*Error)(nil),              // 39: eggs.wire.Error
+	(*Process)(nil),            // 40: eggs.wire.Process
+	(*SpanPolicy)(nil),         // 41: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 42: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 43: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 44: eggs.wire.Facts
+	(*Safety)(nil),             // 45: eggs.wire.Safety
+	(*Lineage)(nil),            // 46: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 47: eggs.wire.FactsDelta
+	(*RegistrationState)(nil),  // 48: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	38, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	39, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
-	4,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
-	5,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	40, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
-	12, // 5: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	13, // 6: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	16, // 7: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	17, // 8: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	15, // 9: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	41, // 10: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	42, // 11: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	9,  // 12: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	10, // 13: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	43, // 14: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	44, // 15: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	8,  // 16: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	11, // 17: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	11, // 18: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	11, // 19: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	14, // 20: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	38, // 21: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	0,  // 22: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	38, // 23: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	38, // 24: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	13, // 25: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	38, // 26: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	38, // 27: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	30, // 28: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	39, // 29: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	45, // 30: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	34, // 31: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	37, // 32: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	34, // 33: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	39, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	40, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	5,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
+	6,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
+	41, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	4,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
+	42, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	13, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	14, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	17, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	18, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	16, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	43, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	44, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	10, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	11, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	45, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	46, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	9,  // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	47, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	12, // 20: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	12, // 21: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	12, // 22: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	15, // 23: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	39, // 24: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	0,  // 25: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	39, // 26: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	39, // 27: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	14, // 28: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	39, // 29: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	39, // 30: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	31, // 31: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	40, // 32: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	48, // 33: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	35, // 34: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	38, // 35: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	35, // 36: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -3076,7 +3274,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
