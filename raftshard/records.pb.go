@@ -54,8 +54,10 @@ type DirectoryRecord struct {
 	LastOwner     uint64 `protobuf:"fixed64,22,opt,name=last_owner,json=lastOwner,proto3" json:"last_owner,omitempty"`
 	LastTime      int64  `protobuf:"fixed64,23,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
 	Released      bool   `protobuf:"varint,24,opt,name=released,proto3" json:"released,omitempty"`
-	Left          int64  `protobuf:"fixed64,25,opt,name=left,proto3" json:"left,omitempty"`       // the collector skips its snapshot edges until this time; 0: due now
-	Ordered       uint64 `protobuf:"fixed64,26,opt,name=ordered,proto3" json:"ordered,omitempty"` // names with hashes up to this are in the index by name; 0: none. Since protocol version 5
+	Left          int64  `protobuf:"fixed64,25,opt,name=left,proto3" json:"left,omitempty"`                      // the collector skips its snapshot edges until this time; 0: due now
+	Ordered       uint64 `protobuf:"fixed64,26,opt,name=ordered,proto3" json:"ordered,omitempty"`                // names with hashes up to this are in the index by name; 0: none. Since protocol version 5
+	LeftDue       int64  `protobuf:"fixed64,27,opt,name=left_due,json=leftDue,proto3" json:"left_due,omitempty"` // as in wire.LeaveDirectory, with the next. Since protocol version 10
+	LeftBasis     uint64 `protobuf:"fixed64,28,opt,name=left_basis,json=leftBasis,proto3" json:"left_basis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -261,6 +263,20 @@ func (x *DirectoryRecord) GetLeft() int64 {
 func (x *DirectoryRecord) GetOrdered() uint64 {
 	if x != nil {
 		return x.Ordered
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetLeftDue() int64 {
+	if x != nil {
+		return x.LeftDue
+	}
+	return 0
+}
+
+func (x *DirectoryRecord) GetLeftBasis() uint64 {
+	if x != nil {
+		return x.LeftBasis
 	}
 	return 0
 }
@@ -636,6 +652,7 @@ type SpanRecord struct {
 	Damaged       []uint64 `protobuf:"fixed64,8,rep,packed,name=damaged,proto3" json:"damaged,omitempty"` // ids of its blocks that are known to be missing or corrupt
 	Deliberate    bool     `protobuf:"varint,9,opt,name=deliberate,proto3" json:"deliberate,omitempty"`   // a directory's policy chose its parity, so it is not provisional
 	Risks         uint32   `protobuf:"varint,10,opt,name=risks,proto3" json:"risks,omitempty"`            // the bits of safety.Risks under which it is counted
+	Shape         uint32   `protobuf:"varint,11,opt,name=shape,proto3" json:"shape,omitempty"`            // the safety.Shape under which it is indexed. Since protocol version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +753,13 @@ func (x *SpanRecord) GetDeliberate() bool {
 func (x *SpanRecord) GetRisks() uint32 {
 	if x != nil {
 		return x.Risks
+	}
+	return 0
+}
+
+func (x *SpanRecord) GetShape() uint32 {
+	if x != nil {
+		return x.Shape
 	}
 	return 0
 }
@@ -1065,7 +1089,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xc3\x05\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xfd\x05\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1094,7 +1118,10 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\tlast_time\x18\x17 \x01(\x10R\blastTime\x12\x1a\n" +
 	"\breleased\x18\x18 \x01(\bR\breleased\x12\x12\n" +
 	"\x04left\x18\x19 \x01(\x10R\x04left\x12\x18\n" +
-	"\aordered\x18\x1a \x01(\x06R\aorderedJ\x04\b\n" +
+	"\aordered\x18\x1a \x01(\x06R\aordered\x12\x19\n" +
+	"\bleft_due\x18\x1b \x01(\x10R\aleftDue\x12\x1d\n" +
+	"\n" +
+	"left_basis\x18\x1c \x01(\x06R\tleftBasisJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +
@@ -1128,7 +1155,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmtime_given\x18\x06 \x01(\bR\n" +
 	"mtimeGiven\x12\x12\n" +
-	"\x04life\x18\a \x01(\x10R\x04life\"\xfc\x01\n" +
+	"\x04life\x18\a \x01(\x10R\x04life\"\x92\x02\n" +
 	"\n" +
 	"SpanRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x10\n" +
@@ -1143,7 +1170,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"deliberate\x18\t \x01(\bR\n" +
 	"deliberate\x12\x14\n" +
 	"\x05risks\x18\n" +
-	" \x01(\rR\x05risks\"<\n" +
+	" \x01(\rR\x05risks\x12\x14\n" +
+	"\x05shape\x18\v \x01(\rR\x05shape\"<\n" +
 	"\n" +
 	"RiskRecord\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\x04R\x05spans\x12\x18\n" +

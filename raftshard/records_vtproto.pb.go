@@ -49,6 +49,22 @@ func (m *DirectoryRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.LeftBasis != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.LeftBasis))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xe1
+	}
+	if m.LeftDue != 0 {
+		i -= 8
+		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.LeftDue))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xd9
+	}
 	if m.Ordered != 0 {
 		i -= 8
 		binary.LittleEndian.PutUint64(dAtA[i:], uint64(m.Ordered))
@@ -548,6 +564,11 @@ func (m *SpanRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Shape != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Shape))
+		i--
+		dAtA[i] = 0x58
+	}
 	if m.Risks != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Risks))
 		i--
@@ -991,6 +1012,12 @@ func (m *DirectoryRecord) SizeVT() (n int) {
 	if m.Ordered != 0 {
 		n += 10
 	}
+	if m.LeftDue != 0 {
+		n += 10
+	}
+	if m.LeftBasis != 0 {
+		n += 10
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1160,6 +1187,9 @@ func (m *SpanRecord) SizeVT() (n int) {
 	}
 	if m.Risks != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Risks))
+	}
+	if m.Shape != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Shape))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1715,6 +1745,26 @@ func (m *DirectoryRecord) UnmarshalVT(dAtA []byte) error {
 				return io.ErrUnexpectedEOF
 			}
 			m.Ordered = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 27:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LeftDue", wireType)
+			}
+			m.LeftDue = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LeftDue = int64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
+			iNdEx += 8
+		case 28:
+			if wireType != 1 {
+				return fmt.Errorf("proto: wrong wireType = %d for field LeftBasis", wireType)
+			}
+			m.LeftBasis = 0
+			if (iNdEx + 8) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.LeftBasis = uint64(binary.LittleEndian.Uint64(dAtA[iNdEx:]))
 			iNdEx += 8
 		default:
 			iNdEx = preIndex
@@ -2721,6 +2771,25 @@ func (m *SpanRecord) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.Risks |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 11:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Shape", wireType)
+			}
+			m.Shape = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Shape |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

@@ -23,6 +23,55 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type PutCluster_Rebalance int32
+
+const (
+	PutCluster_UNSET PutCluster_Rebalance = 0
+	PutCluster_ON    PutCluster_Rebalance = 1
+	PutCluster_OFF   PutCluster_Rebalance = 2
+)
+
+// Enum value maps for PutCluster_Rebalance.
+var (
+	PutCluster_Rebalance_name = map[int32]string{
+		0: "UNSET",
+		1: "ON",
+		2: "OFF",
+	}
+	PutCluster_Rebalance_value = map[string]int32{
+		"UNSET": 0,
+		"ON":    1,
+		"OFF":   2,
+	}
+)
+
+func (x PutCluster_Rebalance) Enum() *PutCluster_Rebalance {
+	p := new(PutCluster_Rebalance)
+	*p = x
+	return p
+}
+
+func (x PutCluster_Rebalance) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (PutCluster_Rebalance) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_cdc_proto_enumTypes[0].Descriptor()
+}
+
+func (PutCluster_Rebalance) Type() protoreflect.EnumType {
+	return &file_wire_cdc_proto_enumTypes[0]
+}
+
+func (x PutCluster_Rebalance) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use PutCluster_Rebalance.Descriptor instead.
+func (PutCluster_Rebalance) EnumDescriptor() ([]byte, []int) {
+	return file_wire_cdc_proto_rawDescGZIP(), []int{14, 0}
+}
+
 type CdcRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Session  uint64                 `protobuf:"fixed64,1,opt,name=session,proto3" json:"session,omitempty"` // of the CDC's group, as in ShardRequest
@@ -1397,9 +1446,10 @@ type PutCluster struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
 	Replicas      uint32                 `protobuf:"varint,2,opt,name=replicas,proto3" json:"replicas,omitempty"`
-	RetireAfterNs int64                  `protobuf:"varint,3,opt,name=retire_after_ns,json=retireAfterNs,proto3" json:"retire_after_ns,omitempty"` // how long a disk may be silent before it is retired; negative: never
-	Policies      int64                  `protobuf:"varint,4,opt,name=policies,proto3" json:"policies,omitempty"`                                  // when a policy was last set, by the setter's clock: retained snapshots may be due
-	Lineage       *Lineage               `protobuf:"bytes,5,opt,name=lineage,proto3" json:"lineage,omitempty"`                                     // only in the record, where a restore writes it; ignored in a request
+	RetireAfterNs int64                  `protobuf:"varint,3,opt,name=retire_after_ns,json=retireAfterNs,proto3" json:"retire_after_ns,omitempty"`      // how long a disk may be silent before it is retired; negative: never
+	Policies      int64                  `protobuf:"varint,4,opt,name=policies,proto3" json:"policies,omitempty"`                                       // when a policy was last set, by the setter's clock: retained snapshots may be due
+	Lineage       *Lineage               `protobuf:"bytes,5,opt,name=lineage,proto3" json:"lineage,omitempty"`                                          // only in the record, where a restore writes it; ignored in a request
+	Rebalance     PutCluster_Rebalance   `protobuf:"varint,6,opt,name=rebalance,proto3,enum=eggs.wire.PutCluster_Rebalance" json:"rebalance,omitempty"` // whether blocks move from full disks to empty ones; the default is on. Since version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1467,6 +1517,13 @@ func (x *PutCluster) GetLineage() *Lineage {
 		return x.Lineage
 	}
 	return nil
+}
+
+func (x *PutCluster) GetRebalance() PutCluster_Rebalance {
+	if x != nil {
+		return x.Rebalance
+	}
+	return PutCluster_UNSET
 }
 
 // Lineage describes the clusters from which a restored cluster descends. It is immutable.
@@ -2077,6 +2134,7 @@ type Facts struct {
 	RetireAfterNs int64                  `protobuf:"varint,7,opt,name=retire_after_ns,json=retireAfterNs,proto3" json:"retire_after_ns,omitempty"`
 	Protocol      uint32                 `protobuf:"varint,8,opt,name=protocol,proto3" json:"protocol,omitempty"` // the cluster's version: the newest that all its nodes have supported
 	Policies      int64                  `protobuf:"varint,9,opt,name=policies,proto3" json:"policies,omitempty"`
+	NoRebalance   bool                   `protobuf:"varint,10,opt,name=no_rebalance,json=noRebalance,proto3" json:"no_rebalance,omitempty"` // since version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2172,6 +2230,13 @@ func (x *Facts) GetPolicies() int64 {
 		return x.Policies
 	}
 	return 0
+}
+
+func (x *Facts) GetNoRebalance() bool {
+	if x != nil {
+		return x.NoRebalance
+	}
+	return false
 }
 
 type GetParent struct {
@@ -2788,14 +2853,19 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\blearners\x18\x03 \x03(\x06R\blearners\x12\x18\n" +
 	"\aleaving\x18\x04 \x03(\x06R\aleaving\x12\x16\n" +
 	"\x06leader\x18\x05 \x01(\x06R\x06leader\x12\x18\n" +
-	"\aversion\x18\x06 \x01(\x04R\aversion\"\xaa\x01\n" +
+	"\aversion\x18\x06 \x01(\x04R\aversion\"\x92\x02\n" +
 	"\n" +
 	"PutCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12&\n" +
 	"\x0fretire_after_ns\x18\x03 \x01(\x03R\rretireAfterNs\x12\x1a\n" +
 	"\bpolicies\x18\x04 \x01(\x03R\bpolicies\x12,\n" +
-	"\alineage\x18\x05 \x01(\v2\x12.eggs.wire.LineageR\alineage\"q\n" +
+	"\alineage\x18\x05 \x01(\v2\x12.eggs.wire.LineageR\alineage\x12=\n" +
+	"\trebalance\x18\x06 \x01(\x0e2\x1f.eggs.wire.PutCluster.RebalanceR\trebalance\"'\n" +
+	"\tRebalance\x12\t\n" +
+	"\x05UNSET\x10\x00\x12\x06\n" +
+	"\x02ON\x10\x01\x12\a\n" +
+	"\x03OFF\x10\x02\"q\n" +
 	"\aLineage\x12\x1c\n" +
 	"\tancestors\x18\x01 \x03(\x06R\tancestors\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x14\n" +
@@ -2842,7 +2912,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
 	"disk_edits\x18\x04 \x03(\rR\tdiskEdits\x12\x1f\n" +
 	"\vgroup_edits\x18\x05 \x03(\rR\n" +
-	"groupEdits\"\xbd\x02\n" +
+	"groupEdits\"\xe0\x02\n" +
 	"\x05Facts\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\x06R\acluster\x12\x1a\n" +
 	"\breplicas\x18\x02 \x01(\rR\breplicas\x12\x18\n" +
@@ -2852,7 +2922,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x06groups\x18\x06 \x03(\v2\x16.eggs.wire.PutReplicasR\x06groups\x12&\n" +
 	"\x0fretire_after_ns\x18\a \x01(\x03R\rretireAfterNs\x12\x1a\n" +
 	"\bprotocol\x18\b \x01(\rR\bprotocol\x12\x1a\n" +
-	"\bpolicies\x18\t \x01(\x03R\bpolicies\"\x1d\n" +
+	"\bpolicies\x18\t \x01(\x03R\bpolicies\x12!\n" +
+	"\fno_rebalance\x18\n" +
+	" \x01(\bR\vnoRebalance\"\x1d\n" +
 	"\tGetParent\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\"\t\n" +
 	"\aCdcStat\"\xbf\x01\n" +
@@ -2902,90 +2974,93 @@ func file_wire_cdc_proto_rawDescGZIP() []byte {
 	return file_wire_cdc_proto_rawDescData
 }
 
+var file_wire_cdc_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_wire_cdc_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_wire_cdc_proto_goTypes = []any{
-	(*CdcRequest)(nil),         // 0: eggs.wire.CdcRequest
-	(*CdcReply)(nil),           // 1: eggs.wire.CdcReply
-	(*Mkdir)(nil),              // 2: eggs.wire.Mkdir
-	(*Rmdir)(nil),              // 3: eggs.wire.Rmdir
-	(*RenameFile)(nil),         // 4: eggs.wire.RenameFile
-	(*RenameDirectory)(nil),    // 5: eggs.wire.RenameDirectory
-	(*ResurrectDirectory)(nil), // 6: eggs.wire.ResurrectDirectory
-	(*HardUnlink)(nil),         // 7: eggs.wire.HardUnlink
-	(*PutNode)(nil),            // 8: eggs.wire.PutNode
-	(*NodeFact)(nil),           // 9: eggs.wire.NodeFact
-	(*RemoveNode)(nil),         // 10: eggs.wire.RemoveNode
-	(*PutDisk)(nil),            // 11: eggs.wire.PutDisk
-	(*DiskFact)(nil),           // 12: eggs.wire.DiskFact
-	(*PutReplicas)(nil),        // 13: eggs.wire.PutReplicas
-	(*PutCluster)(nil),         // 14: eggs.wire.PutCluster
-	(*Lineage)(nil),            // 15: eggs.wire.Lineage
-	(*PutKey)(nil),             // 16: eggs.wire.PutKey
-	(*KeyFact)(nil),            // 17: eggs.wire.KeyFact
-	(*CdcQuery)(nil),           // 18: eggs.wire.CdcQuery
-	(*CdcAnswer)(nil),          // 19: eggs.wire.CdcAnswer
-	(*ListKeys)(nil),           // 20: eggs.wire.ListKeys
-	(*GetFacts)(nil),           // 21: eggs.wire.GetFacts
-	(*FactsDelta)(nil),         // 22: eggs.wire.FactsDelta
-	(*Facts)(nil),              // 23: eggs.wire.Facts
-	(*GetParent)(nil),          // 24: eggs.wire.GetParent
-	(*CdcStat)(nil),            // 25: eggs.wire.CdcStat
-	(*CdcStatAnswer)(nil),      // 26: eggs.wire.CdcStatAnswer
-	(*CdcEntry)(nil),           // 27: eggs.wire.CdcEntry
-	(*CdcDone)(nil),            // 28: eggs.wire.CdcDone
-	(*CdcTransaction)(nil),     // 29: eggs.wire.CdcTransaction
-	(*CdcState)(nil),           // 30: eggs.wire.CdcState
-	(*OpenSession)(nil),        // 31: eggs.wire.OpenSession
-	(*RegistrationId)(nil),     // 32: eggs.wire.RegistrationId
-	(*Error)(nil),              // 33: eggs.wire.Error
-	(*Delegate)(nil),           // 34: eggs.wire.Delegate
-	(*CheckShard)(nil),         // 35: eggs.wire.CheckShard
-	(*Faults)(nil),             // 36: eggs.wire.Faults
+	(PutCluster_Rebalance)(0),  // 0: eggs.wire.PutCluster.Rebalance
+	(*CdcRequest)(nil),         // 1: eggs.wire.CdcRequest
+	(*CdcReply)(nil),           // 2: eggs.wire.CdcReply
+	(*Mkdir)(nil),              // 3: eggs.wire.Mkdir
+	(*Rmdir)(nil),              // 4: eggs.wire.Rmdir
+	(*RenameFile)(nil),         // 5: eggs.wire.RenameFile
+	(*RenameDirectory)(nil),    // 6: eggs.wire.RenameDirectory
+	(*ResurrectDirectory)(nil), // 7: eggs.wire.ResurrectDirectory
+	(*HardUnlink)(nil),         // 8: eggs.wire.HardUnlink
+	(*PutNode)(nil),            // 9: eggs.wire.PutNode
+	(*NodeFact)(nil),           // 10: eggs.wire.NodeFact
+	(*RemoveNode)(nil),         // 11: eggs.wire.RemoveNode
+	(*PutDisk)(nil),            // 12: eggs.wire.PutDisk
+	(*DiskFact)(nil),           // 13: eggs.wire.DiskFact
+	(*PutReplicas)(nil),        // 14: eggs.wire.PutReplicas
+	(*PutCluster)(nil),         // 15: eggs.wire.PutCluster
+	(*Lineage)(nil),            // 16: eggs.wire.Lineage
+	(*PutKey)(nil),             // 17: eggs.wire.PutKey
+	(*KeyFact)(nil),            // 18: eggs.wire.KeyFact
+	(*CdcQuery)(nil),           // 19: eggs.wire.CdcQuery
+	(*CdcAnswer)(nil),          // 20: eggs.wire.CdcAnswer
+	(*ListKeys)(nil),           // 21: eggs.wire.ListKeys
+	(*GetFacts)(nil),           // 22: eggs.wire.GetFacts
+	(*FactsDelta)(nil),         // 23: eggs.wire.FactsDelta
+	(*Facts)(nil),              // 24: eggs.wire.Facts
+	(*GetParent)(nil),          // 25: eggs.wire.GetParent
+	(*CdcStat)(nil),            // 26: eggs.wire.CdcStat
+	(*CdcStatAnswer)(nil),      // 27: eggs.wire.CdcStatAnswer
+	(*CdcEntry)(nil),           // 28: eggs.wire.CdcEntry
+	(*CdcDone)(nil),            // 29: eggs.wire.CdcDone
+	(*CdcTransaction)(nil),     // 30: eggs.wire.CdcTransaction
+	(*CdcState)(nil),           // 31: eggs.wire.CdcState
+	(*OpenSession)(nil),        // 32: eggs.wire.OpenSession
+	(*RegistrationId)(nil),     // 33: eggs.wire.RegistrationId
+	(*Error)(nil),              // 34: eggs.wire.Error
+	(*Delegate)(nil),           // 35: eggs.wire.Delegate
+	(*CheckShard)(nil),         // 36: eggs.wire.CheckShard
+	(*Faults)(nil),             // 37: eggs.wire.Faults
 }
 var file_wire_cdc_proto_depIdxs = []int32{
-	31, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
-	2,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
-	3,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
-	4,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
-	7,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
-	5,  // 5: eggs.wire.CdcRequest.rename_directory:type_name -> eggs.wire.RenameDirectory
-	6,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
-	8,  // 7: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
-	11, // 8: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
-	13, // 9: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
-	10, // 10: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
-	14, // 11: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
-	16, // 12: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	32, // 13: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	33, // 14: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	34, // 15: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	9,  // 16: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	12, // 17: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	15, // 18: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	17, // 19: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	21, // 20: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	24, // 21: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	25, // 22: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	35, // 23: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	20, // 24: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	33, // 25: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	23, // 26: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	26, // 27: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	36, // 28: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	17, // 29: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	22, // 30: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	9,  // 31: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	12, // 32: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	13, // 33: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	0,  // 34: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	28, // 35: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	1,  // 36: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	0,  // 37: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	32, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
+	3,  // 1: eggs.wire.CdcRequest.mkdir:type_name -> eggs.wire.Mkdir
+	4,  // 2: eggs.wire.CdcRequest.rmdir:type_name -> eggs.wire.Rmdir
+	5,  // 3: eggs.wire.CdcRequest.rename_file:type_name -> eggs.wire.RenameFile
+	8,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
+	6,  // 5: eggs.wire.CdcRequest.rename_directory:type_name -> eggs.wire.RenameDirectory
+	7,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
+	9,  // 7: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
+	12, // 8: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
+	14, // 9: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
+	11, // 10: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
+	15, // 11: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
+	17, // 12: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
+	33, // 13: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	34, // 14: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	35, // 15: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	10, // 16: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 17: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	16, // 18: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 19: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	18, // 20: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	22, // 21: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	25, // 22: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	26, // 23: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	36, // 24: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	21, // 25: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	34, // 26: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	24, // 27: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	27, // 28: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	37, // 29: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	18, // 30: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	23, // 31: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	10, // 32: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 33: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 34: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	1,  // 35: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	29, // 36: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 37: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 38: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -3023,13 +3098,14 @@ func file_wire_cdc_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_cdc_proto_rawDesc), len(file_wire_cdc_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_wire_cdc_proto_goTypes,
 		DependencyIndexes: file_wire_cdc_proto_depIdxs,
+		EnumInfos:         file_wire_cdc_proto_enumTypes,
 		MessageInfos:      file_wire_cdc_proto_msgTypes,
 	}.Build()
 	File_wire_cdc_proto = out.File

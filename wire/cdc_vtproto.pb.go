@@ -1325,6 +1325,11 @@ func (m *PutCluster) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Rebalance != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Rebalance))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Lineage != nil {
 		size, err := m.Lineage.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -2009,6 +2014,16 @@ func (m *Facts) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.NoRebalance {
+		i--
+		if m.NoRebalance {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
 	}
 	if m.Policies != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Policies))
@@ -3096,6 +3111,9 @@ func (m *PutCluster) SizeVT() (n int) {
 		l = m.Lineage.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Rebalance != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Rebalance))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3392,6 +3410,9 @@ func (m *Facts) SizeVT() (n int) {
 	}
 	if m.Policies != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Policies))
+	}
+	if m.NoRebalance {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6566,6 +6587,25 @@ func (m *PutCluster) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Rebalance", wireType)
+			}
+			m.Rebalance = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.Rebalance |= PutCluster_Rebalance(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -8367,6 +8407,26 @@ func (m *Facts) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field NoRebalance", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.NoRebalance = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -23,6 +23,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// STUCK: no block of these shards can move without making its span less safe.
+type RebalanceStatus_State int32
+
+const (
+	RebalanceStatus_MOVING  RebalanceStatus_State = 0
+	RebalanceStatus_OFF     RebalanceStatus_State = 1
+	RebalanceStatus_WAITING RebalanceStatus_State = 2
+	RebalanceStatus_STUCK   RebalanceStatus_State = 3
+)
+
+// Enum value maps for RebalanceStatus_State.
+var (
+	RebalanceStatus_State_name = map[int32]string{
+		0: "MOVING",
+		1: "OFF",
+		2: "WAITING",
+		3: "STUCK",
+	}
+	RebalanceStatus_State_value = map[string]int32{
+		"MOVING":  0,
+		"OFF":     1,
+		"WAITING": 2,
+		"STUCK":   3,
+	}
+)
+
+func (x RebalanceStatus_State) Enum() *RebalanceStatus_State {
+	p := new(RebalanceStatus_State)
+	*p = x
+	return p
+}
+
+func (x RebalanceStatus_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RebalanceStatus_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_node_proto_enumTypes[0].Descriptor()
+}
+
+func (RebalanceStatus_State) Type() protoreflect.EnumType {
+	return &file_wire_node_proto_enumTypes[0]
+}
+
+func (x RebalanceStatus_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RebalanceStatus_State.Descriptor instead.
+func (RebalanceStatus_State) EnumDescriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{8, 0}
+}
+
 type ChangeMembers_Change int32
 
 const (
@@ -59,11 +112,11 @@ func (x ChangeMembers_Change) String() string {
 }
 
 func (ChangeMembers_Change) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_node_proto_enumTypes[0].Descriptor()
+	return file_wire_node_proto_enumTypes[1].Descriptor()
 }
 
 func (ChangeMembers_Change) Type() protoreflect.EnumType {
-	return &file_wire_node_proto_enumTypes[0]
+	return &file_wire_node_proto_enumTypes[1]
 }
 
 func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
@@ -72,7 +125,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{21, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -717,8 +770,9 @@ type NodeStatus struct {
 	Lineage     *Lineage               `protobuf:"bytes,23,opt,name=lineage,proto3" json:"lineage,omitempty"`                             // of a restored cluster; since version 7
 	Backup      *BackupStatus          `protobuf:"bytes,24,opt,name=backup,proto3" json:"backup,omitempty"`                               // of a node that makes automatic backups; since version 7
 	// Since version 10.
-	FactsDelta     *FactsDelta `protobuf:"bytes,25,opt,name=facts_delta,json=factsDelta,proto3" json:"facts_delta,omitempty"`              // see GetFacts
-	MembersOmitted bool        `protobuf:"varint,26,opt,name=members_omitted,json=membersOmitted,proto3" json:"members_omitted,omitempty"` // the live members are those of the request; members lists them only if tcp_only
+	FactsDelta     *FactsDelta      `protobuf:"bytes,25,opt,name=facts_delta,json=factsDelta,proto3" json:"facts_delta,omitempty"`              // see GetFacts
+	MembersOmitted bool             `protobuf:"varint,26,opt,name=members_omitted,json=membersOmitted,proto3" json:"members_omitted,omitempty"` // the live members are those of the request; members lists them only if tcp_only
+	Rebalance      *RebalanceStatus `protobuf:"bytes,30,opt,name=rebalance,proto3" json:"rebalance,omitempty"`                                  // absent while the disks are evenly full
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -935,6 +989,90 @@ func (x *NodeStatus) GetMembersOmitted() bool {
 	return false
 }
 
+func (x *NodeStatus) GetRebalance() *RebalanceStatus {
+	if x != nil {
+		return x.Rebalance
+	}
+	return nil
+}
+
+// RebalanceStatus is what a node does about unevenly full disks, for the shards that it leads.
+type RebalanceStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         RebalanceStatus_State  `protobuf:"varint,1,opt,name=state,proto3,enum=eggs.wire.RebalanceStatus_State" json:"state,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`     // with WAITING: what it waits for
+	Moved         uint64                 `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`      // bytes since the node started
+	Fullest       float64                `protobuf:"fixed64,4,opt,name=fullest,proto3" json:"fullest,omitempty"` // fractions of their capacity: the two disks of one storage class that differ most
+	Emptiest      float64                `protobuf:"fixed64,5,opt,name=emptiest,proto3" json:"emptiest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RebalanceStatus) Reset() {
+	*x = RebalanceStatus{}
+	mi := &file_wire_node_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RebalanceStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RebalanceStatus) ProtoMessage() {}
+
+func (x *RebalanceStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RebalanceStatus.ProtoReflect.Descriptor instead.
+func (*RebalanceStatus) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *RebalanceStatus) GetState() RebalanceStatus_State {
+	if x != nil {
+		return x.State
+	}
+	return RebalanceStatus_MOVING
+}
+
+func (x *RebalanceStatus) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RebalanceStatus) GetMoved() uint64 {
+	if x != nil {
+		return x.Moved
+	}
+	return 0
+}
+
+func (x *RebalanceStatus) GetFullest() float64 {
+	if x != nil {
+		return x.Fullest
+	}
+	return 0
+}
+
+func (x *RebalanceStatus) GetEmptiest() float64 {
+	if x != nil {
+		return x.Emptiest
+	}
+	return 0
+}
+
 // BackupStatus is the state of a node's automatic backups.
 type BackupStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -949,7 +1087,7 @@ type BackupStatus struct {
 
 func (x *BackupStatus) Reset() {
 	*x = BackupStatus{}
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -961,7 +1099,7 @@ func (x *BackupStatus) String() string {
 func (*BackupStatus) ProtoMessage() {}
 
 func (x *BackupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[8]
+	mi := &file_wire_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -974,7 +1112,7 @@ func (x *BackupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStatus.ProtoReflect.Descriptor instead.
 func (*BackupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{8}
+	return file_wire_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BackupStatus) GetDir() string {
@@ -1029,7 +1167,7 @@ type Minute struct {
 
 func (x *Minute) Reset() {
 	*x = Minute{}
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1179,7 @@ func (x *Minute) String() string {
 func (*Minute) ProtoMessage() {}
 
 func (x *Minute) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[9]
+	mi := &file_wire_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1192,7 @@ func (x *Minute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Minute.ProtoReflect.Descriptor instead.
 func (*Minute) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{9}
+	return file_wire_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Minute) GetNumber() int64 {
@@ -1130,7 +1268,7 @@ type Work struct {
 
 func (x *Work) Reset() {
 	*x = Work{}
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1280,7 @@ func (x *Work) String() string {
 func (*Work) ProtoMessage() {}
 
 func (x *Work) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[10]
+	mi := &file_wire_node_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1293,7 @@ func (x *Work) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Work.ProtoReflect.Descriptor instead.
 func (*Work) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{10}
+	return file_wire_node_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Work) GetTime() int64 {
@@ -1225,7 +1363,7 @@ type Durations struct {
 
 func (x *Durations) Reset() {
 	*x = Durations{}
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1375,7 @@ func (x *Durations) String() string {
 func (*Durations) ProtoMessage() {}
 
 func (x *Durations) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[11]
+	mi := &file_wire_node_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1388,7 @@ func (x *Durations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Durations.ProtoReflect.Descriptor instead.
 func (*Durations) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{11}
+	return file_wire_node_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Durations) GetMicroseconds() uint64 {
@@ -1284,7 +1422,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1434,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[12]
+	mi := &file_wire_node_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1447,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{12}
+	return file_wire_node_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GroupStatus) GetGroup() uint32 {
@@ -1397,7 +1535,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1409,7 +1547,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[13]
+	mi := &file_wire_node_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1422,7 +1560,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{13}
+	return file_wire_node_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DiskStatus) GetId() uint64 {
@@ -1531,7 +1669,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1681,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[14]
+	mi := &file_wire_node_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1694,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{14}
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -1615,7 +1753,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1627,7 +1765,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1640,7 +1778,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -1696,7 +1834,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1846,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1859,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Event) GetTime() int64 {
@@ -1756,7 +1894,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1906,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1919,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Problem) GetWhat() string {
@@ -1818,7 +1956,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +1968,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +1981,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -1876,7 +2014,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2026,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2039,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -1923,7 +2061,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +2073,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2086,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -1981,7 +2119,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1993,7 +2131,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2006,7 +2144,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -2027,7 +2165,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2177,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2190,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -2080,7 +2218,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2092,7 +2230,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2105,7 +2243,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -2140,7 +2278,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2290,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2303,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -2184,7 +2322,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2334,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2347,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -2229,7 +2367,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2241,7 +2379,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2254,7 +2392,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -2275,7 +2413,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2425,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2438,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -2333,7 +2471,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2345,7 +2483,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2358,7 +2496,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 type ListClientsReply struct {
@@ -2370,7 +2508,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2520,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2533,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -2422,7 +2560,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2434,7 +2572,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2447,7 +2585,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -2521,7 +2659,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2533,7 +2671,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2546,7 +2684,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 type Pong struct {
@@ -2559,7 +2697,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2571,7 +2709,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2584,7 +2722,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -2612,7 +2750,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2762,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2775,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -2663,7 +2801,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2813,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2826,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -2738,7 +2876,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2750,7 +2888,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2763,7 +2901,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -2799,7 +2937,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +2949,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +2962,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -2852,7 +2990,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2864,7 +3002,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2877,7 +3015,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -2963,7 +3101,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\vgroups_only\x18\x01 \x01(\bR\n" +
 	"groupsOnly\x12)\n" +
 	"\x05facts\x18\x02 \x01(\v2\x13.eggs.wire.GetFactsR\x05facts\x12\x18\n" +
-	"\amembers\x18\x03 \x01(\fR\amembers\"\xb1\a\n" +
+	"\amembers\x18\x03 \x01(\fR\amembers\"\xeb\a\n" +
 	"\n" +
 	"NodeStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
@@ -2994,7 +3132,20 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x06backup\x18\x18 \x01(\v2\x17.eggs.wire.BackupStatusR\x06backup\x126\n" +
 	"\vfacts_delta\x18\x19 \x01(\v2\x15.eggs.wire.FactsDeltaR\n" +
 	"factsDelta\x12'\n" +
-	"\x0fmembers_omitted\x18\x1a \x01(\bR\x0emembersOmitted\"\x85\x01\n" +
+	"\x0fmembers_omitted\x18\x1a \x01(\bR\x0emembersOmitted\x128\n" +
+	"\trebalance\x18\x1e \x01(\v2\x1a.eggs.wire.RebalanceStatusR\trebalance\"\xe3\x01\n" +
+	"\x0fRebalanceStatus\x126\n" +
+	"\x05state\x18\x01 \x01(\x0e2 .eggs.wire.RebalanceStatus.StateR\x05state\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05moved\x18\x03 \x01(\x04R\x05moved\x12\x18\n" +
+	"\afullest\x18\x04 \x01(\x01R\afullest\x12\x1a\n" +
+	"\bemptiest\x18\x05 \x01(\x01R\bemptiest\"4\n" +
+	"\x05State\x12\n" +
+	"\n" +
+	"\x06MOVING\x10\x00\x12\a\n" +
+	"\x03OFF\x10\x01\x12\v\n" +
+	"\aWAITING\x10\x02\x12\t\n" +
+	"\x05STUCK\x10\x03\"\x85\x01\n" +
 	"\fBackupStatus\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x1f\n" +
 	"\vinterval_ns\x18\x02 \x01(\x03R\n" +
@@ -3162,102 +3313,106 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 	return file_wire_node_proto_rawDescData
 }
 
-var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_wire_node_proto_goTypes = []any{
-	(ChangeMembers_Change)(0),  // 0: eggs.wire.ChangeMembers.Change
-	(*Hello)(nil),              // 1: eggs.wire.Hello
-	(*WatchRoutes)(nil),        // 2: eggs.wire.WatchRoutes
-	(*Routes)(nil),             // 3: eggs.wire.Routes
-	(*RoutesDelta)(nil),        // 4: eggs.wire.RoutesDelta
-	(*RouteNode)(nil),          // 5: eggs.wire.RouteNode
-	(*RouteDisk)(nil),          // 6: eggs.wire.RouteDisk
-	(*GetNodeStatus)(nil),      // 7: eggs.wire.GetNodeStatus
-	(*NodeStatus)(nil),         // 8: eggs.wire.NodeStatus
-	(*BackupStatus)(nil),       // 9: eggs.wire.BackupStatus
-	(*Minute)(nil),             // 10: eggs.wire.Minute
-	(*Work)(nil),               // 11: eggs.wire.Work
-	(*Durations)(nil),          // 12: eggs.wire.Durations
-	(*GroupStatus)(nil),        // 13: eggs.wire.GroupStatus
-	(*DiskStatus)(nil),         // 14: eggs.wire.DiskStatus
-	(*DiskWork)(nil),           // 15: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 16: eggs.wire.MemberStatus
-	(*Event)(nil),              // 17: eggs.wire.Event
-	(*Problem)(nil),            // 18: eggs.wire.Problem
-	(*HostGroup)(nil),          // 19: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 20: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 21: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 22: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 23: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 24: eggs.wire.AddDiskReply
-	(*ChangeKey)(nil),          // 25: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 26: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 27: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 28: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 29: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 30: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 31: eggs.wire.ClientConnection
-	(*Ping)(nil),               // 32: eggs.wire.Ping
-	(*Pong)(nil),               // 33: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 34: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 35: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 36: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 37: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 38: eggs.wire.KeptLease
-	(*Error)(nil),              // 39: eggs.wire.Error
-	(*Process)(nil),            // 40: eggs.wire.Process
-	(*SpanPolicy)(nil),         // 41: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 42: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 43: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 44: eggs.wire.Facts
-	(*Safety)(nil),             // 45: eggs.wire.Safety
-	(*Lineage)(nil),            // 46: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 47: eggs.wire.FactsDelta
-	(*RegistrationState)(nil),  // 48: eggs.wire.RegistrationState
+	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
+	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
+	(*Hello)(nil),              // 2: eggs.wire.Hello
+	(*WatchRoutes)(nil),        // 3: eggs.wire.WatchRoutes
+	(*Routes)(nil),             // 4: eggs.wire.Routes
+	(*RoutesDelta)(nil),        // 5: eggs.wire.RoutesDelta
+	(*RouteNode)(nil),          // 6: eggs.wire.RouteNode
+	(*RouteDisk)(nil),          // 7: eggs.wire.RouteDisk
+	(*GetNodeStatus)(nil),      // 8: eggs.wire.GetNodeStatus
+	(*NodeStatus)(nil),         // 9: eggs.wire.NodeStatus
+	(*RebalanceStatus)(nil),    // 10: eggs.wire.RebalanceStatus
+	(*BackupStatus)(nil),       // 11: eggs.wire.BackupStatus
+	(*Minute)(nil),             // 12: eggs.wire.Minute
+	(*Work)(nil),               // 13: eggs.wire.Work
+	(*Durations)(nil),          // 14: eggs.wire.Durations
+	(*GroupStatus)(nil),        // 15: eggs.wire.GroupStatus
+	(*DiskStatus)(nil),         // 16: eggs.wire.DiskStatus
+	(*DiskWork)(nil),           // 17: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 18: eggs.wire.MemberStatus
+	(*Event)(nil),              // 19: eggs.wire.Event
+	(*Problem)(nil),            // 20: eggs.wire.Problem
+	(*HostGroup)(nil),          // 21: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 22: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 23: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 24: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 25: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 26: eggs.wire.AddDiskReply
+	(*ChangeKey)(nil),          // 27: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 28: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 29: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 30: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 31: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 32: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 33: eggs.wire.ClientConnection
+	(*Ping)(nil),               // 34: eggs.wire.Ping
+	(*Pong)(nil),               // 35: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 36: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 37: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 38: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 39: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 40: eggs.wire.KeptLease
+	(*Error)(nil),              // 41: eggs.wire.Error
+	(*Process)(nil),            // 42: eggs.wire.Process
+	(*SpanPolicy)(nil),         // 43: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 44: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 45: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 46: eggs.wire.Facts
+	(*Safety)(nil),             // 47: eggs.wire.Safety
+	(*Lineage)(nil),            // 48: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 49: eggs.wire.FactsDelta
+	(*RegistrationState)(nil),  // 50: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	39, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	40, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
-	5,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
-	6,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	41, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
-	4,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	42, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
-	13, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
-	14, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	17, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	18, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	16, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	43, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	44, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
-	10, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
-	11, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	45, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	46, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
-	9,  // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	47, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
-	12, // 20: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
-	12, // 21: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
-	12, // 22: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	15, // 23: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	39, // 24: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	0,  // 25: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	39, // 26: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	39, // 27: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	14, // 28: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	39, // 29: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	39, // 30: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	31, // 31: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	40, // 32: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	48, // 33: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	35, // 34: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	38, // 35: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	35, // 36: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	41, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	42, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	6,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
+	7,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
+	43, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	5,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
+	44, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	15, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
+	16, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
+	19, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	20, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	18, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	45, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	46, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	12, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
+	13, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
+	47, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	48, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	11, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
+	49, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	10, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
+	0,  // 21: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
+	14, // 22: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
+	14, // 23: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
+	14, // 24: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
+	17, // 25: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	41, // 26: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 27: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	41, // 28: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	41, // 29: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	16, // 30: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	41, // 31: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	41, // 32: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	33, // 33: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	42, // 34: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	50, // 35: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	37, // 36: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	40, // 37: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	37, // 38: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -3273,8 +3428,8 @@ func file_wire_node_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   38,
+			NumEnums:      2,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

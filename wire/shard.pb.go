@@ -66,7 +66,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -4428,10 +4428,14 @@ func (x *ReleaseDirectory) GetTime() int64 {
 // LeaveDirectory lets the collector skip a directory until the given group time, or until it gains a snapshot edge. It
 // is a no-op if the directory has changed since ctime, which the collector read before its scan.
 type LeaveDirectory struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
-	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`
-	Ctime         int64                  `protobuf:"varint,3,opt,name=ctime,proto3" json:"ctime,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Dir   uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Until int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`
+	Ctime int64                  `protobuf:"varint,3,opt,name=ctime,proto3" json:"ctime,omitempty"`
+	// The result of the scan, which ListSnapshots returns: no edge can be removed before due, as long as the digest of the
+	// directory's policy and ctime is basis. Since version 10.
+	Due           int64  `protobuf:"varint,4,opt,name=due,proto3" json:"due,omitempty"`
+	Basis         uint64 `protobuf:"fixed64,5,opt,name=basis,proto3" json:"basis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4483,6 +4487,20 @@ func (x *LeaveDirectory) GetUntil() int64 {
 func (x *LeaveDirectory) GetCtime() int64 {
 	if x != nil {
 		return x.Ctime
+	}
+	return 0
+}
+
+func (x *LeaveDirectory) GetDue() int64 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+func (x *LeaveDirectory) GetBasis() uint64 {
+	if x != nil {
+		return x.Basis
 	}
 	return 0
 }
@@ -5951,6 +5969,7 @@ type ShardQuery struct {
 	//	*ShardQuery_ListUnsafe
 	//	*ShardQuery_TestLock
 	//	*ShardQuery_ListRegistrations
+	//	*ShardQuery_ListColocated
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"` // the caller, as in ShardRequest; 0: it has no leases
 	unknownFields protoimpl.UnknownFields
@@ -6172,6 +6191,15 @@ func (x *ShardQuery) GetListRegistrations() *ListRegistrations {
 	return nil
 }
 
+func (x *ShardQuery) GetListColocated() *ListColocated {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_ListColocated); ok {
+			return x.ListColocated
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -6259,6 +6287,10 @@ type ShardQuery_ListRegistrations struct {
 	ListRegistrations *ListRegistrations `protobuf:"bytes,21,opt,name=list_registrations,json=listRegistrations,proto3,oneof"`
 }
 
+type ShardQuery_ListColocated struct {
+	ListColocated *ListColocated `protobuf:"bytes,22,opt,name=list_colocated,json=listColocated,proto3,oneof"` // since version 10
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -6297,6 +6329,8 @@ func (*ShardQuery_TestLock) isShardQuery_Query() {}
 
 func (*ShardQuery_ListRegistrations) isShardQuery_Query() {}
 
+func (*ShardQuery_ListColocated) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -6320,6 +6354,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_ListUnsafe
 	//	*ShardAnswer_TestLock
 	//	*ShardAnswer_ListRegistrations
+	//	*ShardAnswer_ListColocated
 	Answer        isShardAnswer_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6531,6 +6566,15 @@ func (x *ShardAnswer) GetListRegistrations() *Registrations {
 	return nil
 }
 
+func (x *ShardAnswer) GetListColocated() *ColocatedSpans {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_ListColocated); ok {
+			return x.ListColocated
+		}
+	}
+	return nil
+}
+
 type isShardAnswer_Answer interface {
 	isShardAnswer_Answer()
 }
@@ -6607,6 +6651,10 @@ type ShardAnswer_ListRegistrations struct {
 	ListRegistrations *Registrations `protobuf:"bytes,21,opt,name=list_registrations,json=listRegistrations,proto3,oneof"`
 }
 
+type ShardAnswer_ListColocated struct {
+	ListColocated *ColocatedSpans `protobuf:"bytes,22,opt,name=list_colocated,json=listColocated,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -6642,6 +6690,8 @@ func (*ShardAnswer_ListUnsafe) isShardAnswer_Answer() {}
 func (*ShardAnswer_TestLock) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_ListRegistrations) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_ListColocated) isShardAnswer_Answer() {}
 
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
@@ -7825,6 +7875,8 @@ type SnapshotEdges struct {
 	Next          uint64                 `protobuf:"varint,3,opt,name=next,proto3" json:"next,omitempty"`
 	Now           int64                  `protobuf:"varint,4,opt,name=now,proto3" json:"now,omitempty"`
 	Dir           *Attr                  `protobuf:"bytes,5,opt,name=dir,proto3" json:"dir,omitempty"`
+	Due           int64                  `protobuf:"varint,6,opt,name=due,proto3" json:"due,omitempty"` // as in the last LeaveDirectory, with the next. Since version 10
+	Basis         uint64                 `protobuf:"fixed64,7,opt,name=basis,proto3" json:"basis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7892,6 +7944,20 @@ func (x *SnapshotEdges) GetDir() *Attr {
 		return x.Dir
 	}
 	return nil
+}
+
+func (x *SnapshotEdges) GetDue() int64 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+func (x *SnapshotEdges) GetBasis() uint64 {
+	if x != nil {
+		return x.Basis
+	}
+	return 0
 }
 
 // ListDirs lists the directories of this shard by id. With due it lists only candidates for collection: those that have
@@ -8661,6 +8727,144 @@ func (x *NarrowSpans) GetEnd() bool {
 	return false
 }
 
+// ListColocated lists the spans of one shape by file and offset, those of transient files included. A shape is a
+// safety.Shape; only spans with several blocks in one failure domain have one. Shape 0 lists the shapes that occur.
+type ListColocated struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shape         uint32                 `protobuf:"varint,1,opt,name=shape,proto3" json:"shape,omitempty"`
+	After         uint64                 `protobuf:"fixed64,2,opt,name=after,proto3" json:"after,omitempty"`
+	AfterOffset   uint64                 `protobuf:"varint,3,opt,name=after_offset,json=afterOffset,proto3" json:"after_offset,omitempty"`
+	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListColocated) Reset() {
+	*x = ListColocated{}
+	mi := &file_wire_shard_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListColocated) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListColocated) ProtoMessage() {}
+
+func (x *ListColocated) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
+func (*ListColocated) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *ListColocated) GetShape() uint32 {
+	if x != nil {
+		return x.Shape
+	}
+	return 0
+}
+
+func (x *ListColocated) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *ListColocated) GetAfterOffset() uint64 {
+	if x != nil {
+		return x.AfterOffset
+	}
+	return 0
+}
+
+func (x *ListColocated) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+type ColocatedSpans struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Spans         *NarrowSpans           `protobuf:"bytes,1,opt,name=spans,proto3" json:"spans,omitempty"`
+	Shapes        []uint32               `protobuf:"varint,2,rep,packed,name=shapes,proto3" json:"shapes,omitempty"`
+	Counts        []uint64               `protobuf:"varint,3,rep,packed,name=counts,proto3" json:"counts,omitempty"`  // of spans, by shape
+	Incomplete    bool                   `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // AssessSpans has work to do, so spans may be missing
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ColocatedSpans) Reset() {
+	*x = ColocatedSpans{}
+	mi := &file_wire_shard_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ColocatedSpans) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ColocatedSpans) ProtoMessage() {}
+
+func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
+func (*ColocatedSpans) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *ColocatedSpans) GetSpans() *NarrowSpans {
+	if x != nil {
+		return x.Spans
+	}
+	return nil
+}
+
+func (x *ColocatedSpans) GetShapes() []uint32 {
+	if x != nil {
+		return x.Shapes
+	}
+	return nil
+}
+
+func (x *ColocatedSpans) GetCounts() []uint64 {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *ColocatedSpans) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
 // CountSafety counts the shard's unsafe files, assuming that the given disks can't be read. It examines only files with
 // damaged blocks or blocks on these disks, limit at a time, by id. The sum of all pages is the result.
 type CountSafety struct {
@@ -8675,7 +8879,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8687,7 +8891,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8700,7 +8904,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -8744,7 +8948,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8756,7 +8960,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8769,7 +8973,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -8819,7 +9023,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8831,7 +9035,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8844,7 +9048,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -8876,7 +9080,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8888,7 +9092,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8901,7 +9105,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 type ShardStatAnswer struct {
@@ -8922,7 +9126,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8934,7 +9138,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8947,7 +9151,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -9029,7 +9233,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9041,7 +9245,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9054,7 +9258,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 type Fault struct {
@@ -9068,7 +9272,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9080,7 +9284,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9093,7 +9297,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -9126,7 +9330,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9138,7 +9342,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9151,7 +9355,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -9184,15 +9388,17 @@ type ShardEntry struct {
 	Disks []uint64 `protobuf:"fixed64,11,rep,packed,name=disks,proto3" json:"disks,omitempty"`
 	Nodes []uint64 `protobuf:"fixed64,12,rep,packed,name=nodes,proto3" json:"nodes,omitempty"`
 	// Since version 8.
-	Evict         []*RegistrationId `protobuf:"bytes,13,rep,name=evict,proto3" json:"evict,omitempty"`                  // overdue registrations, which the leader no longer confirms
-	Contended     []uint64          `protobuf:"fixed64,14,rep,packed,name=contended,proto3" json:"contended,omitempty"` // directories in which the request gets no delegation
+	Evict     []*RegistrationId `protobuf:"bytes,13,rep,name=evict,proto3" json:"evict,omitempty"`                  // overdue registrations, which the leader no longer confirms
+	Contended []uint64          `protobuf:"fixed64,14,rep,packed,name=contended,proto3" json:"contended,omitempty"` // directories in which the request gets no delegation
+	// Since version 10: digests of the failure domains of disks, or empty if all are 0. 0: the node is its own domain.
+	Domains       []uint64 `protobuf:"fixed64,15,rep,packed,name=domains,proto3" json:"domains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9204,7 +9410,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9217,7 +9423,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -9318,6 +9524,13 @@ func (x *ShardEntry) GetContended() []uint64 {
 	return nil
 }
 
+func (x *ShardEntry) GetDomains() []uint64 {
+	if x != nil {
+		return x.Domains
+	}
+	return nil
+}
+
 // Choice is the placement that prepare chose for a span: a disk for each block.
 type Choice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9330,7 +9543,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9342,7 +9555,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9355,7 +9568,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -9717,11 +9930,13 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x10ReleaseDirectory\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12\x12\n" +
-	"\x04time\x18\x03 \x01(\x03R\x04time\"N\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\"v\n" +
 	"\x0eLeaveDirectory\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\x12\x14\n" +
-	"\x05ctime\x18\x03 \x01(\x03R\x05ctime\"\x98\x01\n" +
+	"\x05ctime\x18\x03 \x01(\x03R\x05ctime\x12\x10\n" +
+	"\x03due\x18\x04 \x01(\x03R\x03due\x12\x14\n" +
+	"\x05basis\x18\x05 \x01(\x06R\x05basis\"\x98\x01\n" +
 	"\bSwapSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x18\n" +
@@ -9823,7 +10038,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xeb\b\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xae\t\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -9853,9 +10068,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vlist_unsafe\x18\x13 \x01(\v2\x15.eggs.wire.ListUnsafeH\x00R\n" +
 	"listUnsafe\x122\n" +
 	"\ttest_lock\x18\x14 \x01(\v2\x13.eggs.wire.TestLockH\x00R\btestLock\x12M\n" +
-	"\x12list_registrations\x18\x15 \x01(\v2\x1c.eggs.wire.ListRegistrationsH\x00R\x11listRegistrations\x12\x16\n" +
+	"\x12list_registrations\x18\x15 \x01(\v2\x1c.eggs.wire.ListRegistrationsH\x00R\x11listRegistrations\x12A\n" +
+	"\x0elist_colocated\x18\x16 \x01(\v2\x18.eggs.wire.ListColocatedH\x00R\rlistColocated\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holderB\a\n" +
-	"\x05query\"\xa0\b\n" +
+	"\x05query\"\xe4\b\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -9882,7 +10098,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vlist_unsafe\x18\x13 \x01(\v2\x10.eggs.wire.FilesH\x00R\n" +
 	"listUnsafe\x122\n" +
 	"\ttest_lock\x18\x14 \x01(\v2\x13.eggs.wire.LocksSetH\x00R\btestLock\x12I\n" +
-	"\x12list_registrations\x18\x15 \x01(\v2\x18.eggs.wire.RegistrationsH\x00R\x11listRegistrationsB\b\n" +
+	"\x12list_registrations\x18\x15 \x01(\v2\x18.eggs.wire.RegistrationsH\x00R\x11listRegistrations\x12B\n" +
+	"\x0elist_colocated\x18\x16 \x01(\v2\x19.eggs.wire.ColocatedSpansH\x00R\rlistColocatedB\b\n" +
 	"\x06answer\">\n" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -9977,13 +10194,15 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05owned\x18\x04 \x01(\bR\x05owned\x12\x18\n" +
 	"\acurrent\x18\x05 \x01(\bR\acurrent\x12\x12\n" +
-	"\x04thin\x18\x06 \x01(\bR\x04thin\"\x99\x01\n" +
+	"\x04thin\x18\x06 \x01(\bR\x04thin\"\xc1\x01\n" +
 	"\rSnapshotEdges\x12-\n" +
 	"\x05edges\x18\x01 \x03(\v2\x17.eggs.wire.SnapshotEdgeR\x05edges\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\x04R\x04next\x12\x10\n" +
 	"\x03now\x18\x04 \x01(\x03R\x03now\x12!\n" +
-	"\x03dir\x18\x05 \x01(\v2\x0f.eggs.wire.AttrR\x03dir\"i\n" +
+	"\x03dir\x18\x05 \x01(\v2\x0f.eggs.wire.AttrR\x03dir\x12\x10\n" +
+	"\x03due\x18\x06 \x01(\x03R\x03due\x12\x14\n" +
+	"\x05basis\x18\a \x01(\x06R\x05basis\"i\n" +
 	"\bListDirs\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x10\n" +
@@ -10035,7 +10254,19 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\vNarrowSpans\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x18\n" +
 	"\aoffsets\x18\x02 \x03(\x04R\aoffsets\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\bR\x03end\"a\n" +
+	"\x03end\x18\x03 \x01(\bR\x03end\"t\n" +
+	"\rListColocated\x12\x14\n" +
+	"\x05shape\x18\x01 \x01(\rR\x05shape\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x06R\x05after\x12!\n" +
+	"\fafter_offset\x18\x03 \x01(\x04R\vafterOffset\x12\x14\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x8e\x01\n" +
+	"\x0eColocatedSpans\x12,\n" +
+	"\x05spans\x18\x01 \x01(\v2\x16.eggs.wire.NarrowSpansR\x05spans\x12\x16\n" +
+	"\x06shapes\x18\x02 \x03(\rR\x06shapes\x12\x16\n" +
+	"\x06counts\x18\x03 \x03(\x04R\x06counts\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x04 \x01(\bR\n" +
+	"incomplete\"a\n" +
 	"\vCountSafety\x12\x12\n" +
 	"\x04down\x18\x01 \x03(\x06R\x04down\x12\x12\n" +
 	"\x04gone\x18\x02 \x03(\x06R\x04gone\x12\x14\n" +
@@ -10080,7 +10311,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\x06R\x03dir\"2\n" +
 	"\x06Faults\x12(\n" +
-	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\"\xae\x03\n" +
+	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\"\xc8\x03\n" +
 	"\n" +
 	"ShardEntry\x12\x14\n" +
 	"\x05clock\x18\x01 \x01(\x03R\x05clock\x121\n" +
@@ -10098,7 +10329,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05disks\x18\v \x03(\x06R\x05disks\x12\x14\n" +
 	"\x05nodes\x18\f \x03(\x06R\x05nodes\x12/\n" +
 	"\x05evict\x18\r \x03(\v2\x19.eggs.wire.RegistrationIdR\x05evict\x12\x1c\n" +
-	"\tcontended\x18\x0e \x03(\x06R\tcontended\"f\n" +
+	"\tcontended\x18\x0e \x03(\x06R\tcontended\x12\x18\n" +
+	"\adomains\x18\x0f \x03(\x06R\adomains\"f\n" +
 	"\x06Choice\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\x06R\x05disks\x12&\n" +
 	"\x05error\x18\x02 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x1e\n" +
@@ -10119,7 +10351,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 110)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 112)
 var file_wire_shard_proto_goTypes = []any{
 	(ListUnsafe_Class)(0),      // 0: eggs.wire.ListUnsafe.Class
 	(*ShardRequest)(nil),       // 1: eggs.wire.ShardRequest
@@ -10222,47 +10454,49 @@ var file_wire_shard_proto_goTypes = []any{
 	(*ChangedDirs)(nil),        // 98: eggs.wire.ChangedDirs
 	(*ListNarrow)(nil),         // 99: eggs.wire.ListNarrow
 	(*NarrowSpans)(nil),        // 100: eggs.wire.NarrowSpans
-	(*CountSafety)(nil),        // 101: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 102: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 103: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 104: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 105: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 106: eggs.wire.CheckShard
-	(*Fault)(nil),              // 107: eggs.wire.Fault
-	(*Faults)(nil),             // 108: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 109: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 110: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 111: eggs.wire.RegistrationId
-	(*Error)(nil),              // 112: eggs.wire.Error
-	(*Attr)(nil),               // 113: eggs.wire.Attr
-	(*Register)(nil),           // 114: eggs.wire.Register
-	(*Unregister)(nil),         // 115: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 116: eggs.wire.SetLocks
-	(*Evict)(nil),              // 117: eggs.wire.Evict
-	(*Registered)(nil),         // 118: eggs.wire.Registered
-	(*LocksSet)(nil),           // 119: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 120: eggs.wire.Evicted
-	(*Certificate)(nil),        // 121: eggs.wire.Certificate
-	(*Proof)(nil),              // 122: eggs.wire.Proof
-	(*Policies)(nil),           // 123: eggs.wire.Policies
-	(*Usage)(nil),              // 124: eggs.wire.Usage
-	(*Delegate)(nil),           // 125: eggs.wire.Delegate
-	(*TestLock)(nil),           // 126: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 127: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 128: eggs.wire.Registrations
-	(*Span)(nil),               // 129: eggs.wire.Span
-	(*Safety)(nil),             // 130: eggs.wire.Safety
+	(*ListColocated)(nil),      // 101: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 102: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 103: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 104: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 105: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 106: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 107: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 108: eggs.wire.CheckShard
+	(*Fault)(nil),              // 109: eggs.wire.Fault
+	(*Faults)(nil),             // 110: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 111: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 112: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 113: eggs.wire.RegistrationId
+	(*Error)(nil),              // 114: eggs.wire.Error
+	(*Attr)(nil),               // 115: eggs.wire.Attr
+	(*Register)(nil),           // 116: eggs.wire.Register
+	(*Unregister)(nil),         // 117: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 118: eggs.wire.SetLocks
+	(*Evict)(nil),              // 119: eggs.wire.Evict
+	(*Registered)(nil),         // 120: eggs.wire.Registered
+	(*LocksSet)(nil),           // 121: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 122: eggs.wire.Evicted
+	(*Certificate)(nil),        // 123: eggs.wire.Certificate
+	(*Proof)(nil),              // 124: eggs.wire.Proof
+	(*Policies)(nil),           // 125: eggs.wire.Policies
+	(*Usage)(nil),              // 126: eggs.wire.Usage
+	(*Delegate)(nil),           // 127: eggs.wire.Delegate
+	(*TestLock)(nil),           // 128: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 129: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 130: eggs.wire.Registrations
+	(*Span)(nil),               // 131: eggs.wire.Span
+	(*Safety)(nil),             // 132: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	2,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	5,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	1,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	111, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	112, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	113, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	114, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	6,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	3,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	4,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	113, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	115, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
 	73,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	8,   // 10: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	10,  // 11: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
@@ -10284,10 +10518,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	18,  // 27: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	23,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	24,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	114, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	115, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	116, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	117, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	116, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	117, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	118, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	119, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	19,  // 34: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	21,  // 35: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	22,  // 36: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -10326,27 +10560,27 @@ var file_wire_shard_proto_depIdxs = []int32{
 	37,  // 69: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
 	35,  // 70: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
 	25,  // 71: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	118, // 72: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	119, // 73: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	120, // 74: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	120, // 72: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	121, // 73: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	122, // 74: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
 	20,  // 75: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
 	42,  // 76: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
 	59,  // 77: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
 	63,  // 78: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
 	7,   // 79: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	121, // 80: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	122, // 81: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	121, // 82: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	123, // 80: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	124, // 81: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	123, // 82: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
 	15,  // 83: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	122, // 84: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	123, // 85: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	121, // 86: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	122, // 87: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	124, // 88: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	125, // 89: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	124, // 90: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	124, // 91: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	124, // 92: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	124, // 84: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	125, // 85: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	123, // 86: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	124, // 87: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	126, // 88: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	127, // 89: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	126, // 90: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	126, // 91: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	126, // 92: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
 	72,  // 93: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
 	74,  // 94: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
 	76,  // 95: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
@@ -10355,65 +10589,68 @@ var file_wire_shard_proto_depIdxs = []int32{
 	85,  // 98: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
 	88,  // 99: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
 	90,  // 100: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	104, // 101: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	106, // 102: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	106, // 101: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	108, // 102: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
 	92,  // 103: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
 	95,  // 104: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
 	96,  // 105: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
 	99,  // 106: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
 	78,  // 107: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	101, // 108: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	103, // 109: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	126, // 110: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	127, // 111: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	112, // 112: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	73,  // 113: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	75,  // 114: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	77,  // 115: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	81,  // 116: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	84,  // 117: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	87,  // 118: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	89,  // 119: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	91,  // 120: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	105, // 121: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	108, // 122: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	93,  // 123: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	98,  // 124: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	100, // 125: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	79,  // 126: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	102, // 127: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	93,  // 128: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	119, // 129: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	128, // 130: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	113, // 131: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	81,  // 132: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	113, // 133: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	73,  // 134: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	113, // 135: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	73,  // 136: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	4,   // 137: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	129, // 138: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	121, // 139: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	81,  // 140: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	83,  // 141: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	86,  // 142: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	113, // 143: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	113, // 144: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	94,  // 145: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	124, // 146: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	97,  // 147: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	130, // 148: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	0,   // 149: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	107, // 150: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	1,   // 151: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	110, // 152: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	111, // 153: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	112, // 154: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	155, // [155:155] is the sub-list for method output_type
-	155, // [155:155] is the sub-list for method input_type
-	155, // [155:155] is the sub-list for extension type_name
-	155, // [155:155] is the sub-list for extension extendee
-	0,   // [0:155] is the sub-list for field type_name
+	103, // 108: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	105, // 109: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	128, // 110: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	129, // 111: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	101, // 112: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	114, // 113: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	73,  // 114: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	75,  // 115: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	77,  // 116: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	81,  // 117: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	84,  // 118: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	87,  // 119: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	89,  // 120: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	91,  // 121: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	107, // 122: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	110, // 123: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	93,  // 124: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	98,  // 125: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	100, // 126: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	79,  // 127: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	104, // 128: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	93,  // 129: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	121, // 130: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	130, // 131: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	102, // 132: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	115, // 133: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	81,  // 134: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	115, // 135: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	73,  // 136: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	115, // 137: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	73,  // 138: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	4,   // 139: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	131, // 140: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	123, // 141: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	81,  // 142: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	83,  // 143: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	86,  // 144: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	115, // 145: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	115, // 146: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	94,  // 147: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	126, // 148: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	97,  // 149: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	100, // 150: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	132, // 151: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	0,   // 152: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	109, // 153: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	1,   // 154: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	112, // 155: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	113, // 156: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	114, // 157: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	158, // [158:158] is the sub-list for method output_type
+	158, // [158:158] is the sub-list for method input_type
+	158, // [158:158] is the sub-list for extension type_name
+	158, // [158:158] is the sub-list for extension extendee
+	0,   // [0:158] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -10517,6 +10754,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListUnsafe)(nil),
 		(*ShardQuery_TestLock)(nil),
 		(*ShardQuery_ListRegistrations)(nil),
+		(*ShardQuery_ListColocated)(nil),
 	}
 	file_wire_shard_proto_msgTypes[70].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
@@ -10537,6 +10775,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_ListUnsafe)(nil),
 		(*ShardAnswer_TestLock)(nil),
 		(*ShardAnswer_ListRegistrations)(nil),
+		(*ShardAnswer_ListColocated)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -10544,7 +10783,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   110,
+			NumMessages:   112,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
