@@ -36,13 +36,14 @@ const (
 	MethodListClients   Method = 20 // ListClients, ListClientsReply
 	MethodAddDisk       Method = 21 // AddDisk, AddDiskReply
 	MethodHeartbeat     Method = 22 // Heartbeat, HeartbeatReply
+	MethodReplaceBlocks Method = 23 // ReplaceBlocks, ReplaceBlocksReply
 )
 
 var methodNames = [...]string{
 	"none", "Shard", "ShardQuery", "Cdc", "CdcQuery", "WatchRoutes", "NodeStatus",
 	"HostGroup", "ChangeMembers", "Ping", "Quiet", "HoldViews", "SurveyGroup", "CopyGroup", "EraseLeaked",
 	"HashGroups", "WatchRecalls", "KeepLeases", "ChangeKey",
-	"RenewKey", "ListClients", "AddDisk", "Heartbeat",
+	"RenewKey", "ListClients", "AddDisk", "Heartbeat", "ReplaceBlocks",
 }
 
 // String returns the method's name, or its number when it has none here.

@@ -2267,6 +2267,170 @@ func (x *AddDiskReply) GetWarnings() []string {
 	return nil
 }
 
+// ReplaceBlocks has a node give a span new blocks: it reads or reconstructs them, writes them, and swaps them into the
+// span. It fails with Conflict if the span's blocks are not those in old, and with Busy if the node has too much such
+// work. Since version 10.
+type ReplaceBlocks struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	File      uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Offset    uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Old       []uint64               `protobuf:"fixed64,3,rep,packed,name=old,proto3" json:"old,omitempty"`            // ids of the span's blocks, in order
+	Positions []uint32               `protobuf:"varint,4,rep,packed,name=positions,proto3" json:"positions,omitempty"` // of the blocks to replace, ascending
+	Disks     []uint64               `protobuf:"fixed64,5,rep,packed,name=disks,proto3" json:"disks,omitempty"`        // a destination for each position; empty: the shard chooses
+	Avoid     []uint64               `protobuf:"fixed64,6,rep,packed,name=avoid,proto3" json:"avoid,omitempty"`        // disks that the shard must not choose
+	// A repair also replaces the blocks that turn out to be bad, and takes other disks if those above fail.
+	Repair        bool `protobuf:"varint,7,opt,name=repair,proto3" json:"repair,omitempty"`
+	Widen         bool `protobuf:"varint,8,opt,name=widen,proto3" json:"widen,omitempty"` // instead of positions: all blocks are replaced, as by WidenSpan
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceBlocks) Reset() {
+	*x = ReplaceBlocks{}
+	mi := &file_wire_node_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceBlocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceBlocks) ProtoMessage() {}
+
+func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceBlocks.ProtoReflect.Descriptor instead.
+func (*ReplaceBlocks) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ReplaceBlocks) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *ReplaceBlocks) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *ReplaceBlocks) GetOld() []uint64 {
+	if x != nil {
+		return x.Old
+	}
+	return nil
+}
+
+func (x *ReplaceBlocks) GetPositions() []uint32 {
+	if x != nil {
+		return x.Positions
+	}
+	return nil
+}
+
+func (x *ReplaceBlocks) GetDisks() []uint64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *ReplaceBlocks) GetAvoid() []uint64 {
+	if x != nil {
+		return x.Avoid
+	}
+	return nil
+}
+
+func (x *ReplaceBlocks) GetRepair() bool {
+	if x != nil {
+		return x.Repair
+	}
+	return false
+}
+
+func (x *ReplaceBlocks) GetWiden() bool {
+	if x != nil {
+		return x.Widen
+	}
+	return false
+}
+
+type ReplaceBlocksReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Error         *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
+	Unreadable    bool                   `protobuf:"varint,2,opt,name=unreadable,proto3" json:"unreadable,omitempty"` // with error: too few good blocks of the span could be read
+	Bad           []uint32               `protobuf:"varint,3,rep,packed,name=bad,proto3" json:"bad,omitempty"`        // positions of blocks that are missing or corrupt, and were not replaced
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceBlocksReply) Reset() {
+	*x = ReplaceBlocksReply{}
+	mi := &file_wire_node_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceBlocksReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceBlocksReply) ProtoMessage() {}
+
+func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceBlocksReply.ProtoReflect.Descriptor instead.
+func (*ReplaceBlocksReply) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ReplaceBlocksReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *ReplaceBlocksReply) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
+}
+
+func (x *ReplaceBlocksReply) GetBad() []uint32 {
+	if x != nil {
+		return x.Bad
+	}
+	return nil
+}
+
 // ChangeKey gives a node the next key ring during a rotation of the cluster key, in the format of a key file. The node
 // writes it to its key file before using it.
 type ChangeKey struct {
@@ -2278,7 +2442,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2290,7 +2454,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2303,7 +2467,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -2322,7 +2486,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2334,7 +2498,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2347,7 +2511,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -2367,7 +2531,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2543,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2392,7 +2556,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -2413,7 +2577,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2425,7 +2589,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2438,7 +2602,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -2471,7 +2635,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2483,7 +2647,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2496,7 +2660,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 type ListClientsReply struct {
@@ -2508,7 +2672,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +2684,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +2697,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -2560,7 +2724,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2572,7 +2736,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2585,7 +2749,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -2659,7 +2823,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2671,7 +2835,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2684,7 +2848,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 type Pong struct {
@@ -2697,7 +2861,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2709,7 +2873,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2722,7 +2886,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -2750,7 +2914,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +2926,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +2939,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -2801,7 +2965,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2813,7 +2977,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2826,7 +2990,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -2876,7 +3040,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2888,7 +3052,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2901,7 +3065,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -2937,7 +3101,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2949,7 +3113,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2962,7 +3126,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -2990,7 +3154,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3002,7 +3166,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3015,7 +3179,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{38}
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -3246,7 +3410,22 @@ const file_wire_node_proto_rawDesc = "" +
 	"\fAddDiskReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12)\n" +
 	"\x04disk\x18\x02 \x01(\v2\x15.eggs.wire.DiskStatusR\x04disk\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x1f\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xc5\x01\n" +
+	"\rReplaceBlocks\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x10\n" +
+	"\x03old\x18\x03 \x03(\x06R\x03old\x12\x1c\n" +
+	"\tpositions\x18\x04 \x03(\rR\tpositions\x12\x14\n" +
+	"\x05disks\x18\x05 \x03(\x06R\x05disks\x12\x14\n" +
+	"\x05avoid\x18\x06 \x03(\x06R\x05avoid\x12\x16\n" +
+	"\x06repair\x18\a \x01(\bR\x06repair\x12\x14\n" +
+	"\x05widen\x18\b \x01(\bR\x05widen\"n\n" +
+	"\x12ReplaceBlocksReply\x12&\n" +
+	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x02 \x01(\bR\n" +
+	"unreadable\x12\x10\n" +
+	"\x03bad\x18\x03 \x03(\rR\x03bad\"\x1f\n" +
 	"\tChangeKey\x12\x12\n" +
 	"\x04ring\x18\x01 \x01(\fR\x04ring\"8\n" +
 	"\x0eChangeKeyReply\x12&\n" +
@@ -3314,7 +3493,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -3343,76 +3522,79 @@ var file_wire_node_proto_goTypes = []any{
 	(*ChangeMembersReply)(nil), // 24: eggs.wire.ChangeMembersReply
 	(*AddDisk)(nil),            // 25: eggs.wire.AddDisk
 	(*AddDiskReply)(nil),       // 26: eggs.wire.AddDiskReply
-	(*ChangeKey)(nil),          // 27: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 28: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 29: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 30: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 31: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 32: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 33: eggs.wire.ClientConnection
-	(*Ping)(nil),               // 34: eggs.wire.Ping
-	(*Pong)(nil),               // 35: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 36: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 37: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 38: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 39: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 40: eggs.wire.KeptLease
-	(*Error)(nil),              // 41: eggs.wire.Error
-	(*Process)(nil),            // 42: eggs.wire.Process
-	(*SpanPolicy)(nil),         // 43: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 44: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 45: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 46: eggs.wire.Facts
-	(*Safety)(nil),             // 47: eggs.wire.Safety
-	(*Lineage)(nil),            // 48: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 49: eggs.wire.FactsDelta
-	(*RegistrationState)(nil),  // 50: eggs.wire.RegistrationState
+	(*ReplaceBlocks)(nil),      // 27: eggs.wire.ReplaceBlocks
+	(*ReplaceBlocksReply)(nil), // 28: eggs.wire.ReplaceBlocksReply
+	(*ChangeKey)(nil),          // 29: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 30: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 31: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 32: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 33: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 34: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 35: eggs.wire.ClientConnection
+	(*Ping)(nil),               // 36: eggs.wire.Ping
+	(*Pong)(nil),               // 37: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 38: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 39: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 40: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 41: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 42: eggs.wire.KeptLease
+	(*Error)(nil),              // 43: eggs.wire.Error
+	(*Process)(nil),            // 44: eggs.wire.Process
+	(*SpanPolicy)(nil),         // 45: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 46: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 47: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 48: eggs.wire.Facts
+	(*Safety)(nil),             // 49: eggs.wire.Safety
+	(*Lineage)(nil),            // 50: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 51: eggs.wire.FactsDelta
+	(*RegistrationState)(nil),  // 52: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	41, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	42, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	43, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	44, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
 	6,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	43, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	45, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	44, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	46, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
 	15, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
 	16, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
 	19, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
 	20, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
 	18, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	45, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	46, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	47, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	48, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
 	12, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
 	13, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	47, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	48, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	49, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	50, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
 	11, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	49, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	51, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
 	10, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
 	0,  // 21: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
 	14, // 22: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
 	14, // 23: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
 	14, // 24: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
 	17, // 25: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	41, // 26: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	43, // 26: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
 	1,  // 27: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	41, // 28: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	41, // 29: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	43, // 28: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	43, // 29: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
 	16, // 30: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	41, // 31: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	41, // 32: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	33, // 33: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	42, // 34: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	50, // 35: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	37, // 36: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	40, // 37: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	37, // 38: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	43, // 31: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	43, // 32: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	43, // 33: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	35, // 34: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	44, // 35: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	52, // 36: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	39, // 37: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	42, // 38: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	39, // 39: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -3429,7 +3611,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   39,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

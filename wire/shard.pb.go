@@ -7320,7 +7320,11 @@ type GetSpans struct {
 	Cookie []byte                 `protobuf:"bytes,4,opt,name=cookie,proto3" json:"cookie,omitempty"`
 	// If the file is linked and has one span with blocks, also return other such files whose ids differ only in so many
 	// low bits. The shard may leave out any of them. Since version 9.
-	NeighborBits  uint32 `protobuf:"varint,5,opt,name=neighbor_bits,json=neighborBits,proto3" json:"neighbor_bits,omitempty"`
+	NeighborBits uint32 `protobuf:"varint,5,opt,name=neighbor_bits,json=neighborBits,proto3" json:"neighbor_bits,omitempty"`
+	// With disks, leave out the spans that have no damaged block and fewer than at_least blocks on these disks. Since
+	// version 10.
+	Disks         []uint64 `protobuf:"fixed64,6,rep,packed,name=disks,proto3" json:"disks,omitempty"`
+	AtLeast       uint32   `protobuf:"varint,7,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7390,6 +7394,20 @@ func (x *GetSpans) GetNeighborBits() uint32 {
 	return 0
 }
 
+func (x *GetSpans) GetDisks() []uint64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *GetSpans) GetAtLeast() uint32 {
+	if x != nil {
+		return x.AtLeast
+	}
+	return 0
+}
+
 type Spans struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spans         []*Span                `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
@@ -7397,6 +7415,7 @@ type Spans struct {
 	Read          []*Certificate         `protobuf:"bytes,3,rep,name=read,proto3" json:"read,omitempty"`           // a read certificate for each block of the spans, in order
 	Neighbors     []*Spans               `protobuf:"bytes,4,rep,name=neighbors,proto3" json:"neighbors,omitempty"` // see GetSpans.neighbor_bits
 	File          uint64                 `protobuf:"fixed64,5,opt,name=file,proto3" json:"file,omitempty"`         // of a neighbor
+	Next          uint64                 `protobuf:"varint,6,opt,name=next,proto3" json:"next,omitempty"`          // with GetSpans.disks: the end of the last span that was examined
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7462,6 +7481,13 @@ func (x *Spans) GetNeighbors() []*Spans {
 func (x *Spans) GetFile() uint64 {
 	if x != nil {
 		return x.File
+	}
+	return 0
+}
+
+func (x *Spans) GetNext() uint64 {
+	if x != nil {
+		return x.Next
 	}
 	return 0
 }
@@ -10149,19 +10175,22 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x12\n" +
 	"\x04only\x18\x03 \x01(\bR\x04only\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\bR\x03end\x12&\n" +
-	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\"\x8b\x01\n" +
+	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\"\xbc\x01\n" +
 	"\bGetSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x04R\x06length\x12\x16\n" +
 	"\x06cookie\x18\x04 \x01(\fR\x06cookie\x12#\n" +
-	"\rneighbor_bits\x18\x05 \x01(\rR\fneighborBits\"\xb2\x01\n" +
+	"\rneighbor_bits\x18\x05 \x01(\rR\fneighborBits\x12\x14\n" +
+	"\x05disks\x18\x06 \x03(\x06R\x05disks\x12\x19\n" +
+	"\bat_least\x18\a \x01(\rR\aatLeast\"\xc6\x01\n" +
 	"\x05Spans\x12%\n" +
 	"\x05spans\x18\x01 \x03(\v2\x0f.eggs.wire.SpanR\x05spans\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12*\n" +
 	"\x04read\x18\x03 \x03(\v2\x16.eggs.wire.CertificateR\x04read\x12.\n" +
 	"\tneighbors\x18\x04 \x03(\v2\x10.eggs.wire.SpansR\tneighbors\x12\x12\n" +
-	"\x04file\x18\x05 \x01(\x06R\x04file\"l\n" +
+	"\x04file\x18\x05 \x01(\x06R\x04file\x12\x12\n" +
+	"\x04next\x18\x06 \x01(\x04R\x04next\"l\n" +
 	"\rListTransient\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1d\n" +

@@ -51,6 +51,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodListClients:   {minRole: auth.Operator},
 	wire.MethodChangeKey:     {minRole: auth.Operator},
 	wire.MethodAddDisk:       {minRole: auth.Operator},
+	wire.MethodReplaceBlocks: {minRole: auth.Operator},
 }
 
 // shardVerbs are the rules for the mutations of a shard. Readers may use none, and cannot even open a session.
