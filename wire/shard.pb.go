@@ -2157,10 +2157,13 @@ type InitiateSpan struct {
 	// is chosen, and their failure domains count as used.
 	Apart []uint64 `protobuf:"fixed64,15,rep,packed,name=apart,proto3" json:"apart,omitempty"`
 	// want_d, want_p: the policy's layout, if the span is narrower for lack of disks. Stored since version 3.
-	WantD         uint32 `protobuf:"varint,16,opt,name=want_d,json=wantD,proto3" json:"want_d,omitempty"`
-	WantP         uint32 `protobuf:"varint,17,opt,name=want_p,json=wantP,proto3" json:"want_p,omitempty"`
-	After         uint64 `protobuf:"fixed64,18,opt,name=after,proto3" json:"after,omitempty"`                         // the file that will adopt the span: its disks are preferred
-	ByDefault     bool   `protobuf:"varint,19,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"` // d and p come from the default policy: no directory sets one. Since version 7
+	WantD     uint32 `protobuf:"varint,16,opt,name=want_d,json=wantD,proto3" json:"want_d,omitempty"`
+	WantP     uint32 `protobuf:"varint,17,opt,name=want_p,json=wantP,proto3" json:"want_p,omitempty"`
+	After     uint64 `protobuf:"fixed64,18,opt,name=after,proto3" json:"after,omitempty"`                         // the file that will adopt the span: its disks are preferred
+	ByDefault bool   `protobuf:"varint,19,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"` // d and p come from the default policy: no directory sets one. Since version 7
+	// disks: the disk of each block, instead of the leader's choice. NoSpace if one of them cannot take a block, or if
+	// the leader could spread the span better. Only for operators. Since version 10.
+	Disks         []uint64 `protobuf:"fixed64,20,rep,packed,name=disks,proto3" json:"disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2326,6 +2329,13 @@ func (x *InitiateSpan) GetByDefault() bool {
 		return x.ByDefault
 	}
 	return false
+}
+
+func (x *InitiateSpan) GetDisks() []uint64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
 }
 
 type SpanInitiated struct {
@@ -2529,6 +2539,7 @@ type LeaseBlocks struct {
 	Class         uint32                 `protobuf:"varint,4,opt,name=class,proto3" json:"class,omitempty"`
 	BlockSize     uint32                 `protobuf:"varint,5,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"` // the expected size, for the choice of disks
 	Blacklist     []uint64               `protobuf:"fixed64,6,rep,packed,name=blacklist,proto3" json:"blacklist,omitempty"`          // as in InitiateSpan
+	ByDefault     bool                   `protobuf:"varint,7,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"` // as in InitiateSpan. Since version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2603,6 +2614,13 @@ func (x *LeaseBlocks) GetBlacklist() []uint64 {
 		return x.Blacklist
 	}
 	return nil
+}
+
+func (x *LeaseBlocks) GetByDefault() bool {
+	if x != nil {
+		return x.ByDefault
+	}
+	return false
 }
 
 // BlocksLeased has d+p open certificates for each slot, in order. The lease's id is that of its first block.
@@ -9777,7 +9795,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x10\n" +
-	"\x03crc\x18\x05 \x01(\aR\x03crc\"\xd2\x03\n" +
+	"\x03crc\x18\x05 \x01(\aR\x03crc\"\xe8\x03\n" +
 	"\fInitiateSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
@@ -9801,7 +9819,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06want_p\x18\x11 \x01(\rR\x05wantP\x12\x14\n" +
 	"\x05after\x18\x12 \x01(\x06R\x05after\x12\x1d\n" +
 	"\n" +
-	"by_default\x18\x13 \x01(\bR\tbyDefault\"K\n" +
+	"by_default\x18\x13 \x01(\bR\tbyDefault\x12\x14\n" +
+	"\x05disks\x18\x14 \x03(\x06R\x05disks\"K\n" +
 	"\rSpanInitiated\x12:\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"{\n" +
 	"\vCertifySpan\x12\x12\n" +
@@ -9814,7 +9833,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x18\n" +
 	"\ascratch\x18\x04 \x01(\x06R\ascratch\x12%\n" +
-	"\x0escratch_cookie\x18\x05 \x01(\fR\rscratchCookie\"\x92\x01\n" +
+	"\x0escratch_cookie\x18\x05 \x01(\fR\rscratchCookie\"\xb1\x01\n" +
 	"\vLeaseBlocks\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\f\n" +
 	"\x01d\x18\x02 \x01(\rR\x01d\x12\f\n" +
@@ -9822,7 +9841,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05class\x18\x04 \x01(\rR\x05class\x12\x1d\n" +
 	"\n" +
 	"block_size\x18\x05 \x01(\rR\tblockSize\x12\x1c\n" +
-	"\tblacklist\x18\x06 \x03(\x06R\tblacklist\"J\n" +
+	"\tblacklist\x18\x06 \x03(\x06R\tblacklist\x12\x1d\n" +
+	"\n" +
+	"by_default\x18\a \x01(\bR\tbyDefault\"J\n" +
 	"\fBlocksLeased\x12:\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"|\n" +
 	"\rAddLeasedSpan\x12+\n" +
