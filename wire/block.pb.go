@@ -24,6 +24,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// A put, get or check of a priority other than CLIENT waits in the disk's queue. Before its usual response it gets a
+// frame with queued every second, and then one with admitted. The payload of a put is sent only after that. Since
+// version 10.
+type BlockRequest_Priority int32
+
+const (
+	BlockRequest_CLIENT BlockRequest_Priority = 0
+	BlockRequest_REPAIR BlockRequest_Priority = 1
+	BlockRequest_SCRUB  BlockRequest_Priority = 2
+)
+
+// Enum value maps for BlockRequest_Priority.
+var (
+	BlockRequest_Priority_name = map[int32]string{
+		0: "CLIENT",
+		1: "REPAIR",
+		2: "SCRUB",
+	}
+	BlockRequest_Priority_value = map[string]int32{
+		"CLIENT": 0,
+		"REPAIR": 1,
+		"SCRUB":  2,
+	}
+)
+
+func (x BlockRequest_Priority) Enum() *BlockRequest_Priority {
+	p := new(BlockRequest_Priority)
+	*p = x
+	return p
+}
+
+func (x BlockRequest_Priority) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (BlockRequest_Priority) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_block_proto_enumTypes[0].Descriptor()
+}
+
+func (BlockRequest_Priority) Type() protoreflect.EnumType {
+	return &file_wire_block_proto_enumTypes[0]
+}
+
+func (x BlockRequest_Priority) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use BlockRequest_Priority.Descriptor instead.
+func (BlockRequest_Priority) EnumDescriptor() ([]byte, []int) {
+	return file_wire_block_proto_rawDescGZIP(), []int{0, 0}
+}
+
 type BlockRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Op:
@@ -34,7 +86,8 @@ type BlockRequest struct {
 	//	*BlockRequest_Check
 	//	*BlockRequest_List
 	//	*BlockRequest_Zeros
-	Op            isBlockRequest_Op `protobuf_oneof:"op"`
+	Op            isBlockRequest_Op     `protobuf_oneof:"op"`
+	Priority      BlockRequest_Priority `protobuf:"varint,7,opt,name=priority,proto3,enum=eggs.wire.BlockRequest_Priority" json:"priority,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -128,6 +181,13 @@ func (x *BlockRequest) GetZeros() *PutZeros {
 		}
 	}
 	return nil
+}
+
+func (x *BlockRequest) GetPriority() BlockRequest_Priority {
+	if x != nil {
+		return x.Priority
+	}
+	return BlockRequest_CLIENT
 }
 
 type isBlockRequest_Op interface {
@@ -481,6 +541,8 @@ type BlockReply struct {
 	Bytes         uint32                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`                          // get: size of the pages that follow, after 4 bytes of checksum per page
 	Blocks        []*BlockInfo           `protobuf:"bytes,5,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	End           bool                   `protobuf:"varint,6,opt,name=end,proto3" json:"end,omitempty"`
+	Queued        bool                   `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"` // see BlockRequest.priority, also for the next
+	Admitted      bool                   `protobuf:"varint,8,opt,name=admitted,proto3" json:"admitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -557,6 +619,20 @@ func (x *BlockReply) GetEnd() bool {
 	return false
 }
 
+func (x *BlockReply) GetQueued() bool {
+	if x != nil {
+		return x.Queued
+	}
+	return false
+}
+
+func (x *BlockReply) GetAdmitted() bool {
+	if x != nil {
+		return x.Admitted
+	}
+	return false
+}
+
 type BlockInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -621,14 +697,21 @@ var File_wire_block_proto protoreflect.FileDescriptor
 
 const file_wire_block_proto_rawDesc = "" +
 	"\n" +
-	"\x10wire/block.proto\x12\teggs.wire\x1a\x11wire/common.proto\"\x9e\x02\n" +
+	"\x10wire/block.proto\x12\teggs.wire\x1a\x11wire/common.proto\"\x8b\x03\n" +
 	"\fBlockRequest\x12'\n" +
 	"\x03put\x18\x01 \x01(\v2\x13.eggs.wire.PutBlockH\x00R\x03put\x12'\n" +
 	"\x03get\x18\x02 \x01(\v2\x13.eggs.wire.GetBlockH\x00R\x03get\x12-\n" +
 	"\x05erase\x18\x03 \x01(\v2\x15.eggs.wire.EraseBlockH\x00R\x05erase\x12-\n" +
 	"\x05check\x18\x04 \x01(\v2\x15.eggs.wire.CheckBlockH\x00R\x05check\x12+\n" +
 	"\x04list\x18\x05 \x01(\v2\x15.eggs.wire.ListBlocksH\x00R\x04list\x12+\n" +
-	"\x05zeros\x18\x06 \x01(\v2\x13.eggs.wire.PutZerosH\x00R\x05zerosB\x04\n" +
+	"\x05zeros\x18\x06 \x01(\v2\x13.eggs.wire.PutZerosH\x00R\x05zeros\x12<\n" +
+	"\bpriority\x18\a \x01(\x0e2 .eggs.wire.BlockRequest.PriorityR\bpriority\"-\n" +
+	"\bPriority\x12\n" +
+	"\n" +
+	"\x06CLIENT\x10\x00\x12\n" +
+	"\n" +
+	"\x06REPAIR\x10\x01\x12\t\n" +
+	"\x05SCRUB\x10\x02B\x04\n" +
 	"\x02op\"D\n" +
 	"\bPutBlock\x128\n" +
 	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\"D\n" +
@@ -648,7 +731,7 @@ const file_wire_block_proto_rawDesc = "" +
 	"ListBlocks\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x06R\x05after\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xd1\x01\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"\x85\x02\n" +
 	"\n" +
 	"BlockReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12&\n" +
@@ -657,7 +740,9 @@ const file_wire_block_proto_rawDesc = "" +
 	"first_page\x18\x03 \x01(\rR\tfirstPage\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\rR\x05bytes\x12,\n" +
 	"\x06blocks\x18\x05 \x03(\v2\x14.eggs.wire.BlockInfoR\x06blocks\x12\x10\n" +
-	"\x03end\x18\x06 \x01(\bR\x03end\"I\n" +
+	"\x03end\x18\x06 \x01(\bR\x03end\x12\x16\n" +
+	"\x06queued\x18\a \x01(\bR\x06queued\x12\x1a\n" +
+	"\badmitted\x18\b \x01(\bR\badmitted\"I\n" +
 	"\tBlockInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\rR\x04size\x12\x18\n" +
@@ -675,41 +760,44 @@ func file_wire_block_proto_rawDescGZIP() []byte {
 	return file_wire_block_proto_rawDescData
 }
 
+var file_wire_block_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_wire_block_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_wire_block_proto_goTypes = []any{
-	(*BlockRequest)(nil), // 0: eggs.wire.BlockRequest
-	(*PutBlock)(nil),     // 1: eggs.wire.PutBlock
-	(*PutZeros)(nil),     // 2: eggs.wire.PutZeros
-	(*GetBlock)(nil),     // 3: eggs.wire.GetBlock
-	(*EraseBlock)(nil),   // 4: eggs.wire.EraseBlock
-	(*CheckBlock)(nil),   // 5: eggs.wire.CheckBlock
-	(*ListBlocks)(nil),   // 6: eggs.wire.ListBlocks
-	(*BlockReply)(nil),   // 7: eggs.wire.BlockReply
-	(*BlockInfo)(nil),    // 8: eggs.wire.BlockInfo
-	(*Certificate)(nil),  // 9: eggs.wire.Certificate
-	(*Error)(nil),        // 10: eggs.wire.Error
-	(*Proof)(nil),        // 11: eggs.wire.Proof
+	(BlockRequest_Priority)(0), // 0: eggs.wire.BlockRequest.Priority
+	(*BlockRequest)(nil),       // 1: eggs.wire.BlockRequest
+	(*PutBlock)(nil),           // 2: eggs.wire.PutBlock
+	(*PutZeros)(nil),           // 3: eggs.wire.PutZeros
+	(*GetBlock)(nil),           // 4: eggs.wire.GetBlock
+	(*EraseBlock)(nil),         // 5: eggs.wire.EraseBlock
+	(*CheckBlock)(nil),         // 6: eggs.wire.CheckBlock
+	(*ListBlocks)(nil),         // 7: eggs.wire.ListBlocks
+	(*BlockReply)(nil),         // 8: eggs.wire.BlockReply
+	(*BlockInfo)(nil),          // 9: eggs.wire.BlockInfo
+	(*Certificate)(nil),        // 10: eggs.wire.Certificate
+	(*Error)(nil),              // 11: eggs.wire.Error
+	(*Proof)(nil),              // 12: eggs.wire.Proof
 }
 var file_wire_block_proto_depIdxs = []int32{
-	1,  // 0: eggs.wire.BlockRequest.put:type_name -> eggs.wire.PutBlock
-	3,  // 1: eggs.wire.BlockRequest.get:type_name -> eggs.wire.GetBlock
-	4,  // 2: eggs.wire.BlockRequest.erase:type_name -> eggs.wire.EraseBlock
-	5,  // 3: eggs.wire.BlockRequest.check:type_name -> eggs.wire.CheckBlock
-	6,  // 4: eggs.wire.BlockRequest.list:type_name -> eggs.wire.ListBlocks
-	2,  // 5: eggs.wire.BlockRequest.zeros:type_name -> eggs.wire.PutZeros
-	9,  // 6: eggs.wire.PutBlock.certificate:type_name -> eggs.wire.Certificate
-	9,  // 7: eggs.wire.PutZeros.certificate:type_name -> eggs.wire.Certificate
-	9,  // 8: eggs.wire.GetBlock.certificate:type_name -> eggs.wire.Certificate
-	9,  // 9: eggs.wire.EraseBlock.certificate:type_name -> eggs.wire.Certificate
-	9,  // 10: eggs.wire.CheckBlock.certificate:type_name -> eggs.wire.Certificate
-	10, // 11: eggs.wire.BlockReply.error:type_name -> eggs.wire.Error
-	11, // 12: eggs.wire.BlockReply.proof:type_name -> eggs.wire.Proof
-	8,  // 13: eggs.wire.BlockReply.blocks:type_name -> eggs.wire.BlockInfo
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	2,  // 0: eggs.wire.BlockRequest.put:type_name -> eggs.wire.PutBlock
+	4,  // 1: eggs.wire.BlockRequest.get:type_name -> eggs.wire.GetBlock
+	5,  // 2: eggs.wire.BlockRequest.erase:type_name -> eggs.wire.EraseBlock
+	6,  // 3: eggs.wire.BlockRequest.check:type_name -> eggs.wire.CheckBlock
+	7,  // 4: eggs.wire.BlockRequest.list:type_name -> eggs.wire.ListBlocks
+	3,  // 5: eggs.wire.BlockRequest.zeros:type_name -> eggs.wire.PutZeros
+	0,  // 6: eggs.wire.BlockRequest.priority:type_name -> eggs.wire.BlockRequest.Priority
+	10, // 7: eggs.wire.PutBlock.certificate:type_name -> eggs.wire.Certificate
+	10, // 8: eggs.wire.PutZeros.certificate:type_name -> eggs.wire.Certificate
+	10, // 9: eggs.wire.GetBlock.certificate:type_name -> eggs.wire.Certificate
+	10, // 10: eggs.wire.EraseBlock.certificate:type_name -> eggs.wire.Certificate
+	10, // 11: eggs.wire.CheckBlock.certificate:type_name -> eggs.wire.Certificate
+	11, // 12: eggs.wire.BlockReply.error:type_name -> eggs.wire.Error
+	12, // 13: eggs.wire.BlockReply.proof:type_name -> eggs.wire.Proof
+	9,  // 14: eggs.wire.BlockReply.blocks:type_name -> eggs.wire.BlockInfo
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_wire_block_proto_init() }
@@ -731,13 +819,14 @@ func file_wire_block_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_block_proto_rawDesc), len(file_wire_block_proto_rawDesc)),
-			NumEnums:      0,
+			NumEnums:      1,
 			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_wire_block_proto_goTypes,
 		DependencyIndexes: file_wire_block_proto_depIdxs,
+		EnumInfos:         file_wire_block_proto_enumTypes,
 		MessageInfos:      file_wire_block_proto_msgTypes,
 	}.Build()
 	File_wire_block_proto = out.File

@@ -125,7 +125,7 @@ func (x ChangeMembers_Change) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMembers_Change.Descriptor instead.
 func (ChangeMembers_Change) EnumDescriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21, 0}
+	return file_wire_node_proto_rawDescGZIP(), []int{22, 0}
 }
 
 // Hello is the first frame in each direction of an rpc connection.
@@ -1526,9 +1526,10 @@ type DiskStatus struct {
 	Node     uint64                 `protobuf:"fixed64,9,opt,name=node,proto3" json:"node,omitempty"`
 	Work     *DiskWork              `protobuf:"bytes,10,opt,name=work,proto3" json:"work,omitempty"` // in a node's status only
 	// Since version 7.
-	Device        string `protobuf:"bytes,11,opt,name=device,proto3" json:"device,omitempty"`                      // equal for disks of one node that share a device; empty for simulated disks
-	Opened        int64  `protobuf:"varint,12,opt,name=opened,proto3" json:"opened,omitempty"`                     // when the node opened it
-	NoInodes      bool   `protobuf:"varint,13,opt,name=no_inodes,json=noInodes,proto3" json:"no_inodes,omitempty"` // its file system has no free inodes, so free is 0
+	Device        string       `protobuf:"bytes,11,opt,name=device,proto3" json:"device,omitempty"`                      // equal for disks of one node that share a device; empty for simulated disks
+	Opened        int64        `protobuf:"varint,12,opt,name=opened,proto3" json:"opened,omitempty"`                     // when the node opened it
+	NoInodes      bool         `protobuf:"varint,13,opt,name=no_inodes,json=noInodes,proto3" json:"no_inodes,omitempty"` // its file system has no free inodes, so free is 0
+	Scrub         *ScrubStatus `protobuf:"bytes,14,opt,name=scrub,proto3" json:"scrub,omitempty"`                        // absent while the disk does not scrub itself. Since version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1654,6 +1655,74 @@ func (x *DiskStatus) GetNoInodes() bool {
 	return false
 }
 
+func (x *DiskStatus) GetScrub() *ScrubStatus {
+	if x != nil {
+		return x.Scrub
+	}
+	return nil
+}
+
+// ScrubStatus is how far a disk is with verifying its blocks.
+type ScrubStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	OldestNs      int64                  `protobuf:"varint,1,opt,name=oldest_ns,json=oldestNs,proto3" json:"oldest_ns,omitempty"` // every block was verified or written at most so long ago; counted from the disk's first scrub
+	Overdue       bool                   `protobuf:"varint,2,opt,name=overdue,proto3" json:"overdue,omitempty"`
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"` // why the last attempt to read the disk or to ask a shard failed; empty after a success
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScrubStatus) Reset() {
+	*x = ScrubStatus{}
+	mi := &file_wire_node_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubStatus) ProtoMessage() {}
+
+func (x *ScrubStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_node_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubStatus.ProtoReflect.Descriptor instead.
+func (*ScrubStatus) Descriptor() ([]byte, []int) {
+	return file_wire_node_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ScrubStatus) GetOldestNs() int64 {
+	if x != nil {
+		return x.OldestNs
+	}
+	return 0
+}
+
+func (x *ScrubStatus) GetOverdue() bool {
+	if x != nil {
+		return x.Overdue
+	}
+	return false
+}
+
+func (x *ScrubStatus) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // DiskWork has cumulative counters since the node started. A read or write is one system call.
 type DiskWork struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -1669,7 +1738,7 @@ type DiskWork struct {
 
 func (x *DiskWork) Reset() {
 	*x = DiskWork{}
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1750,7 @@ func (x *DiskWork) String() string {
 func (*DiskWork) ProtoMessage() {}
 
 func (x *DiskWork) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[15]
+	mi := &file_wire_node_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1763,7 @@ func (x *DiskWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskWork.ProtoReflect.Descriptor instead.
 func (*DiskWork) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{15}
+	return file_wire_node_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DiskWork) GetReads() uint64 {
@@ -1753,7 +1822,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1765,7 +1834,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[16]
+	mi := &file_wire_node_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1778,7 +1847,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{16}
+	return file_wire_node_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MemberStatus) GetId() uint64 {
@@ -1834,7 +1903,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +1915,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[17]
+	mi := &file_wire_node_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +1928,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{17}
+	return file_wire_node_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Event) GetTime() int64 {
@@ -1894,7 +1963,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +1975,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[18]
+	mi := &file_wire_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +1988,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{18}
+	return file_wire_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Problem) GetWhat() string {
@@ -1956,7 +2025,7 @@ type HostGroup struct {
 
 func (x *HostGroup) Reset() {
 	*x = HostGroup{}
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1968,7 +2037,7 @@ func (x *HostGroup) String() string {
 func (*HostGroup) ProtoMessage() {}
 
 func (x *HostGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[19]
+	mi := &file_wire_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1981,7 +2050,7 @@ func (x *HostGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroup.ProtoReflect.Descriptor instead.
 func (*HostGroup) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{19}
+	return file_wire_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *HostGroup) GetGroups() []uint32 {
@@ -2014,7 +2083,7 @@ type HostGroupReply struct {
 
 func (x *HostGroupReply) Reset() {
 	*x = HostGroupReply{}
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2095,7 @@ func (x *HostGroupReply) String() string {
 func (*HostGroupReply) ProtoMessage() {}
 
 func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[20]
+	mi := &file_wire_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2108,7 @@ func (x *HostGroupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostGroupReply.ProtoReflect.Descriptor instead.
 func (*HostGroupReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{20}
+	return file_wire_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *HostGroupReply) GetError() *Error {
@@ -2061,7 +2130,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2142,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[21]
+	mi := &file_wire_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2155,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{21}
+	return file_wire_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ChangeMembers) GetGroup() uint32 {
@@ -2119,7 +2188,7 @@ type ChangeMembersReply struct {
 
 func (x *ChangeMembersReply) Reset() {
 	*x = ChangeMembersReply{}
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2131,7 +2200,7 @@ func (x *ChangeMembersReply) String() string {
 func (*ChangeMembersReply) ProtoMessage() {}
 
 func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[22]
+	mi := &file_wire_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2144,7 +2213,7 @@ func (x *ChangeMembersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembersReply.ProtoReflect.Descriptor instead.
 func (*ChangeMembersReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{22}
+	return file_wire_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangeMembersReply) GetError() *Error {
@@ -2165,7 +2234,7 @@ type AddDisk struct {
 
 func (x *AddDisk) Reset() {
 	*x = AddDisk{}
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2246,7 @@ func (x *AddDisk) String() string {
 func (*AddDisk) ProtoMessage() {}
 
 func (x *AddDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[23]
+	mi := &file_wire_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2259,7 @@ func (x *AddDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDisk.ProtoReflect.Descriptor instead.
 func (*AddDisk) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{23}
+	return file_wire_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AddDisk) GetPath() string {
@@ -2218,7 +2287,7 @@ type AddDiskReply struct {
 
 func (x *AddDiskReply) Reset() {
 	*x = AddDiskReply{}
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2230,7 +2299,7 @@ func (x *AddDiskReply) String() string {
 func (*AddDiskReply) ProtoMessage() {}
 
 func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[24]
+	mi := &file_wire_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2243,7 +2312,7 @@ func (x *AddDiskReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskReply.ProtoReflect.Descriptor instead.
 func (*AddDiskReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{24}
+	return file_wire_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AddDiskReply) GetError() *Error {
@@ -2287,7 +2356,7 @@ type ReplaceBlocks struct {
 
 func (x *ReplaceBlocks) Reset() {
 	*x = ReplaceBlocks{}
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2368,7 @@ func (x *ReplaceBlocks) String() string {
 func (*ReplaceBlocks) ProtoMessage() {}
 
 func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[25]
+	mi := &file_wire_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2381,7 @@ func (x *ReplaceBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocks.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{25}
+	return file_wire_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReplaceBlocks) GetFile() uint64 {
@@ -2382,7 +2451,7 @@ type ReplaceBlocksReply struct {
 
 func (x *ReplaceBlocksReply) Reset() {
 	*x = ReplaceBlocksReply{}
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2394,7 +2463,7 @@ func (x *ReplaceBlocksReply) String() string {
 func (*ReplaceBlocksReply) ProtoMessage() {}
 
 func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[26]
+	mi := &file_wire_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2407,7 +2476,7 @@ func (x *ReplaceBlocksReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceBlocksReply.ProtoReflect.Descriptor instead.
 func (*ReplaceBlocksReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{26}
+	return file_wire_node_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReplaceBlocksReply) GetError() *Error {
@@ -2442,7 +2511,7 @@ type ChangeKey struct {
 
 func (x *ChangeKey) Reset() {
 	*x = ChangeKey{}
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2454,7 +2523,7 @@ func (x *ChangeKey) String() string {
 func (*ChangeKey) ProtoMessage() {}
 
 func (x *ChangeKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[27]
+	mi := &file_wire_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2467,7 +2536,7 @@ func (x *ChangeKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKey.ProtoReflect.Descriptor instead.
 func (*ChangeKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{27}
+	return file_wire_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ChangeKey) GetRing() []byte {
@@ -2486,7 +2555,7 @@ type ChangeKeyReply struct {
 
 func (x *ChangeKeyReply) Reset() {
 	*x = ChangeKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2498,7 +2567,7 @@ func (x *ChangeKeyReply) String() string {
 func (*ChangeKeyReply) ProtoMessage() {}
 
 func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[28]
+	mi := &file_wire_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2511,7 +2580,7 @@ func (x *ChangeKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeKeyReply.ProtoReflect.Descriptor instead.
 func (*ChangeKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{28}
+	return file_wire_node_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ChangeKeyReply) GetError() *Error {
@@ -2531,7 +2600,7 @@ type RenewKey struct {
 
 func (x *RenewKey) Reset() {
 	*x = RenewKey{}
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2543,7 +2612,7 @@ func (x *RenewKey) String() string {
 func (*RenewKey) ProtoMessage() {}
 
 func (x *RenewKey) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[29]
+	mi := &file_wire_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2556,7 +2625,7 @@ func (x *RenewKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKey.ProtoReflect.Descriptor instead.
 func (*RenewKey) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{29}
+	return file_wire_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RenewKey) GetCertificate() []byte {
@@ -2577,7 +2646,7 @@ type RenewKeyReply struct {
 
 func (x *RenewKeyReply) Reset() {
 	*x = RenewKeyReply{}
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2658,7 @@ func (x *RenewKeyReply) String() string {
 func (*RenewKeyReply) ProtoMessage() {}
 
 func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[30]
+	mi := &file_wire_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2671,7 @@ func (x *RenewKeyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewKeyReply.ProtoReflect.Descriptor instead.
 func (*RenewKeyReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{30}
+	return file_wire_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RenewKeyReply) GetError() *Error {
@@ -2635,7 +2704,7 @@ type ListClients struct {
 
 func (x *ListClients) Reset() {
 	*x = ListClients{}
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2716,7 @@ func (x *ListClients) String() string {
 func (*ListClients) ProtoMessage() {}
 
 func (x *ListClients) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[31]
+	mi := &file_wire_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2729,7 @@ func (x *ListClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClients.ProtoReflect.Descriptor instead.
 func (*ListClients) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{31}
+	return file_wire_node_proto_rawDescGZIP(), []int{32}
 }
 
 type ListClientsReply struct {
@@ -2672,7 +2741,7 @@ type ListClientsReply struct {
 
 func (x *ListClientsReply) Reset() {
 	*x = ListClientsReply{}
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2753,7 @@ func (x *ListClientsReply) String() string {
 func (*ListClientsReply) ProtoMessage() {}
 
 func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[32]
+	mi := &file_wire_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2766,7 @@ func (x *ListClientsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClientsReply.ProtoReflect.Descriptor instead.
 func (*ListClientsReply) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{32}
+	return file_wire_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListClientsReply) GetConnections() []*ClientConnection {
@@ -2724,7 +2793,7 @@ type ClientConnection struct {
 
 func (x *ClientConnection) Reset() {
 	*x = ClientConnection{}
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2736,7 +2805,7 @@ func (x *ClientConnection) String() string {
 func (*ClientConnection) ProtoMessage() {}
 
 func (x *ClientConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[33]
+	mi := &file_wire_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2749,7 +2818,7 @@ func (x *ClientConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientConnection.ProtoReflect.Descriptor instead.
 func (*ClientConnection) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{33}
+	return file_wire_node_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ClientConnection) GetAddress() string {
@@ -2823,7 +2892,7 @@ type Ping struct {
 
 func (x *Ping) Reset() {
 	*x = Ping{}
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +2904,7 @@ func (x *Ping) String() string {
 func (*Ping) ProtoMessage() {}
 
 func (x *Ping) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[34]
+	mi := &file_wire_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +2917,7 @@ func (x *Ping) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ping.ProtoReflect.Descriptor instead.
 func (*Ping) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{34}
+	return file_wire_node_proto_rawDescGZIP(), []int{35}
 }
 
 type Pong struct {
@@ -2861,7 +2930,7 @@ type Pong struct {
 
 func (x *Pong) Reset() {
 	*x = Pong{}
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2873,7 +2942,7 @@ func (x *Pong) String() string {
 func (*Pong) ProtoMessage() {}
 
 func (x *Pong) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[35]
+	mi := &file_wire_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2886,7 +2955,7 @@ func (x *Pong) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pong.ProtoReflect.Descriptor instead.
 func (*Pong) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{35}
+	return file_wire_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Pong) GetClock() int64 {
@@ -2914,7 +2983,7 @@ type WatchRecalls struct {
 
 func (x *WatchRecalls) Reset() {
 	*x = WatchRecalls{}
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2926,7 +2995,7 @@ func (x *WatchRecalls) String() string {
 func (*WatchRecalls) ProtoMessage() {}
 
 func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[36]
+	mi := &file_wire_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2939,7 +3008,7 @@ func (x *WatchRecalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRecalls.ProtoReflect.Descriptor instead.
 func (*WatchRecalls) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{36}
+	return file_wire_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WatchRecalls) GetHolder() uint64 {
@@ -2965,7 +3034,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2977,7 +3046,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[37]
+	mi := &file_wire_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2990,7 +3059,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{37}
+	return file_wire_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Recall) GetGroup() uint32 {
@@ -3040,7 +3109,7 @@ type KeepLeases struct {
 
 func (x *KeepLeases) Reset() {
 	*x = KeepLeases{}
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3052,7 +3121,7 @@ func (x *KeepLeases) String() string {
 func (*KeepLeases) ProtoMessage() {}
 
 func (x *KeepLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[38]
+	mi := &file_wire_node_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3065,7 +3134,7 @@ func (x *KeepLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepLeases.ProtoReflect.Descriptor instead.
 func (*KeepLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{38}
+	return file_wire_node_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *KeepLeases) GetHolder() uint64 {
@@ -3101,7 +3170,7 @@ type KeptLeases struct {
 
 func (x *KeptLeases) Reset() {
 	*x = KeptLeases{}
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3113,7 +3182,7 @@ func (x *KeptLeases) String() string {
 func (*KeptLeases) ProtoMessage() {}
 
 func (x *KeptLeases) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[39]
+	mi := &file_wire_node_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3126,7 +3195,7 @@ func (x *KeptLeases) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLeases.ProtoReflect.Descriptor instead.
 func (*KeptLeases) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{39}
+	return file_wire_node_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeptLeases) GetGroups() []*KeptLease {
@@ -3154,7 +3223,7 @@ type KeptLease struct {
 
 func (x *KeptLease) Reset() {
 	*x = KeptLease{}
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3166,7 +3235,7 @@ func (x *KeptLease) String() string {
 func (*KeptLease) ProtoMessage() {}
 
 func (x *KeptLease) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_node_proto_msgTypes[40]
+	mi := &file_wire_node_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +3248,7 @@ func (x *KeptLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeptLease.ProtoReflect.Descriptor instead.
 func (*KeptLease) Descriptor() ([]byte, []int) {
-	return file_wire_node_proto_rawDescGZIP(), []int{40}
+	return file_wire_node_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeptLease) GetGroup() uint32 {
@@ -3347,7 +3416,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06voters\x18\a \x03(\x06R\x06voters\x12\x1a\n" +
 	"\blearners\x18\b \x03(\x06R\blearners\x12\x18\n" +
-	"\achanged\x18\t \x01(\x04R\achanged\"\xca\x02\n" +
+	"\achanged\x18\t \x01(\x04R\achanged\"\xf8\x02\n" +
 	"\n" +
 	"DiskStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -3363,7 +3432,12 @@ const file_wire_node_proto_rawDesc = "" +
 	" \x01(\v2\x13.eggs.wire.DiskWorkR\x04work\x12\x16\n" +
 	"\x06device\x18\v \x01(\tR\x06device\x12\x16\n" +
 	"\x06opened\x18\f \x01(\x03R\x06opened\x12\x1b\n" +
-	"\tno_inodes\x18\r \x01(\bR\bnoInodes\"\xc2\x01\n" +
+	"\tno_inodes\x18\r \x01(\bR\bnoInodes\x12,\n" +
+	"\x05scrub\x18\x0e \x01(\v2\x16.eggs.wire.ScrubStatusR\x05scrub\"Z\n" +
+	"\vScrubStatus\x12\x1b\n" +
+	"\toldest_ns\x18\x01 \x01(\x03R\boldestNs\x12\x18\n" +
+	"\aoverdue\x18\x02 \x01(\bR\aoverdue\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\xc2\x01\n" +
 	"\bDiskWork\x12\x14\n" +
 	"\x05reads\x18\x01 \x01(\x04R\x05reads\x12+\n" +
 	"\x11read_microseconds\x18\x02 \x01(\x04R\x10readMicroseconds\x12\x16\n" +
@@ -3493,7 +3567,7 @@ func file_wire_node_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_wire_node_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_wire_node_proto_goTypes = []any{
 	(RebalanceStatus_State)(0), // 0: eggs.wire.RebalanceStatus.State
 	(ChangeMembers_Change)(0),  // 1: eggs.wire.ChangeMembers.Change
@@ -3512,89 +3586,91 @@ var file_wire_node_proto_goTypes = []any{
 	(*Durations)(nil),          // 14: eggs.wire.Durations
 	(*GroupStatus)(nil),        // 15: eggs.wire.GroupStatus
 	(*DiskStatus)(nil),         // 16: eggs.wire.DiskStatus
-	(*DiskWork)(nil),           // 17: eggs.wire.DiskWork
-	(*MemberStatus)(nil),       // 18: eggs.wire.MemberStatus
-	(*Event)(nil),              // 19: eggs.wire.Event
-	(*Problem)(nil),            // 20: eggs.wire.Problem
-	(*HostGroup)(nil),          // 21: eggs.wire.HostGroup
-	(*HostGroupReply)(nil),     // 22: eggs.wire.HostGroupReply
-	(*ChangeMembers)(nil),      // 23: eggs.wire.ChangeMembers
-	(*ChangeMembersReply)(nil), // 24: eggs.wire.ChangeMembersReply
-	(*AddDisk)(nil),            // 25: eggs.wire.AddDisk
-	(*AddDiskReply)(nil),       // 26: eggs.wire.AddDiskReply
-	(*ReplaceBlocks)(nil),      // 27: eggs.wire.ReplaceBlocks
-	(*ReplaceBlocksReply)(nil), // 28: eggs.wire.ReplaceBlocksReply
-	(*ChangeKey)(nil),          // 29: eggs.wire.ChangeKey
-	(*ChangeKeyReply)(nil),     // 30: eggs.wire.ChangeKeyReply
-	(*RenewKey)(nil),           // 31: eggs.wire.RenewKey
-	(*RenewKeyReply)(nil),      // 32: eggs.wire.RenewKeyReply
-	(*ListClients)(nil),        // 33: eggs.wire.ListClients
-	(*ListClientsReply)(nil),   // 34: eggs.wire.ListClientsReply
-	(*ClientConnection)(nil),   // 35: eggs.wire.ClientConnection
-	(*Ping)(nil),               // 36: eggs.wire.Ping
-	(*Pong)(nil),               // 37: eggs.wire.Pong
-	(*WatchRecalls)(nil),       // 38: eggs.wire.WatchRecalls
-	(*Recall)(nil),             // 39: eggs.wire.Recall
-	(*KeepLeases)(nil),         // 40: eggs.wire.KeepLeases
-	(*KeptLeases)(nil),         // 41: eggs.wire.KeptLeases
-	(*KeptLease)(nil),          // 42: eggs.wire.KeptLease
-	(*Error)(nil),              // 43: eggs.wire.Error
-	(*Process)(nil),            // 44: eggs.wire.Process
-	(*SpanPolicy)(nil),         // 45: eggs.wire.SpanPolicy
-	(*GetFacts)(nil),           // 46: eggs.wire.GetFacts
-	(*CdcStatAnswer)(nil),      // 47: eggs.wire.CdcStatAnswer
-	(*Facts)(nil),              // 48: eggs.wire.Facts
-	(*Safety)(nil),             // 49: eggs.wire.Safety
-	(*Lineage)(nil),            // 50: eggs.wire.Lineage
-	(*FactsDelta)(nil),         // 51: eggs.wire.FactsDelta
-	(*RegistrationState)(nil),  // 52: eggs.wire.RegistrationState
+	(*ScrubStatus)(nil),        // 17: eggs.wire.ScrubStatus
+	(*DiskWork)(nil),           // 18: eggs.wire.DiskWork
+	(*MemberStatus)(nil),       // 19: eggs.wire.MemberStatus
+	(*Event)(nil),              // 20: eggs.wire.Event
+	(*Problem)(nil),            // 21: eggs.wire.Problem
+	(*HostGroup)(nil),          // 22: eggs.wire.HostGroup
+	(*HostGroupReply)(nil),     // 23: eggs.wire.HostGroupReply
+	(*ChangeMembers)(nil),      // 24: eggs.wire.ChangeMembers
+	(*ChangeMembersReply)(nil), // 25: eggs.wire.ChangeMembersReply
+	(*AddDisk)(nil),            // 26: eggs.wire.AddDisk
+	(*AddDiskReply)(nil),       // 27: eggs.wire.AddDiskReply
+	(*ReplaceBlocks)(nil),      // 28: eggs.wire.ReplaceBlocks
+	(*ReplaceBlocksReply)(nil), // 29: eggs.wire.ReplaceBlocksReply
+	(*ChangeKey)(nil),          // 30: eggs.wire.ChangeKey
+	(*ChangeKeyReply)(nil),     // 31: eggs.wire.ChangeKeyReply
+	(*RenewKey)(nil),           // 32: eggs.wire.RenewKey
+	(*RenewKeyReply)(nil),      // 33: eggs.wire.RenewKeyReply
+	(*ListClients)(nil),        // 34: eggs.wire.ListClients
+	(*ListClientsReply)(nil),   // 35: eggs.wire.ListClientsReply
+	(*ClientConnection)(nil),   // 36: eggs.wire.ClientConnection
+	(*Ping)(nil),               // 37: eggs.wire.Ping
+	(*Pong)(nil),               // 38: eggs.wire.Pong
+	(*WatchRecalls)(nil),       // 39: eggs.wire.WatchRecalls
+	(*Recall)(nil),             // 40: eggs.wire.Recall
+	(*KeepLeases)(nil),         // 41: eggs.wire.KeepLeases
+	(*KeptLeases)(nil),         // 42: eggs.wire.KeptLeases
+	(*KeptLease)(nil),          // 43: eggs.wire.KeptLease
+	(*Error)(nil),              // 44: eggs.wire.Error
+	(*Process)(nil),            // 45: eggs.wire.Process
+	(*SpanPolicy)(nil),         // 46: eggs.wire.SpanPolicy
+	(*GetFacts)(nil),           // 47: eggs.wire.GetFacts
+	(*CdcStatAnswer)(nil),      // 48: eggs.wire.CdcStatAnswer
+	(*Facts)(nil),              // 49: eggs.wire.Facts
+	(*Safety)(nil),             // 50: eggs.wire.Safety
+	(*Lineage)(nil),            // 51: eggs.wire.Lineage
+	(*FactsDelta)(nil),         // 52: eggs.wire.FactsDelta
+	(*RegistrationState)(nil),  // 53: eggs.wire.RegistrationState
 }
 var file_wire_node_proto_depIdxs = []int32{
-	43, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
-	44, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
+	44, // 0: eggs.wire.Hello.error:type_name -> eggs.wire.Error
+	45, // 1: eggs.wire.Hello.process:type_name -> eggs.wire.Process
 	6,  // 2: eggs.wire.Routes.nodes:type_name -> eggs.wire.RouteNode
 	7,  // 3: eggs.wire.Routes.disks:type_name -> eggs.wire.RouteDisk
-	45, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
+	46, // 4: eggs.wire.Routes.default_spans:type_name -> eggs.wire.SpanPolicy
 	5,  // 5: eggs.wire.Routes.delta:type_name -> eggs.wire.RoutesDelta
-	46, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
+	47, // 6: eggs.wire.GetNodeStatus.facts:type_name -> eggs.wire.GetFacts
 	15, // 7: eggs.wire.NodeStatus.groups:type_name -> eggs.wire.GroupStatus
 	16, // 8: eggs.wire.NodeStatus.disks:type_name -> eggs.wire.DiskStatus
-	19, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
-	20, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
-	18, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
-	47, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
-	48, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
+	20, // 9: eggs.wire.NodeStatus.events:type_name -> eggs.wire.Event
+	21, // 10: eggs.wire.NodeStatus.problems:type_name -> eggs.wire.Problem
+	19, // 11: eggs.wire.NodeStatus.members:type_name -> eggs.wire.MemberStatus
+	48, // 12: eggs.wire.NodeStatus.cdc:type_name -> eggs.wire.CdcStatAnswer
+	49, // 13: eggs.wire.NodeStatus.facts:type_name -> eggs.wire.Facts
 	12, // 14: eggs.wire.NodeStatus.minutes:type_name -> eggs.wire.Minute
 	13, // 15: eggs.wire.NodeStatus.work:type_name -> eggs.wire.Work
-	49, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
-	50, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
+	50, // 16: eggs.wire.NodeStatus.safety:type_name -> eggs.wire.Safety
+	51, // 17: eggs.wire.NodeStatus.lineage:type_name -> eggs.wire.Lineage
 	11, // 18: eggs.wire.NodeStatus.backup:type_name -> eggs.wire.BackupStatus
-	51, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
+	52, // 19: eggs.wire.NodeStatus.facts_delta:type_name -> eggs.wire.FactsDelta
 	10, // 20: eggs.wire.NodeStatus.rebalance:type_name -> eggs.wire.RebalanceStatus
 	0,  // 21: eggs.wire.RebalanceStatus.state:type_name -> eggs.wire.RebalanceStatus.State
 	14, // 22: eggs.wire.Work.queries:type_name -> eggs.wire.Durations
 	14, // 23: eggs.wire.Work.changes:type_name -> eggs.wire.Durations
 	14, // 24: eggs.wire.Work.commits:type_name -> eggs.wire.Durations
-	17, // 25: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
-	43, // 26: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
-	1,  // 27: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
-	43, // 28: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
-	43, // 29: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
-	16, // 30: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
-	43, // 31: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
-	43, // 32: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
-	43, // 33: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
-	35, // 34: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
-	44, // 35: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
-	52, // 36: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
-	39, // 37: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
-	42, // 38: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
-	39, // 39: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	18, // 25: eggs.wire.DiskStatus.work:type_name -> eggs.wire.DiskWork
+	17, // 26: eggs.wire.DiskStatus.scrub:type_name -> eggs.wire.ScrubStatus
+	44, // 27: eggs.wire.HostGroupReply.error:type_name -> eggs.wire.Error
+	1,  // 28: eggs.wire.ChangeMembers.change:type_name -> eggs.wire.ChangeMembers.Change
+	44, // 29: eggs.wire.ChangeMembersReply.error:type_name -> eggs.wire.Error
+	44, // 30: eggs.wire.AddDiskReply.error:type_name -> eggs.wire.Error
+	16, // 31: eggs.wire.AddDiskReply.disk:type_name -> eggs.wire.DiskStatus
+	44, // 32: eggs.wire.ReplaceBlocksReply.error:type_name -> eggs.wire.Error
+	44, // 33: eggs.wire.ChangeKeyReply.error:type_name -> eggs.wire.Error
+	44, // 34: eggs.wire.RenewKeyReply.error:type_name -> eggs.wire.Error
+	36, // 35: eggs.wire.ListClientsReply.connections:type_name -> eggs.wire.ClientConnection
+	45, // 36: eggs.wire.ClientConnection.process:type_name -> eggs.wire.Process
+	53, // 37: eggs.wire.Recall.registration:type_name -> eggs.wire.RegistrationState
+	40, // 38: eggs.wire.KeepLeases.answered:type_name -> eggs.wire.Recall
+	43, // 39: eggs.wire.KeptLeases.groups:type_name -> eggs.wire.KeptLease
+	40, // 40: eggs.wire.KeptLeases.unanswered:type_name -> eggs.wire.Recall
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_wire_node_proto_init() }
@@ -3611,7 +3687,7 @@ func file_wire_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_node_proto_rawDesc), len(file_wire_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

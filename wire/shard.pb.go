@@ -66,7 +66,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -5988,6 +5988,7 @@ type ShardQuery struct {
 	//	*ShardQuery_TestLock
 	//	*ShardQuery_ListRegistrations
 	//	*ShardQuery_ListColocated
+	//	*ShardQuery_BlocksOnDisk
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"` // the caller, as in ShardRequest; 0: it has no leases
 	unknownFields protoimpl.UnknownFields
@@ -6218,6 +6219,15 @@ func (x *ShardQuery) GetListColocated() *ListColocated {
 	return nil
 }
 
+func (x *ShardQuery) GetBlocksOnDisk() *BlocksOnDisk {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_BlocksOnDisk); ok {
+			return x.BlocksOnDisk
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -6309,6 +6319,10 @@ type ShardQuery_ListColocated struct {
 	ListColocated *ListColocated `protobuf:"bytes,22,opt,name=list_colocated,json=listColocated,proto3,oneof"` // since version 10
 }
 
+type ShardQuery_BlocksOnDisk struct {
+	BlocksOnDisk *BlocksOnDisk `protobuf:"bytes,23,opt,name=blocks_on_disk,json=blocksOnDisk,proto3,oneof"` // since version 10
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -6349,6 +6363,8 @@ func (*ShardQuery_ListRegistrations) isShardQuery_Query() {}
 
 func (*ShardQuery_ListColocated) isShardQuery_Query() {}
 
+func (*ShardQuery_BlocksOnDisk) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -6373,6 +6389,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_TestLock
 	//	*ShardAnswer_ListRegistrations
 	//	*ShardAnswer_ListColocated
+	//	*ShardAnswer_BlocksOnDisk
 	Answer        isShardAnswer_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6593,6 +6610,15 @@ func (x *ShardAnswer) GetListColocated() *ColocatedSpans {
 	return nil
 }
 
+func (x *ShardAnswer) GetBlocksOnDisk() *DiskBlocks {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_BlocksOnDisk); ok {
+			return x.BlocksOnDisk
+		}
+	}
+	return nil
+}
+
 type isShardAnswer_Answer interface {
 	isShardAnswer_Answer()
 }
@@ -6673,6 +6699,10 @@ type ShardAnswer_ListColocated struct {
 	ListColocated *ColocatedSpans `protobuf:"bytes,22,opt,name=list_colocated,json=listColocated,proto3,oneof"`
 }
 
+type ShardAnswer_BlocksOnDisk struct {
+	BlocksOnDisk *DiskBlocks `protobuf:"bytes,23,opt,name=blocks_on_disk,json=blocksOnDisk,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -6710,6 +6740,8 @@ func (*ShardAnswer_TestLock) isShardAnswer_Answer() {}
 func (*ShardAnswer_ListRegistrations) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_ListColocated) isShardAnswer_Answer() {}
+
+func (*ShardAnswer_BlocksOnDisk) isShardAnswer_Answer() {}
 
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
@@ -8264,6 +8296,176 @@ func (x *DiskFiles) GetBlocks() []uint32 {
 	return nil
 }
 
+// BlocksOnDisk lists the blocks that spans have on a disk, by file and offset, from the given position on. Unless all is
+// set, the shard may leave out linked files without damaged blocks, and only count their blocks.
+type BlocksOnDisk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	File          uint64                 `protobuf:"fixed64,2,opt,name=file,proto3" json:"file,omitempty"`
+	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	All           bool                   `protobuf:"varint,4,opt,name=all,proto3" json:"all,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlocksOnDisk) Reset() {
+	*x = BlocksOnDisk{}
+	mi := &file_wire_shard_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlocksOnDisk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlocksOnDisk) ProtoMessage() {}
+
+func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
+func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *BlocksOnDisk) GetDisk() uint64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *BlocksOnDisk) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *BlocksOnDisk) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *BlocksOnDisk) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+type DiskBlocks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Linked        []*BadBlock            `protobuf:"bytes,1,rep,name=linked,proto3" json:"linked,omitempty"`                          // blocks of linked files; disk is not set
+	Damaged       []uint64               `protobuf:"fixed64,2,rep,packed,name=damaged,proto3" json:"damaged,omitempty"`               // those of them that are marked as damaged
+	Transient     []uint64               `protobuf:"fixed64,3,rep,packed,name=transient,proto3" json:"transient,omitempty"`           // blocks of files under construction or being destroyed, which may not exist
+	Omitted       uint64                 `protobuf:"varint,4,opt,name=omitted,proto3" json:"omitted,omitempty"`                       // how many blocks were left out
+	NextBlock     uint64                 `protobuf:"fixed64,5,opt,name=next_block,json=nextBlock,proto3" json:"next_block,omitempty"` // no span has a block with this id or a higher one
+	End           bool                   `protobuf:"varint,6,opt,name=end,proto3" json:"end,omitempty"`
+	File          uint64                 `protobuf:"fixed64,7,opt,name=file,proto3" json:"file,omitempty"` // the position of the next page
+	Offset        uint64                 `protobuf:"varint,8,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskBlocks) Reset() {
+	*x = DiskBlocks{}
+	mi := &file_wire_shard_proto_msgTypes[92]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskBlocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskBlocks) ProtoMessage() {}
+
+func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[92]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
+func (*DiskBlocks) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+}
+
+func (x *DiskBlocks) GetLinked() []*BadBlock {
+	if x != nil {
+		return x.Linked
+	}
+	return nil
+}
+
+func (x *DiskBlocks) GetDamaged() []uint64 {
+	if x != nil {
+		return x.Damaged
+	}
+	return nil
+}
+
+func (x *DiskBlocks) GetTransient() []uint64 {
+	if x != nil {
+		return x.Transient
+	}
+	return nil
+}
+
+func (x *DiskBlocks) GetOmitted() uint64 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
+func (x *DiskBlocks) GetNextBlock() uint64 {
+	if x != nil {
+		return x.NextBlock
+	}
+	return 0
+}
+
+func (x *DiskBlocks) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+func (x *DiskBlocks) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *DiskBlocks) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 // ListFiles lists linked files by id, including those that only snapshots retain.
 type ListFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -8275,7 +8477,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8287,7 +8489,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8300,7 +8502,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -8327,7 +8529,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8339,7 +8541,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8352,7 +8554,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -8382,7 +8584,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8394,7 +8596,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8407,7 +8609,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -8449,7 +8651,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8461,7 +8663,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8474,7 +8676,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -8495,7 +8697,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8507,7 +8709,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8520,7 +8722,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -8548,7 +8750,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8560,7 +8762,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8573,7 +8775,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -8607,7 +8809,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8619,7 +8821,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8632,7 +8834,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -8662,7 +8864,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8674,7 +8876,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8687,7 +8889,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -8722,7 +8924,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8734,7 +8936,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8747,7 +8949,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -8785,7 +8987,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8797,7 +8999,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8810,7 +9012,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -8853,7 +9055,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8865,7 +9067,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8878,7 +9080,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -8923,7 +9125,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8935,7 +9137,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8948,7 +9150,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -8992,7 +9194,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9004,7 +9206,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9017,7 +9219,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -9067,7 +9269,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9079,7 +9281,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9092,7 +9294,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -9124,7 +9326,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9136,7 +9338,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9149,7 +9351,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 type ShardStatAnswer struct {
@@ -9170,7 +9372,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9182,7 +9384,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9195,7 +9397,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -9277,7 +9479,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9289,7 +9491,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9302,7 +9504,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 type Fault struct {
@@ -9316,7 +9518,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9328,7 +9530,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9341,7 +9543,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -9374,7 +9576,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9386,7 +9588,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9399,7 +9601,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -9442,7 +9644,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9454,7 +9656,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9467,7 +9669,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -9587,7 +9789,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9599,7 +9801,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9612,7 +9814,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -10085,7 +10287,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xae\t\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xef\t\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -10116,9 +10318,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"listUnsafe\x122\n" +
 	"\ttest_lock\x18\x14 \x01(\v2\x13.eggs.wire.TestLockH\x00R\btestLock\x12M\n" +
 	"\x12list_registrations\x18\x15 \x01(\v2\x1c.eggs.wire.ListRegistrationsH\x00R\x11listRegistrations\x12A\n" +
-	"\x0elist_colocated\x18\x16 \x01(\v2\x18.eggs.wire.ListColocatedH\x00R\rlistColocated\x12\x16\n" +
+	"\x0elist_colocated\x18\x16 \x01(\v2\x18.eggs.wire.ListColocatedH\x00R\rlistColocated\x12?\n" +
+	"\x0eblocks_on_disk\x18\x17 \x01(\v2\x17.eggs.wire.BlocksOnDiskH\x00R\fblocksOnDisk\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holderB\a\n" +
-	"\x05query\"\xe4\b\n" +
+	"\x05query\"\xa3\t\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -10146,7 +10349,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"listUnsafe\x122\n" +
 	"\ttest_lock\x18\x14 \x01(\v2\x13.eggs.wire.LocksSetH\x00R\btestLock\x12I\n" +
 	"\x12list_registrations\x18\x15 \x01(\v2\x18.eggs.wire.RegistrationsH\x00R\x11listRegistrations\x12B\n" +
-	"\x0elist_colocated\x18\x16 \x01(\v2\x19.eggs.wire.ColocatedSpansH\x00R\rlistColocatedB\b\n" +
+	"\x0elist_colocated\x18\x16 \x01(\v2\x19.eggs.wire.ColocatedSpansH\x00R\rlistColocated\x12=\n" +
+	"\x0eblocks_on_disk\x18\x17 \x01(\v2\x15.eggs.wire.DiskBlocksH\x00R\fblocksOnDiskB\b\n" +
 	"\x06answer\">\n" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -10271,7 +10475,23 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\tDiskFiles\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x16\n" +
-	"\x06blocks\x18\x03 \x03(\rR\x06blocks\"7\n" +
+	"\x06blocks\x18\x03 \x03(\rR\x06blocks\"`\n" +
+	"\fBlocksOnDisk\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x12\n" +
+	"\x04file\x18\x02 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x10\n" +
+	"\x03all\x18\x04 \x01(\bR\x03all\"\xe8\x01\n" +
+	"\n" +
+	"DiskBlocks\x12+\n" +
+	"\x06linked\x18\x01 \x03(\v2\x13.eggs.wire.BadBlockR\x06linked\x12\x18\n" +
+	"\adamaged\x18\x02 \x03(\x06R\adamaged\x12\x1c\n" +
+	"\ttransient\x18\x03 \x03(\x06R\ttransient\x12\x18\n" +
+	"\aomitted\x18\x04 \x01(\x04R\aomitted\x12\x1d\n" +
+	"\n" +
+	"next_block\x18\x05 \x01(\x06R\tnextBlock\x12\x10\n" +
+	"\x03end\x18\x06 \x01(\bR\x03end\x12\x12\n" +
+	"\x04file\x18\a \x01(\x06R\x04file\x12\x16\n" +
+	"\x06offset\x18\b \x01(\x04R\x06offset\"7\n" +
 	"\tListFiles\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x06R\x05after\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\"+\n" +
@@ -10401,7 +10621,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 112)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 114)
 var file_wire_shard_proto_goTypes = []any{
 	(ListUnsafe_Class)(0),      // 0: eggs.wire.ListUnsafe.Class
 	(*ShardRequest)(nil),       // 1: eggs.wire.ShardRequest
@@ -10495,58 +10715,60 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Dirs)(nil),               // 89: eggs.wire.Dirs
 	(*FilesOnDisk)(nil),        // 90: eggs.wire.FilesOnDisk
 	(*DiskFiles)(nil),          // 91: eggs.wire.DiskFiles
-	(*ListFiles)(nil),          // 92: eggs.wire.ListFiles
-	(*Files)(nil),              // 93: eggs.wire.Files
-	(*BadBlock)(nil),           // 94: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 95: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 96: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 97: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 98: eggs.wire.ChangedDirs
-	(*ListNarrow)(nil),         // 99: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 100: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 101: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 102: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 103: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 104: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 105: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 106: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 107: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 108: eggs.wire.CheckShard
-	(*Fault)(nil),              // 109: eggs.wire.Fault
-	(*Faults)(nil),             // 110: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 111: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 112: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 113: eggs.wire.RegistrationId
-	(*Error)(nil),              // 114: eggs.wire.Error
-	(*Attr)(nil),               // 115: eggs.wire.Attr
-	(*Register)(nil),           // 116: eggs.wire.Register
-	(*Unregister)(nil),         // 117: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 118: eggs.wire.SetLocks
-	(*Evict)(nil),              // 119: eggs.wire.Evict
-	(*Registered)(nil),         // 120: eggs.wire.Registered
-	(*LocksSet)(nil),           // 121: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 122: eggs.wire.Evicted
-	(*Certificate)(nil),        // 123: eggs.wire.Certificate
-	(*Proof)(nil),              // 124: eggs.wire.Proof
-	(*Policies)(nil),           // 125: eggs.wire.Policies
-	(*Usage)(nil),              // 126: eggs.wire.Usage
-	(*Delegate)(nil),           // 127: eggs.wire.Delegate
-	(*TestLock)(nil),           // 128: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 129: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 130: eggs.wire.Registrations
-	(*Span)(nil),               // 131: eggs.wire.Span
-	(*Safety)(nil),             // 132: eggs.wire.Safety
+	(*BlocksOnDisk)(nil),       // 92: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 93: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 94: eggs.wire.ListFiles
+	(*Files)(nil),              // 95: eggs.wire.Files
+	(*BadBlock)(nil),           // 96: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 97: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 98: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 99: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 100: eggs.wire.ChangedDirs
+	(*ListNarrow)(nil),         // 101: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 102: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 103: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 104: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 105: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 106: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 107: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 108: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 109: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 110: eggs.wire.CheckShard
+	(*Fault)(nil),              // 111: eggs.wire.Fault
+	(*Faults)(nil),             // 112: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 113: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 114: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 115: eggs.wire.RegistrationId
+	(*Error)(nil),              // 116: eggs.wire.Error
+	(*Attr)(nil),               // 117: eggs.wire.Attr
+	(*Register)(nil),           // 118: eggs.wire.Register
+	(*Unregister)(nil),         // 119: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 120: eggs.wire.SetLocks
+	(*Evict)(nil),              // 121: eggs.wire.Evict
+	(*Registered)(nil),         // 122: eggs.wire.Registered
+	(*LocksSet)(nil),           // 123: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 124: eggs.wire.Evicted
+	(*Certificate)(nil),        // 125: eggs.wire.Certificate
+	(*Proof)(nil),              // 126: eggs.wire.Proof
+	(*Policies)(nil),           // 127: eggs.wire.Policies
+	(*Usage)(nil),              // 128: eggs.wire.Usage
+	(*Delegate)(nil),           // 129: eggs.wire.Delegate
+	(*TestLock)(nil),           // 130: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 131: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 132: eggs.wire.Registrations
+	(*Span)(nil),               // 133: eggs.wire.Span
+	(*Safety)(nil),             // 134: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	2,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	5,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	1,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	113, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	114, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	115, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	116, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	6,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	3,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	4,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	115, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	117, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
 	73,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	8,   // 10: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	10,  // 11: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
@@ -10568,10 +10790,10 @@ var file_wire_shard_proto_depIdxs = []int32{
 	18,  // 27: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	23,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	24,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	116, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	117, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	118, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	119, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	118, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	119, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	120, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	121, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	19,  // 34: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	21,  // 35: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	22,  // 36: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
@@ -10610,27 +10832,27 @@ var file_wire_shard_proto_depIdxs = []int32{
 	37,  // 69: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
 	35,  // 70: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
 	25,  // 71: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	120, // 72: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	121, // 73: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	122, // 74: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	122, // 72: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	123, // 73: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	124, // 74: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
 	20,  // 75: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
 	42,  // 76: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
 	59,  // 77: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
 	63,  // 78: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
 	7,   // 79: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	123, // 80: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	124, // 81: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	123, // 82: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	125, // 80: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	126, // 81: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	125, // 82: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
 	15,  // 83: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	124, // 84: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	125, // 85: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	123, // 86: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	124, // 87: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	126, // 88: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	127, // 89: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	126, // 90: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	126, // 91: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	126, // 92: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	126, // 84: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	127, // 85: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	125, // 86: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	126, // 87: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	128, // 88: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	129, // 89: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	128, // 90: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	128, // 91: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	128, // 92: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
 	72,  // 93: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
 	74,  // 94: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
 	76,  // 95: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
@@ -10639,68 +10861,71 @@ var file_wire_shard_proto_depIdxs = []int32{
 	85,  // 98: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
 	88,  // 99: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
 	90,  // 100: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	106, // 101: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	108, // 102: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	92,  // 103: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	95,  // 104: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	96,  // 105: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	99,  // 106: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	108, // 101: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	110, // 102: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	94,  // 103: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	97,  // 104: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	98,  // 105: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	101, // 106: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
 	78,  // 107: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	103, // 108: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	105, // 109: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	128, // 110: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	129, // 111: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	101, // 112: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	114, // 113: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	73,  // 114: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	75,  // 115: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	77,  // 116: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	81,  // 117: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	84,  // 118: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	87,  // 119: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	89,  // 120: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	91,  // 121: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	107, // 122: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	110, // 123: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	93,  // 124: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	98,  // 125: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	100, // 126: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	79,  // 127: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	104, // 128: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	93,  // 129: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	121, // 130: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	130, // 131: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	102, // 132: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	115, // 133: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	81,  // 134: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	115, // 135: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	73,  // 136: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	115, // 137: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	73,  // 138: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	4,   // 139: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	131, // 140: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	123, // 141: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	81,  // 142: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	83,  // 143: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	86,  // 144: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	115, // 145: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	115, // 146: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	94,  // 147: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	126, // 148: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	97,  // 149: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	100, // 150: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	132, // 151: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	0,   // 152: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	109, // 153: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	1,   // 154: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	112, // 155: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	113, // 156: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	114, // 157: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	158, // [158:158] is the sub-list for method output_type
-	158, // [158:158] is the sub-list for method input_type
-	158, // [158:158] is the sub-list for extension type_name
-	158, // [158:158] is the sub-list for extension extendee
-	0,   // [0:158] is the sub-list for field type_name
+	105, // 108: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	107, // 109: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	130, // 110: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	131, // 111: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	103, // 112: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	92,  // 113: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	116, // 114: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	73,  // 115: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	75,  // 116: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	77,  // 117: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	81,  // 118: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	84,  // 119: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	87,  // 120: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	89,  // 121: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	91,  // 122: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	109, // 123: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	112, // 124: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	95,  // 125: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	100, // 126: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	102, // 127: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	79,  // 128: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	106, // 129: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	95,  // 130: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	123, // 131: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	132, // 132: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	104, // 133: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	93,  // 134: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	117, // 135: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	81,  // 136: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	117, // 137: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	73,  // 138: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	117, // 139: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	73,  // 140: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	4,   // 141: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	133, // 142: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	125, // 143: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	81,  // 144: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	83,  // 145: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	86,  // 146: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	117, // 147: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	117, // 148: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	96,  // 149: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	96,  // 150: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	128, // 151: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	99,  // 152: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	102, // 153: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	134, // 154: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	0,   // 155: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	111, // 156: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	1,   // 157: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	114, // 158: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	115, // 159: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	116, // 160: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	161, // [161:161] is the sub-list for method output_type
+	161, // [161:161] is the sub-list for method input_type
+	161, // [161:161] is the sub-list for extension type_name
+	161, // [161:161] is the sub-list for extension extendee
+	0,   // [0:161] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -10805,6 +11030,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_TestLock)(nil),
 		(*ShardQuery_ListRegistrations)(nil),
 		(*ShardQuery_ListColocated)(nil),
+		(*ShardQuery_BlocksOnDisk)(nil),
 	}
 	file_wire_shard_proto_msgTypes[70].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
@@ -10826,6 +11052,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_TestLock)(nil),
 		(*ShardAnswer_ListRegistrations)(nil),
 		(*ShardAnswer_ListColocated)(nil),
+		(*ShardAnswer_BlocksOnDisk)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -10833,7 +11060,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   112,
+			NumMessages:   114,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
