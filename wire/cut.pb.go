@@ -124,9 +124,13 @@ func (x *Quieted) GetUnfinished() uint64 {
 
 // HoldViews makes a node pin the current state of the groups that it leads. The response is one Held, and the state
 // stays pinned until the caller ends the stream.
+//
+// With indexes, the node pins its replicas whether it leads them or not, each in a state that includes the entry with
+// that index. The first Held comes at once, and replicas that are behind follow in later ones. Since version 10.
 type HoldViews struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Groups        []uint32               `protobuf:"varint,1,rep,packed,name=groups,proto3" json:"groups,omitempty"`
+	Indexes       []uint64               `protobuf:"varint,2,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -168,10 +172,18 @@ func (x *HoldViews) GetGroups() []uint32 {
 	return nil
 }
 
+func (x *HoldViews) GetIndexes() []uint64 {
+	if x != nil {
+		return x.Indexes
+	}
+	return nil
+}
+
 type Held struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Cut           uint64                 `protobuf:"fixed64,1,opt,name=cut,proto3" json:"cut,omitempty"`
-	Groups        []uint32               `protobuf:"varint,2,rep,packed,name=groups,proto3" json:"groups,omitempty"` // the requested groups that this node leads
+	Groups        []uint32               `protobuf:"varint,2,rep,packed,name=groups,proto3" json:"groups,omitempty"`   // the requested groups that this node leads
+	Indexes       []uint64               `protobuf:"varint,3,rep,packed,name=indexes,proto3" json:"indexes,omitempty"` // for each of groups: the last entry in the pinned state. Since version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -216,6 +228,13 @@ func (x *Held) GetCut() uint64 {
 func (x *Held) GetGroups() []uint32 {
 	if x != nil {
 		return x.Groups
+	}
+	return nil
+}
+
+func (x *Held) GetIndexes() []uint64 {
+	if x != nil {
+		return x.Indexes
 	}
 	return nil
 }
@@ -933,12 +952,14 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\x10next_transaction\x18\x01 \x01(\x04R\x0fnextTransaction\x12\x1e\n" +
 	"\n" +
 	"unfinished\x18\x02 \x01(\x04R\n" +
-	"unfinished\"#\n" +
+	"unfinished\"=\n" +
 	"\tHoldViews\x12\x16\n" +
-	"\x06groups\x18\x01 \x03(\rR\x06groups\"0\n" +
+	"\x06groups\x18\x01 \x03(\rR\x06groups\x12\x18\n" +
+	"\aindexes\x18\x02 \x03(\x04R\aindexes\"J\n" +
 	"\x04Held\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x16\n" +
-	"\x06groups\x18\x02 \x03(\rR\x06groups\"_\n" +
+	"\x06groups\x18\x02 \x03(\rR\x06groups\x12\x18\n" +
+	"\aindexes\x18\x03 \x03(\x04R\aindexes\"_\n" +
 	"\vSurveyGroup\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
