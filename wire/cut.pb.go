@@ -131,6 +131,7 @@ type HoldViews struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Groups        []uint32               `protobuf:"varint,1,rep,packed,name=groups,proto3" json:"groups,omitempty"`
 	Indexes       []uint64               `protobuf:"varint,2,rep,packed,name=indexes,proto3" json:"indexes,omitempty"`
+	Flushed       bool                   `protobuf:"varint,3,opt,name=flushed,proto3" json:"flushed,omitempty"` // an earlier request had write-behind clients commit, so do not wait for them. Since version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,6 +178,13 @@ func (x *HoldViews) GetIndexes() []uint64 {
 		return x.Indexes
 	}
 	return nil
+}
+
+func (x *HoldViews) GetFlushed() bool {
+	if x != nil {
+		return x.Flushed
+	}
+	return false
 }
 
 type Held struct {
@@ -952,10 +960,11 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\x10next_transaction\x18\x01 \x01(\x04R\x0fnextTransaction\x12\x1e\n" +
 	"\n" +
 	"unfinished\x18\x02 \x01(\x04R\n" +
-	"unfinished\"=\n" +
+	"unfinished\"W\n" +
 	"\tHoldViews\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\rR\x06groups\x12\x18\n" +
-	"\aindexes\x18\x02 \x03(\x04R\aindexes\"J\n" +
+	"\aindexes\x18\x02 \x03(\x04R\aindexes\x12\x18\n" +
+	"\aflushed\x18\x03 \x01(\bR\aflushed\"J\n" +
 	"\x04Held\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x16\n" +
 	"\x06groups\x18\x02 \x03(\rR\x06groups\x12\x18\n" +
