@@ -35,4 +35,7 @@
 //	         its length u32 | the configuration
 //	pair     length of key u32 | length of value u32 | key | value, in order; as many as there are
 //	end      u32 = 2^32-1 | number of pairs u64 | CRC u32 of all before
+//
+// The stream of a large snapshot is not stored. Its pairs go into Pebble tables install/tables-N-M.sst, which the store
+// ingests; a start removes those that are left.
 package statestore

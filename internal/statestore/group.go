@@ -62,6 +62,7 @@ type Group struct {
 	views sync.RWMutex
 
 	install        installState
+	staged         sync.Map // *Staged by number, until they are restored or discarded
 	log            EntryLog // nil until Attach
 	deferSnapshots bool     // see DeferSnapshots
 }
@@ -160,6 +161,12 @@ func (s *Store) readMetaFrom(src source, id eggs.GroupID) (*groupMeta, error) {
 // AppliedIndex returns the index of the last command or configuration that was applied. Entries of other
 // types never reach the state. So to wait for index i, wait for raftlog.Group.StateIndex(i).
 func (g *Group) AppliedIndex() uint64 { return g.meta.Load().index }
+
+// Applied returns that index together with the entry's term.
+func (g *Group) Applied() (index, term uint64) {
+	m := g.meta.Load()
+	return m.index, m.term
+}
 
 // View returns the state as of now. While a snapshot is being loaded it waits.
 func (g *Group) View() View {

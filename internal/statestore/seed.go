@@ -30,6 +30,29 @@ func (g *Group) Seed(
 	return nil
 }
 
+// SeedTables is Seed for a large state. fill adds the pairs in increasing order of their keys. They are written to
+// tables directly, and are durable when it returns.
+func (g *Group) SeedTables(
+	index, term uint64, conf raft.Configuration, fill func(add func(k, v []byte) error) error,
+) error {
+	const op = "statestore.SeedTables"
+	g.apply.Lock()
+	defer g.apply.Unlock()
+	if g.AppliedIndex() != 0 {
+		return eggs.E(op, eggs.Exist, "group "+g.id.String()+" has a state")
+	}
+	meta := &groupMeta{index: index, term: term, confIndex: index, conf: raft.EncodeConfiguration(conf)}
+	t, err := g.stage(meta, fill)
+	if err == nil {
+		defer t.removeTables()
+		err = g.ingest(t)
+	}
+	if err != nil {
+		return g.store.fault(op, err)
+	}
+	return nil
+}
+
 // Append applies a command that is in no log, as the next entry. It is for a copy of a state that Raft will never use
 // again. Calls must not overlap.
 func (g *Group) Append(data []byte) any {

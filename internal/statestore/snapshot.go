@@ -11,7 +11,7 @@ import (
 // The ids of a group's two snapshots.
 const (
 	snapshotLive    = "live"    // the store itself
-	snapshotInstall = "install" // the file that a leader sent
+	snapshotInstall = "install" // what a leader sent
 )
 
 // List returns the one snapshot that always exists, the store itself: raft.SnapshotStore. At a start it tells
@@ -48,7 +48,7 @@ func (g *Group) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	}
 	s := &DeferredSnapshot{g: g, meta: m.snapshot(snapshotLive, 0)}
 	if !g.deferSnapshots {
-		if err := s.open(); err != nil {
+		if err := s.open(true); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -19,19 +19,27 @@ func (g *Group) DeferSnapshots() { g.deferSnapshots = true }
 
 // Begin takes the state as of now, and returns what it is of. The caller must not change the result.
 func (s *DeferredSnapshot) Begin() (*raft.SnapshotMeta, error) {
-	if err := s.open(); err != nil {
+	if err := s.open(true); err != nil {
 		return nil, err
 	}
 	return s.meta, nil
 }
 
-func (s *DeferredSnapshot) open() error {
+// BeginUnsized is Begin without a first pass over all keys, so the result has no size. The receiver must use Stage.
+func (s *DeferredSnapshot) BeginUnsized() (*raft.SnapshotMeta, error) {
+	if err := s.open(false); err != nil {
+		return nil, err
+	}
+	return s.meta, nil
+}
+
+func (s *DeferredSnapshot) open(sized bool) error {
 	s.g.views.RLock()
 	v := s.g.store.newView(s.g.id)
 	s.g.views.RUnlock()
 	m, err := s.g.store.readMetaFrom(v.src, s.g.id)
 	if err == nil {
-		s.r, err = newSnapshotStream(v, s.g.id, m)
+		s.r, err = newSnapshotStream(v, s.g.id, m, sized)
 	}
 	if err != nil {
 		v.Close()

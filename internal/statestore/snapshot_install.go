@@ -1,6 +1,7 @@
 package statestore
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -13,8 +14,8 @@ import (
 	"eggsfs/eggs"
 )
 
-// A snapshot that a leader sends replaces the whole state of the group. The store has no log of its own, so the
-// installation has steps. Each is durable before the next one begins:
+// A snapshot that a leader sends replaces the whole state of the group; snapshot_tables.go installs large ones. The
+// store has no log of its own, so the installation has steps. Each is durable before the next one begins:
 //
 //	received  the stream is in a file, checked and fsynced
 //	marked    the store says that the group is being replaced from that file
@@ -34,6 +35,7 @@ const loadBytes = 1 << 20
 type installState struct {
 	pending bool
 	meta    groupMeta
+	staged  *Staged // nil: it is in a file
 }
 
 // installDir is the directory for received snapshots.
@@ -52,15 +54,16 @@ func (g *Group) reached(name string) {
 // snapshotSink receives a snapshot: raft.SnapshotSink. If nothing is written to it, it is the sink of a live
 // snapshot, and does nothing.
 type snapshotSink struct {
-	g    *Group
-	meta groupMeta
-	file vfs.File
-	done bool
+	g      *Group
+	meta   groupMeta
+	file   vfs.File
+	staged *Staged // instead of file, if a receipt was written
+	done   bool
 }
 
 // ID returns the name by which raft asks for the snapshot to restore.
 func (k *snapshotSink) ID() string {
-	if k.file == nil {
+	if k.file == nil && k.staged == nil {
 		return snapshotLive
 	}
 	return snapshotInstall
@@ -68,6 +71,9 @@ func (k *snapshotSink) ID() string {
 
 func (k *snapshotSink) Write(p []byte) (int, error) {
 	if k.file == nil {
+		if k.staged = k.g.findStaged(p); k.staged != nil {
+			return len(p), nil
+		}
 		f, err := k.g.store.fs.Create(k.g.installPath()+".new", vfs.WriteCategoryUnspecified)
 		if err != nil {
 			return 0, k.g.store.fault("statestore.Group.Write", err)
@@ -83,6 +89,13 @@ func (k *snapshotSink) Write(p []byte) (int, error) {
 
 // Close checks what was received, and makes it durable.
 func (k *snapshotSink) Close() error {
+	if k.staged != nil && !k.done {
+		k.done = true
+		if err := k.announced(k.g.id, &k.staged.meta); err != nil {
+			return k.g.store.fault("statestore.Group.Close", err)
+		}
+		k.g.install = installState{pending: true, meta: k.meta, staged: k.staged}
+	}
 	if k.done || k.file == nil {
 		return nil
 	}
@@ -117,10 +130,7 @@ func (k *snapshotSink) check(path string) error {
 	if err != nil {
 		return err
 	}
-	if r.group != k.g.id || r.meta.index != k.meta.index || r.meta.term != k.meta.term {
-		return fmt.Errorf("%w: a snapshot of group %v at %d (term %d), announced as group %v at %d "+
-			"(term %d)", eggs.Corrupt, r.group, r.meta.index, r.meta.term, k.g.id, k.meta.index, k.meta.term)
-	}
+	err = k.announced(r.group, &r.meta)
 	for err == nil {
 		_, _, err = r.next()
 	}
@@ -128,6 +138,15 @@ func (k *snapshotSink) check(path string) error {
 		err = nil
 	}
 	return err
+}
+
+// announced checks that a snapshot is the one that raft announced.
+func (k *snapshotSink) announced(group eggs.GroupID, m *groupMeta) error {
+	if group != k.g.id || m.index != k.meta.index || m.term != k.meta.term {
+		return fmt.Errorf("%w: a snapshot of group %v at %d (term %d), announced as group %v at %d "+
+			"(term %d)", eggs.Corrupt, group, m.index, m.term, k.g.id, k.meta.index, k.meta.term)
+	}
+	return nil
 }
 
 // Cancel removes what was received so far.
@@ -156,10 +175,14 @@ func (s *Store) remove(path string) error {
 	return nil
 }
 
-// openInstall returns the file that was received.
+// openInstall returns the file that was received, or the receipt for its tables.
 func (g *Group) openInstall() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if !g.install.pending {
 		return nil, nil, eggs.E("statestore.Group.Open", eggs.NotExist, "no snapshot was received")
+	}
+	if t := g.install.staged; t != nil {
+		receipt := t.Receipt()
+		return t.meta.snapshot(snapshotInstall, int64(len(receipt))), io.NopCloser(bytes.NewReader(receipt)), nil
 	}
 	f, err := g.store.fs.Open(g.installPath())
 	if err != nil {
@@ -187,8 +210,11 @@ func (g *Group) Restore(from io.ReadCloser) error {
 		}
 		return nil
 	}
-	index := g.install.meta.index
+	index, staged := g.install.meta.index, g.install.staged
 	g.install = installState{}
+	if staged != nil {
+		return g.restoreStaged(staged)
+	}
 	g.apply.Lock()
 	defer g.apply.Unlock()
 	if index > g.AppliedIndex() {

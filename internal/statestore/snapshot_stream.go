@@ -49,8 +49,9 @@ type snapshotStream struct {
 	ended bool
 }
 
-// newSnapshotStream walks over the keys once to find out the size. If it succeeds, the stream closes v.
-func newSnapshotStream(v *storeView, id eggs.GroupID, m *groupMeta) (*snapshotStream, error) {
+// newSnapshotStream walks over the keys once to find out the size, if sized is set. If it succeeds, the stream closes
+// v.
+func newSnapshotStream(v *storeView, id eggs.GroupID, m *groupMeta, sized bool) (*snapshotStream, error) {
 	lower, upper := v.prefix.bounds(nil, nil, nil, nil)
 	iter, err := v.src.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
@@ -59,10 +60,12 @@ func newSnapshotStream(v *storeView, id eggs.GroupID, m *groupMeta) (*snapshotSt
 	r := &snapshotStream{v: v, iter: iter, buf: streamHeader(id, m)}
 	r.made = r.buf
 	r.sum = crc32.Update(0, castagnoli, r.made)
-	r.size = int64(len(r.made)) + streamTail
-	for ok := iter.First(); ok; ok = iter.Next() {
-		val := iter.LazyValue()
-		r.size += int64(streamPair + len(iter.Key()) - len(v.prefix) + val.Len())
+	if sized {
+		r.size = int64(len(r.made)) + streamTail
+		for ok := iter.First(); ok; ok = iter.Next() {
+			val := iter.LazyValue()
+			r.size += int64(streamPair + len(iter.Key()) - len(v.prefix) + val.Len())
+		}
 	}
 	if err := iter.Error(); err != nil {
 		iter.Close()
@@ -135,6 +138,9 @@ type streamReader struct {
 	pairs uint64
 	sum   uint32
 	pair  []byte // the key and the value that were read last
+
+	unsized bool    // no io.EOF follows the stream's end
+	lens    [8]byte // scratch
 }
 
 // openStream reads the header.
@@ -171,11 +177,11 @@ func (s *streamReader) read(b []byte) error {
 
 // next returns the next pair, valid until the call after it, or io.EOF after a good end.
 func (s *streamReader) next() (k, v []byte, err error) {
-	var lens [8]byte
+	lens := s.lens[:]
 	if err := s.read(lens[:4]); err != nil {
 		return nil, nil, err
 	}
-	klen := binary.BigEndian.Uint32(lens[:])
+	klen := binary.BigEndian.Uint32(lens)
 	if klen == streamEnd {
 		return nil, nil, s.end()
 	}
@@ -211,6 +217,9 @@ func (s *streamReader) end() error {
 	if found := binary.BigEndian.Uint32(b[:]); found != computed || pairs != s.pairs {
 		return fmt.Errorf("%w: snapshot of %d pairs with checksum %08x; counted %d, computed %08x",
 			eggs.Corrupt, pairs, found, s.pairs, computed)
+	}
+	if s.unsized {
+		return io.EOF
 	}
 	if _, err := s.r.ReadByte(); err != io.EOF {
 		return fmt.Errorf("%w: bytes after the snapshot's end", eggs.Corrupt)

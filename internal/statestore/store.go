@@ -9,18 +9,19 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"eggsfs/eggs"
 )
 
-// Sizes of the state store. A node holds one store for all of its groups, and three nodes on
-// one small machine must fit into 300 MiB, so they are modest.
+// Sizes of the state store that are the same on every machine; sizes.go has the others.
 const (
 	// memTableBytes is the size of a memtable: what a crash may lose from memory, and the log replays. More
 	// makes flushes rarer; less makes a start shorter. It grows from 256 KiB on need.
@@ -28,14 +29,6 @@ const (
 
 	// memTables bounds the memtables that wait for their flush, before writers wait too.
 	memTables = 4
-
-	// cacheBytes is for blocks read from disk; the kernel's page cache comes behind it. The store takes its
-	// memtables out of it. With one that fills and one that is being written, 24 MiB are left. With none
-	// left, every lookup would read, check and unpack its blocks again.
-	cacheBytes = 24<<20 + 2*memTableBytes
-
-	// maxOpenFiles bounds the store's descriptors. A node has fewer than 256 tables, of 2 to 64 MiB.
-	maxOpenFiles = 256
 
 	// pebbleFormat is fixed: a newer library must not turn the store into one that the release before can't
 	// open.
@@ -77,7 +70,12 @@ type Store struct {
 	fatal func(error)
 	work  background
 
-	values valueCache
+	values    valueCache
+	openViews [eggs.Groups]atomic.Int32
+
+	tableOptions sstable.WriterOptions // of staged tables
+	tableBytes   uint64                // the constant, but in tests
+	stagings     atomic.Uint64         // how many have begun
 
 	mu     sync.Mutex
 	groups map[eggs.GroupID]*Group
@@ -99,7 +97,7 @@ type flushWaiter struct {
 // It fails with Kind NotExist (MustExist is set, and there is no store), InUse, Corrupt or IO.
 func Open(dir string, o Options) (*Store, error) {
 	s := &Store{
-		dir: dir, fs: o.FS, log: o.Logger, fatal: o.Fatal, step: o.Step,
+		dir: dir, fs: o.FS, log: o.Logger, fatal: o.Fatal, step: o.Step, tableBytes: tableBytes,
 		groups: map[eggs.GroupID]*Group{},
 	}
 	if s.log == nil {
@@ -120,21 +118,28 @@ func Open(dir string, o Options) (*Store, error) {
 	if err := s.fs.MkdirAll(s.installDir(), 0o700); err != nil {
 		return nil, s.fault(opOpen, err)
 	}
-	cache := pebble.NewCache(cacheBytes)
+	var machine resources // tests get the least of everything
+	if s.fs == vfs.Default {
+		machine = machineResources()
+	}
+	cache := pebble.NewCache(machine.cacheBytes())
 	defer cache.Unref()
-	db, err := pebble.Open(s.dir, s.pebbleOptions(cache, o.MustExist))
+	options := s.pebbleOptions(cache, machine, o.MustExist)
+	db, err := pebble.Open(s.dir, options)
 	if err != nil {
 		return nil, s.fault(opOpen, err)
 	}
 	s.db = db
-	if err := errors.Join(s.syncDir(s.dir), s.syncDir(s.fs.PathDir(s.dir))); err != nil {
+	options.EnsureDefaults()
+	s.tableOptions = options.MakeWriterOptions(len(options.Levels)-1, db.TableFormat())
+	if err := errors.Join(s.removeStaged(), s.syncDir(s.dir), s.syncDir(s.fs.PathDir(s.dir))); err != nil {
 		db.Close()
 		return nil, s.fault(opOpen, err)
 	}
 	return s, nil
 }
 
-func (s *Store) pebbleOptions(cache *pebble.Cache, mustExist bool) *pebble.Options {
+func (s *Store) pebbleOptions(cache *pebble.Cache, machine resources, mustExist bool) *pebble.Options {
 	o := &pebble.Options{
 		FS:                          delayedFS{s.fs, &s.work},
 		DisableWAL:                  true,
@@ -143,14 +148,17 @@ func (s *Store) pebbleOptions(cache *pebble.Cache, mustExist bool) *pebble.Optio
 		Cache:                       cache,
 		MemTableSize:                memTableBytes,
 		MemTableStopWritesThreshold: memTables,
-		MaxOpenFiles:                maxOpenFiles,
+		MaxOpenFiles:                machine.openFiles(),
+		CompactionConcurrencyRange:  func() (int, int) { return 1, machine.compactions() },
 		Logger:                      pebbleLogger{s},
 		EventListener:               s.listener(),
 	}
 	// The default scheduler wakes up ten times a second to see whether more compactions may run at one
 	// time. This one checks when a compaction ends, which is enough for a single store. Upstream warns that compactions
-	// can get stuck with it: with one at a time none does, but check again when the library is upgraded.
+	// can get stuck with it. None does, as one waits only while another runs; check again when the library is upgraded.
 	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	// Otherwise ingested tables may be queued behind a memtable, and only a WAL would make them durable there.
+	o.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10) // bits a key: 1 % of false positives
 	}
@@ -207,6 +215,16 @@ func (s *Store) flushAll() {
 
 // Bytes returns how much disk the store takes.
 func (s *Store) Bytes() uint64 { return s.db.Metrics().DiskSpaceUsage() }
+
+// GroupBytes estimates how much disk a group's flushed keys take.
+func (s *Store) GroupBytes(id eggs.GroupID) (int64, error) {
+	lo, hi := makePrefix(id, spaceMeta), makePrefix(id, spaceEnd)
+	bytes, err := s.db.EstimateDiskUsage(lo[:], hi[:])
+	if err != nil {
+		return 0, s.fault("statestore.Store.GroupBytes", err)
+	}
+	return int64(bytes), nil
+}
 
 // fault wraps an error of Pebble or the file system in an *eggs.Error that names the store.
 func (s *Store) fault(op string, err error) error {

@@ -20,6 +20,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type storeView struct {
 	store  *Store
 	src    source
+	group  eggs.GroupID
 	prefix keyPrefix
 	closer io.Closer
 	closed atomic.Bool
@@ -28,8 +29,9 @@ type storeView struct {
 // newView takes a snapshot of the store. That is cheap, but the store keeps everything that is overwritten
 // until the view is closed. So it must be closed soon.
 func (s *Store) newView(id eggs.GroupID) *storeView {
+	s.openViews[id].Add(1)
 	snap := s.db.NewSnapshot()
-	return &storeView{store: s, src: snap, closer: snap, prefix: makePrefix(id, spaceMachine)}
+	return &storeView{store: s, src: snap, closer: snap, group: id, prefix: makePrefix(id, spaceMachine)}
 }
 
 func (v *storeView) Close() {
@@ -39,6 +41,7 @@ func (v *storeView) Close() {
 	if err := v.closer.Close(); err != nil {
 		v.store.abort("statestore.View.Close", err)
 	}
+	v.store.openViews[v.group].Add(-1)
 }
 
 // viewKeys lends memory for full keys.
