@@ -28,6 +28,11 @@ var Rules = []Rule{
 	{"internal/testing/memnet", nil, "a network in memory; it knows no protocol"},
 	{"internal/testing/mutants/...", []string{"internal/testing/mutants", "internal/testing/patch"}, "planted bugs"},
 	{"internal/testing/whole", []string{"*"}, "a whole cluster on a fake clock, for tests"},
+	{
+		"internal/testing/bigshard",
+		[]string{"eggs", "wire", "raftshard", "internal/statestore"},
+		"the state of a large shard, for tests",
+	},
 	{"internal/testing/mounts", nil, "only tests: several mounts against a reference model"},
 	{"internal/testing/sim", []string{"*"}, "the metadata's real code, on a fake clock"},
 	{

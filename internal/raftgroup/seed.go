@@ -65,6 +65,19 @@ func (s *Seed) Add(id eggs.GroupID, next func() (k, v []byte, err error)) (state
 	return g.View(), nil
 }
 
+// AddTables is Add for a large state: fill adds the pairs in increasing order of their keys.
+func (s *Seed) AddTables(id eggs.GroupID, fill func(add func(k, v []byte) error) error) (statestore.View, error) {
+	g, err := s.state.Group(id, idle{})
+	if err != nil {
+		return nil, err
+	}
+	if err := g.SeedTables(seedIndex, s.term, s.conf, fill); err != nil {
+		return nil, err
+	}
+	s.groups = append(s.groups, id)
+	return g.View(), nil
+}
+
 // Close makes everything durable. All views must be closed.
 func (s *Seed) Close() error {
 	var terms errgroup.Group // they share commits
