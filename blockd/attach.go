@@ -44,6 +44,7 @@ func (s *Server) admit(d *service) {
 	v.join()
 	d.volume = v
 	s.byID[d.id] = d
+	s.setRepairRates()
 	s.work.Go(func() { d.count(s.stop) })
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/diskqueue"
 	"eggsfs/internal/metrics"
 	"eggsfs/wire"
 )
@@ -41,9 +42,12 @@ type conn struct {
 	wake   wire.Wake
 	listed listing
 	last   time.Time // when the deadlines were last set
+	began  time.Time // when the present request arrived, or left the queue
 	known  bool      // has shown a certificate
 	secure bool      // TLS: the peer has the cluster's key
 	failed bool      // the present request has failed
+
+	priority diskqueue.Priority // of the present request
 }
 
 // errHangUp ends a connection on which the error was sent already, or can't be sent.
@@ -85,10 +89,9 @@ func (s *Server) ServeConn(nc net.Conn) {
 			}
 			return
 		}
-		begin := time.Now()
-		c.failed = false
+		c.began, c.failed = time.Now(), false
 		err = c.serve(&req)
-		s.count(methodOf(&req), time.Since(begin), c.failed)
+		s.count(methodOf(&req), time.Since(c.began), c.failed)
 		if err != nil {
 			if !errors.Is(err, errHangUp) {
 				c.refuse(err)
@@ -109,6 +112,11 @@ func (c *conn) serve(req *wire.BlockRequest) error {
 	list := req.GetList()
 	if list == nil {
 		c.listed = listing{}
+	}
+	if c.priority = diskqueue.Client; req.Priority != wire.BlockRequest_CLIENT {
+		if admitted, err := c.enqueue(req); !admitted {
+			return err
+		}
 	}
 	switch {
 	case req.GetPut() != nil:

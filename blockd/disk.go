@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
+	"eggsfs/internal/diskqueue"
 	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )
@@ -27,6 +28,7 @@ type service struct {
 	marks   marks
 	blocks  atomic.Int64 // in files
 	slots   *slots
+	queue   *diskqueue.Queue
 	stats   counters
 	probe   probe
 	opened  time.Time
@@ -57,7 +59,7 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 	s := &service{
 		config: dc, node: c.Node, report: report, id: dc.Want,
 		unlinking: map[eggs.BlockID]int{}, unlinked: map[eggs.ShardID]bool{},
-		lost:  map[eggs.BlockID]bool{},
+		lost: map[eggs.BlockID]bool{}, queue: diskqueue.New(),
 		slots: newSlots(max(c.MaxRequests/2, 1)), // a disk that hangs must leave slots to the others
 	}
 	if dc.Refuse != nil {

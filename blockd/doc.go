@@ -31,6 +31,12 @@
 // Idle connections take no slot. Beyond Config.MaxConns, a new connection replaces the one that has been idle longest.
 // It is refused with Busy only if every connection has a request.
 //
+// # Priorities
+//
+// A put, get or check of repair first waits in its disk's queue (see package diskqueue), without a slot. Its sender
+// gets a frame every second meanwhile, so that it does not take the disk for dead, and one when the request is
+// admitted. Only then does it send the payload of a put.
+//
 // # Segments and files
 //
 // If Config.Segments allows it and the file system can punch holes and is not copy-on-write, a block below 512 KiB is

@@ -17,11 +17,11 @@ func (c *conn) erase(wc *wire.Certificate) error {
 		return forbidden("blockd.Erase", cert)
 	}
 	c.known = true
-	s, err := c.server.begin(wc.Disk, true)
+	s, err := c.begin(wc.Disk, true)
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer c.server.end(s)
+	defer c.end(s)
 	if err := s.erase(record{kind: kindErased, id: cert.Block, mark: cert.Mark}); err != nil {
 		return c.fail(err, 0)
 	}

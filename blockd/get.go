@@ -42,11 +42,11 @@ func (c *conn) get(req *wire.GetBlock) error {
 		return forbidden("blockd.Get", cert)
 	}
 	c.known = true
-	s, err := c.server.begin(req.Certificate.Disk, false)
+	s, err := c.begin(req.Certificate.Disk, false)
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer c.server.end(s)
+	defer c.end(s)
 	first := req.Offset / pageSize
 	end := (req.Offset + req.Length + pageSize - 1) / pageSize
 	if done, err := c.getRecord(s, cert, first, end); done {
@@ -169,11 +169,11 @@ func (c *conn) check(wc *wire.Certificate) error {
 	if err != nil {
 		return err
 	}
-	s, err := c.server.begin(wc.Disk, false)
+	s, err := c.begin(wc.Disk, false)
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer c.server.end(s)
+	defer c.end(s)
 	if err := s.verify(cert, c.progress); err != nil {
 		return c.fail(s.readError(cert.Block, err), 0)
 	}

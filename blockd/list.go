@@ -36,11 +36,11 @@ func (c *conn) list(req *wire.ListBlocks) error {
 			Err: errors.New("blocks are listed over TLS only"),
 		}, 0)
 	}
-	s, err := c.server.begin(req.Disk, false)
+	s, err := c.begin(req.Disk, false)
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer c.server.end(s)
+	defer c.end(s)
 	limit := int(req.Limit)
 	if limit == 0 || limit > maxListed {
 		limit = maxListed

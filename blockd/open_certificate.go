@@ -73,12 +73,12 @@ func (c *conn) write(wc *wire.Certificate, payload bool, put func(*wire.Certific
 		return c.fail(otherBytes(cert), left)
 	}
 	defer c.server.openPuts.end(cert)
-	s, err := c.server.begin(wc.Disk, true)
+	s, err := c.begin(wc.Disk, true)
 	if err != nil {
 		return c.fail(err, left)
 	}
 	err = s.checkAbsentOrSame(cert)
-	c.server.end(s)
+	c.end(s)
 	if err != nil {
 		return c.fail(err, left)
 	}

@@ -26,11 +26,11 @@ func (c *conn) put(wc *wire.Certificate) error {
 		return err
 	}
 	left := tableSize(cert.Size) + int64(cert.Size)
-	s, err := c.server.begin(wc.Disk, true)
+	s, err := c.begin(wc.Disk, true)
 	if err != nil {
 		return c.fail(err, left)
 	}
-	defer c.server.end(s)
+	defer c.end(s)
 	if err := s.marks.refuse(cert.Block); err != nil {
 		return c.fail(err, left)
 	}

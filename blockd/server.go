@@ -2,6 +2,7 @@ package blockd
 
 import (
 	"container/list"
+	"context"
 	"errors"
 	"log/slog"
 	"net"
@@ -31,6 +32,9 @@ type Config struct {
 	// Segments is asked before each put of a small block: may it go into a segment? nil means no. A disk that has had a
 	// segment is refused by binaries that know none.
 	Segments func() bool
+
+	// RepairRate is the node's rate of new blocks, from which that of each disk follows: see diskqueue.RepairRate.
+	RepairRate int64
 
 	MaxRequests int // requests in progress, at most half of them on one disk; more wait, and then get Busy
 	MaxConns    int // open connections; one more replaces the one that has been idle longest
@@ -88,8 +92,10 @@ type Server struct {
 
 	openPuts openPuts
 
-	stop chan struct{}
-	work sync.WaitGroup
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	stop   <-chan struct{} // of ctx
+	work   sync.WaitGroup
 }
 
 // Open opens all disks at once. A disk that cannot be opened is shown by Disks with its
@@ -108,10 +114,12 @@ func Open(c Config) (*Server, error) {
 	setDefault(&c.ProbeInterval, DefaultProbeInterval)
 	s := &Server{
 		config: c, log: c.Logger, services: make([]*service, len(c.Disks)),
-		byID: map[eggs.DiskID]*service{}, volumes: map[uint64]*volume{}, stop: make(chan struct{}),
+		byID: map[eggs.DiskID]*service{}, volumes: map[uint64]*volume{},
 		slots: newSlots(c.MaxRequests), conns: connTable{limit: c.MaxConns, open: map[*conn]*list.Element{}},
 		cache: segment.NewCache(),
 	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.stop = s.ctx.Done()
 	var opening sync.WaitGroup
 	for i, dc := range c.Disks {
 		opening.Go(func() { s.services[i] = openService(c, dc, s.cache, s.report) })
@@ -175,9 +183,8 @@ func (s *Server) Disks() []*wire.DiskStatus {
 	return out
 }
 
-// begin finds the disk of a request and takes a slot of the disk and one of the node. Kinds: BadDisk, Busy,
-// Unavailable. Without an error, end must be called when the request is over.
-func (s *Server) begin(id uint64, write bool) (*service, error) {
+// serving finds the disk of a request. It fails with Kind BadDisk.
+func (s *Server) serving(id uint64, write bool) (*service, error) {
 	d := s.find(eggs.DiskID(id))
 	if d == nil {
 		return nil, &eggs.Error{
@@ -185,7 +192,14 @@ func (s *Server) begin(id uint64, write bool) (*service, error) {
 			Err: errors.New("this node does not serve it"),
 		}
 	}
-	if err := d.serving(write); err != nil {
+	return d, d.serving(write)
+}
+
+// begin finds the disk of a request and takes a slot of the disk and one of the node. Kinds: BadDisk, Busy,
+// Unavailable. Without an error, end must be called when the request is over.
+func (s *Server) begin(id uint64, write bool) (*service, error) {
+	d, err := s.serving(id, write)
+	if err != nil {
 		return nil, err
 	}
 	deadline := time.Now().Add(queueTime)
@@ -222,7 +236,7 @@ func (s *Server) Close() {
 		return
 	}
 	s.mu.Lock() // Attach adds no disk after this
-	close(s.stop)
+	s.cancel()
 	s.mu.Unlock()
 	quiet := make(chan struct{})
 	go func() {

@@ -17,11 +17,11 @@ func (c *conn) putZeros(wc *wire.Certificate) error {
 	if err != nil {
 		return err
 	}
-	s, err := c.server.begin(wc.Disk, true)
+	s, err := c.begin(wc.Disk, true)
 	if err != nil {
 		return c.fail(err, 0)
 	}
-	defer c.server.end(s)
+	defer c.end(s)
 	sums := table(int(tableSize(cert.Size)))
 	defer tables.Put(sums)
 	for at := 0; at < len(*sums); at += crcBytes {

@@ -14,6 +14,7 @@ var Rules = []Rule{
 	{"eggs", nil, "ids, kinds and limits; standard library only"},
 	{"internal/disk", []string{"eggs"}, "one disk's folder; eggs, the standard library and x/sys"},
 	{"internal/segment", []string{"eggs", "internal/disk"}, "small blocks of one disk; it knows no protocol"},
+	{"internal/diskqueue", []string{"eggs"}, "decides when a request begins; it does no I/O"},
 	{"internal/auth", []string{"eggs"}, "keys know no protocol"},
 	{"docs/runbook", nil, "the pages, for the status page"},
 	{"internal/display", []string{"eggs"}, "text for people; it knows no protocol"},
@@ -69,7 +70,10 @@ var Rules = []Rule{
 	},
 	{
 		"blockd",
-		[]string{"eggs", "wire", "internal/auth", "internal/disk", "internal/segment", "internal/metrics"},
+		[]string{
+			"eggs", "wire", "internal/auth", "internal/disk", "internal/segment", "internal/metrics",
+			"internal/diskqueue",
+		},
 		"knows no metadata",
 	},
 	{

@@ -17,8 +17,9 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodShardQuery: {minRole: auth.Reader, fields: fields(&wire.ShardQuery{}, map[auth.Role]string{
 		auth.Reader: "shard holder lookup stat read_dir get_spans list_snapshots browse report_bad count_safety " +
 			"shard_stat files_on_disk", // the last two are for `eggs status`
-		auth.Client:   "test_lock list_registrations",
-		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe",
+		auth.Client: "test_lock list_registrations",
+		auth.Operator: "list_transient list_dirs check_shard list_files list_usage list_narrow list_unsafe " +
+			"blocks_on_disk",
 	}, nested{field: "browse", fields: fields(&wire.Browse{}, map[auth.Role]string{
 		auth.Reader: "dir name after limit holder client spans",
 		auth.Client: "exclusive", // an exclusive lease makes other clients wait
@@ -83,5 +84,5 @@ var policyRules = fields(&wire.SetPolicy{}, map[auth.Role]string{
 var blockRules = fields(&wire.BlockRequest{}, map[auth.Role]string{
 	auth.Reader:   "get",
 	auth.Client:   "put zeros",
-	auth.Operator: "erase check list",
+	auth.Operator: "erase check list priority",
 })

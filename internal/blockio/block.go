@@ -1,6 +1,7 @@
 package blockio
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -35,6 +36,11 @@ func (b *blockConn) exchange(req *wire.BlockRequest, wait time.Duration) (*wire.
 	b.writeBy(writeStall)
 	if err := wire.WriteBlockFrame(b.Conn, req); err != nil {
 		return nil, err
+	}
+	if req.Priority != wire.BlockRequest_CLIENT {
+		if refusal, err := b.awaitAdmission(); refusal != nil || err != nil {
+			return refusal, err
+		}
 	}
 	return b.reply(wait)
 }
@@ -83,13 +89,10 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 	var proof *wire.Proof
 	disk := eggs.DiskID(cert.Disk)
 	err := c.onDisk(ctx, diskRequest{op: "PutBlock", disk: disk}, func(b *blockConn) (bool, error) {
-		head, err := wire.AppendBlockFrame(b.head[:0], &wire.BlockRequest{
-			Op: &wire.BlockRequest_Put{Put: &wire.PutBlock{Certificate: cert}},
-		})
+		head, err := b.beginPut(cert, c.priority(ctx))
 		if err != nil {
 			return false, err
 		}
-		b.head = head
 		if err := b.send(head, pages, cells); err != nil {
 			// A service that refuses the block sends the reason before it closes the connection.
 			if reply, rerr := b.reply(refusalTime); rerr == nil && reply.Error != nil {
@@ -109,6 +112,26 @@ func (c *Client) Put(ctx context.Context, cert *wire.Certificate, pages []byte,
 		c.count.bytesPut.Add(uint64(cert.Size))
 	}
 	return proof, err
+}
+
+// beginPut returns what must be sent before the payload of a put. That is nothing for a background request, whose
+// header is sent and admitted first.
+func (b *blockConn) beginPut(cert *wire.Certificate, p wire.BlockRequest_Priority) (head []byte, err error) {
+	head, err = wire.AppendBlockFrame(b.head[:0], &wire.BlockRequest{
+		Op: &wire.BlockRequest_Put{Put: &wire.PutBlock{Certificate: cert}}, Priority: p,
+	})
+	if b.head = head; err != nil || p == wire.BlockRequest_CLIENT {
+		return head, err
+	}
+	b.writeBy(writeStall)
+	if _, err := b.Write(head); err != nil {
+		return nil, err
+	}
+	refusal, err := b.awaitAdmission()
+	if refusal != nil {
+		err = cmp.Or(refusedBy(refusal), error(eggs.E("client.PutBlock", eggs.Unavailable, "it was not admitted")))
+	}
+	return nil, err
 }
 
 // send writes the header, checksums and cells with as few system calls as possible.
@@ -160,7 +183,7 @@ func (c *Client) get(ctx context.Context, cert *wire.Certificate, offset, length
 	return c.onDisk(ctx, r, func(b *blockConn) (bool, error) {
 		reply, err := b.exchange(&wire.BlockRequest{Op: &wire.BlockRequest_Get{Get: &wire.GetBlock{
 			Certificate: cert, Offset: offset, Length: length,
-		}}}, readStall)
+		}}, Priority: c.priority(ctx)}, readStall)
 		if err != nil {
 			return false, err
 		}
@@ -256,7 +279,8 @@ func (c *Client) List(ctx context.Context, d eggs.DiskID, after eggs.BlockID, li
 
 // Check has a disk verify every page of one block. Kinds: Corrupt, NotExist.
 func (c *Client) Check(ctx context.Context, cert *wire.Certificate) error {
-	_, err := c.call(ctx, diskRequest{op: "CheckBlock", disk: diskOf(cert)},
-		&wire.BlockRequest{Op: &wire.BlockRequest_Check{Check: &wire.CheckBlock{Certificate: cert}}})
+	_, err := c.call(ctx, diskRequest{op: "CheckBlock", disk: diskOf(cert)}, &wire.BlockRequest{
+		Op: &wire.BlockRequest_Check{Check: &wire.CheckBlock{Certificate: cert}}, Priority: c.priority(ctx),
+	})
 	return err
 }

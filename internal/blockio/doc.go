@@ -25,5 +25,10 @@
 // A request that is answered with Busy is retried with exponential backoff (conn.go). Busy never marks a block as bad
 // or a disk as failed.
 //
+// # Priorities
+//
+// The context of a request carries its priority (priority.go). Requests of repair wait in their disk's queue, which
+// keeps their connection alive meanwhile.
+//
 // Errors name their operation "client.…", since callers see them as errors of that package.
 package blockio

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/wire"
 )
 
 // errLostHedge is the cause with which a read is canceled when other disks were faster.
@@ -43,7 +44,7 @@ func (sr *SpanRead) hedgedGet(ctx context.Context, q piece) error {
 	if sr.pageSums != nil {
 		t.verified = func(at uint32, sums []byte) { sr.keepSums(q.block, at, sums) }
 	}
-	if sr.span.Layout.Parity.P == 0 {
+	if sr.span.Layout.Parity.P == 0 || PriorityOf(ctx) != wire.BlockRequest_CLIENT {
 		return sr.get(ctx, q, t)
 	}
 	primary, cancelPrimary := context.WithCancelCause(ctx)

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/internal/erasure"
 	"eggsfs/internal/rpc"
+	"eggsfs/wire"
 )
 
 // reconstruction is a range of some blocks of a span, computed from the same range of other blocks.
@@ -88,6 +89,9 @@ func (sr *SpanRead) collect(ctx context.Context, result *reconstruction, to uint
 				return rpc.TimeoutError(ctx, false, nil)
 			}
 		case <-late:
+			if PriorityOf(ctx) != wire.BlockRequest_CLIENT {
+				continue
+			}
 			wait := minHedgeDelay
 			if len(order) > 0 {
 				wait = sr.hedgeWait(piece{asked[0], result.from, to}, started, 1)

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/erasure"
 	"eggsfs/internal/rpc"
+	"eggsfs/wire"
 )
 
 // spanTrust is how long a Span counts as current. A block that is missing from an older one may just have moved.
@@ -201,6 +202,10 @@ func (sr *SpanRead) get(ctx context.Context, q piece, t target) error {
 	took := time.Since(started)
 	inTime := took < c.latency.minDelay() || took < c.hedgeDelay(sr.span, q)
 	switch {
+	case PriorityOf(ctx) != wire.BlockRequest_CLIENT: // its latency is that of the queue
+		if err == nil {
+			return nil
+		}
 	case err == nil:
 		c.latency.observe(diskOf(cert), q.to-q.from, took)
 		if inTime {

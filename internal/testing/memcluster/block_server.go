@@ -83,6 +83,9 @@ func (n *Node) request(conn net.Conn, r *bufio.Reader) error {
 		refuse(conn, err)
 		return err
 	}
+	if err := d.admit(conn, req); err != nil {
+		return err
+	}
 	c := auth.BlockCert{
 		Disk: d.ID, Block: eggs.BlockID(cert.Block), Size: cert.Size,
 		CRC: cert.Crc, Mark: cert.Mark,
@@ -109,6 +112,24 @@ func (n *Node) request(conn net.Conn, r *bufio.Reader) error {
 	default:
 		return d.check(conn, c, cert.Mac)
 	}
+}
+
+// admit keeps a background request queued for as long as Queue says.
+func (d *Disk) admit(conn net.Conn, req *wire.BlockRequest) error {
+	if req.Priority == wire.BlockRequest_CLIENT {
+		return nil
+	}
+	d.mu.Lock()
+	wait := d.queue
+	d.background++
+	d.mu.Unlock()
+	for ; wait > 0; wait -= time.Second {
+		time.Sleep(time.Second)
+		if err := wire.WriteBlockFrame(conn, &wire.BlockReply{Queued: true}); err != nil {
+			return err
+		}
+	}
+	return wire.WriteBlockFrame(conn, &wire.BlockReply{Admitted: true})
 }
 
 func (d *Disk) stalls() bool {

@@ -11,9 +11,10 @@ import (
 
 // Disk is one block service.
 type Disk struct {
-	ID   eggs.DiskID
-	Node *Node
-	w    *World
+	ID    eggs.DiskID
+	Node  *Node
+	w     *World
+	class uint8
 
 	mu      sync.Mutex
 	blocks  map[eggs.BlockID]*block
@@ -25,6 +26,9 @@ type Disk struct {
 	old     bool                  // a disk of the first release
 	discard bool                  // acknowledges blocks without storing them
 	gets    int
+
+	queue      time.Duration // before a background request is admitted
+	background int           // such requests so far
 }
 
 type block struct {
@@ -58,6 +62,20 @@ func (d *Disk) Gets() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.gets
+}
+
+// Queue has each request of repair or scrub wait so long before it is admitted.
+func (d *Disk) Queue(wait time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.queue = wait
+}
+
+// Background returns how many requests of repair or scrub the disk got.
+func (d *Disk) Background() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.background
 }
 
 // FirstRelease has the disk refuse operations that the first release did not have.

@@ -29,6 +29,7 @@ type Config struct {
 	Network wire.Network
 	Key     *auth.Key      // nil: a new one
 	Cluster eggs.ClusterID // 0: the same in all tests
+	Class   uint8          // of all disks
 }
 
 // World is a cluster in memory.
@@ -96,7 +97,7 @@ func New(tb testing.TB, cfg Config) *World {
 		w.Nodes = append(w.Nodes, n)
 		for d := range cfg.Disks {
 			disk := &Disk{
-				ID: eggs.DiskID(0xd00 + 16*i + d), Node: n, w: w,
+				ID: eggs.DiskID(0xd00 + 16*i + d), Node: n, w: w, class: cfg.Class,
 				blocks: make(map[eggs.BlockID]*block), gone: make(map[eggs.BlockID]bool),
 			}
 			w.disks[disk.ID] = disk
