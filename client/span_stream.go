@@ -103,7 +103,7 @@ func (s *spanStream) chooseSpanSize(n int) {
 		streams = s.w.c.streams.Add(1)
 	}
 	share := int(writeMemory/spansHeld) / int(streams) &^ (eggs.MaxStripes<<12 - 1)
-	s.limit = min(max(share, minWriteSpan), s.spanMax)
+	s.limit = min(max(share, minWriteSpan, backlog.WideSpan(s.policy.Span, s.byDefault)), s.spanMax)
 }
 
 // grow enlarges the buffer to hold n bytes. The second span gets its whole buffer at once.

@@ -27,3 +27,13 @@ func HasRoom(disks []*wire.RouteDisk, up func(eggs.DiskID) bool, avoid []eggs.Di
 	}
 	return false
 }
+
+// WideSpan returns the size in bytes below which a stream must not shorten its spans to save memory, or 0. The default
+// policy for spinning disks gives shorter spans fewer data blocks, and a large file of them would take more space.
+func WideSpan(policy eggs.SpanPolicy, byDefault bool) int {
+	if !byDefault || len(policy) < 2 {
+		return 0
+	}
+	const align = eggs.MaxStripes * eggs.CellAlign
+	return int(policy[len(policy)-2].MaxSize/align+1) * align
+}

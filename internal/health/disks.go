@@ -166,14 +166,13 @@ func (e *diagnosis) diskSpace() {
 
 // spanPolicy returns the root's span policy, or else the default for all member disks, served or not.
 func (e *diagnosis) spanPolicy() eggs.SpanPolicy {
-	disks := e.facts.MemberDisks()
 	switch {
-	case len(disks) == 0:
+	case len(e.facts.MemberDisks()) == 0:
 		return nil
 	case len(e.RootSpans) > 0:
 		return e.RootSpans
 	}
-	return eggs.DefaultSpans(disks)
+	return e.facts.DefaultSpans()
 }
 
 // enoughWritableDisks reports whether enough disks are served and writable for the widest spans.
