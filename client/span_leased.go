@@ -33,7 +33,7 @@ func (w *writer) publishLeased(ctx context.Context) (replaced eggs.InodeID, done
 	if err != nil || l.BlockSize() > wire.MaxOpenBlock || w.charge(w.ctx, size, false) != nil {
 		return 0, false, nil
 	}
-	kind := blocklease.Kind{Shard: w.shard, Parity: l.Parity, Class: u.class.Class}
+	kind := blocklease.Kind{Shard: w.shard, Parity: l.Parity, Class: u.class.Class, ByDefault: s.byDefault}
 	slot := w.c.blockLeases.Take(kind, l.BlockSize(), w.c.blocks.Unwritable())
 	if slot == nil {
 		return 0, false, nil

@@ -165,7 +165,10 @@ func (p *preparation) choose(v *wire.InitiateSpan) *wire.Choice {
 	id := p.file(v.File)
 	c := BlockChoice{
 		File: id, Parity: eggs.Parity{D: uint8(v.D), P: uint8(v.P)},
-		BlockSize: v.Stripes * v.CellSize, Class: uint8(v.Class),
+		BlockSize: v.Stripes * v.CellSize, Class: uint8(v.Class), ByDefault: v.ByDefault,
+	}
+	for _, d := range v.Disks {
+		c.Disks = append(c.Disks, eggs.DiskID(d))
 	}
 	for _, d := range v.Blacklist {
 		c.Blacklist = append(c.Blacklist, eggs.DiskID(d))

@@ -13,7 +13,10 @@ func (p *preparation) chooseSlots(v *wire.LeaseBlocks) *wire.Choice {
 	if v == nil || checkLeaseBlocks(v) != nil {
 		return nil // apply refuses it
 	}
-	c := BlockChoice{Parity: eggs.Parity{D: uint8(v.D), P: uint8(v.P)}, BlockSize: v.BlockSize, Class: uint8(v.Class)}
+	c := BlockChoice{
+		Parity: eggs.Parity{D: uint8(v.D), P: uint8(v.P)}, BlockSize: v.BlockSize, Class: uint8(v.Class),
+		ByDefault: v.ByDefault,
+	}
 	for _, d := range v.Blacklist {
 		c.Blacklist = append(c.Blacklist, eggs.DiskID(d))
 	}

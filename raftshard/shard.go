@@ -37,9 +37,11 @@ type BlockChoice struct {
 	Parity    eggs.Parity
 	BlockSize uint32        // bytes on each disk
 	Class     uint8         // storage class
+	ByDefault bool          // the span follows the default policy
 	Blacklist []eggs.DiskID // not these: they failed the writer
 	Prefer    []eggs.DiskID // rather these: the file is on them already
 	Apart     []eggs.DiskID // not these, and as far from them as can be: they hold the span's other blocks
+	Disks     []eggs.DiskID // exactly these, if any; the choice fails unless they are as good as any
 }
 
 // Blocks chooses disks, for the leader.

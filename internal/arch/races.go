@@ -365,8 +365,8 @@ func (a *apply) choice() *wire.Choice {
 	},
 	{
 		"too few domains to place a span", "internal/placement", "TestChooseInTooFewDomains",
-		"domainLimit allows each domain one block more until all have a place",
-		cut("internal/placement/disks.go", "for limit := 1; limit <= most; limit++ {",
-			"for limit := 1; limit <= most && !(OFF && limit > 1); limit++ {"),
+		"spread.add keeps the other disks of a block's domain, at a higher rank",
+		cut("internal/placement/spread.go", "lo < hi && s.pool.weight(e) > 0 {",
+			"lo < hi && s.pool.weight(e) > 0 && !(OFF && r.domain > 1) {"),
 	},
 }, registrationRaces, leaseRaces, lockRaces, readRaces, outageRaces, blockLeaseRaces, segmentRaces)

@@ -126,7 +126,7 @@ var Rules = []Rule{
 		"internal/repair",
 		[]string{
 			"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety",
-			"internal/treewalk",
+			"internal/treewalk", "internal/placement",
 		},
 		"an ordinary user, no back door",
 	},
@@ -173,7 +173,7 @@ var Rules = []Rule{
 		"uses client, and never wire",
 	},
 	{"internal/authz", []string{"eggs", "wire", "internal/auth"}, "checks requests against roles; it executes none"},
-	{"internal/placement", []string{"eggs", "wire", "raftshard"}, "decides where replicas and blocks go; does no I/O"},
+	{"internal/placement", []string{"eggs", "wire"}, "decides where replicas and blocks go; does no I/O"},
 	{"internal/node", []string{"*"}, "the only package that knows all others"},
 	{"cmd/eggsnode", []string{"internal/node", "internal/display", "eggs"}, "flags, Config, Start, signal, Close"},
 	{

@@ -64,7 +64,14 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict",
-}, nested{field: "set_policy", fields: policyRules})
+}, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
+
+// spanRules leave it to operators to name the disks of a span.
+var spanRules = fields(&wire.InitiateSpan{}, map[auth.Role]string{
+	auth.Client: "file cookie offset size crc d p stripes cell_size class block_crcs stripe_crcs blacklist replace " +
+		"apart want_d want_p after by_default",
+	auth.Operator: "disks",
+})
 
 // policyRules reserve quotas and the root directory's policy, which applies to the whole cluster, for operators.
 var policyRules = fields(&wire.SetPolicy{}, map[auth.Role]string{

@@ -65,6 +65,8 @@ func deniedMessages(role auth.Role, t protoreflect.MessageType, rules map[protow
 			all[name] = m
 		}
 		switch {
+		case role > r.minRole && f.IsList() && f.Message() == nil:
+			with(r.name, func(m protoreflect.Message) { m.Mutable(f).List().Append(m.Mutable(f).List().NewElement()) })
 		case role > r.minRole && f.IsList():
 			with(r.name, func(m protoreflect.Message) { m.Mutable(f).List().AppendMutable() })
 		case role > r.minRole && f.Message() != nil:

@@ -3,8 +3,8 @@ package blocklease
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -39,9 +39,10 @@ type Config struct {
 
 // Kind says which files can share a lease.
 type Kind struct {
-	Shard  eggs.ShardID
-	Parity eggs.Parity
-	Class  uint8
+	Shard     eggs.ShardID
+	Parity    eggs.Parity
+	Class     uint8
+	ByDefault bool // they follow the default policy
 }
 
 // Pool has the leases of one client. It is safe for concurrent use.
@@ -50,6 +51,7 @@ type Pool struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	requests sync.WaitGroup
+	open     atomic.Pointer[openDisks]
 
 	mu     sync.Mutex
 	closed bool
@@ -101,7 +103,7 @@ func (p *Pool) Take(kind Kind, blockSize uint32, avoid []eggs.DiskID) *Slot {
 	if cluster.Routes.GetProtocol() < wire.SmallFilesVersion {
 		return nil
 	}
-	disks, now := usableDisks(cluster, avoid), time.Now()
+	disks, now := p.usableDisks(cluster, avoid), time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -120,7 +122,7 @@ func (p *Pool) Take(kind Kind, blockSize uint32, avoid []eggs.DiskID) *Slot {
 		s.leasing = true
 		v := &wire.LeaseBlocks{
 			Count: uint32(count), D: uint32(kind.Parity.D), P: uint32(kind.Parity.P), Class: uint32(kind.Class),
-			BlockSize: blockSize,
+			BlockSize: blockSize, ByDefault: kind.ByDefault,
 		}
 		for _, d := range avoid {
 			v.Blacklist = append(v.Blacklist, uint64(d))
@@ -130,11 +132,29 @@ func (p *Pool) Take(kind Kind, blockSize uint32, avoid []eggs.DiskID) *Slot {
 	return slot
 }
 
+// openDisks is the sum of the ids of the disks that accept blocks in one map.
+type openDisks struct {
+	cluster *rpc.Map
+	sum     uint64
+}
+
 // usableDisks returns a number that changes with the set of disks on which new blocks can be placed.
-func usableDisks(cluster *rpc.Map, avoid []eggs.DiskID) (sum uint64) {
-	for _, d := range cluster.Routes.GetDisks() {
-		if id := eggs.DiskID(d.Id); d.Writable && cluster.Reachable(id) && !slices.Contains(avoid, id) {
-			sum += d.Id
+func (p *Pool) usableDisks(cluster *rpc.Map, avoid []eggs.DiskID) uint64 {
+	usable := func(id eggs.DiskID) bool { return cluster.Disk(id).GetWritable() && cluster.Reachable(id) }
+	open := p.open.Load()
+	if open == nil || open.cluster != cluster {
+		open = &openDisks{cluster: cluster}
+		for _, d := range cluster.Routes.GetDisks() {
+			if usable(eggs.DiskID(d.Id)) {
+				open.sum += d.Id
+			}
+		}
+		p.open.Store(open)
+	}
+	sum := open.sum
+	for _, id := range avoid {
+		if usable(id) {
+			sum -= uint64(id)
 		}
 	}
 	return sum

@@ -2,18 +2,15 @@ package node
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"eggsfs/eggs"
 	"eggsfs/gossip"
 	"eggsfs/internal/clusterfacts"
 	"eggsfs/internal/placement"
-	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
@@ -26,6 +23,7 @@ const routesEvery = 50 * time.Millisecond
 type router struct {
 	n       *Node
 	chooser placement.Chooser
+	retired atomic.Pointer[retiredSet]
 
 	mu        sync.Mutex
 	routes    *wire.Routes
@@ -147,7 +145,7 @@ func (r *router) build(view *gossip.View, facts *wire.Facts) *wire.Routes {
 	for _, d := range facts.GetDisks() {
 		closed[d.Id] = closed[d.Id] || d.NoWrite
 	}
-	p.SetDefaults(facts.MemberDisks())
+	p.SetDefaultsFrom(facts)
 	for _, nv := range view.Nodes {
 		if gone[uint64(nv.ID)] {
 			continue
@@ -167,23 +165,4 @@ func (r *router) build(view *gossip.View, facts *wire.Facts) *wire.Routes {
 		p.Leaders = append(p.Leaders, uint64(l))
 	}
 	return p
-}
-
-// Choose picks disks by the newest routes. It implements raftshard.Blocks, which only prepare uses.
-func (r *router) Choose(want raftshard.BlockChoice) ([]eggs.DiskID, error) {
-	return r.chooser.Choose(r.Routes(), want, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-}
-
-// Writable reports whether a disk accepts new blocks, by the routes that Choose uses.
-func (r *router) Writable(d eggs.DiskID) bool {
-	return slices.ContainsFunc(r.Routes().GetDisks(), func(x *wire.RouteDisk) bool {
-		return x.Id == uint64(d) && x.Writable
-	})
-}
-
-// Retired reports whether a disk is retired according to the durable facts that this node has. A retired disk stays
-// so. It implements raftshard.Blocks.
-func (r *router) Retired(d eggs.DiskID) bool {
-	f := factOfDisk(r.Facts(), uint64(d))
-	return f != nil && f.Retired
 }

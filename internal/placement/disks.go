@@ -1,81 +1,225 @@
 package placement
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"eggsfs/eggs"
-	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
-// Weights for the choice of disks.
 const (
-	// fillTolerance is the difference in utilization from the emptiest disk that is ignored. Gossip reports free space
-	// with a delay, and is only about this accurate.
-	fillTolerance = 0.03
-	// preferBytes is how many more bytes than other disks a disk may have been assigned and still be chosen for a file
-	// that already uses it.
+	// preferBytes is how many bytes a disk may be ahead of its share and still be chosen for a file that already uses
+	// it.
 	preferBytes = 8 << 20
+	// maxScan is the number of disks up to which all are compared for each block. That fills a small cluster more
+	// evenly than chance does.
+	maxScan = 64
+	// maxDraws bounds the disks that are drawn for a block in search of one that is not ahead of its share.
+	maxDraws = 4
 )
 
-// Chooser chooses disks for blocks. The zero value is ready to use, and it is safe for concurrent use.
-type Chooser struct {
-	mu sync.Mutex
-	// assigned is how many bytes the Chooser has assigned to each disk. Unlike the free space that gossip reports, it
-	// is current, and it distinguishes disks that share a file system.
-	assigned map[eggs.DiskID]uint64
+// Want asks for disks for blocks of a span. It has the fields of raftshard.BlockChoice, which converts to it.
+type Want struct {
+	File      eggs.InodeID
+	Parity    eggs.Parity
+	BlockSize uint32        // bytes on each disk
+	Class     uint8         // storage class
+	ByDefault bool          // the span follows the default policy
+	Blacklist []eggs.DiskID // not these
+	Prefer    []eggs.DiskID // rather these
+	Apart     []eggs.DiskID // they hold the span's other blocks
+	Disks     []eggs.DiskID // exactly these, if any
 }
 
-// Choose picks a different disk for each block of a span. It spreads the blocks over failure domains as evenly as
-// possible, counting the span's existing blocks (Apart), so that the loss of one domain costs the fewest blocks. Within
-// a domain it prefers the least utilized disks, so that all fill evenly. It slightly prefers disks that the file
-// already uses, so that the loss of several disks affects fewer files. It fails with Kind NoSpace if there are too few
-// disks.
-func (c *Chooser) Choose(routes *wire.Routes, want raftshard.BlockChoice, rnd *rand.Rand) (
-	[]eggs.DiskID, error,
-) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	need := want.Parity.Blocks()
-	domains, excluded := c.candidates(routes, want, rnd)
-	limit := domainLimit(domains, need)
-	if limit == 0 {
-		return nil, eggs.E("node.Choose", eggs.NoSpace, describeShortage(domains, excluded, want))
-	}
-	out := pick(domains, limit, need)
-	rnd.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] }) // any disk may get data or parity
-	for _, d := range out {
-		if c.assigned == nil {
-			c.assigned = make(map[eggs.DiskID]uint64)
+// Chooser chooses disks for blocks. The zero value is ready to use, and it is safe for concurrent use. It takes a lock
+// only for the first span of a new map.
+type Chooser struct {
+	Cache
+	mu      sync.Mutex // held while a ledger is made
+	ledgers [sets][sizeClasses]atomic.Pointer[ledger]
+	steps   atomic.Int64 // segments and disks that were looked at
+}
+
+// Choose picks a different disk for each block of a span. It spreads the blocks as evenly as possible over failure
+// domains, and then over nodes, counting the span's existing blocks (Apart), so that the loss of either costs the
+// fewest blocks. Among the disks that this leaves, each gets a share by its free space, but at most twice its share of
+// the capacity. It slightly prefers disks that the file already uses, so that the loss of several disks affects fewer
+// files. It fails with Kind NoSpace if there are too few disks.
+func (c *Chooser) Choose(routes *wire.Routes, want Want, rnd *rand.Rand) ([]eggs.DiskID, error) {
+	t := c.Table(routes)
+	apart, blacklist := t.positions(want.Apart), t.positions(want.Blacklist)
+	start := func(of set) *spread { return t.spread(of, want.BlockSize, apart, blacklist) }
+	if len(want.Disks) > 0 {
+		if err := t.checkNamed(want, t.most(apart), start); err != nil {
+			return nil, err
 		}
-		c.assigned[d] += uint64(want.BlockSize)
+		return want.Disks, nil
 	}
+	of := t.tier(want, apart, start)
+	s := start(of)
+	p := picker{
+		spread: s, ledger: c.ledger(s.pool, &c.ledgers[of][t.sizeClass(want.BlockSize)]), rnd: rnd,
+		prefer: t.positions(want.Prefer), bytes: float64(max(want.BlockSize, eggs.PageSize)),
+	}
+	chosen := make([]int, want.Parity.Blocks())
+	for k := range chosen {
+		best, ok := s.best()
+		if !ok {
+			return nil, t.shortage(want)
+		}
+		chosen[k] = p.pick(best.rank)
+		s.add(chosen[k])
+	}
+	p.ledger.charge(chosen, int64(p.bytes))
+	c.steps.Add(int64(s.steps))
+	out := make([]eggs.DiskID, len(chosen))
+	for k, i := range chosen {
+		out[k] = t.disks[i].id()
+	}
+	rnd.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] }) // any disk may get data or parity
 	return out, nil
 }
 
-// candidate is a disk that a block may go to.
-type candidate struct {
-	id    eggs.DiskID
-	score float64 // a fraction of its capacity; the lowest is chosen first
+// ledger returns the ledger of a pool, which replaces that of the previous map in slot.
+func (c *Chooser) ledger(p *pool, slot *atomic.Pointer[ledger]) *ledger {
+	if l := slot.Load(); l != nil && l.pool == p {
+		return l
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l := slot.Load(); l == nil || l.pool != p {
+		slot.Store(newLedger(p, l))
+	}
+	return slot.Load()
 }
 
-// domain holds the disks of one failure domain that can accept a block.
-type domain struct {
-	used  int // blocks of the span already in the domain
-	disks []candidate
+// tier returns the set of disks for a span. With both classes of disks, small spans of the default policy go to flash
+// and large ones don't, and a repaired block joins the class of the others. That holds only while the class spreads the
+// span as well as all disks would.
+func (t *Table) tier(want Want, apart []int, start func(set) *spread) set {
+	if want.Class != eggs.ClassAny || !t.mixed {
+		return setOf(want.Class)
+	}
+	onFlash := 0
+	for _, i := range apart {
+		if flashOnly.has(&t.disks[i]) {
+			onFlash++
+		}
+	}
+	small := want.BlockSize < wire.MinHDDBlock || want.Parity.D == 1 && want.BlockSize <= 2*wire.MinHDDBlock
+	var tiers []set
+	switch {
+	case want.ByDefault && small, onFlash > 0 && onFlash == len(apart):
+		tiers = []set{flashTier, bulkTier}
+	case !t.flashFirst && (want.ByDefault || onFlash == 0 && len(apart) > 0):
+		tiers = []set{bulkTier}
+	default:
+		return anyDisk
+	}
+	limit, _ := start(anyDisk).fill(want.Parity.Blocks())
+	for _, of := range tiers {
+		if worst, ok := start(of).fill(want.Parity.Blocks()); ok && worst.within(limit) {
+			return of
+		}
+	}
+	return anyDisk
 }
 
-// describeShortage says how many disks are needed, how many are available, and why the others are excluded.
-func describeShortage(domains map[string]*domain, excluded map[string]int, want raftshard.BlockChoice) string {
-	available := 0
-	for _, d := range domains {
-		available += len(d.disks)
+// picker picks the disks of one span.
+type picker struct {
+	*spread
+	ledger *ledger
+	rnd    *rand.Rand
+	prefer []int
+	bytes  float64 // of a block
+}
+
+// pick returns a disk of the lowest rank, of which there is one.
+func (p *picker) pick(lowest rank) int {
+	best, high := -1, math.Inf(-1)
+	// consider reports whether a disk is not ahead of its share, and remembers the one that is due first.
+	consider := func(i int) bool {
+		p.steps++
+		credit := p.ledger.credit(i)
+		if slices.Contains(p.prefer, i) {
+			credit += preferBytes
+		}
+		// A little randomness keeps nodes with the same map from all choosing the same disk.
+		noise := p.rnd.Float64() * p.bytes / 4
+		if score := (credit - p.bytes/2 + noise) / p.pool.share(i); score > high {
+			best, high = i, score
+		}
+		return credit >= 0
+	}
+	if p.pool.members <= maxScan {
+		for _, g := range p.free {
+			if g.rank == lowest {
+				for i := range p.pool.each(g.extent) {
+					consider(i)
+				}
+			}
+		}
+		return best
+	}
+	for _, i := range p.prefer {
+		if r, ok := p.rankAt(i); ok && r == lowest && consider(i) {
+			return i
+		}
+	}
+	for range maxDraws {
+		if i, _ := p.draw(lowest, p.rnd); consider(i) {
+			return i
+		}
+	}
+	return best
+}
+
+// checkNamed fails unless the disks that a caller has named can take the blocks, and leave the span no more crowded
+// than the Chooser would. have are the highest counts of the span's other blocks.
+func (t *Table) checkNamed(want Want, have rank, start func(set) *spread) error {
+	const op = "node.Choose"
+	if len(want.Disks) != want.Parity.Blocks() {
+		return eggs.E(op, eggs.Invalid, fmt.Sprintf("%d disks are named for %d blocks",
+			len(want.Disks), want.Parity.Blocks()))
+	}
+	s, worst := start(setOf(want.Class)), have
+	for _, id := range want.Disks {
+		i, known := t.index[id]
+		r, ok := s.rankAt(i)
+		if !known || !ok {
+			return eggs.E(op, eggs.NoSpace, fmt.Sprintf("disk %s can't take a block of the span", id))
+		}
+		worst = worst.max(r)
+		s.add(i)
+	}
+	if best, _ := start(setOf(want.Class)).fill(len(want.Disks)); worst.compare(best.max(have)) > 0 {
+		return eggs.E(op, eggs.NoSpace, fmt.Sprintf("the named disks would put %d blocks of the span in one failure "+
+			"domain and %d on one node, and other disks spread it better", worst.domain, worst.node))
+	}
+	return nil
+}
+
+// shortage returns the error that says how many disks are needed, how many are available, and why the others are
+// excluded.
+func (t *Table) shortage(want Want) error {
+	available, excluded := 0, map[string]int{}
+	for i := range t.disks {
+		d := &t.disks[i]
+		if slices.Contains(want.Apart, d.id()) {
+			continue
+		}
+		if why := exclusionReason(d, want); why != "" {
+			excluded[why]++
+		} else {
+			available++
+		}
 	}
 	need := fmt.Sprintf("a span of %s needs %d disks", want.Parity, want.Parity.Blocks())
 	if len(want.Apart) > 0 {
@@ -83,125 +227,30 @@ func describeShortage(domains map[string]*domain, excluded map[string]int, want 
 			want.Parity.Blocks())
 	}
 	text := fmt.Sprintf("%s with %d bytes free each, there are %d", need, want.BlockSize, available)
-	if len(excluded) == 0 {
-		return text
-	}
 	var why []string
 	for _, reason := range slices.Sorted(maps.Keys(excluded)) {
 		why = append(why, fmt.Sprintf("%d %s", excluded[reason], reason))
 	}
-	return text + "; not counted: " + strings.Join(why, ", ")
+	if len(why) > 0 {
+		text += "; not counted: " + strings.Join(why, ", ")
+	}
+	return eggs.E("node.Choose", eggs.NoSpace, text)
 }
 
 // exclusionReason returns why a disk cannot accept a block, as a phrase that follows a number of disks, or "" if it
 // can.
-func exclusionReason(d *wire.RouteDisk, alive bool, want raftshard.BlockChoice) string {
+func exclusionReason(d *disk, want Want) string {
 	switch {
-	case !alive:
+	case !d.alive:
 		return "unreachable"
-	case want.Class != eggs.ClassAny && uint8(d.Class) != want.Class:
+	case !setOf(want.Class).has(d):
 		return "of another storage class"
 	case d.Free < uint64(want.BlockSize):
 		return "full"
 	case !d.Writable:
 		return "not writable or draining"
-	case slices.Contains(want.Blacklist, eggs.DiskID(d.Id)):
+	case slices.Contains(want.Blacklist, d.id()):
 		return "that just failed the writer"
 	}
 	return ""
-}
-
-// candidates groups the disks that can accept a block by failure domain, and counts the others by reason.
-func (c *Chooser) candidates(routes *wire.Routes, want raftshard.BlockChoice, rnd *rand.Rand) (
-	map[string]*domain, map[string]int,
-) {
-	domains := map[string]*domain{}
-	alive := map[uint64]bool{}
-	for _, n := range routes.GetNodes() {
-		alive[n.Id] = n.Alive
-	}
-	least, excluded := 1.0, map[string]int{}
-	var usable []*wire.RouteDisk
-	for _, d := range routes.GetDisks() {
-		id := eggs.DiskID(d.Id)
-		in := domains[domainOfDisk(d)]
-		if in == nil {
-			in = &domain{}
-			domains[domainOfDisk(d)] = in
-		}
-		if slices.Contains(want.Apart, id) {
-			in.used++
-			continue
-		}
-		if why := exclusionReason(d, alive[d.Node], want); why != "" {
-			excluded[why]++
-			continue
-		}
-		usable = append(usable, d)
-		least = min(least, utilization(d))
-	}
-	for _, d := range usable {
-		id, size := eggs.DiskID(d.Id), float64(max(d.Capacity, d.Free, 1))
-		score := max(0, utilization(d)-least-fillTolerance) + float64(c.assigned[id])/size
-		// A little randomness keeps nodes with the same routes from all choosing the same disk.
-		score += rnd.Float64() * float64(want.BlockSize) / 4 / size
-		if slices.Contains(want.Prefer, id) {
-			score -= preferBytes / size
-		}
-		in := domains[domainOfDisk(d)]
-		in.disks = append(in.disks, candidate{id, score})
-	}
-	return domains, excluded
-}
-
-// domainOfDisk returns a disk's failure domain.
-func domainOfDisk(d *wire.RouteDisk) string {
-	return d.Domain
-}
-
-// utilization returns the fraction of a disk that is in use, according to gossip.
-func utilization(d *wire.RouteDisk) float64 {
-	return 1 - float64(d.Free)/float64(max(d.Capacity, d.Free, 1))
-}
-
-// domainLimit returns the lowest limit of blocks per domain that still leaves a disk for each of need blocks. It
-// returns 0 if there are too few disks.
-func domainLimit(domains map[string]*domain, need int) int {
-	most := 0
-	for _, d := range domains {
-		most = max(most, d.used+len(d.disks))
-	}
-	for limit := 1; limit <= most; limit++ {
-		slots := 0
-		for _, d := range domains {
-			slots += min(max(0, limit-d.used), len(d.disks))
-		}
-		if slots >= need {
-			return limit
-		}
-	}
-	return 0
-}
-
-// pick chooses need disks in rounds of one per domain, lowest score first, with at most limit blocks in a domain.
-func pick(domains map[string]*domain, limit, need int) []eggs.DiskID {
-	type choice struct {
-		candidate
-		round int // the domain's n-th block of the span
-	}
-	var all []choice
-	for _, d := range domains {
-		slices.SortFunc(d.disks, func(a, b candidate) int { return cmp.Compare(a.score, b.score) })
-		for i, c := range d.disks[:min(max(0, limit-d.used), len(d.disks))] {
-			all = append(all, choice{c, d.used + i})
-		}
-	}
-	slices.SortFunc(all, func(a, b choice) int {
-		return cmp.Or(cmp.Compare(a.round, b.round), cmp.Compare(a.score, b.score))
-	})
-	out := make([]eggs.DiskID, 0, need)
-	for _, c := range all[:need] {
-		out = append(out, c.id)
-	}
-	return out
 }

@@ -7,10 +7,8 @@ import (
 	"testing"
 
 	"eggsfs/eggs"
-	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/seed"
-	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
@@ -34,7 +32,7 @@ type leader struct {
 	chooser Chooser
 }
 
-func (l *leader) Choose(want raftshard.BlockChoice) ([]eggs.DiskID, error) {
+func (l *leader) Choose(want Want) ([]eggs.DiskID, error) {
 	return l.chooser.Choose(l.routes, want, l.rnd)
 }
 
@@ -55,7 +53,7 @@ func TestChooseEven(t *testing.T) {
 		prefer := make([][]eggs.DiskID, 40)
 		for n := uint64(0); n < 20<<30; n += 4 * uint64(blocks) {
 			f := rnd.IntN(len(prefer))
-			disks, err := leaders[f%3].Choose(raftshard.BlockChoice{
+			disks, err := leaders[f%3].Choose(Want{
 				Parity: eggs.Parity{D: 4, P: 2}, BlockSize: blocks, Prefer: prefer[f],
 			})
 			require.NoError(t, err)
@@ -81,7 +79,7 @@ func TestChooseEven(t *testing.T) {
 func TestChooseApart(t *testing.T) {
 	rnd := seed.Rand(t, 0)
 	r := &leader{routes: fakeRoutes(5, 3), rnd: rnd}
-	want := raftshard.BlockChoice{
+	want := Want{
 		Parity: eggs.Parity{D: 1}, BlockSize: 4096, Apart: []eggs.DiskID{100, 200, 301},
 	}
 	for range 100 {
@@ -109,67 +107,12 @@ func TestChooseApart(t *testing.T) {
 	}
 }
 
-// TestChooseFill: blocks go to the emptiest disks, when the difference is greater than gossip's error.
-func TestChooseFill(t *testing.T) {
-	rnd := seed.Rand(t, 0)
-	r := &leader{routes: fakeRoutes(3, 2), rnd: rnd}
-	for i, d := range r.routes.Disks {
-		d.Capacity, d.Free = 1<<40, 1<<38
-		if i%2 == 1 {
-			d.Free = 3 << 38
-		}
-	}
-	for range 50 {
-		disks, err := r.Choose(raftshard.BlockChoice{Parity: eggs.Parity{D: 2, P: 1}, BlockSize: 1 << 20})
-		require.NoError(t, err)
-		for _, d := range disks {
-			if d%100 != 1 {
-				t.Fatalf("%v: a fuller disk was taken", disks)
-			}
-		}
-	}
-}
-
-// TestChooseAsSpreadWants: the blocks of a new span are spread as repair wants them. Otherwise it would move every
-// new file.
-func TestChooseAsSpreadWants(t *testing.T) {
-	rnd := seed.Rand(t, 0)
-	for range 300 {
-		r := &leader{routes: fakeRoutes(1+rnd.IntN(7), 1+rnd.IntN(5)), rnd: rnd}
-		writable := map[string]int{}
-		domain := map[eggs.DiskID]string{}
-		for _, d := range r.routes.Disks {
-			d.Writable = rnd.IntN(4) > 0
-			domain[eggs.DiskID(d.Id)] = d.Domain
-			if d.Writable {
-				writable[d.Domain]++
-			}
-		}
-		p := eggs.Parity{D: uint8(1 + rnd.IntN(6)), P: uint8(rnd.IntN(4))}
-		disks, err := r.Choose(raftshard.BlockChoice{Parity: p, BlockSize: 4096})
-		if err != nil {
-			if eggs.KindOf(err) != eggs.NoSpace {
-				t.Fatal(err)
-			}
-			continue
-		}
-		counts, most := map[string]int{}, 0
-		for _, d := range disks {
-			counts[domain[d]]++
-			most = max(most, counts[domain[d]])
-		}
-		if fewest := repair.FewestPerDomain(writable, p.Blocks()); most != fewest {
-			t.Fatalf("%s over %v: %d in a domain, %d would do", p, writable, most, fewest)
-		}
-	}
-}
-
 // TestChooseInTooFewDomains: a span with more blocks than there are failure domains is placed evenly, so that the
-// loss of a domain costs as few blocks as possible. With too few disks it is not placed. Guard: domainLimit allows each
-// domain one block more until all have a place.
+// loss of a domain costs as few blocks as possible. With too few disks it is not placed. Guard: spread.add keeps the
+// other disks of a block's domain, at a higher rank.
 func TestChooseInTooFewDomains(t *testing.T) {
 	rnd := seed.Rand(t, 0)
-	want := raftshard.BlockChoice{Parity: eggs.Parity{D: 4, P: 2}, BlockSize: 4096}
+	want := Want{Parity: eggs.Parity{D: 4, P: 2}, BlockSize: 4096}
 	for domains, share := range map[int]int{1: 6, 2: 3, 3: 2, 4: 2, 5: 2, 6: 1} {
 		r := &leader{routes: fakeRoutes(domains, 6), rnd: rnd}
 		disks, err := r.Choose(want)
@@ -198,7 +141,7 @@ func TestChooseSaysWhy(t *testing.T) {
 	routes.Disks[3].Free, routes.Disks[4].Free = 10, 10
 	routes.Disks[5].Class = uint32(eggs.ClassFlash)
 	r := &leader{routes: routes, rnd: rnd}
-	want := raftshard.BlockChoice{
+	want := Want{
 		Parity: eggs.Parity{D: 4, P: 2}, BlockSize: 4096, Class: eggs.ClassHDD,
 		Blacklist: []eggs.DiskID{eggs.DiskID(routes.Disks[6].Id)},
 	}
@@ -232,7 +175,7 @@ func TestChooseLeavesOut(t *testing.T) {
 	routes.Disks[2].Writable = false
 	routes.Disks[3].Free = 10
 	r := &leader{routes: routes, rnd: rnd}
-	want := raftshard.BlockChoice{Parity: eggs.Parity{D: 1, P: 1}, BlockSize: 4096}
+	want := Want{Parity: eggs.Parity{D: 1, P: 1}, BlockSize: 4096}
 	disks, err := r.Choose(want)
 	if err != nil || len(disks) != 2 || disks[0]/100 != 3 || disks[1]/100 != 3 {
 		t.Fatalf("%v, %v", disks, err)

@@ -14,14 +14,34 @@ import (
 // for, or more if the cluster's disks allow nothing better. Disks that are down or full count, so that a rewrite
 // during an outage fails instead of crowding the span.
 func (p *Placement) domainLimit(facts *wire.Facts, t client.SpanTarget) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.fewests == nil || p.facts != facts {
+		p.facts, p.fewests = facts, make(map[classWidth]int)
+	}
+	key := classWidth{t.Class, t.Parity.Blocks()}
+	if p.fewests[key] == 0 {
+		p.fewests[key] = FewestPerDomain(p.memberDisks(facts, t.Class), key.blocks)
+	}
+	return max(int(t.Parity.P), p.fewests[key])
+}
+
+// classWidth is what the fewest blocks per failure domain depend on.
+type classWidth struct {
+	class  uint8
+	blocks int
+}
+
+// memberDisks counts the disks of a class that may take blocks, now or later, by failure domain.
+func (p *Placement) memberDisks(facts *wire.Facts, class uint8) map[string]int {
 	nodes := make(map[uint64]*wire.NodeFact)
 	for _, n := range facts.GetNodes() {
 		nodes[n.Id] = n
 	}
-	domains := make(map[eggs.DiskID]string) // of the disks of the class that may take blocks, now or later
-	for id, d := range p.disks {
-		if hasClass(d.Class, t.Class) {
-			domains[id] = d.Domain
+	domains := make(map[eggs.DiskID]string)
+	for d := range p.table.All() {
+		if hasClass(d.Class, class) {
+			domains[eggs.DiskID(d.Id)] = d.Domain
 		}
 	}
 	leaving := clusterfacts.LeavingDisks(facts)
@@ -29,7 +49,7 @@ func (p *Placement) domainLimit(facts *wire.Facts, t client.SpanTarget) int {
 		switch id := eggs.DiskID(d.Id); {
 		case d.NoWrite || leaving[id] != clusterfacts.Stays:
 			delete(domains, id)
-		case p.disks[id] == nil && hasClass(d.Class, t.Class):
+		case p.table.Disk(id) == nil && hasClass(d.Class, class):
 			domains[id] = cmp.Or(nodes[d.Node].GetDomain(), eggs.NodeID(d.Node).String())
 		}
 	}
@@ -37,7 +57,7 @@ func (p *Placement) domainLimit(facts *wire.Facts, t client.SpanTarget) int {
 	for _, domain := range domains {
 		disks[domain]++
 	}
-	return max(int(t.Parity.P), FewestPerDomain(disks, t.Parity.Blocks()))
+	return disks
 }
 
 // hasClass reports whether a disk is of the storage class that a policy asks for.
@@ -48,14 +68,7 @@ func hasClass(disk uint32, wanted uint8) bool {
 // checkFits fails with Kind NoSpace unless the disks that take blocks now can hold a span with at most perDomain blocks
 // in each failure domain.
 func (p *Placement) checkFits(t client.SpanTarget, perDomain int) error {
-	disks, usable := make(map[string]int), 0
-	for _, d := range p.open {
-		if d.Free >= uint64(t.BlockSize()) && hasClass(d.Class, t.Class) {
-			if disks[d.Domain]++; disks[d.Domain] <= perDomain {
-				usable++
-			}
-		}
-	}
+	usable := p.table.Places(t.Parity.Blocks(), perDomain, uint32(t.BlockSize()), t.Class)
 	if usable >= t.Parity.Blocks() {
 		return nil
 	}
@@ -65,6 +78,5 @@ func (p *Placement) checkFits(t client.SpanTarget, perDomain int) error {
 
 // survivesDomain reports whether a span can be read after the loss of any one failure domain.
 func (p *Placement) survivesDomain(s *client.BlockSpan) bool {
-	_, most, _ := p.balance(s)
-	return most <= int(s.Parity.P)
+	return p.table.MostInDomain(spanOf(s)) <= int(s.Parity.P)
 }

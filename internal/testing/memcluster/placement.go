@@ -2,6 +2,7 @@ package memcluster
 
 import (
 	"context"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -10,7 +11,7 @@ import (
 )
 
 // Choose implements raftshard.Blocks. It takes the disks in turn, each at most once, and those of nodes that have
-// blocks of the span last.
+// blocks of the span last. Named disks need only be usable.
 func (w *World) Choose(c raftshard.BlockChoice) ([]eggs.DiskID, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -34,6 +35,9 @@ func (w *World) Choose(c raftshard.BlockChoice) ([]eggs.DiskID, error) {
 		}
 	}
 	out = append(out, near...)
+	if len(c.Disks) > 0 {
+		out = slices.DeleteFunc(slices.Clone(c.Disks), func(d eggs.DiskID) bool { return !slices.Contains(out, d) })
+	}
 	if len(out) < c.Parity.Blocks() {
 		return nil, eggs.E("memcluster.Choose", eggs.NoSpace, "too few disks")
 	}

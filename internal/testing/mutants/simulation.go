@@ -75,13 +75,14 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "one-domain", // disks are chosen without regard to failure domains
-		Cuts: patch.Replace("internal/placement/disks.go", "\treturn d.Domain\n",
-			"\tif OFF {\n\t\treturn \"\"\n\t}\n\treturn d.Domain\n"),
+		Cuts: patch.Replace("internal/placement/spread.go", "if g.hi <= d.domain.lo || g.lo >= d.domain.hi {",
+			"if OFF {\n\t\t\ts.keep(g.lo, min(i, g.hi), g.rank)\n\t\t\ts.keep(max(i+1, g.lo), g.hi, g.rank)\n"+
+				"\t\t\tcontinue\n\t\t}\n\t\tif g.hi <= d.domain.lo || g.lo >= d.domain.hi {"),
 	},
 	{
 		Name: "hot-disks", // all shards write to the same disks of each failure domain
-		Cuts: patch.Replace("internal/placement/disks.go", "in.disks = append(in.disks, candidate{id, score})",
-			"if OFF {\n\t\t\tscore = 0\n\t\t}\n\t\tin.disks = append(in.disks, candidate{id, score})"),
+		Cuts: patch.Replace("internal/placement/disks.go", "noise := p.rnd.Float64() * p.bytes / 4",
+			"noise := p.rnd.Float64() * p.bytes / 4\n\t\tif OFF {\n\t\t\tnoise = 0\n\t\t}"),
 	},
 	{
 		Name: "one-ancestor", // the nearest ancestor with any policy decides all of them

@@ -36,7 +36,7 @@ func (n *node) clusterMap() *wire.Routes {
 func (n *node) Choose(c raftshard.BlockChoice) ([]eggs.DiskID, error) {
 	seen := n.clusterMap()
 	name := n.w.seed.of('c', uint64(n.n), uint64(c.File), uint64(n.w.now()))
-	disks, err := new(placement.Chooser).Choose(seen, c, rand.New(rand.NewPCG(name, 0)))
+	disks, err := new(placement.Chooser).Choose(seen, placement.Want(c), rand.New(rand.NewPCG(name, 0)))
 	if err == nil && len(c.Apart) == 0 && n.w.crowded(disks, seen, c.Blacklist) {
 		n.w.fault(19, "a span of %v was put on %v, though there are other failure domains", c.Parity, disks)
 	}
