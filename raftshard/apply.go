@@ -28,6 +28,7 @@ type Machine struct {
 	due    eggs.Time // no session is due before
 	steps  stepMemory
 	begun  begun
+	gap    edgeGap
 
 	version    atomic.Uint32            // the latest of the entries that made the state
 	unreported atomic.Uint64            // as state.unreported, for other goroutines
@@ -37,6 +38,8 @@ type Machine struct {
 	leased     atomic.Bool              // directories were leased in this group
 	behind     atomic.Pointer[[]uint64] // holders that may write behind
 	registered chan struct{}            // signalled when a registration is created
+
+	placesChanged atomic.Int64 // no disk's place was recorded after this time of the group
 }
 
 // begun has the highest sequence of each session, as far as this machine has seen it. A request above it has no
@@ -84,11 +87,12 @@ func NewMachine(shard eggs.ShardID, key *auth.Key) *Machine {
 
 // Restored resets the caches.
 func (m *Machine) Restored(r statestore.Reader) {
-	m.cached, m.due, m.steps = nil, 0, nil
+	m.cached, m.due, m.steps, m.gap = nil, 0, nil, edgeGap{}
 	st := readState(r)
 	m.unreported.Store(st.unreported)
 	m.narrow.Store(st.narrow)
 	m.time.Store(int64(st.time))
+	m.placesChanged.Store(int64(st.time))
 	m.hasBlocks.Store(st.blocks > 0)
 	version := uint32(0)
 	if v, ok := r.Get([]byte{tableVersion}); ok {
@@ -135,6 +139,7 @@ type apply struct {
 
 	state state
 	due   eggs.Time // as Machine.due
+	gap   edgeGap   // as Machine.gap
 	first eggs.Time // the entry's time
 	now   eggs.Time // the time of the verb that runs
 
@@ -185,7 +190,7 @@ func (a *apply) start() {
 	a.dirs.reset(tableDirectory)
 	a.files.reset(tableFile)
 	a.transient.reset(tableTransient)
-	a.due = a.m.due
+	a.due, a.gap = a.m.due, a.m.gap
 	if a.m.cached == nil {
 		v, ok := a.tx.Get([]byte{tableState})
 		if ok {
@@ -200,6 +205,9 @@ func (a *apply) start() {
 	}
 	if v := a.version(); v > a.m.version.Load() {
 		a.tx.Set([]byte{tableVersion}, binary.BigEndian.AppendUint32(nil, v))
+		if v >= shapeVersion && a.m.version.Load() < shapeVersion && a.state.blocks > 0 {
+			a.tx.Delete([]byte{tableAssessed}) // its spans have no shapes yet
+		}
 	}
 	a.first = max(eggs.Time(a.entry.Clock), a.state.time+1)
 	a.state.time = a.first - 1
@@ -234,7 +242,7 @@ func (a *apply) finish() {
 	a.tx.Set([]byte{tableState}, a.state.encode())
 	a.noteLeases()
 	cached := a.state
-	a.m.cached, a.m.due = &cached, a.due
+	a.m.cached, a.m.due, a.m.gap = &cached, a.due, a.gap
 	a.m.version.Store(a.version())
 	a.m.steps.forget(a.purged)
 	a.m.unreported.Store(a.state.unreported)

@@ -1,7 +1,6 @@
 package raftshard
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"eggsfs/eggs"
@@ -22,7 +21,9 @@ func (a *apply) countsSafety() bool { return a.version() >= safety.Version }
 func (a *apply) storeSpan(id eggs.InodeID, offset uint64, s *span) {
 	if a.countsSafety() {
 		s.SpanRecord.Damaged = slices.DeleteFunc(s.SpanRecord.Damaged, func(b uint64) bool { return !s.has(b) })
-		a.setRisks(id, s, s.risks(a.nodeOf))
+		risks, shape := a.classify(s)
+		a.setRisks(id, s, risks)
+		setShape(a.tx, id, offset, s, shape)
 	}
 	a.tx.Set(key2(tableSpan, id, offset), s.encode())
 }
@@ -64,34 +65,48 @@ func (s *span) risks(nodeOf func(disk uint64) eggs.NodeID) safety.Risks {
 
 // recordedNode returns a disk's node as the shard has recorded it.
 func recordedNode(r statestore.Reader, disk uint64) (node eggs.NodeID, ok bool) {
-	v, ok := r.Get(key1(tableDiskNode, disk))
-	if len(v) != 8 {
-		return 0, ok
-	}
-	return eggs.NodeID(u64(v)), true
+	p, ok := recordedPlace(r, disk)
+	return p.Node, ok
 }
 
-// nodeOf returns a disk's node. An unknown disk is recorded without one, so that a leader that knows it notices.
-func (a *apply) nodeOf(disk uint64) eggs.NodeID {
-	node, ok := recordedNode(a.tx, disk)
-	if !ok {
-		a.tx.Set(key1(tableDiskNode, disk), nil)
+// classify returns a span's risks and shape. An unknown disk is recorded without a node, so that a leader that knows it
+// notices.
+func (a *apply) classify(s *span) (safety.Risks, safety.Shape) {
+	places := make([]safety.Place, 0, 2*eggs.MaxParity)
+	risks := s.risks(func(disk uint64) eggs.NodeID { // called once for each block
+		p, ok := recordedPlace(a.tx, disk)
+		if !ok {
+			a.tx.Set(key1(tableDiskNode, disk), nil)
+			a.m.placesChanged.Store(int64(a.first))
+		}
+		places = append(places, p)
+		return p.Node
+	})
+	if a.version() < shapeVersion {
+		return risks, 0
 	}
-	return node
+	return risks, s.shape(places)
 }
 
-// recordNodes stores the nodes that the leader put into the entry. If a disk with blocks has a new one, all spans are
-// to be classified again.
+// recordNodes stores the nodes and failure domains that the leader put into the entry. If a disk with blocks has a new
+// one, all spans are to be classified again.
 func (a *apply) recordNodes() {
 	if !a.countsSafety() {
 		return
 	}
 	for i, disk := range a.entry.Disks[:min(len(a.entry.Disks), len(a.entry.Nodes))] {
-		node := a.entry.Nodes[i]
-		if was, _ := recordedNode(a.tx, disk); node == 0 || uint64(was) == node {
+		was, _ := recordedPlace(a.tx, disk)
+		is := safety.Place{Node: eggs.NodeID(a.entry.Nodes[i])}
+		if a.entry.Version < shapeVersion {
+			is.Domain = was.Domain
+		} else if i < len(a.entry.Domains) {
+			is.Domain = a.entry.Domains[i]
+		}
+		if is.Node == 0 || is == was {
 			continue
 		}
-		a.tx.Set(key1(tableDiskNode, disk), binary.BigEndian.AppendUint64(nil, node))
+		a.tx.Set(key1(tableDiskNode, disk), encodePlace(is))
+		a.m.placesChanged.Store(int64(a.first))
 		if hasKeys(a.tx, tableDisk, eggs.InodeID(disk)) {
 			a.tx.Delete([]byte{tableAssessed})
 		}
@@ -129,7 +144,11 @@ func (a *apply) assessSpans(v *wire.AssessSpans) (*wire.Result, error) {
 	}
 	for _, k := range keys {
 		id, offset := eggs.InodeID(u64(k[1:])), u64(k[9:])
-		if s, ok := spanRecord(a.tx, id, offset); ok && uint32(s.risks(a.nodeOf)) != s.SpanRecord.Risks {
+		s, ok := spanRecord(a.tx, id, offset)
+		if !ok {
+			continue
+		}
+		if risks, shape := a.classify(s); uint32(risks) != s.SpanRecord.Risks || uint32(shape) != s.SpanRecord.Shape {
 			a.storeSpan(id, offset, s)
 		}
 	}

@@ -27,6 +27,7 @@ func Check(r statestore.Reader, shard eggs.ShardID) []*wire.Fault {
 	if v, ok := r.Get([]byte{tableState}); ok {
 		c.state.decode(v)
 	}
+	c.shapes = newShapeChecker(c)
 	c.directories()
 	c.edges()
 	c.snapshots()
@@ -40,6 +41,7 @@ func Check(r statestore.Reader, shard eggs.ShardID) []*wire.Fault {
 	c.narrowIndex()
 	c.safetyIndex()
 	c.orderIndex()
+	c.shapes.finish()
 	c.sessionRecords()
 	c.registrations()
 	c.counts()
@@ -76,6 +78,7 @@ type checker struct {
 	shard  eggs.ShardID
 	state  state
 	faults []*wire.Fault
+	shapes *shapeChecker
 
 	dirs        map[eggs.InodeID]*checkedDir
 	files       map[eggs.InodeID]*checkedFile

@@ -20,7 +20,8 @@ func (c *checker) spanRisks(k []byte, f *checkedFile, s *span) {
 	if slices.ContainsFunc(s.SpanRecord.Damaged, func(b uint64) bool { return !s.has(b) }) {
 		c.fault(safetyInvariant, "file %v at %d: a block that it does not have is marked as damaged", id, offset)
 	}
-	if c.unassessed != nil && bytes.Compare(k, c.unassessed) >= 0 {
+	assessed := c.unassessed == nil || bytes.Compare(k, c.unassessed) < 0
+	if c.shapes.span(id, offset, s, assessed); !assessed {
 		return
 	}
 	if want := s.risks(c.nodeOf); stored != want {

@@ -230,6 +230,12 @@ func TestCheckSees(t *testing.T) {
 		{"a directory to be reported that is not indexed", 46, func(c *checkedShard) {
 			change(c.stored, root, func(d *DirectoryRecord) { d.Changed, d.Owner = 1, uint64(foreign) })
 		}},
+		{"a key in the index by shape without a span", safetyInvariant, func(c *checkedShard) {
+			c.stored[string(shapeKey(1, 1, 0))] = nil
+		}},
+		{"a span with a shape that is not indexed", safetyInvariant, func(c *checkedShard) {
+			change(c.stored, key2(tableSpan, c.large, uint64(0)), func(s *SpanRecord) { s.Shape++ })
+		}},
 		{"an uncertified block that is not indexed", 45, func(c *checkedShard) {
 			delete(c.stored, string(c.first(tableUncertified)))
 		}},

@@ -41,7 +41,9 @@ func (a *apply) archive(p *dirEntry, e *EdgeRecord, owned bool) {
 }
 
 func (a *apply) putSnapshot(p *dirEntry, t eggs.Time, s *SnapshotRecord) {
-	a.tx.Set(snapshotKey(p.dir, p.hash, p.name, t), encode(s))
+	key := snapshotKey(p.dir, p.hash, p.name, t)
+	a.tx.Set(key, encode(s))
+	a.gap.added(key)
 	p.rec.Snapshots++
 	p.rec.Left = 0
 	a.state.snapshots++

@@ -36,12 +36,16 @@ import (
 //	'o' dir name                nothing: an entry by name, which ends with a slash if it leads to a directory. Only of
 //	                            names with hashes up to DirectoryRecord.ordered
 //	'u' dir                     nothing: its usage is not yet reported to its parent
-//	'D' disk                    its node, or nothing if that is not known. This and the next four since version 7
+//	'D' disk                    its node, or nothing if that is not known. This and the next four since version 7.
+//	                            Since version 10 the digest of the node's failure domain follows, unless that is 0
 //	'A'                         nothing: all spans are classified; or file offset of the next one to classify. Without
 //	                            the key that is the first span
 //	'k' file                    RiskRecord, if one of its spans has a risk
 //	'T' risks(1)                files bytes: the total of linked files with exactly these safety.Risks
 //	'i' class(1) file           nothing: a linked file is in this class of ListUnsafe
+//	'y' shape(4) file offset    nothing: the span has this safety.Shape, which is not 0. This and the next since
+//	                            version 10
+//	'Y' shape(4)                the number of such spans
 //	'R' dir client              RegistrationRecord. This and the next five since version 8
 //	'C' client dir              nothing: the client's registrations
 //	'G' dir                     the client that has the delegation
@@ -85,6 +89,8 @@ const (
 	tableRisks       = 'k'
 	tableRiskTotal   = 'T'
 	tableUnsafe      = 'i'
+	tableShape       = 'y'
+	tableShapeTotal  = 'Y'
 
 	tableRegistration   = 'R'
 	tableRegisteredBy   = 'C'

@@ -37,13 +37,16 @@ func (p *preparation) describeNodes(disks []uint64) {
 // describeDisks adds the nodes of all disks to the entry.
 func (p *preparation) describeDisks() {
 	t := p.topology()
-	p.entry.Disks, p.entry.Nodes = nil, nil
+	p.entry.Disks, p.entry.Nodes, p.entry.Domains = nil, nil, nil
 	for _, disk := range slices.Sorted(maps.Keys(t.Nodes)) {
 		p.addNode(t, disk)
 	}
 }
 
 func (p *preparation) addNode(t safety.Topology, disk eggs.DiskID) {
-	p.entry.Disks = append(p.entry.Disks, uint64(disk))
-	p.entry.Nodes = append(p.entry.Nodes, uint64(t.Nodes[disk]))
+	e, place := p.entry, t.Place(disk)
+	if place.Domain != 0 && e.Version >= shapeVersion {
+		e.Domains = append(append(e.Domains, make([]uint64, len(e.Disks)-len(e.Domains))...), place.Domain)
+	}
+	e.Disks, e.Nodes = append(e.Disks, uint64(disk)), append(e.Nodes, uint64(place.Node))
 }

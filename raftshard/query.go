@@ -163,6 +163,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.countSafety(x.CountSafety)
 	case *wire.ShardQuery_ListUnsafe:
 		return a.listUnsafe(x.ListUnsafe)
+	case *wire.ShardQuery_ListColocated:
+		return a.listColocated(x.ListColocated)
 	case *wire.ShardQuery_TestLock:
 		return a.testLock(x.TestLock)
 	case *wire.ShardQuery_ListRegistrations:

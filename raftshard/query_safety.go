@@ -52,10 +52,10 @@ func (a *query) countSafety(v *wire.CountSafety) error {
 // limit to the second.
 func (a *query) safetyPage(v *wire.CountSafety) *wire.SafetyPage {
 	page, topology := &wire.SafetyPage{Safety: &wire.Safety{}}, a.s.topology()
-	nodes, stale := a.diskNodes(topology)
+	nodes := map[uint64]eggs.NodeID{} // by disk, as far as they were read
 	if v.GetAfter() == 0 {
 		page.Safety.Shards, page.Safety.Reported = 1, a.s.Reported()
-		page.Assess = readState(a.r).blocks > 0 && (stale || unassessed(a.r) != nil)
+		page.Assess = a.needsAssessment(topology)
 		if page.Assess {
 			page.Safety.Incomplete = 1
 		}
@@ -90,22 +90,6 @@ func sortedDisks(ids []uint64) (disks []eggs.DiskID) {
 	return disks
 }
 
-// diskNodes returns the recorded node of each disk, and whether the leader knows another for one of them.
-func (a *query) diskNodes(now safety.Topology) (nodes map[uint64]eggs.NodeID, stale bool) {
-	nodes = map[uint64]eggs.NodeID{}
-	a.r.Scan([]byte{tableDiskNode}, []byte{tableDiskNode + 1}, false, func(k, v []byte) bool {
-		disk := u64(k[1:])
-		if len(v) == 8 {
-			nodes[disk] = eggs.NodeID(u64(v))
-		}
-		if node := now.Nodes[eggs.DiskID(disk)]; node != 0 && node != nodes[disk] {
-			stale = true
-		}
-		return true
-	})
-	return nodes, stale
-}
-
 // affected lists the next files that have damaged blocks or blocks on the missing disks, by id.
 func (a *query) affected(v *wire.CountSafety, limit int) (ids []uint64, end bool) {
 	ids, end = a.ids(tableUnsafe, []byte{byte(wire.ListUnsafe_DAMAGED)}, v.GetAfter(), limit)
@@ -129,6 +113,14 @@ func (a *query) countFile(
 ) {
 	var classes safety.Classes
 	var inTotals safety.Risks
+	nodeOf := func(disk uint64) eggs.NodeID {
+		node, ok := nodes[disk]
+		if !ok {
+			node, _ = recordedNode(a.r, disk)
+			nodes[disk] = node
+		}
+		return node
+	}
 	prefix := key1(tableSpan, id)
 	a.r.Scan(prefix, after(prefix), false, func(_, val []byte) bool {
 		rec := &SpanRecord{}
@@ -137,8 +129,7 @@ func (a *query) countFile(
 		}
 		if s, ok := decodeSpan(rec); ok && len(s.locations) > 0 {
 			inTotals |= safety.Risks(rec.Risks)
-			described := s.describe(func(disk uint64) eggs.NodeID { return nodes[disk] }, outage)
-			classes = classes.With(described.Classes(outage.Parity))
+			classes = classes.With(s.describe(nodeOf, outage).Classes(outage.Parity))
 		}
 		return true
 	})

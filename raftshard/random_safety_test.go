@@ -11,9 +11,9 @@ import (
 	"eggsfs/wire"
 )
 
-// topology puts the disks on three nodes.
+// topology puts the disks on three nodes, two of them in one failure domain.
 func (w *randomShard) topology() safety.Topology {
-	t := safety.Topology{Nodes: map[eggs.DiskID]eggs.NodeID{}, Parity: 1}
+	t := safety.Topology{Nodes: map[eggs.DiskID]eggs.NodeID{}, Domains: map[eggs.NodeID]uint64{2: 7, 3: 7}, Parity: 1}
 	for disk := 1; disk < len(w.moved); disk++ {
 		t.Nodes[eggs.DiskID(disk)] = eggs.NodeID(1 + (disk+int(w.moved[disk]))%3)
 	}

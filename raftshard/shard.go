@@ -101,6 +101,7 @@ type Shard struct {
 	bytes    atomic.Int64
 	queries  atomic.Int64
 	bad      badBlocks
+	places   atomic.Pointer[checkedPlaces]
 
 	holders   Holders
 	leases    atomic.Pointer[leaseTable] // of the last leadership

@@ -84,6 +84,7 @@ func (a *apply) removeSpanRecord(id eggs.InodeID, offset uint64, s *span) {
 	a.countBlocks(id, blocks, false)
 	a.indexNarrow(id, offset, s, false)
 	a.setRisks(id, s, 0)
+	setShape(a.tx, id, offset, s, 0)
 }
 
 // lastSpan returns the offset of a file's last span, 0 when it has none.

@@ -115,24 +115,17 @@ func (a *apply) forget(p *dirEntry, t eggs.Time) {
 func (a *apply) dropSnapshot(p *dirEntry, t eggs.Time) {
 	a.tx.Delete(snapshotKey(p.dir, p.hash, p.name, t))
 	p.rec.Snapshots--
+	p.rec.LeftDue, p.rec.LeftBasis = 0, 0 // the edges that remain may be due now
 	a.state.snapshots--
 }
 
 // neighbour returns the snapshot edge of the name next to time t.
 func (a *apply) neighbour(p *dirEntry, t eggs.Time, earlier bool) (s *SnapshotRecord, at eggs.Time) {
-	lo := snapshotKey(p.dir, p.hash, p.name, t)
-	hi := after(snapshotPrefix(p.dir, p.hash, p.name))
 	if earlier {
-		lo, hi = snapshotPrefix(p.dir, p.hash, p.name), lo
+		return a.gap.before(a.tx, p, t)
 	}
-	a.tx.Scan(lo, hi, earlier, func(k, v []byte) bool {
-		s = &SnapshotRecord{}
-		if s.UnmarshalVT(v) != nil {
-			s = nil
-		}
-		_, _, _, at = splitSnapshotKey(k)
-		return false
-	})
+	end := after(snapshotPrefix(p.dir, p.hash, p.name))
+	s, at, _ = firstEdge(a.tx, snapshotKey(p.dir, p.hash, p.name, t), end, false)
 	return s, at
 }
 
@@ -269,6 +262,9 @@ func (a *apply) leaveDirectory(v *wire.LeaveDirectory) (*wire.Result, error) {
 	id, d, err := a.dir(v.Dir)
 	if err == nil && dirDue(id, d) && d.Ctime == v.Ctime && v.Until > 0 {
 		d.Left = v.Until
+		if a.version() >= wire.LargeClusterVersion {
+			d.LeftDue, d.LeftBasis = v.Due, v.Basis
+		}
 		a.dirs.touch(a.tx, id)
 	}
 	if eggs.KindOf(err) == eggs.NotExist {

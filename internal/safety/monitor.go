@@ -17,6 +17,11 @@ const (
 	quickSpans     = 16              // spans of each shard that Report examines: all 256 take about 50 ms
 	pageSpans      = 2000            // spans that the background pass examines at a time: about 20 ms
 	throttleFactor = 4               // after a page it sleeps so many times as long, so it takes a fifth of a core
+
+	// A node that restarts has blocks of a large part of all files. So for restartGrace the files that only its absence
+	// affects are counted up to restartFiles, and beyond that the counts stay incomplete.
+	restartGrace = 5 * time.Minute
+	restartFiles = 10_000
 )
 
 // Shards are the shards that one node leads.
@@ -37,12 +42,22 @@ type Monitor struct {
 
 	mu     sync.Mutex
 	counts [eggs.Shards]*shardCount // of shards that are too large to count on request
+
+	outage outage // only Pass uses it
+}
+
+// outage is a period with the same missing disks.
+type outage struct {
+	topology Topology
+	began    time.Time
+	large    bool // a pass has exceeded restartFiles
 }
 
 // shardCount is the result of a background pass.
 type shardCount struct {
 	safety   *wire.Safety
 	topology Topology
+	keep     time.Time // until when it is not repeated
 }
 
 // NewMonitor returns a monitor. Run starts its background work.
@@ -79,11 +94,16 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// Pass has each shard classify the spans that need it, and counts those that Report can't count at once.
+// Pass has each shard classify the spans that need it, and counts those that Report can't count at once. Only one
+// goroutine may call it.
 func (m *Monitor) Pass(ctx context.Context) {
+	budget := restartFiles
 	for i := 0; i < eggs.Shards && ctx.Err() == nil; i++ {
 		id := eggs.ShardID(i)
 		topology := m.shards.Topology()
+		if !topology.sameMissing(m.outage.topology) {
+			m.outage = outage{topology: topology, began: time.Now()}
+		}
 		q := topology.Query(quickSpans)
 		page := m.shards.CountSafety(id, q)
 		for page.GetAssess() {
@@ -98,7 +118,7 @@ func (m *Monitor) Pass(ctx context.Context) {
 		}
 		var count *shardCount
 		if page != nil && !page.End {
-			count = m.countAll(ctx, id, topology)
+			count = m.recount(ctx, id, topology, &budget)
 		}
 		m.mu.Lock()
 		m.counts[id] = count
@@ -106,21 +126,60 @@ func (m *Monitor) Pass(ctx context.Context) {
 	}
 }
 
-// countAll sums all pages of a shard. It returns nil if the leadership or the missing disks change meanwhile.
-func (m *Monitor) countAll(ctx context.Context, id eggs.ShardID, topology Topology) *shardCount {
-	sum := &wire.Safety{}
-	for q := topology.Query(pageSpans); ; {
+// recount returns the count of a shard that is too large for Report, nil if it has none. budget is what the pass has
+// left of restartFiles.
+func (m *Monitor) recount(ctx context.Context, id eggs.ShardID, topology Topology, budget *int) *shardCount {
+	// With damaged or retired blocks, files may be unreadable that the totals don't show to be at risk.
+	rest := m.shards.CountSafety(id, Topology{Gone: topology.Gone}.Query(quickSpans))
+	if !rest.GetEnd() || affected(rest.Safety) > 0 {
+		return m.countAll(ctx, id, topology, nil)
+	}
+	m.mu.Lock()
+	last := m.counts[id]
+	m.mu.Unlock()
+	if last != nil && !last.topology.sameMissing(topology) {
+		last = nil
+	}
+	restarting := topology.oneNodeDown() && time.Since(m.outage.began) < restartGrace
+	switch {
+	case restarting && m.outage.large, last != nil && time.Now().Before(last.keep):
+		return last
+	case restarting:
+		return m.countAll(ctx, id, topology, budget)
+	}
+	return m.countAll(ctx, id, topology, nil)
+}
+
+// affected returns the number of files that lack a block.
+func affected(s *wire.Safety) int {
+	return int(s.GetLost().GetFiles() + s.GetUnavailable().GetFiles() + s.GetDegraded().GetFiles())
+}
+
+// countAll sums all pages of a shard. It returns nil if the leadership or the missing disks change meanwhile, or if it
+// exceeds a budget of files.
+func (m *Monitor) countAll(ctx context.Context, id eggs.ShardID, topology Topology, budget *int) *shardCount {
+	sum, keep := &wire.Safety{}, time.Duration(0)
+	for q := topology.Query(pageSpans); ; keep += monitorEvery {
+		if budget != nil && *budget <= 0 {
+			m.outage.large = true
+			return nil
+		}
 		began := time.Now()
 		page := m.shards.CountSafety(id, q)
 		if page == nil {
 			return nil
 		}
 		Add(sum, page.Safety)
+		if budget != nil && page.End {
+			*budget -= affected(page.Safety)
+		} else if budget != nil {
+			*budget -= pageSpans
+		}
 		if !throttle(ctx, began) || !m.shards.Topology().sameMissing(topology) {
 			return nil
 		}
 		if page.End {
-			return &shardCount{safety: sum, topology: topology}
+			return &shardCount{safety: sum, topology: topology, keep: time.Now().Add(keep)}
 		}
 		q.After = page.Next
 	}

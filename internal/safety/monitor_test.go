@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -15,6 +17,8 @@ type oneShard struct {
 	n          uint64
 	unassessed int // steps
 	topology   Topology
+	damaged    bool // file 1
+	examined   uint64
 }
 
 func (s *oneShard) Topology() Topology { return s.topology }
@@ -36,6 +40,9 @@ func (s *oneShard) CountSafety(id eggs.ShardID, q *wire.CountSafety) *wire.Safet
 		page.Next = min(q.After+uint64(q.Limit), s.n)
 		page.End = page.Next == s.n
 		Count(page.Safety, Degraded, page.Next-q.After, page.Next-q.After)
+		s.examined += page.Next - q.After
+	} else if s.damaged {
+		Count(page.Safety, Degraded, 1, 1)
 	}
 	return page
 }
@@ -61,6 +68,51 @@ func TestMonitor(t *testing.T) {
 	expect("another disk is down", quickSpans, 1)
 	s.topology.Down = nil
 	expect("all are back", 0, 0)
+}
+
+// TestRestartIsNotCounted: while one node was down, the monitor read all files with a block on it again and again. Now
+// a restart costs a bounded count, and anything that may make files unreadable is counted at once.
+func TestRestartIsNotCounted(t *testing.T) {
+	for name, then := range map[string]func(*oneShard){
+		"the node stays down":    func(*oneShard) { time.Sleep(restartGrace) },
+		"a second node is down":  func(s *oneShard) { s.topology.Down = []eggs.DiskID{1, 2, 3} },
+		"a block is damaged too": func(s *oneShard) { s.damaged = true },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &oneShard{n: 100 * restartFiles, topology: Topology{
+				Nodes: map[eggs.DiskID]eggs.NodeID{1: 10, 2: 10, 3: 20}, Down: []eggs.DiskID{1, 2},
+			}}
+			m := NewMonitor(s, slog.New(slog.DiscardHandler))
+			for range 10 {
+				m.Pass(t.Context())
+				time.Sleep(monitorEvery)
+			}
+			if got := m.Report(); s.examined > restartFiles+11*quickSpans || got.Incomplete != 1 {
+				t.Errorf("%d files were examined: %v", s.examined, got)
+			}
+			then(s)
+			m.Pass(t.Context())
+			if got := m.Report(); got.Degraded.GetFiles() != s.n || got.Incomplete != 0 {
+				t.Errorf("%s: %v", name, got)
+			}
+		})
+	}
+}
+
+// TestShapeOf: only spans that are narrow or have two blocks in a failure domain have a shape.
+func TestShapeOf(t *testing.T) {
+	apart := []Place{{Node: 1}, {Node: 2}, {Node: 3, Domain: 7}, {}, {}}
+	if s := ShapeOf(2, 0, apart); s != 0 {
+		t.Errorf("blocks that are apart have shape %x", s)
+	}
+	fields := func(s Shape) [5]int { return [5]int{int(s.Class()), s.Want(), s.Blocks(), s.PerDomain(), s.PerNode()} }
+	if got := fields(ShapeOf(255, 32, apart)); got != [5]int{255, 32, 5, 1, 1} {
+		t.Error(got)
+	}
+	together := append(apart, Place{Node: 3, Domain: 7}, Place{Node: 4, Domain: 7})
+	if got := fields(ShapeOf(0, 0, together)); got != [5]int{0, 0, 7, 3, 2} {
+		t.Error(got)
+	}
 }
 
 func TestNewTopology(t *testing.T) {

@@ -1,6 +1,7 @@
 package safety
 
 import (
+	"hash/fnv"
 	"slices"
 
 	"eggsfs/eggs"
@@ -13,15 +14,23 @@ type Topology struct {
 	Parity uint8                       // the fewest parity blocks in the default policy, at most FullParity
 	Down   []eggs.DiskID               // disks that no node serves and that may come back, sorted
 	Gone   []eggs.DiskID               // retired disks that no node serves, sorted
+
+	Domains map[eggs.NodeID]uint64 // see Place.Domain
+	Digest  uint64                 // of the places of all disks; 0: unknown
 }
 
 // NewTopology reads the cluster's facts and one node's routes. A retired disk that a node serves can be read, so it is
 // not gone.
 func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
 	t := Topology{Nodes: make(map[eggs.DiskID]eggs.NodeID, len(facts.GetDisks()))}
+	t.Domains = make(map[eggs.NodeID]uint64, len(routes.GetNodes()))
 	alive, served := map[uint64]bool{}, map[uint64]bool{}
 	for _, n := range routes.GetNodes() {
 		alive[n.Id] = n.Alive
+		t.setDomain(eggs.NodeID(n.Id), n.Domain)
+	}
+	for _, n := range facts.GetNodes() {
+		t.setDomain(eggs.NodeID(n.Id), n.Domain)
 	}
 	for _, d := range routes.GetDisks() {
 		t.Nodes[eggs.DiskID(d.Id)] = eggs.NodeID(d.Node)
@@ -38,6 +47,9 @@ func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
 			t.Down = append(t.Down, id)
 		}
 	}
+	for disk, node := range t.Nodes {
+		t.Digest += mix(mix(mix(uint64(disk))+uint64(node)) + t.Domains[node])
+	}
 	slices.Sort(t.Down)
 	slices.Sort(t.Gone)
 	if classes := routes.GetDefaultSpans().GetClasses(); len(classes) > 0 {
@@ -47,6 +59,42 @@ func NewTopology(facts *wire.Facts, routes *wire.Routes) Topology {
 		}
 	}
 	return t
+}
+
+// setDomain notes the name of a node's failure domain, which by default is the node's id.
+func (t Topology) setDomain(node eggs.NodeID, name string) {
+	switch name {
+	case "":
+	case node.String():
+		delete(t.Domains, node)
+	default:
+		h := fnv.New64a()
+		h.Write([]byte(name))
+		t.Domains[node] = max(h.Sum64(), 1)
+	}
+}
+
+// mix spreads each bit of x over the result.
+func mix(x uint64) uint64 {
+	const odd = 0x9e3779b97f4a7c15
+	x = (x ^ x>>32) * odd
+	x = (x ^ x>>32) * odd
+	return x ^ x>>32
+}
+
+// Place returns where a disk is.
+func (t Topology) Place(disk eggs.DiskID) Place {
+	node := t.Nodes[disk]
+	return Place{Node: node, Domain: t.Domains[node]}
+}
+
+// oneNodeDown reports whether disks are down, and all are of one node.
+func (t Topology) oneNodeDown() bool {
+	if len(t.Down) == 0 {
+		return false
+	}
+	node := t.Nodes[t.Down[0]]
+	return node != 0 && !slices.ContainsFunc(t.Down, func(d eggs.DiskID) bool { return t.Nodes[d] != node })
 }
 
 // State returns the state of a block on a disk. damaged says whether its shard has marked it.
