@@ -40,6 +40,8 @@ const (
 	retryLongest    = time.Hour        // the pause doubles up to this
 	revisitEvery    = 10 * time.Minute // a directory that changes is visited this often, if nothing is due before
 	revisitAtLeast  = 24 * time.Hour   // every directory is: a move may have changed the policy that it inherits
+	perKeptEdge     = time.Millisecond // a visit reads every edge that stays, so the next one waits this long for each
+	firstPage       = 16               // edges asked for first of a directory that may not need a scan
 	maxTracked      = 100_000          // files, directories or names that a collector tracks; 50 bytes each
 	maxRounds       = 64               // of CollectAll: each frees what the one before uncovered
 )
@@ -58,7 +60,7 @@ type Collector struct {
 
 	mu       sync.Mutex
 	retired  int       // how many disks were at the last round
-	policies int64     // the number of policy changes at the last round, as wire.Facts counts them
+	policies int64     // when a policy was last set, as of the last round; 0 before the first
 	notified time.Time // when the last event was sent
 }
 
@@ -134,6 +136,9 @@ func (g *Collector) refresh(ctx context.Context) (policies bool) {
 	g.mu.Lock()
 	more := retired > g.retired
 	policies = f.GetPolicies() != g.policies
+	if g.policies == 0 && time.Duration(g.cfg.Clock()-eggs.Time(f.GetPolicies())) > revisitAtLeast+time.Hour {
+		policies = false // a restart: each directory has had its daily visit since, or is due for it
+	}
 	g.retired, g.policies = retired, f.GetPolicies()
 	g.mu.Unlock()
 	if policies { // this node's client caches policies for as long

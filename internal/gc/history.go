@@ -1,7 +1,11 @@
 package gc
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
+	"hash/fnv"
+	"math"
 	"time"
 
 	"eggsfs/eggs"
@@ -19,6 +23,7 @@ type history struct {
 	inherit eggs.SnapshotPolicy // what directories below inherit
 	removed int64               // when the directory was removed; 0: it is not removed
 	ctime   int64               // when it changed last, before this visit
+	basis   uint64              // digest of policy and ctime; 0: the policy changed during this visit
 
 	kept    int       // snapshot edges that stay
 	next    eggs.Time // when the first of them may go; 0: unknown
@@ -32,11 +37,17 @@ type history struct {
 // it.
 func (h *history) collect(ctx context.Context) error {
 	name := h.g.only.nameIn(h.dir)
-	for after := before(name); ; {
+	// The shard may have the result of the last scan. A collection of a tree needs the names of removed directories.
+	maySkip := h.early && h.g.only == nil && !h.names.descend
+	for after := before(name); ; maySkip = false {
+		limit := uint32(page)
+		if maySkip {
+			limit = firstPage
+		}
 		ans, err := h.g.c.Query(ctx, &wire.ShardQuery{
 			Shard: uint32(h.dir.Shard()),
 			Query: &wire.ShardQuery_ListSnapshots{ListSnapshots: &wire.ListSnapshots{
-				Dir: uint64(h.dir), After: after, Limit: page,
+				Dir: uint64(h.dir), After: after, Limit: limit,
 			}},
 		})
 		if eggs.KindOf(err) == eggs.NotExist {
@@ -48,6 +59,9 @@ func (h *history) collect(ctx context.Context) error {
 		got := ans.GetListSnapshots()
 		if err := h.readPolicy(ctx, got.GetDir()); err != nil {
 			return err
+		}
+		if maySkip && got.GetBasis() == h.basis && time.Duration(eggs.Time(got.Due)-h.now) > revisitEvery {
+			return h.leave(ctx, min(eggs.Time(got.Due), dailyVisit(h.dir, h.now)), eggs.Time(got.Due))
 		}
 		if err := h.edges(ctx, edgesOf(name, got.GetEdges())); err != nil {
 			return err
@@ -79,7 +93,8 @@ func (h *history) readPolicy(ctx context.Context, dir *wire.Attr) error {
 		return err
 	}
 	h.policy, h.inherit, h.removed = p.Snapshot, p.Snapshot, 0
-	if h.ctime == 0 {
+	first := h.ctime == 0
+	if first {
 		h.ctime = dir.GetCtime()
 	}
 	if dir.GetRemoved() {
@@ -91,7 +106,21 @@ func (h *history) readPolicy(ctx context.Context, dir *wire.Attr) error {
 	if h.g.only != nil {
 		h.policy, h.inherit = eggs.SnapshotPolicy{}, eggs.SnapshotPolicy{}
 	}
+	if basis := basisOf(h.policy, h.ctime); first {
+		h.basis = basis
+	} else if basis != h.basis {
+		h.basis = 0
+	}
 	return nil
+}
+
+// basisOf returns a digest of all that decides when the edges of a directory are due. It is never 0.
+func basisOf(p eggs.SnapshotPolicy, ctime int64) uint64 {
+	h := fnv.New64a()
+	for _, n := range [...]uint64{uint64(p.KeepFor), uint64(p.KeepVersions), uint64(ctime)} {
+		h.Write(binary.BigEndian.AppendUint64(nil, n))
+	}
+	return max(h.Sum64(), 1)
 }
 
 // schedule says when the directory needs its next visit: to this collector for some minutes, to the shard for longer.
@@ -99,18 +128,37 @@ func (h *history) schedule(ctx context.Context) error {
 	if h.kept == 0 {
 		return nil
 	}
-	d := time.Duration(h.next - h.now)
+	due := h.next
+	if h.counted { // a newer version changes the directory's ctime
+		due = cmp.Or(due, math.MaxInt64)
+		h.mayGoAt(h.now + eggs.Time(revisitAtLeast))
+	}
+	d, pause := time.Duration(h.next-h.now), time.Duration(0)
 	if d > 0 && !h.counted {
-		h.g.left.Wait(h.dir, min(d, revisitEvery))
+		pause = min(d, revisitEvery)
 	}
-	until := min(h.next, dailyVisit(h.dir, h.now))
-	if h.unsure || d <= revisitEvery {
-		if !h.early {
-			return nil
-		}
-		until = h.now // this overrides a later time that the shard may have
+	if cost := time.Duration(h.kept) * perKeptEdge; cost > DefaultInterval {
+		pause = max(pause, min(cost, revisitAtLeast))
 	}
-	return h.postpone(ctx, &wire.LeaveDirectory{Dir: uint64(h.dir), Until: int64(until), Ctime: h.ctime})
+	if pause > 0 {
+		h.g.left.Wait(h.dir, pause)
+	}
+	switch {
+	case !h.unsure && d > revisitEvery:
+		return h.leave(ctx, min(h.next, dailyVisit(h.dir, h.now)), due)
+	case h.early:
+		return h.leave(ctx, h.now, 0) // this overrides a later time that the shard may have
+	}
+	return nil
+}
+
+// leave postpones the directory, and has its shard remember that no edge can go before due.
+func (h *history) leave(ctx context.Context, until, due eggs.Time) error {
+	v := &wire.LeaveDirectory{Dir: uint64(h.dir), Until: int64(until), Ctime: h.ctime}
+	if due != 0 && h.basis != 0 {
+		v.Due, v.Basis = int64(due), h.basis
+	}
+	return h.postpone(ctx, v)
 }
 
 // edges collects the edges of whole names, name by name.
@@ -217,7 +265,6 @@ func (h *history) expired(edges []*wire.SnapshotEdge, newer int) bool {
 	}
 	if h.policy.Counts(newer) {
 		h.counted = true
-		h.mayGoAt(h.now + eggs.Time(revisitAtLeast))
 		return false
 	}
 	return true
