@@ -174,7 +174,7 @@ func (p *picker) pick(lowest rank) int {
 		}
 	}
 	for range maxDraws {
-		if i, _ := p.draw(lowest, p.rnd); consider(i) {
+		if i := p.draw(lowest, p.rnd); consider(i) {
 			return i
 		}
 	}

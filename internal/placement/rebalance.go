@@ -2,9 +2,11 @@ package placement
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync"
 
 	"eggsfs/eggs"
 )
@@ -115,7 +117,7 @@ func (r *Rebalancing) plan(zone []int, previous *Rebalancing) {
 func (r *Rebalancing) Sources() []Source { return r.sources }
 
 // Destination draws the disk to which the block of a span on s.Disks[at] should move. It returns false if that disk is
-// no source, or if no move would make the fill more even and leave the span spread as well as it is.
+// no source, or if it finds no move that makes the fill more even and leaves the span spread as well as it is.
 func (r *Rebalancing) Destination(s Span, at int, rnd *rand.Rand) (eggs.DiskID, bool) {
 	t := r.table
 	from, ok := t.index[s.Disks[at]]
@@ -123,25 +125,37 @@ func (r *Rebalancing) Destination(s Span, at int, rnd *rand.Rand) (eggs.DiskID, 
 		return 0, false
 	}
 	others := t.positions(slices.Concat(s.Disks[:at], s.Disks[at+1:]))
-	limit := t.rankOf(from, others)
-	if limit != (rank{1, 1}) { // the leader refuses a disk on which the span stays crowded
+	limit, size := t.rankOf(from, others), float64(s.BlockSize)
+	// The leader refuses a disk on which the span is more crowded than it must be.
+	have := sync.OnceValue(func() rank { return t.most(others).max(rank{1, 1}) })
+	best := sync.OnceValue(func() rank {
 		best, _ := t.spread(setOf(s.Class), s.BlockSize, others, nil).fill(1)
-		best = best.max(t.most(others))
-		limit = rank{min(limit.domain, best.domain), min(limit.node, best.node)}
-	}
-	candidates, size := newSpread(r.to[from], others, nil), float64(s.BlockSize)
-	for range maxDraws {
-		to, ok := candidates.draw(limit, rnd)
-		if !ok {
-			break
-		}
+		return best.max(have())
+	})
+	for to := range r.to[from].candidates(rnd) {
+		d, rank := &t.disks[to], t.rankOf(to, others)
 		// The two disks must not change places, or the block would move back.
-		d := &t.disks[to]
-		if d.Free >= uint64(s.BlockSize) && r.off[from]-size/t.disks[from].size() >= r.off[to]+size/d.size() {
+		evens := r.off[from]-size/t.disks[from].size() >= r.off[to]+size/d.size()
+		if evens && d.Free >= uint64(s.BlockSize) && rank.within(limit) && !slices.Contains(others, to) &&
+			(rank.within(have()) || rank.within(best())) {
 			return d.id(), true
 		}
 	}
 	return 0, false
+}
+
+// candidates yields some members that are drawn by weight, and then all of a small pool.
+func (p *pool) candidates(rnd *rand.Rand) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for range min(2*maxDraws, p.members) {
+			if i, _ := p.owner(rnd.Uint64N(p.total())); !yield(i) {
+				return
+			}
+		}
+		if p.members <= maxScan {
+			p.each(extent{0, len(p.table.disks)})(yield)
+		}
+	}
 }
 
 // branch is the disks of a storage class in the cluster, in a failure domain or on a node, or a single one.

@@ -64,8 +64,11 @@ type spread struct {
 	steps       int       // segments and disks that were looked at
 }
 
-// newSpread starts with blocks at some positions, and leaves out the disks at others. It sorts without.
-func newSpread(p *pool, blocks, without []int) *spread {
+// spread starts with blocks at some positions. It has the disks of a set that have room for a block, except those at
+// the positions without.
+func (t *Table) spread(of set, blockSize uint32, blocks, without []int) *spread {
+	p, full := t.pool(of, blockSize)
+	without = slices.Concat(without, full)
 	n := len(without) + 32
 	buf := make([]segment, 2*n)
 	s := &spread{pool: p, free: buf[:0:n], spare: buf[n:n], steps: len(without)}
@@ -80,12 +83,6 @@ func newSpread(p *pool, blocks, without []int) *spread {
 		s.add(i)
 	}
 	return s
-}
-
-// spread is newSpread for the disks of a set that have room for a block.
-func (t *Table) spread(of set, blockSize uint32, blocks, without []int) *spread {
-	p, full := t.pool(of, blockSize)
-	return newSpread(p, blocks, slices.Concat(without, full))
 }
 
 func (s *spread) keep(lo, hi int, r rank) {
@@ -132,32 +129,30 @@ func (s *spread) rankAt(i int) (rank, bool) {
 	return s.free[k].rank, true
 }
 
-// draw picks a disk by weight among those whose rank is within limit. It returns false if there is none.
-func (s *spread) draw(limit rank, rnd *rand.Rand) (int, bool) {
+// draw picks a disk by weight among those of a rank, of which there must be one.
+func (s *spread) draw(r rank, rnd *rand.Rand) int {
 	var total uint64
 	for _, g := range s.free {
-		if g.rank.within(limit) {
+		if g.rank == r {
 			total += s.pool.weight(g.extent)
 		}
 	}
 	s.steps += len(s.free)
-	if total == 0 {
-		return 0, false
-	}
 	x := rnd.Uint64N(total)
 	for _, g := range s.free {
-		if !g.rank.within(limit) {
+		if g.rank != r {
 			continue
 		}
-		if w := s.pool.weight(g.extent); x >= w {
-			x -= w
-			continue
+		w := s.pool.weight(g.extent)
+		if x < w {
+			x += s.pool.sums[g.lo]
+			break
 		}
-		i, probes := s.pool.owner(s.pool.sums[g.lo] + x)
-		s.steps += probes
-		return i, true
+		x -= w
 	}
-	return 0, false
+	i, probes := s.pool.owner(x)
+	s.steps += probes
+	return i
 }
 
 // next adds a block on any disk of the lowest rank, and returns that rank. Which of those disks it takes does not

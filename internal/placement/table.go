@@ -51,12 +51,9 @@ func (d *disk) fill() float64 { return 1 - float64(d.Free)/d.size() }
 // NewTable indexes a cluster map, which must not change afterwards.
 func NewTable(routes *wire.Routes) *Table {
 	t := &Table{routes: routes, index: make(map[eggs.DiskID]int, len(routes.GetDisks()))}
-	t.disks = distinctDisks(routes, t.index)
-	slices.SortStableFunc(t.disks, func(a, b disk) int {
-		return cmp.Or(cmp.Compare(domainOf(a), domainOf(b)), cmp.Compare(a.Node, b.Node))
-	})
-	for domain := range runs(t.disks, extent{0, len(t.disks)}, domainOf) {
-		for node := range runs(t.disks, domain, func(d disk) uint64 { return d.Node }) {
+	t.disks = sortedDisks(distinctDisks(routes, t.index))
+	for domain := range runs(t.disks, extent{0, len(t.disks)}, func(d disk) string { return d.Domain }) {
+		for node := range runs(t.disks, domain, locationOf) {
 			for i := node.lo; i < node.hi; i++ {
 				t.disks[i].domain, t.disks[i].node = domain, node
 			}
@@ -104,9 +101,24 @@ func distinctDisks(routes *wire.Routes, seen map[eggs.DiskID]int) []disk {
 	return disks
 }
 
-// domainOf returns a disk's failure domain.
-func domainOf(d disk) string {
-	return d.Domain
+type location struct {
+	domain string
+	node   uint64
+}
+
+func locationOf(d disk) location { return location{d.Domain, d.Node} }
+
+// sortedDisks orders disks by failure domain and node. A map lists those of a node together, so it sorts the runs.
+func sortedDisks(disks []disk) []disk {
+	nodes := slices.SortedStableFunc(runs(disks, extent{0, len(disks)}, locationOf), func(x, y extent) int {
+		a, b := &disks[x.lo], &disks[y.lo]
+		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Node, b.Node))
+	})
+	out := make([]disk, 0, len(disks))
+	for _, e := range nodes {
+		out = append(out, disks[e.lo:e.hi]...)
+	}
+	return out
 }
 
 // runs yields the parts of an extent whose disks have equal keys.
