@@ -50,10 +50,11 @@ var Rules = []Rule{
 	{"wire", []string{"eggs"}, "what crosses a socket or enters a log"},
 	{"internal/erasure", []string{"eggs"}, "arithmetic only"},
 	{"internal/raftlog", []string{"eggs"}, "entries, terms and votes on disk; it knows no state"},
+	{"internal/logarchive", []string{"eggs"}, "truncated entries on disk; it does not know who needs them"},
 	{"internal/statestore", []string{"eggs"}, "state machines on disk; it knows no log file"},
 	{
 		"internal/raftgroup",
-		[]string{"eggs", "wire", "internal/raftlog", "internal/statestore"},
+		[]string{"eggs", "wire", "internal/raftlog", "internal/logarchive", "internal/statestore"},
 		"a group does not know what it replicates",
 	},
 	{"internal/safety", []string{"eggs", "wire", "internal/backoff"}, "definitions and counts; it repairs nothing"},

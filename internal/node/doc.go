@@ -15,6 +15,7 @@
 //	cluster.key    the cluster's key, made by the first node
 //	raft.log       the shared Raft log of all groups
 //	raft.log.journal/  what was committed to it and is not in it yet
+//	raft.log.archive/  what was truncated from it while a replica lacks it
 //	state/         the Pebble store of all groups
 //	blocks/00 …    simulated disks, unless --disk names real ones
 //

@@ -8,6 +8,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
+	"eggsfs/wire"
 )
 
 // Config says which node this is, and how it reaches the others. Its functions must be safe for concurrent
@@ -40,11 +41,32 @@ type Config struct {
 	MustExist bool
 
 	Truncate TruncateLimits // when the log is truncated; zero fields take the defaults
+	Reserve  int64          // bytes of Dir's file system that archived log entries must leave free
+
+	// Version returns the cluster's protocol version. nil: one before wire.LargeClusterVersion.
+	Version func() uint32
 
 	// For tests of this package.
 	state       statestore.Options // its fields for tests
 	noSync      bool               // of the log
 	stallRounds int                // replaces the constant
+	largeState  int64              // replaces the constant
+	freeSpace   func() int64       // replaces the function
+}
+
+// fillStorage sets the defaults of what truncation and snapshots use.
+func (c *Config) fillStorage() {
+	if c.largeState == 0 {
+		c.largeState = largeState
+	}
+	if dir := c.Dir; c.freeSpace == nil {
+		c.freeSpace = func() int64 { return freeSpace(dir) }
+	}
+}
+
+// largeCluster reports whether the cluster has the version with the log archive and large snapshots.
+func (h *Host) largeCluster() bool {
+	return h.cfg.Version != nil && h.cfg.Version() >= wire.LargeClusterVersion
 }
 
 // Timers are the intervals and timeouts of a node. Raft's own are long on purpose: they decide what an idle
@@ -141,7 +163,8 @@ const (
 	retryTime     = 250 * time.Millisecond // between two tries at a replica that is not open yet
 	reconnect     = time.Minute            // a stalled replication waits this long for its peer
 	stallTime     = 10 * time.Second       // a snapshot that moves no byte for so long is given up
-	installTime   = 5 * time.Minute        // loading a received snapshot into the state
+	largeStall    = time.Minute            // the same for a large one, which costs more to send again
+	installTime   = 5 * time.Minute        // loading a small snapshot, or ingesting a large one
 	redialMin     = 25 * time.Millisecond
 	redialMax     = time.Second
 	enqueueTime   = 5 * time.Second // a proposal that raft's loop does not take

@@ -36,6 +36,9 @@
 // itself sends what the leader has written; see leaderLog. What is committed is on the disks of a majority.
 // Followers of a shard learn what is committed, and apply it, in batches; see lazyCommit.
 //
+// A member that was away gets the entries that it missed, from the archive if the log was truncated; see archiver. One
+// that lacks too much gets the state as a snapshot; see sendSnapshot.
+//
 // # Failover
 //
 // Raft's own timers are long (Timers.Raft), and only a safety net: an idle group costs as much as its members talk.
@@ -96,4 +99,6 @@
 //	          u8 version, sized configuration; then size bytes; the answer as of a vote
 //	12 done   the answer to the request with that id
 //	13 failed its failure, as text
+//	14 large snapshot
+//	          as a snapshot, with size 0; then the stream up to its own end. Since version 10
 package raftgroup

@@ -26,6 +26,8 @@ const (
 	frameSnapshot   byte = 11 // on a connection of its own; the snapshot's bytes follow
 	frameDone       byte = 12 // the answer to the request with this id
 	frameFailed     byte = 13 // its failure, as text
+
+	frameLargeSnapshot byte = 14 // as frameSnapshot, without a size. Since version 10
 )
 
 // frameSums is the polynomial of a frame's checksum.

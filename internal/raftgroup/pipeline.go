@@ -7,6 +7,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// maxPipelineLag is how many entries a member may lack when its pipeline starts. Over a pipeline raft sends one append
+// for each new batch of entries, so a backlog would stay for as long as the group is idle. Without one it sends all.
+const maxPipelineLag = 4 * maxAppend
+
 // AppendEntriesPipeline starts replication with many appends in flight.
 func (t *transport) AppendEntriesPipeline(
 	id raft.ServerID, _ raft.ServerAddress,
@@ -14,6 +18,9 @@ func (t *transport) AppendEntriesPipeline(
 	p, err := t.peer(id)
 	if err != nil {
 		return nil, err
+	}
+	if t.group.leadership.Load() != nil && t.group.Lag(p.id) > maxPipelineLag {
+		return nil, raft.ErrPipelineReplicationNotSupported
 	}
 	l := &pipeline{
 		t: t, p: p, sent: make(chan raft.AppendFuture, maxPipelined), closed: make(chan struct{}),

@@ -13,6 +13,7 @@ type snapshotReceiver struct {
 	term    uint64 // in which this node leads
 	index   uint64 // of the oldest entry that it needs
 	sending bool
+	large   bool
 	until   int64 // Host.now when it is given up, if it stores nothing new before
 }
 
@@ -32,6 +33,22 @@ func (g *Group) keepLogFor(n eggs.NodeID, term, index uint64) (sent func(ok bool
 	}
 }
 
+// markLarge notes that the snapshot that is being sent to a member is a large one.
+func (g *Group) markLarge(n eggs.NodeID) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, k := range g.receivers {
+		k.large = k.large || k.node == n
+	}
+}
+
+// sendsLargeSnapshot reports whether a large snapshot is in transit. Another leader would have to send it again.
+func (g *Group) sendsLargeSnapshot() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return slices.ContainsFunc(g.receivers, func(k *snapshotReceiver) bool { return k.sending && k.large })
+}
+
 // noteReceiver records how far a member has stored the log. One that has nearly all of it needs nothing kept.
 // The caller holds mu.
 func (g *Group) noteReceiver(n eggs.NodeID, term, match uint64) {
@@ -49,12 +66,12 @@ func (g *Group) noteReceiver(n eggs.NodeID, term, match uint64) {
 // neededFrom returns the oldest entry that the receivers need, or 0. It forgets receivers that are away, and
 // those whose entries are gone.
 func (g *Group) neededFrom(now int64) (oldest uint64) {
+	first := g.replica.oldestEntry()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.receivers) == 0 {
 		return 0
 	}
-	first, _ := g.replica.log.FirstIndex()
 	l := g.leadership.Load()
 	g.receivers = slices.DeleteFunc(g.receivers, func(k *snapshotReceiver) bool {
 		return l == nil || k.term != l.term || k.index+1 < first || !k.sending && now > k.until

@@ -2,6 +2,7 @@ package raftgroup
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,37 @@ import (
 
 // A snapshot travels on a connection of its own, so that it delays nothing:
 // greetings, one frame that describes it, exactly so many bytes, one answer.
+//
+// A large one has no size, since finding it would take a pass over all keys. Its receiver writes tables before raft
+// hears of it: raft answers no heartbeat and no vote while it reads a snapshot. So nothing limits the total time.
 
-const snapshotBuffer = 256 << 10 // bytes moved before the stall clock starts again
+const (
+	snapshotBuffer = 256 << 10 // bytes moved before the stall clock starts again
 
-// sendSnapshot streams data, which must give exactly a.Size bytes.
+	// largeState is the size on disk from which a state is sent as a large snapshot. Smaller ones share the receiver's
+	// flushes, whereas each ingestion costs fsyncs and a table of its own.
+	largeState = 4 << 20
+)
+
+// snapshotStall returns how long a snapshot of this kind of frame may move no byte.
+func snapshotStall(kind byte) time.Duration {
+	if kind == frameLargeSnapshot {
+		return largeStall
+	}
+	return stallTime
+}
+
+// snapshotKind returns the kind of frame with which a group's state is sent.
+func (h *Host) snapshotKind(g *Group) byte {
+	if h.largeCluster() {
+		if size, err := h.store.state.GroupBytes(g.id); err == nil && size >= h.cfg.largeState {
+			return frameLargeSnapshot
+		}
+	}
+	return frameSnapshot
+}
+
+// sendSnapshot streams data, which must give exactly a.Size bytes unless it is a large state.
 func (h *Host) sendSnapshot(
 	g *Group, p *peer,
 	a *raft.InstallSnapshotRequest, x *raft.InstallSnapshotResponse, data io.Reader,
@@ -30,12 +58,17 @@ func (h *Host) sendSnapshot(
 	case <-g.done:
 		return errNoReplica
 	}
+	kind := frameSnapshot
 	if s, ok := data.(*statestore.DeferredSnapshot); ok {
-		if err := beginSnapshot(s, a); err != nil {
+		kind = h.snapshotKind(g)
+		if err := beginSnapshot(s, a, kind); err != nil {
 			return err
 		}
 		sent := g.keepLogFor(p.id, a.Term, a.LastLogIndex)
 		defer func() { sent(err == nil && x.Success) }()
+		if kind == frameLargeSnapshot {
+			g.markLarge(p.id)
+		}
 	}
 	conn, r, _, err := h.dial(p.id, true)
 	if err != nil {
@@ -46,20 +79,26 @@ func (h *Host) sendSnapshot(
 	defer stopHost()
 	stopGroup := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
 	defer stopGroup()
+	if kind == frameSnapshot {
+		data = io.LimitReader(data, a.Size)
+	} else if l := g.leadership.Load(); l != nil && l.term == a.Term { // the receiver would refuse a deposed leader's
+		stopLeader := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
+		defer stopLeader()
+	}
 
 	_ = conn.SetDeadline(time.Now().Add(stallTime))
-	head := appendFrame(nil, frameSnapshot, g.id, 0, func(b []byte) []byte {
+	head := appendFrame(nil, kind, g.id, 0, func(b []byte) []byte {
 		return appendInstall(b, a)
 	})
 	if _, err := conn.Write(head); err != nil {
 		return err
 	}
-	n, err := io.CopyBuffer(&steadyWriter{conn}, // neither end has a short cut of its own
-		struct{ io.Reader }{io.LimitReader(data, a.Size)}, make([]byte, snapshotBuffer))
+	n, err := io.CopyBuffer(&steadyWriter{conn, snapshotStall(kind)}, // neither end has a short cut of its own
+		struct{ io.Reader }{data}, make([]byte, snapshotBuffer))
 	if err != nil {
 		return err
 	}
-	if n != a.Size {
+	if kind == frameSnapshot && n != a.Size {
 		return fmt.Errorf("snapshot of group %s ends after %d of %d bytes", g.id, n, a.Size)
 	}
 	h.counters.snapshotsOut.Add(1)
@@ -77,8 +116,12 @@ func (h *Host) sendSnapshot(
 }
 
 // beginSnapshot takes the state as of now, and says in the request that goes with it what it is of.
-func beginSnapshot(s *statestore.DeferredSnapshot, a *raft.InstallSnapshotRequest) error {
-	m, err := s.Begin()
+func beginSnapshot(s *statestore.DeferredSnapshot, a *raft.InstallSnapshotRequest, kind byte) error {
+	begin := s.Begin
+	if kind == frameLargeSnapshot {
+		begin = s.BeginUnsized
+	}
+	m, err := begin()
 	if err != nil {
 		return err
 	}
@@ -90,23 +133,27 @@ func beginSnapshot(s *statestore.DeferredSnapshot, a *raft.InstallSnapshotReques
 	return nil
 }
 
-// steadyWriter gives every write stallTime of its own.
-type steadyWriter struct{ conn net.Conn }
+// steadyWriter gives every write a time limit of its own.
+type steadyWriter struct {
+	conn  net.Conn
+	limit time.Duration
+}
 
 func (s *steadyWriter) Write(b []byte) (int, error) {
-	_ = s.conn.SetDeadline(time.Now().Add(stallTime))
+	_ = s.conn.SetDeadline(time.Now().Add(s.limit))
 	return s.conn.Write(b)
 }
 
 // steadyReader is the receiving end: what bufio holds first, then the
 // connection.
 type steadyReader struct {
-	conn net.Conn
-	r    io.Reader
+	conn  net.Conn
+	r     io.Reader
+	limit time.Duration
 }
 
 func (s *steadyReader) Read(b []byte) (int, error) {
-	_ = s.conn.SetDeadline(time.Now().Add(stallTime))
+	_ = s.conn.SetDeadline(time.Now().Add(s.limit))
 	return s.r.Read(b)
 }
 
@@ -133,7 +180,7 @@ func (h *Host) installSnapshot(
 	if err != nil {
 		return nil, err
 	}
-	if f.kind != frameSnapshot {
+	if f.kind != frameSnapshot && f.kind != frameLargeSnapshot {
 		return nil, fmt.Errorf("%w: kind %d on a snapshot's connection", errMalformed, f.kind)
 	}
 	a, err := parseInstall(f.body, &p.name)
@@ -144,21 +191,43 @@ func (h *Host) installSnapshot(
 	if g == nil || g.suspended.Load() {
 		return nil, errNoReplica
 	}
+	stall := snapshotStall(f.kind)
 	select {
 	case h.receiving <- struct{}{}:
 		defer func() { <-h.receiving }()
-	case <-time.After(stallTime / 2): // the sender's clock is running
+	case <-time.After(stall / 2): // the sender's clock is running
 		return nil, errors.New("too many snapshots arrive")
+	case <-g.done:
+		return nil, errNoReplica
 	}
 	stop := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
 	defer stop()
-	data := &steadyReader{conn, io.LimitReader(r, a.Size)}
+	if f.kind == frameSnapshot {
+		return g.deliverSnapshot(a, &steadyReader{conn, io.LimitReader(r, a.Size), stall}, stall)
+	}
+	staged, err := g.replica.state.Stage(&steadyReader{conn, r, stall})
+	if err != nil {
+		return nil, err
+	}
+	defer staged.Discard()
+	if g.suspended.Load() {
+		return nil, errNoReplica
+	}
+	receipt := staged.Receipt()
+	a.Size = int64(len(receipt))
+	return g.deliverSnapshot(a, bytes.NewReader(receipt), stall)
+}
+
+// deliverSnapshot gives a snapshot to raft, which must take it within limit, and waits for the answer.
+func (g *Group) deliverSnapshot(
+	a *raft.InstallSnapshotRequest, data io.Reader, limit time.Duration,
+) (*raft.InstallSnapshotResponse, error) {
 	if a.LastLogIndex < g.AppliedIndex() && a.Term >= g.raft.CurrentTerm() {
 		return g.skipOlderSnapshot(a, data)
 	}
 	ch := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: a, RespChan: ch, Reader: data}
-	timer := time.NewTimer(stallTime)
+	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
 	case g.trans.consumer <- rpc:
@@ -167,7 +236,7 @@ func (h *Host) installSnapshot(
 	case <-timer.C:
 		return nil, errInboxFull
 	}
-	h.counters.snapshotsIn.Add(1)
+	g.host.counters.snapshotsIn.Add(1)
 	select {
 	case got := <-ch:
 		if got.Error != nil {

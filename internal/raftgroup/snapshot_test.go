@@ -57,7 +57,7 @@ func TestDeposedLeaderSendsNoSnapshot(t *testing.T) {
 		_, r, err := g.Open(list[0].ID)
 		require.NoError(t, err)
 		a := &raft.InstallSnapshotRequest{Term: x.term}
-		if err := beginSnapshot(r.(*statestore.DeferredSnapshot), a); err != x.want {
+		if err := beginSnapshot(r.(*statestore.DeferredSnapshot), a, frameSnapshot); err != x.want {
 			t.Errorf("term %d: %v, want %v", x.term, err, x.want)
 		} else if err == nil && (a.LastLogIndex != 300 || a.LastLogTerm != 4 || a.Size == 0) {
 			t.Errorf("%+v", a)

@@ -7,18 +7,21 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/logarchive"
 	"eggsfs/internal/raftlog"
 	"eggsfs/internal/statestore"
 )
 
 // store is what a node keeps on its disk for all groups.
 type store struct {
-	log   *raftlog.Log
-	state *statestore.Store
+	log     *raftlog.Log
+	archive *logarchive.Archive
+	state   *statestore.Store
 }
 
 // openStore opens log and state at the same time: each waits for the disk several times.
 func openStore(c *Config) (*store, error) {
+	c.fillStorage()
 	s := &store{}
 	var both errgroup.Group
 	both.Go(func() (err error) {
@@ -40,6 +43,9 @@ func openStore(c *Config) (*store, error) {
 	case err != nil:
 		return nil, errors.Join(err, serr)
 	}
+	if s.archive, err = logarchive.Open(filepath.Join(c.Dir, "raft.log.archive"), s.log.ID(), c.Logger); err != nil {
+		return nil, errors.Join(err, s.close())
+	}
 	return s, nil
 }
 
@@ -47,8 +53,9 @@ func (s *store) close() error { return errors.Join(s.state.Close(), s.log.Close(
 
 // replica is one group's part of the store.
 type replica struct {
-	log   *raftlog.Group
-	state *statestore.Group
+	log     *raftlog.Group
+	archive *logarchive.Group
+	state   *statestore.Group
 }
 
 func (s *store) replica(id eggs.GroupID, m statestore.Machine) (*replica, error) {
@@ -60,7 +67,7 @@ func (s *store) replica(id eggs.GroupID, m statestore.Machine) (*replica, error)
 	if err := state.Attach(log); err != nil {
 		return nil, err
 	}
-	return &replica{log, state}, nil
+	return &replica{log, s.archive.Group(id), state}, nil
 }
 
 // drop removes the log first: a log that begins above an empty state would be mistaken for data loss.
@@ -68,5 +75,6 @@ func (r *replica) drop() error {
 	if err := r.log.Drop(); err != nil {
 		return err
 	}
+	r.archive.Clear()
 	return r.state.Drop()
 }

@@ -2,11 +2,13 @@ package raftgroup
 
 import (
 	"io"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/raftlog"
 )
 
 // transport is one group's raft.Transport over the connections of all groups.
@@ -163,6 +165,10 @@ func (t *transport) send(
 	// or the one before them. The peer would reject that as malformed, and close the connection of all groups.
 	if n := len(a.Entries); a.PrevLogTerm > a.Term || n > 0 && a.Entries[n-1].Term > a.Term {
 		return errDeposed
+	}
+	// The log was truncated while raft read from it. Raft tries again, and finds an entry missing.
+	if slices.ContainsFunc(a.Entries, raftlog.IsPlaceholder) {
+		return raft.ErrLogNotFound
 	}
 	l := p.current()
 	if l == nil {

@@ -17,7 +17,7 @@ type TruncateLimits struct {
 
 // keptLog is how long the log may become, in bytes, for the receivers of snapshots: some minutes of many
 // small files. Beyond it, entries are removed although a receiver needs them. More lets receivers catch up
-// under more writes, and costs disk and a longer start.
+// under more writes, and costs disk and a longer start. It applies only while the archive may not take as much.
 const keptLog = 512 << 20
 
 // truncator truncates a node's log, that is the logs of all groups at once.
@@ -42,6 +42,8 @@ type truncator struct {
 	needed func() *[eggs.Groups]uint64
 	kept   int64 // keptLog, but in tests
 
+	archive func() // saves entries before they are truncated
+
 	again int64 // up to this many bytes of the log another try is useless
 }
 
@@ -54,7 +56,7 @@ func newTruncator(s *store, limits TruncateLimits, logger *slog.Logger) *truncat
 	}
 	return &truncator{
 		log: s.log, state: s.state, limits: limits, logger: logger, kept: keptLog,
-		needed: func() *[eggs.Groups]uint64 { return nil },
+		needed: func() *[eggs.Groups]uint64 { return nil }, archive: func() {},
 	}
 }
 
@@ -81,6 +83,7 @@ func (t *truncator) run() (int64, error) {
 	if err := t.state.Flush(); err != nil {
 		return 0, err
 	}
+	t.archive()
 	freed, err := t.log.Truncate(t.limits.Tail, &durable)
 	t.again = t.log.Bytes() + t.limits.Limit/4 // a useless flush each second would make many small tables
 	return freed, err
@@ -101,7 +104,14 @@ func (t *truncator) stillNeeded() *[eggs.Groups]uint64 {
 func (h *Host) truncate() {
 	defer h.wg.Done()
 	t := newTruncator(h.store, h.cfg.Truncate, h.log)
-	t.needed = h.neededLogs
+	a := &archiver{host: h}
+	t.archive = a.keep
+	t.needed = func() *[eggs.Groups]uint64 {
+		if a.budget() >= keptLog {
+			return nil
+		}
+		return h.neededLogs()
+	}
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
@@ -110,6 +120,7 @@ func (h *Host) truncate() {
 			return
 		case <-tick.C:
 		}
+		a.release()
 		freed, err := t.run()
 		if err != nil {
 			h.log.Error("the log was not truncated", "err", err)

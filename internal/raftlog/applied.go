@@ -41,6 +41,15 @@ func (g *Group) answerApplied(index uint64, l *raft.Log) bool {
 	if index != g.applied || index < 2 || len(g.pos) > 0 && g.first != index+1 {
 		return false
 	}
-	*l = raft.Log{Index: index, Term: g.appliedTerm, Type: raft.LogNoop}
+	*l = raft.Log{Index: index, Term: g.appliedTerm, Type: raft.LogNoop, Extensions: []byte(placeholder)}
 	return true
+}
+
+// placeholder is in the Extensions of that answer.
+const placeholder = "placeholder"
+
+// IsPlaceholder reports whether GetLog made an entry up, for SetApplied. Only its index and term are true, so it must
+// never be sent to another replica.
+func IsPlaceholder(l *raft.Log) bool {
+	return l.Type == raft.LogNoop && string(l.Extensions) == placeholder
 }

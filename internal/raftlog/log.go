@@ -257,6 +257,9 @@ func (l *Log) open(path string) error {
 // Group returns the log of one group.
 func (l *Log) Group(id eggs.GroupID) *Group { return &l.groups[id] }
 
+// ID returns a random number that was chosen when the log was made.
+func (l *Log) ID() uint64 { return l.journal.id }
+
 // Bytes returns about how many bytes the records that count take.
 func (l *Log) Bytes() int64 { return l.bytes.Load() }
 

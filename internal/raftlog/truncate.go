@@ -23,8 +23,7 @@ const (
 	// read, at about 200 MB/s. More makes truncations rarer.
 	DefaultLimit = 64 << 20
 
-	// DefaultTail is how many of them stay. What a follower misses while it restarts
-	// should be among them, or each of its groups costs a snapshot.
+	// DefaultTail is how many of them stay. What a follower misses until its absence is noticed should be among them.
 	DefaultTail = 24 << 20
 )
 
