@@ -33,6 +33,7 @@ import (
 //	               leases: see packages raftshard, blocklease and gc. Shards return spans with lookups and with those
 //	               of other files: see package fileread. One reply has links of several directories: see lease.OfLink
 //	10 2026-12-27  large clusters (since 0fc3af7d).
+//	               Large snapshots travel without a size, and truncated entries are archived: see package raftgroup.
 //
 // A change that raises it adds a line, and follows these rules:
 //
