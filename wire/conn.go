@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
@@ -30,6 +31,8 @@ type Conn struct {
 	peer  *Hello
 	calls map[uint64]*call // those that wait for an answer; link.mu
 	id    uint64           // of the last call; link.mu
+
+	evicted atomic.Bool // the server's goodbye says that it has not executed the unanswered calls
 }
 
 // call is one request that waits for its answer. The goroutine that removes it from Conn.calls, under link.mu, must
@@ -126,6 +129,10 @@ func (c *Conn) Err() error {
 	defer c.mu.Unlock()
 	return c.err
 }
+
+// Evicted reports whether the server has closed the connection because it was idle. Calls that failed with Kind
+// Unavailable may be repeated on a new connection at once.
+func (c *Conn) Evicted() bool { return c.evicted.Load() }
 
 // noCalls reports whether nobody waits for an answer. Streams are no calls: they say something when there is something.
 // link.mu is held.
@@ -247,7 +254,7 @@ func (c *Conn) failCalls() {
 	defer c.mu.Unlock()
 	for id, k := range c.calls {
 		delete(c.calls, id)
-		if k.start >= c.handed {
+		if k.start >= c.handed || c.evicted.Load() && k.items == nil {
 			k.err = c.notSent(0, c.err)
 		} else {
 			k.err = c.unanswered(c.err)
@@ -301,7 +308,9 @@ func (c *Conn) take(r *frameReader, h header) error {
 		c.signal(header{kind: framePong})
 		return nil
 	case frameGoodbye:
-		c.fail(goodbyeError(body))
+		why := goodbyeError(body)
+		c.evicted.Store(eggs.KindOf(why) == eggs.Busy)
+		c.fail(why)
 		return nil
 	case frameReply, frameEnd, frameFailure:
 		return c.finishCall(h, body)

@@ -45,7 +45,8 @@
 // its first byte may have been given to the socket. A call without an answer fails with Kind Indeterminate if its
 // request counts as sent. Otherwise it fails with Unavailable when the connection is lost, and with Canceled or
 // Timeout when its context ends. A server that is closing, or has too much to do, refuses a request before the
-// handler runs, with Unavailable or Busy.
+// handler runs, with Unavailable or Busy. A full server closes idle connections with a goodbye of Kind Busy. It runs no
+// handler for them afterwards, so the calls that cross this goodbye fail with Unavailable.
 //
 // # Block frames
 //

@@ -20,6 +20,8 @@ const (
 	maxBuffered = 1 << 20
 	// keepBuffer is the largest write buffer kept, in bytes.
 	keepBuffer = 256 << 10
+	// idleBuffer is the same for a connection that has had no larger write for half a ping interval.
+	idleBuffer = 4 << 10
 	// DefaultPing is how long a connection may be silent before the peer is pinged.
 	DefaultPing = 2 * time.Second
 	// lingerTime and lingerBytes bound how long the bytes of a refused peer are still read. Without that a reset could
@@ -43,6 +45,7 @@ type link struct {
 	out     []byte
 	spare   []byte // the buffer of the last write
 	busy    bool   // a goroutine is about to call write, or in it
+	large   bool   // a write since the last tick was longer than idleBuffer
 	handed  uint64
 	last    error         // set: nothing is added; close with it when out is written
 	drained chan struct{} // closed when out was taken; nil when nobody waits
@@ -95,6 +98,7 @@ const (
 func (l *link) tick() {
 	l.mu.Lock()
 	idle := l.idle != nil && l.idle()
+	l.shrink()
 	l.mu.Unlock()
 	if l.heard.Swap(false) || idle {
 		l.silent = 0
@@ -116,6 +120,17 @@ func (l *link) tick() {
 		l.timer.Reset(l.ping / 2)
 	}
 	l.mu.Unlock()
+}
+
+// shrink frees the write buffers that the connection has not needed since the last call. l.mu is held.
+func (l *link) shrink() {
+	if !l.large && cap(l.spare) > idleBuffer {
+		l.spare = nil
+	}
+	if !l.large && cap(l.out) > idleBuffer && len(l.out) == 0 {
+		l.out = nil
+	}
+	l.large = false
 }
 
 // add appends a frame. l.mu is held. The frame begins at the offset returned.
@@ -203,6 +218,7 @@ func (l *link) write() {
 	buf, end := l.out, l.last
 	l.out, l.spare = l.spare[:0], nil
 	l.handed += uint64(len(buf))
+	l.large = l.large || len(buf) > idleBuffer
 	if l.drained != nil {
 		close(l.drained)
 		l.drained = nil

@@ -16,10 +16,12 @@ import (
 // Limits of a listener. An unidentified connection costs a goroutine, a socket and a few KiB, for at most greetTime.
 const (
 	greetTime = 5 * time.Second // first byte and TLS handshake together
-	// maxUnidentified is how many connections may be unidentified. For one more the oldest is closed, so that silent
-	// ones can't keep out others.
+	// maxUnidentified is how many connections may be unidentified. Further ones wait in the kernel's backlog, as when
+	// thousands of clients connect at once. But the oldest is closed once it has had minGreetTime, so that silent ones
+	// can't keep out others.
 	maxUnidentified = 512
-	// maxWaiting is how many identified connections may wait to be accepted.
+	minGreetTime    = 500 * time.Millisecond
+	// maxWaiting is how many identified connections may wait to be accepted. Further ones stay unidentified.
 	maxWaiting = 128
 	// maxAcceptPause bounds the wait after an accept failed, as when descriptors run out.
 	maxAcceptPause = time.Second
@@ -40,10 +42,17 @@ type Listener struct {
 
 	mu           sync.Mutex
 	protocols    map[string]*protocol
-	unidentified *list.List // of net.Conn, oldest first
+	unidentified *list.List    // of newcomer, oldest first
+	identified   chan struct{} // 1 deep: unidentified has shrunk
 
 	maxUnidentified int
 	greetTime       time.Duration
+}
+
+// newcomer is an unidentified connection.
+type newcomer struct {
+	conn  net.Conn
+	since time.Time
 }
 
 // Listen opens the port. With plainBlocks, block connections may come without TLS. It fails with Kind InUse,
@@ -61,7 +70,7 @@ func Listen(
 	l := &Listener{
 		tcp: tcp, tls: cfg, plain: plainBlocks, log: newRejectLog(logger),
 		closed: make(chan struct{}), protocols: map[string]*protocol{}, unidentified: list.New(),
-		maxUnidentified: maxUnidentified, greetTime: greetTime,
+		identified: make(chan struct{}, 1), maxUnidentified: maxUnidentified, greetTime: greetTime,
 	}
 	go l.acceptLoop()
 	return l, nil
@@ -79,7 +88,7 @@ func (l *Listener) Close() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for e := l.unidentified.Front(); e != nil; e = e.Next() {
-			e.Value.(net.Conn).Close()
+			e.Value.(newcomer).conn.Close()
 		}
 		for _, p := range l.protocols {
 			p.drain()
@@ -140,8 +149,10 @@ func (p *protocol) drain() {
 	}
 }
 
-// give passes a connection to Accept, or closes it when too many wait.
+// give passes a connection to Accept, or closes it when too many wait for too long.
 func (p *protocol) give(conn net.Conn) error {
+	late := time.NewTimer(minGreetTime)
+	defer late.Stop()
 	select {
 	case <-p.closed:
 		conn.Close()
@@ -150,7 +161,7 @@ func (p *protocol) give(conn net.Conn) error {
 		conn.Close()
 		return nil
 	case p.queue <- conn:
-	default:
+	case <-late.C:
 		conn.Close()
 		return eggs.E("wire.Accept", eggs.Busy, "too many connections wait to be accepted")
 	}
@@ -171,8 +182,9 @@ func (l *Listener) acceptLoop() {
 		conn, err := l.tcp.Accept()
 		if err == nil {
 			pause = 0
+			e := l.enter(conn)
 			conn.SetDeadline(time.Now().Add(l.greetTimeout()))
-			go l.greet(conn, l.enter(conn))
+			go l.greet(conn, e)
 			continue
 		}
 		if errors.Is(err, net.ErrClosed) {
@@ -194,16 +206,27 @@ func (l *Listener) greetTimeout() time.Duration {
 	return l.greetTime
 }
 
-// enter adds an unidentified connection, and closes the oldest one when there are too many.
+// enter adds an unidentified connection. When there are too many, it waits for a place, or closes the oldest one.
 func (l *Listener) enter(conn net.Conn) *list.Element {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.unidentified.Len() >= l.maxUnidentified {
-		oldest := l.unidentified.Front()
-		oldest.Value.(net.Conn).Close()
-		l.unidentified.Remove(oldest)
+	for l.unidentified.Len() >= l.maxUnidentified {
+		e := l.unidentified.Front()
+		oldest := e.Value.(newcomer)
+		left := minGreetTime - time.Since(oldest.since)
+		if left <= 0 {
+			oldest.conn.Close()
+			l.unidentified.Remove(e)
+			continue
+		}
+		l.mu.Unlock()
+		select {
+		case <-l.identified:
+		case <-time.After(left):
+		}
+		l.mu.Lock()
 	}
-	return l.unidentified.PushBack(conn)
+	return l.unidentified.PushBack(newcomer{conn, time.Now()})
 }
 
 // leave removes a connection from the unidentified ones. Removing one twice does nothing.
@@ -211,6 +234,10 @@ func (l *Listener) leave(e *list.Element) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unidentified.Remove(e)
+	select {
+	case l.identified <- struct{}{}:
+	default:
+	}
 }
 
 // greet identifies a connection and passes it to its protocol's listener.

@@ -21,6 +21,9 @@ type Handler func(ctx context.Context, body []byte, from *Hello) (Message, error
 type StreamHandler func(ctx context.Context, body []byte, from *Hello,
 	send func(Message) error) error
 
+// DefaultMaxConns bounds the memory of connections: an idle one takes about 80 KB.
+const DefaultMaxConns = 32768
+
 // ServerConfig configures a Server. Zero values stand for the defaults.
 type ServerConfig struct {
 	Hello  func() *Hello // who this side is, asked for each connection
@@ -36,8 +39,19 @@ type ServerConfig struct {
 	Ping        time.Duration // silence before a peer is pinged; default twice DefaultPing, as clients ping earlier
 	MaxCalls    int           // handlers a connection; Busy beyond; default 4096
 	MaxInFlight int           // bytes of requests in a connection's handlers; default 64 MiB
-	MaxConns    int           // connections; refused with Busy beyond; default 4096
 	CloseWait   time.Duration // how long Close waits for handlers; default 2 s
+
+	// MaxConns limits the connections; default DefaultMaxConns. Beyond it, a client takes the place of an idle one, or
+	// is refused with Busy.
+	MaxConns int
+
+	// MaxClientCalls and MaxClientBytes limit the requests of all clients in handlers; default 16384 and 512 MiB.
+	// Beyond them each connection may have one small request, and further ones are refused with Busy.
+	MaxClientCalls, MaxClientBytes int
+
+	// Background lists the methods that keep leases and subscriptions alive. They do not count against MaxClientCalls
+	// and MaxClientBytes, since other requests may wait for them. A connection with only such streams is idle.
+	Background []Method
 }
 
 func (c *ServerConfig) setDefaults() {
@@ -51,7 +65,9 @@ func (c *ServerConfig) setDefaults() {
 	}
 	or(&c.MaxCalls, 4096)
 	or(&c.MaxInFlight, 64<<20)
-	or(&c.MaxConns, 4096)
+	or(&c.MaxConns, DefaultMaxConns)
+	or(&c.MaxClientCalls, 16384)
+	or(&c.MaxClientBytes, 512<<20)
 	if c.Ping <= 0 {
 		c.Ping = 2 * DefaultPing
 	}
@@ -71,6 +87,9 @@ type Server struct {
 	workers workers
 	mu      sync.Mutex
 	conns   map[*serverConn]struct{}
+
+	evicting                 sync.Mutex // held by makeRoom
+	clientCalls, clientBytes atomic.Int64
 }
 
 // NewServer returns a server without handlers.
@@ -102,12 +121,18 @@ type serverConn struct {
 	held   int                    // bytes of requests in handlers; link.mu
 	unary  int                    // calls that are not streams; link.mu
 	lastID uint64                 // the reader's
+
+	// For eviction; link.mu.
+	active  time.Time // of the last request, or the hello
+	owed    int       // calls whose last frame is not added yet, without background streams
+	evicted bool
 }
 
 // serverCall is one request in a handler.
 type serverCall struct {
 	cancel context.CancelFunc
 	window *window // of a stream
+	owed   bool    // it counts in serverConn.owed
 }
 
 // Serve accepts connections until the listener is closed.
@@ -163,9 +188,9 @@ func (sc *serverConn) hello(r *frameReader) error {
 	if err == nil && sc.s.closing.Load() {
 		err = eggs.E("wire.Hello", eggs.Unavailable, "this node is stopping")
 	}
-	if err == nil && sc.s.full() {
+	if err == nil && peer.Node == 0 && !sc.s.makeRoom() {
 		err = eggs.E("wire.Hello", eggs.Busy, fmt.Sprintf(
-			"this node serves %d connections already", sc.s.cfg.MaxConns))
+			"this node serves %d connections already, and none is idle", sc.s.cfg.MaxConns))
 	}
 	if isTimeout(err) {
 		err = eggs.E("wire.Hello", eggs.Timeout, "no hello within "+helloTime.String())
@@ -183,7 +208,7 @@ func (sc *serverConn) hello(r *frameReader) error {
 		sc.fail(err)
 		return err
 	}
-	sc.peer = peer
+	sc.peer, sc.active = peer, time.Now()
 	if sc.s.cfg.Guard != nil {
 		sc.guard = sc.s.cfg.Guard(sc.conn)
 		sc.ctx = WithGuard(sc.ctx, sc.guard)
@@ -193,12 +218,6 @@ func (sc *serverConn) hello(r *frameReader) error {
 		return err
 	}
 	return sc.conn.SetReadDeadline(time.Time{})
-}
-
-func (s *Server) full() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.conns) >= s.cfg.MaxConns
 }
 
 func (s *Server) register(sc *serverConn) bool {
@@ -277,7 +296,7 @@ func (sc *serverConn) request(r *frameReader, h header) error {
 	}
 	sc.lastID = h.id
 	unary, stream := sc.s.unary[h.method], sc.s.streams[h.method]
-	refusal := sc.refusal(h, unary != nil || stream != nil)
+	counted, refusal := sc.admit(h, unary != nil || stream != nil, stream != nil)
 	if refusal != nil {
 		if err := r.skip(h.size); err != nil {
 			return err
@@ -287,6 +306,12 @@ func (sc *serverConn) request(r *frameReader, h header) error {
 		return sc.answer(sc.ctx, header{kind: frameFailure, method: h.method, id: h.id},
 			ErrorOf(refusal))
 	}
+	started := false
+	defer func() {
+		if counted && !started {
+			sc.s.discharge(h)
+		}
+	}()
 	b, err := r.take(h.size)
 	if err != nil {
 		return err
@@ -310,6 +335,12 @@ func (sc *serverConn) request(r *frameReader, h header) error {
 			ErrorOf(stopping(h.method)))
 	}
 	ctx, k := sc.enter(h, limit, stream != nil)
+	if k == nil { // the goodbye answers it
+		sc.s.running.Add(-1)
+		release(b)
+		return nil
+	}
+	started = true
 	sc.s.workers.run(func() {
 		defer sc.s.running.Add(-1)
 		if stream != nil {
@@ -317,6 +348,9 @@ func (sc *serverConn) request(r *frameReader, h header) error {
 			sc.leave(h, k, nil, err, frameEnd)
 		} else {
 			m, err := unary(ctx, body, sc.peer)
+			if counted { // before the answer waits for a client that may not read
+				sc.s.discharge(h)
+			}
 			sc.leave(h, k, m, err, frameReply)
 		}
 		release(b)
@@ -331,34 +365,12 @@ func stopping(m Method) error {
 	}
 }
 
-// refusal returns why a request does not get to its handler, or nil.
-func (sc *serverConn) refusal(h header, known bool) error {
-	busy := func(text string) error {
-		return &eggs.Error{
-			Op: "wire.Serve", Name: h.method.String(), Kind: eggs.Busy,
-			Err: fmt.Errorf("%s", text),
-		}
-	}
-	if !known {
-		return eggs.E("wire.Serve", eggs.Unsupported, h.method.String()+" is unknown here")
-	}
-	sc.mu.Lock()
-	defer sc.mu.Unlock()
-	switch {
-	case len(sc.calls) >= sc.s.cfg.MaxCalls:
-		return busy(fmt.Sprintf("%d requests of this connection are in work", len(sc.calls)))
-	case sc.held > 0 && sc.held+h.size > sc.s.cfg.MaxInFlight:
-		return busy(fmt.Sprintf("%d bytes of requests of this connection are in work", sc.held))
-	}
-	return nil
-}
-
-// enter adds a call and makes its context.
+// enter adds a call and makes its context. It returns nil if the connection is evicted.
 func (sc *serverConn) enter(
 	h header, limit time.Duration, stream bool,
 ) (context.Context, *serverCall) {
 	var ctx context.Context
-	k := &serverCall{}
+	k := &serverCall{owed: !stream || !sc.s.background(h.method)}
 	if limit > 0 {
 		ctx, k.cancel = context.WithTimeout(sc.ctx, limit)
 	} else {
@@ -369,13 +381,20 @@ func (sc *serverConn) enter(
 	}
 	now := time.Now()
 	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	if sc.evicted {
+		k.cancel()
+		return nil, nil
+	}
 	sc.calls[h.id] = k
-	sc.latest[h.method] = now
+	sc.latest[h.method], sc.active = now, now
 	sc.held += h.size
 	if !stream {
 		sc.unary++
 	}
-	sc.mu.Unlock()
+	if k.owed {
+		sc.owed++
+	}
 	return ctx, k
 }
 
@@ -397,7 +416,10 @@ func (sc *serverConn) leave(h header, k *serverCall, m Message, err error, good 
 		sc.busy = true
 		defer sc.write()
 	}
-	sc.addAnswer(sc.ctx, a, m)
+	sc.addAnswer(sc.ctx, a, m) // it may release mu
+	if k.owed {
+		sc.owed--
+	}
 }
 
 // answer adds the last frame of a call. A message that can't be encoded becomes a failure.

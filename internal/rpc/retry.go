@@ -67,18 +67,22 @@ func (c *Client) CallNode(ctx context.Context, node eggs.NodeID, m wire.Method, 
 		}
 		return msg, err
 	}
-	conn, err := c.Conn(ctx, node)
-	if err != nil {
-		if eggs.KindOf(err) == eggs.WrongCluster { // the address now belongs to another node
-			err = &eggs.Error{Kind: eggs.Unavailable, Err: err}
+	for redialed := false; ; redialed = true {
+		conn, err := c.Conn(ctx, node)
+		if err != nil {
+			if eggs.KindOf(err) == eggs.WrongCluster { // the address now belongs to another node
+				err = &eggs.Error{Kind: eggs.Unavailable, Err: err}
+			}
+			return nil, err
 		}
-		return nil, err
+		resp := reply()
+		if err = conn.Call(ctx, m, req, resp); err == nil {
+			return resp, nil
+		}
+		if redialed || !conn.Evicted() || eggs.KindOf(err) != eggs.Unavailable {
+			return nil, err
+		}
 	}
-	resp := reply()
-	if err := conn.Call(ctx, m, req, resp); err != nil {
-		return nil, err
-	}
-	return resp, nil
 }
 
 // wait returns nil when the next attempt may begin, or an error when ctx is done.
