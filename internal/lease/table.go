@@ -12,9 +12,12 @@ import (
 
 // Limits of a table.
 const (
-	// MaxLeases bounds the leases of a table, one per directory and holder. A lease takes about 150 bytes, so a node
-	// that leads 100 shards needs at most 240 MB. Beyond the limit, other leases are recalled.
-	MaxLeases = 1 << 14
+	// A table has one lease per directory and holder. It may have leasesPerHolder for each holder that it knows, but
+	// at least minLeases and at most MaxLeases. Beyond that, other leases are recalled. A lease takes up to 150 bytes,
+	// so a table needs at most 2.4 MB with 512 holders, and 24 MB with 5,000.
+	leasesPerHolder = 32
+	minLeases       = 1 << 14
+	MaxLeases       = 1 << 18
 	// maxPending is how many recalls a holder may leave unacknowledged. One with more gets a new generation.
 	maxPending = 256
 	// holderExpiry is how long a silent holder is remembered. A laptop may be suspended overnight.
@@ -154,7 +157,7 @@ func (t *Table) Grant(id, dir uint64) (Grant, bool) {
 	if !slices.Contains(x.holders, h) {
 		x.holders = append(x.holders, h)
 		h.leases++
-		if t.leases++; t.leases > MaxLeases {
+		if t.leases++; t.leases > min(max(leasesPerHolder*len(t.holders), minLeases), MaxLeases) {
 			t.evict(dir, now)
 		}
 	}
@@ -216,7 +219,7 @@ func (t *Table) evict(keep uint64, now time.Time) {
 		}
 		t.recall(0, []uint64{id}, now)
 		t.drop(id, now)
-		if n++; n >= MaxLeases/64 {
+		if n++; n >= minLeases/64 {
 			return
 		}
 	}
