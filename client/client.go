@@ -19,6 +19,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/blocklease"
+	"eggsfs/internal/delta"
 	"eggsfs/internal/erasure"
 	"eggsfs/internal/fileread"
 	"eggsfs/internal/lease"
@@ -95,6 +96,7 @@ type Client struct {
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
 	shortages shortages
+	lastFacts delta.FactsCache
 	policy    policyCache
 	quotas    *quota.Caches
 	files     openFiles

@@ -107,10 +107,9 @@ func (c *Client) QueryCDC(ctx context.Context, q *wire.CdcQuery) (*wire.CdcAnswe
 	return ans, err
 }
 
-// facts returns the cluster's durable facts.
+// facts returns the cluster's durable facts, which are read-only.
 func (c *Client) facts(ctx context.Context) (*wire.Facts, error) {
-	a, err := c.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
-	return a.GetFacts(), err
+	return c.lastFacts.Fetch(ctx, c.QueryCDC)
 }
 
 // Fenced sends the steps of the coordinator's transactions, as cdc.Shards requires: a shard's refusal stays in the

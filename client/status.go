@@ -1,13 +1,12 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/delta"
 	"eggsfs/internal/health"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
@@ -27,7 +26,7 @@ const (
 	Unavailable = health.Unavailable
 )
 
-// ClusterStatus combines the status reports of all nodes.
+// ClusterStatus combines the status reports of all nodes. Those of more than 8 nodes share their Facts and Members.
 type ClusterStatus struct {
 	Cluster  eggs.ClusterID
 	Nodes    []*wire.NodeStatus
@@ -59,10 +58,13 @@ func (s *ClusterStatus) NewestFacts() *wire.Facts {
 
 // NodeStatus returns the status report of one node.
 func (c *Client) NodeStatus(ctx context.Context, node eggs.NodeID) (*wire.NodeStatus, error) {
+	return c.askStatus(ctx, node, &wire.GetNodeStatus{})
+}
+
+func (c *Client) askStatus(ctx context.Context, node eggs.NodeID, q *wire.GetNodeStatus) (*wire.NodeStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	msg, err := c.CallNode(ctx, node, wire.MethodNodeStatus, &wire.GetNodeStatus{},
-		func() wire.Message { return &wire.NodeStatus{} })
+	msg, err := c.CallNode(ctx, node, wire.MethodNodeStatus, q, func() wire.Message { return &wire.NodeStatus{} })
 	if err != nil {
 		return nil, fail("NodeStatus", 0, node.String(), err)
 	}
@@ -128,27 +130,14 @@ func (c *Client) collectStatus(ctx context.Context) (*health.Input, error) {
 			return nil, rpc.TimeoutError(ctx, false, nil)
 		}
 	}
-	s := &health.Input{Map: r, Errors: make(map[uint64]error)}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, n := range r.Nodes {
-		wg.Go(func() {
-			st, err := c.NodeStatus(ctx, eggs.NodeID(n.Id))
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				s.Silent = append(s.Silent, eggs.NodeID(n.Id))
-				s.Errors[n.Id] = err
-				return
-			}
-			s.Nodes = append(s.Nodes, st)
-		})
-	}
-	wg.Wait()
+	s := &health.Input{Map: r}
+	s.Nodes, s.Errors = delta.CollectStatuses(ctx, r, c.askStatus)
 	if len(s.Nodes) == 0 {
 		return nil, eggs.E("client.ClusterStatus", eggs.Unavailable, "no node answers")
 	}
-	slices.SortFunc(s.Nodes, func(a, b *wire.NodeStatus) int { return cmp.Compare(a.Id, b.Id) })
+	for id := range s.Errors {
+		s.Silent = append(s.Silent, eggs.NodeID(id))
+	}
 	slices.Sort(s.Silent)
 	return s, nil
 }

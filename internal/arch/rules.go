@@ -82,7 +82,7 @@ var Rules = []Rule{
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
 			"internal/health", "internal/rpc", "internal/blockio", "internal/registration", "internal/quota",
-			"internal/fileread", "internal/backlog", "internal/blocklease",
+			"internal/fileread", "internal/backlog", "internal/blocklease", "internal/delta",
 		},
 		"knows no code of the servers",
 	},
@@ -103,9 +103,10 @@ var Rules = []Rule{
 	},
 	{
 		"internal/rpc",
-		[]string{"eggs", "wire", "internal/auth"},
+		[]string{"eggs", "wire", "internal/auth", "internal/delta"},
 		"delivers requests; it does not know what they mean",
 	},
+	{"internal/delta", []string{"eggs", "wire"}, "differences of the map and the facts; it does no I/O"},
 	{"internal/health", []string{"eggs", "wire", "internal/safety", "internal/display"}, "pure; it sends no requests"},
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},
 	{"internal/blocklease", []string{"eggs", "wire", "internal/rpc"}, "leased block ids; it knows no files"},

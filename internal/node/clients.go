@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"eggsfs/internal/authz"
 	"eggsfs/wire"
@@ -29,12 +30,10 @@ func connectionOf(p wire.Peer) *wire.ClientConnection {
 		c.Software = fmt.Sprint("protocol ", p.Hello.MaxVersion)
 	}
 	for method, at := range p.LastRequests {
-		switch method {
-		case wire.MethodWatchRoutes:
+		switch {
+		case method == wire.MethodWatchRoutes:
 			c.Watches = true
-		case wire.MethodPing, wire.MethodWatchRecalls, wire.MethodKeepLeases, wire.MethodRenewKey,
-			wire.MethodHeartbeat: // idle clients, too
-		default:
+		case !slices.Contains(backgroundMethods, method):
 			c.LastRequest = max(c.LastRequest, at.UnixNano())
 		}
 	}

@@ -64,6 +64,8 @@ type Config struct {
 	UnsafeTestKnobs bool
 	// TestBlockFiles gives small blocks a file each, for tests that remove blocks behind the node's back.
 	TestBlockFiles bool
+	// TestMaxConns replaces the limit of RPC connections, which follows from the limit of open files.
+	TestMaxConns int
 
 	// ScrubRate is how many bytes/s disks read to find rot; default 8 MiB/s; negative: no limit.
 	ScrubRate int64

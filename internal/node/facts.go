@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"eggsfs/eggs"
@@ -69,13 +68,8 @@ func (n *Node) record(ctx context.Context, r *wire.CdcRequest) error {
 	return err
 }
 
+// queryFacts reads the facts from the coordinator's leader, which sends only what has changed since the last call. The
+// result is read-only.
 func (n *Node) queryFacts(ctx context.Context) (*wire.Facts, error) {
-	a, err := n.client.QueryCDC(ctx, &wire.CdcQuery{Query: &wire.CdcQuery_GetFacts{GetFacts: &wire.GetFacts{}}})
-	if err != nil {
-		return nil, err
-	}
-	if a.Facts == nil {
-		return nil, errors.New("the coordinator answered no facts")
-	}
-	return a.Facts, nil
+	return n.router.fetched.Fetch(ctx, n.client.QueryCDC)
 }

@@ -91,6 +91,7 @@ func (n *Node) serve() error {
 	keys := &keyList{n: n, peers: map[*authz.BlockConn]struct{}{}, rafts: map[net.Conn]struct{}{}}
 	n.rpc = wire.NewServer(wire.ServerConfig{
 		Hello: n.hello, Logger: n.log, Guard: authz.GuardOf,
+		MaxConns: connLimit(&n.cfg), Background: backgroundMethods,
 		Admit: func(conn net.Conn, peer *wire.Hello) error {
 			if err := n.admit(conn, peer); err != nil {
 				return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/delta"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -28,7 +29,7 @@ func fakeRoutes(nodes, disks int) *wire.Routes {
 // TestChooseSpreads: the loss of one of three nodes must cost a 4+2 span at most two blocks, and no two blocks may
 // share a disk.
 func TestChooseSpreads(t *testing.T) {
-	r := &router{routes: fakeRoutes(3, 10)}
+	r := &router{Publisher: delta.NewPublisher(fakeRoutes(3, 10))}
 	for range 200 {
 		disks, err := r.Choose(raftshard.BlockChoice{Parity: eggs.Parity{D: 4, P: 2}, BlockSize: 1 << 20})
 		if err != nil || len(disks) != 6 {

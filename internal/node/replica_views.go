@@ -11,7 +11,7 @@ import (
 
 const statusAsk = 2 * time.Second // for one node's status
 
-// statuses asks the nodes of a set. It leaves out those that do not answer in time.
+// statuses asks the nodes of a set for their groups. It leaves out those that do not answer in time.
 func (n *Node) statuses(ctx context.Context, nodes map[uint64]bool) []*wire.NodeStatus {
 	var ids []eggs.NodeID
 	for id, ask := range nodes {
@@ -24,7 +24,7 @@ func (n *Node) statuses(ctx context.Context, nodes map[uint64]bool) []*wire.Node
 		ctx, cancel := context.WithTimeout(ctx, statusAsk)
 		defer cancel()
 		st := &wire.NodeStatus{}
-		if err := n.callNode(ctx, id, wire.MethodNodeStatus, &wire.GetNodeStatus{}, st); err == nil {
+		if err := n.callNode(ctx, id, wire.MethodNodeStatus, &wire.GetNodeStatus{GroupsOnly: true}, st); err == nil {
 			answers <- st
 		}
 		return nil

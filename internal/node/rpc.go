@@ -3,12 +3,29 @@ package node
 import (
 	"context"
 	"fmt"
+	"syscall"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
+
+// backgroundMethods are the requests that idle clients send, too.
+var backgroundMethods = []wire.Method{
+	wire.MethodWatchRoutes, wire.MethodWatchRecalls, wire.MethodKeepLeases, wire.MethodHeartbeat, wire.MethodRenewKey,
+	wire.MethodPing,
+}
+
+// connLimit returns how many RPC connections a node accepts: a third of its file descriptors, because block
+// connections may take half, and segments an eighth.
+func connLimit(cfg *Config) int {
+	var files syscall.Rlimit
+	if cfg.TestMaxConns > 0 || syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
+		return cfg.TestMaxConns
+	}
+	return int(min(files.Cur/3, wire.DefaultMaxConns))
+}
 
 // decoded is a pointer to a message, which can be read from bytes.
 type decoded[T any] interface {
@@ -130,7 +147,12 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 		if c == nil {
 			return nil, n.notHere(eggs.CDCGroup)
 		}
-		return answered(c.Query(ctx, r))
+		a, err := c.Query(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		a.Facts, a.FactsDelta = n.router.served.Answer(r.GetGetFacts(), a.Facts)
+		return a, nil
 	case *wire.Quiet:
 		c := n.cdc.Load()
 		if c == nil {
@@ -148,7 +170,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 	case *wire.Heartbeat:
 		return raftshard.Heartbeat(ctx, r, func(id eggs.ShardID) *raftshard.Shard { return n.shards[id].Load() }), nil
 	case *wire.GetNodeStatus:
-		return n.nodeStatus(), nil
+		return statusFor(n, r), nil
 	case *wire.HostGroup:
 		return &wire.HostGroupReply{Error: wire.ErrorOf(n.hostGroups(ctx, r))}, nil
 	case *wire.ChangeMembers:
@@ -187,14 +209,19 @@ func (n *Node) notHere(g eggs.GroupID) error {
 }
 
 // watchRoutes sends the routes, and again whenever they change.
-func (n *Node) watchRoutes(ctx context.Context, _ []byte, from *wire.Hello, send func(wire.Message) error) error {
+func (n *Node) watchRoutes(ctx context.Context, body []byte, from *wire.Hello, send func(wire.Message) error) error {
+	q := &wire.WatchRoutes{}
+	if err := q.UnmarshalVT(body); err != nil {
+		return &eggs.Error{Op: "node.WatchRoutes", Kind: eggs.Invalid, Err: err}
+	}
+	subscription := n.router.Subscribe(q)
 	if from.Node == 0 {
 		n.clients.Add(1)
 		defer n.clients.Add(-1)
 	}
 	for {
 		changed := n.router.Changed()
-		if err := send(n.router.Routes()); err != nil {
+		if err := send(subscription.Next(time.Now())); err != nil {
 			return err
 		}
 		select {

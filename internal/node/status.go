@@ -35,6 +35,20 @@ func (r reporter) Group(id eggs.GroupID) (s *wire.GroupStatus, hash, index uint6
 	return g.Status(), uint64(sum), at
 }
 
+// statusFor returns the parts of a node's status that a request asks for.
+func statusFor(n *Node, q *wire.GetNodeStatus) *wire.NodeStatus {
+	if !q.GroupsOnly {
+		st := n.nodeStatus()
+		n.router.served.Abridge(q, st)
+		return st
+	}
+	st := &wire.NodeStatus{Id: uint64(n.id), Cluster: n.router.Routes().Cluster}
+	for _, g := range n.host.Groups() {
+		st.Groups = append(st.Groups, g.Status())
+	}
+	return st
+}
+
 // nodeStatus returns the status of this node.
 func (n *Node) nodeStatus() *wire.NodeStatus {
 	n.mu.Lock()

@@ -7,8 +7,9 @@
 // # Routing
 //
 // A Router supplies the latest cluster map: the nodes, the leaders of groups and the disks. Mounts and commands use a
-// Watcher, which subscribes to any reachable node (watch.go); a node passes its own Router. A request goes to the
-// leader of its group. Any other node redirects it, and the redirect is cached until the map changes (route.go).
+// Watcher, which subscribes to any reachable node and gets deltas (watch.go); a node passes its own Router. A request
+// goes to the leader of its group. Any other node redirects it, and the redirect is cached until the map changes
+// (route.go).
 //
 // # Exactly once
 //

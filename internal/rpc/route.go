@@ -26,15 +26,17 @@ type Map struct {
 
 var noRoutes = &wire.Routes{}
 
-func newMap(r *wire.Routes) *Map {
-	m := &Map{
-		Routes: r,
-		nodes:  make(map[eggs.NodeID]*wire.RouteNode, len(r.Nodes)),
-		disks:  make(map[eggs.DiskID]*wire.RouteDisk, len(r.Disks)),
-	}
+// newMap indexes a map. It reuses the index of the disks of old, which may be nil, if the two share their list.
+func newMap(r *wire.Routes, old *Map) *Map {
+	m := &Map{Routes: r, nodes: make(map[eggs.NodeID]*wire.RouteNode, len(r.Nodes))}
 	for _, n := range r.Nodes {
 		m.nodes[eggs.NodeID(n.Id)] = n
 	}
+	if old != nil && len(r.Disks) > 0 && len(r.Disks) == len(old.Routes.Disks) && &r.Disks[0] == &old.Routes.Disks[0] {
+		m.disks = old.disks
+		return m
+	}
+	m.disks = make(map[eggs.DiskID]*wire.RouteDisk, len(r.Disks))
 	for _, d := range r.Disks {
 		m.disks[eggs.DiskID(d.Id)] = d
 	}
@@ -74,7 +76,7 @@ func (c *Client) Map() *Map {
 	if p != nil && p.Routes == r {
 		return p
 	}
-	next := newMap(r)
+	next := newMap(r, p)
 	switch {
 	case !next.allAlive():
 	case p == nil || p.AllUpSince.IsZero():

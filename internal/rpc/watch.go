@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/delta"
 	"eggsfs/wire"
 )
 
@@ -19,11 +21,20 @@ const (
 	invalidateEvery = time.Second            // Invalidate switches nodes at most this often
 )
 
+// In a cluster of more than spreadAbove nodes, a client moves its subscription from the seed to a random node that
+// leads groups. It waits for spreadAfter and up to as long again, so that short commands don't.
+const (
+	spreadAbove = 5
+	spreadAfter = 30 * time.Second
+)
+
 // Watcher is the Router of mounts and commands. It subscribes to one node's cluster map, and switches to another node
 // as soon as the subscription fails.
 type Watcher struct {
 	seeds []string
 	ready chan struct{} // closed when there is a cluster map
+
+	follower delta.Follower // belongs to run
 
 	mu          sync.Mutex
 	routes      *wire.Routes
@@ -33,6 +44,8 @@ type Watcher struct {
 	cancel      context.CancelFunc // ends the current subscription
 	invalidated time.Time          // when Invalidate last did that
 	current     string             // address of the node subscribed to
+	next        *wire.Conn         // replaces the current subscription, which is ending
+	nextAddr    string
 }
 
 // NewWatcher returns a Watcher that first contacts the given addresses. Client.Watch starts it.
@@ -76,6 +89,7 @@ func (c *Client) Watch(ctx context.Context, w *Watcher) error {
 	if err := w.wait(ctx); err != nil {
 		return err
 	}
+	c.Go(func() { w.spread(c) })
 	return c.checkSeeds(ctx, w)
 }
 
@@ -159,28 +173,70 @@ func (w *Watcher) failed(err error, all bool) {
 	}
 }
 
-// candidates lists the addresses to try: live nodes, then the seeds, then dead nodes. The node of the last subscription
-// comes last.
+// spread moves the subscription once. It connects first, since the client may be unable to reach that node.
+func (w *Watcher) spread(c *Client) {
+	select {
+	case <-c.ctx.Done():
+		return
+	case <-time.After(spreadAfter + rand.N(spreadAfter)):
+	}
+	w.mu.Lock()
+	routes, current := w.routes, w.current
+	w.mu.Unlock()
+	leading, _, _ := addresses(routes)
+	if len(routes.Nodes) <= spreadAbove || len(leading) == 0 {
+		return
+	}
+	addr := leading[rand.IntN(len(leading))]
+	if addr == current {
+		return
+	}
+	conn, err := c.dial(c.ctx, addr, 0, watchPing)
+	if err != nil {
+		return
+	}
+	w.mu.Lock()
+	cancel := w.cancel
+	if cancel != nil {
+		w.next, w.nextAddr = conn, addr
+	}
+	w.mu.Unlock()
+	if cancel == nil {
+		conn.Close()
+		return
+	}
+	cancel()
+}
+
+// addresses returns the addresses of the live nodes that lead groups, of the other live nodes, and of the dead ones.
+func addresses(r *wire.Routes) (leading, alive, dead []string) {
+	for _, n := range r.GetNodes() {
+		switch {
+		case !n.Alive:
+			dead = append(dead, n.Address)
+		case slices.Contains(r.Leaders, n.Id):
+			leading = append(leading, n.Address)
+		default:
+			alive = append(alive, n.Address)
+		}
+	}
+	return leading, alive, dead
+}
+
+// candidates lists the addresses to try: nodes that lead groups, which hear of elections first, other live nodes, the
+// seeds, then dead nodes. The node of the last subscription comes last.
 func (w *Watcher) candidates() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var alive, dead []string
-	if w.routes != nil {
-		for _, n := range w.routes.Nodes {
-			if n.Alive {
-				alive = append(alive, n.Address)
-			} else {
-				dead = append(dead, n.Address)
-			}
-		}
-	}
+	leading, alive, dead := addresses(w.routes)
 	shuffle := func(s []string) { rand.Shuffle(len(s), func(i, j int) { s[i], s[j] = s[j], s[i] }) }
+	shuffle(leading)
 	shuffle(alive)
 	seeds := append([]string(nil), w.seeds...)
 	shuffle(seeds)
 	seen := map[string]bool{"": true, w.current: true}
 	var out []string
-	for _, list := range [][]string{alive, seeds, dead} {
+	for _, list := range [][]string{leading, alive, seeds, dead} {
 		for _, a := range list {
 			if !seen[a] {
 				seen[a] = true
@@ -197,27 +253,35 @@ func (w *Watcher) candidates() []string {
 // subscribe follows one node's cluster map until the stream ends. ok says that at least one map arrived.
 func (w *Watcher) subscribe(c *Client, addr string) (ok bool, err error) {
 	conn, err := c.dial(c.ctx, addr, 0, watchPing)
-	if err != nil {
-		return false, err
+	for conn != nil {
+		var got bool
+		got, err = w.follow(c, conn, addr)
+		ok = ok || got
+		w.mu.Lock()
+		conn, addr = w.next, w.nextAddr
+		w.next, w.cancel = nil, nil
+		w.mu.Unlock()
 	}
+	return ok, err
+}
+
+// follow is subscribe on one connection, which it closes.
+func (w *Watcher) follow(c *Client, conn *wire.Conn, addr string) (ok bool, err error) {
 	defer conn.Close()
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	w.mu.Lock()
 	w.cancel, w.current = cancel, addr
 	w.mu.Unlock()
-	err = conn.Stream(ctx, wire.MethodWatchRoutes, &wire.WatchRoutes{}, func(body []byte) error {
-		r := &wire.Routes{}
-		if err := r.UnmarshalVT(body); err != nil {
-			return &eggs.Error{Op: "client.WatchRoutes", Kind: eggs.Corrupt, Err: err}
+	err = conn.Stream(ctx, wire.MethodWatchRoutes, w.follower.Subscribe(), func(body []byte) error {
+		r, err := w.follower.Apply(body)
+		if err != nil {
+			return &eggs.Error{Op: "client.WatchRoutes", Err: err}
 		}
 		ok = true
 		w.update(r)
 		return nil
 	})
-	w.mu.Lock()
-	w.cancel = nil
-	w.mu.Unlock()
 	return ok, err
 }
 
