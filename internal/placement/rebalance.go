@@ -65,7 +65,9 @@ func (t *Table) Rebalance(in RebalanceInput) *Rebalancing {
 			continue
 		}
 		blocks := min(width, root.disks)
-		x := targets{off: r.off, perBlock: root.used / float64(blocks), exact: width <= narrowWidth, zones: [][]int{nil}}
+		x := targets{
+			off: r.off, perBlock: root.used / float64(blocks), exact: width <= narrowWidth, zones: [][]int{nil},
+		}
 		x.distribute(root, root.used, blocks, blocks, 0)
 		for _, zone := range x.zones {
 			r.plan(zone, in.Previous)
