@@ -359,7 +359,11 @@ func (a *query) getSpans(v *wire.GetSpans) error {
 		end = 1<<64 - 1
 	}
 	out := &wire.Spans{Size: min(f.Size, dirty)}
-	if len(f.Symlink) == 0 {
+	switch {
+	case len(f.Symlink) > 0:
+	case len(v.GetDisks()) > 0:
+		a.collectSpansOn(id, v, min(end, dirty), out)
+	default:
 		a.collectSpans(id, v.GetOffset(), min(end, dirty), out)
 	}
 	if v.GetNeighborBits() > 0 && linked && f.Spans == 1 && len(out.Read) > 0 {

@@ -1,6 +1,8 @@
 package raftshard
 
 import (
+	"slices"
+
 	"eggsfs/eggs"
 	"eggsfs/wire"
 )
@@ -10,16 +12,8 @@ const maxNeighbors = 256
 
 // collectSpans adds the spans that overlap [offset, end) to out, as many as fit.
 func (a *query) collectSpans(id eggs.InodeID, offset, end uint64, out *wire.Spans) {
-	first := offset
-	if offset > 0 { // the span that holds offset is the last one that begins at or before it
-		a.r.Scan(key1(tableSpan, id), after(key2(tableSpan, id, offset)), true,
-			func(k, _ []byte) bool {
-				first = u64(k[9:])
-				return false
-			})
-	}
 	size := 0
-	a.r.Scan(key2(tableSpan, id, first), after(key1(tableSpan, id)), false,
+	a.r.Scan(key2(tableSpan, id, a.spanStart(id, offset)), after(key1(tableSpan, id)), false,
 		func(k, val []byte) bool {
 			at := u64(k[9:])
 			if at >= end || len(out.Spans) == eggs.MaxSpanBatch || size+certOverhead*len(out.Read) > maxAnswer {
@@ -31,6 +25,59 @@ func (a *query) collectSpans(id eggs.InodeID, offset, end uint64, out *wire.Span
 			}
 			return true
 		})
+}
+
+// maxExamined is how many spans one GetSpans with disks examines: about 10 ms of work.
+const maxExamined = 4096
+
+// collectSpansOn is collectSpans for a GetSpans with disks. Most spans of a large file have no block on a given disk,
+// and their certificates would cost much more than the search.
+func (a *query) collectSpansOn(id eggs.InodeID, v *wire.GetSpans, end uint64, out *wire.Spans) {
+	disks := slices.Sorted(slices.Values(v.Disks))
+	examined, size := 0, 0
+	a.r.Scan(key2(tableSpan, id, a.spanStart(id, v.Offset)), after(key1(tableSpan, id)), false,
+		func(k, val []byte) bool {
+			at, rec := u64(k[9:]), &SpanRecord{}
+			if at >= end || examined == maxExamined || len(out.Spans) == eggs.MaxSpanBatch ||
+				size+certOverhead*len(out.Read) > maxAnswer {
+				return false
+			}
+			if examined++; rec.UnmarshalVT(val) != nil || at+rec.Size <= v.Offset {
+				return true
+			}
+			out.Next = at + rec.Size
+			if (len(rec.Damaged) > 0 || blocksOn(rec, disks) >= v.AtLeast) && a.appendSpan(out, at, rec) {
+				size += len(val)
+			}
+			return true
+		})
+}
+
+// blocksOn counts the blocks of a span that are on the disks, which are sorted.
+func blocksOn(rec *SpanRecord, disks []uint64) (n uint32) {
+	s, ok := decodeSpan(rec)
+	if !ok {
+		return 0
+	}
+	for _, b := range s.blocks() {
+		if _, found := slices.BinarySearch(disks, b.Disk); found {
+			n++
+		}
+	}
+	return n
+}
+
+// spanStart returns where the span that holds offset begins: it is the last one that begins at or before it.
+func (a *query) spanStart(id eggs.InodeID, offset uint64) uint64 {
+	first := offset
+	if offset > 0 {
+		a.r.Scan(key1(tableSpan, id), after(key2(tableSpan, id, offset)), true,
+			func(k, _ []byte) bool {
+				first = u64(k[9:])
+				return false
+			})
+	}
+	return first
 }
 
 // certOverhead is about the size of a read certificate, in bytes.
