@@ -5,21 +5,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
+	"eggsfs/internal/blockswap"
 	"eggsfs/internal/erasure"
 	"eggsfs/wire"
-)
-
-// Limits of a repair.
-const (
-	// scratchLife is the lifetime of a scratch file that a crashed repair leaves behind. It bounds how long one span
-	// may take.
-	scratchLife = 5 * time.Minute
-	// replaceTries is how often other disks are requested after a failed write.
-	replaceTries = 4
 )
 
 // BlockSpan is a span of blocks of a linked file, as it was when it was fetched.
@@ -61,16 +52,35 @@ func (c *Client) BlockSpans(ctx context.Context, id eggs.InodeID, offset int64) 
 	}
 	for _, s := range got {
 		if next = s.End(); s.Inline == nil {
-			spans = append(spans, &BlockSpan{
-				File: id, Offset: s.Offset, Size: s.Size, Parity: s.Layout.Parity, Want: s.Want, Blocks: s.Certs,
-				Damaged: s.Damaged, Provisional: s.Provisional, span: s,
-			})
+			spans = append(spans, blockSpan(id, s))
 		}
 	}
 	if next >= size || len(got) == 0 {
 		next = 0
 	}
 	return spans, next, nil
+}
+
+// ParseBlockSpans converts the answer to a GetSpans query for a file. It leaves out inline spans.
+func ParseBlockSpans(id eggs.InodeID, got *wire.Spans) (spans []*BlockSpan, err error) {
+	certs := got.GetRead()
+	for _, w := range got.GetSpans() {
+		s, n, err := blockio.ParseSpan(w, certs)
+		if err != nil {
+			return nil, fail("BlockSpans", id, "", err)
+		}
+		if certs = certs[n:]; s.Inline == nil {
+			spans = append(spans, blockSpan(id, s))
+		}
+	}
+	return spans, nil
+}
+
+func blockSpan(id eggs.InodeID, s *blockio.Span) *BlockSpan {
+	return &BlockSpan{
+		File: id, Offset: s.Offset, Size: s.Size, Parity: s.Layout.Parity, Want: s.Want, Blocks: s.Certs,
+		Damaged: s.Damaged, Provisional: s.Provisional, span: s,
+	}
 }
 
 // Class returns the storage class that the span requires, or eggs.ClassAny.
@@ -107,166 +117,78 @@ func (c *Client) RecoverBlocks(ctx context.Context, b *BlockSpan, want []int) (*
 // if that still has the blocks listed in b. The garbage collector erases the old blocks. Kinds: Conflict if the span or
 // its file has changed, NoSpace if no disks are available, BadDisk if disks fail.
 func (c *Client) ReplaceBlocks(ctx context.Context, b *BlockSpan, blocks map[int][]byte, avoid []eggs.DiskID) error {
+	return fail("ReplaceBlocks", b.File, "", c.replaceBlocks(ctx, b, blocks, nil, avoid))
+}
+
+// ReplaceBlocksOn is ReplaceBlocks with a disk for each block, in the order of their positions. It needs protocol 10.
+// Kind NoSpace if the shard refuses these disks.
+func (c *Client) ReplaceBlocksOn(ctx context.Context, b *BlockSpan, blocks map[int][]byte, disks []eggs.DiskID) error {
+	if len(disks) != len(blocks) {
+		return eggs.E("client.ReplaceBlocksOn", eggs.Invalid, "each block needs one disk")
+	}
+	return fail("ReplaceBlocksOn", b.File, "", c.replaceBlocks(ctx, b, blocks, disks, nil))
+}
+
+func (c *Client) replaceBlocks(
+	ctx context.Context, b *BlockSpan, blocks map[int][]byte, to, avoid []eggs.DiskID,
+) error {
 	most := max(1, min(eggs.MaxParity, int(eggs.MaxSpan/b.BlockSize())))
 	for part := range slices.Chunk(slices.Sorted(maps.Keys(blocks)), most) {
-		m := &blockMove{c: c, b: b, avoid: slices.Clone(avoid), span: b.scratch(part), swap: b.swap(part)}
+		s := blockswap.Positions(b.File, b.Offset, b.Blocks, b.span.Class, part)
+		s.Avoid = avoid
+		var pages [][]byte
+		var cells [][][]byte
 		for _, i := range part {
-			m.cells = append(m.cells, [][]byte{blocks[i]})
-			m.pages = append(m.pages, erasure.PageCRCs(nil, blocks[i]))
-		}
-		if err := m.run(ctx); err != nil {
-			return fail("ReplaceBlocks", b.File, "", err)
-		}
-	}
-	return nil
-}
-
-// blockMove writes blocks of a span to other disks, through a scratch file.
-type blockMove struct {
-	c     *Client
-	b     *BlockSpan
-	avoid []eggs.DiskID
-	span  *wire.InitiateSpan // the scratch span
-	pages [][]byte           // of each new block: the checksums of its pages
-	cells [][][]byte         // of each new block: its bytes
-	// swap returns the verb that moves the blocks of the scratch file into the span.
-	swap func(scratch uint64, cookie []byte) *wire.Verb
-	// accept may refuse the disks that were chosen, before anything is written to them. It may be nil.
-	accept func([]*wire.Certificate) error
-
-	file   uint64 // the scratch file; 0: not made yet
-	cookie []byte
-	certs  []*wire.Certificate
-}
-
-func (m *blockMove) run(ctx context.Context) error {
-	proofs, err := m.write(ctx)
-	if err == nil {
-		certify := &wire.CertifySpan{File: m.file, Cookie: m.cookie, Proofs: proofs}
-		_, err = m.c.Shard(ctx, m.b.File.Shard(),
-			&wire.Verb{Verb: &wire.Verb_CertifySpan{CertifySpan: certify}}, m.swap(m.file, m.cookie))
-	}
-	if err != nil && m.file != 0 && eggs.KindOf(err) != eggs.Indeterminate {
-		// The collector need not wait for the file to expire.
-		if serr := m.c.apply(ctx, m.b.File, scrapVerb(eggs.InodeID(m.file), m.cookie)); serr != nil {
-			m.c.log.Debug("a scratch file is left to expire", "file", eggs.InodeID(m.file), "err", serr)
-		}
-	}
-	return err
-}
-
-// write makes the new blocks durable. When disks fail it retries on others.
-func (m *blockMove) write(ctx context.Context) ([]*wire.Proof, error) {
-	for try := 0; ; try++ {
-		if err := m.initiate(ctx); err != nil {
-			return nil, err
-		}
-		if m.accept != nil {
-			if err := m.accept(m.certs); err != nil {
-				return nil, err
+			pages, cells = append(pages, erasure.PageCRCs(nil, blocks[i])), append(cells, [][]byte{blocks[i]})
+			if len(to) > 0 {
+				s.Scratch.Disks, to = append(s.Scratch.Disks, uint64(to[0])), to[1:]
 			}
 		}
-		proofs, failures := m.put(ctx)
-		if failures.err == nil {
-			return proofs, nil
-		}
-		if ctx.Err() != nil {
-			return nil, &eggs.Error{Op: "client.PutBlock", Kind: eggs.Canceled, Err: ctx.Err()}
-		}
-		if try == replaceTries {
-			return nil, failures.final("client.PutBlock")
-		}
-		m.avoid = append(m.avoid, failures.bad...)
-	}
-}
-
-// scratch is a span that has the blocks at some positions of b, and nothing else.
-func (b *BlockSpan) scratch(at []int) *wire.InitiateSpan {
-	size := uint32(b.BlockSize())
-	init := &wire.InitiateSpan{
-		Size: uint64(len(at)) * uint64(size), D: uint32(len(at)), Stripes: 1, CellSize: size, Class: b.span.Class,
-	}
-	for i, cert := range b.Blocks {
-		if !slices.Contains(at, i) {
-			init.Apart = append(init.Apart, cert.Disk)
-		}
-	}
-	for n, i := range at {
-		crc := b.Blocks[i].Crc
-		init.BlockCrcs = append(init.BlockCrcs, crc)
-		if n == 0 {
-			init.Crc = crc
-		} else {
-			init.Crc = erasure.CombineCRC(init.Crc, crc, int64(size))
-		}
-	}
-	init.StripeCrcs = []uint32{init.Crc}
-	return init
-}
-
-// swap exchanges the blocks at some positions of b for those of a scratch file.
-func (b *BlockSpan) swap(at []int) func(uint64, []byte) *wire.Verb {
-	return func(scratch uint64, cookie []byte) *wire.Verb {
-		swap := &wire.SwapSpan{File: uint64(b.File), Offset: uint64(b.Offset), Scratch: scratch, Cookie: cookie}
-		for _, i := range at {
-			swap.Positions = append(swap.Positions, uint32(i))
-			swap.Old = append(swap.Old, b.Blocks[i].Block)
-		}
-		return &wire.Verb{Verb: &wire.Verb_SwapSpan{SwapSpan: swap}}
-	}
-}
-
-// initiate requests disks for the scratch span.
-func (m *blockMove) initiate(ctx context.Context) error {
-	init := m.span
-	init.File, init.Cookie, init.Replace, init.Blacklist = m.file, m.cookie, m.file != 0, nil
-	for _, d := range m.avoid {
-		init.Blacklist = append(init.Blacklist, uint64(d))
-	}
-	var verbs []*wire.Verb
-	if m.file == 0 {
-		verbs = append(verbs, constructVerb(&wire.Construct{
-			Mode: 0o600, Name: "repair of " + m.b.File.String(), LifeNs: int64(scratchLife),
-		}))
-	}
-	verbs = append(verbs, &wire.Verb{Verb: &wire.Verb_InitiateSpan{InitiateSpan: init}})
-	reply, err := m.c.Shard(ctx, m.b.File.Shard(), verbs...)
-	if err != nil {
-		return err
-	}
-	if m.file == 0 {
-		made, err := resultOf[*wire.Result_Constructed](reply, 0)
-		if err != nil {
+		if err := c.swapBlocks(ctx, s, pages, cells); err != nil {
 			return err
 		}
-		m.file, m.cookie = made.Constructed.Id, made.Constructed.Cookie
-	}
-	got, err := resultOf[*wire.Result_SpanInitiated](reply, len(verbs)-1)
-	if err != nil {
-		return err
-	}
-	if m.certs = got.SpanInitiated.Certificates; len(m.certs) != len(m.cells) {
-		return eggs.E("client.ReplaceBlocks", eggs.Corrupt, "the answer has too few certificates")
 	}
 	return nil
 }
 
-// put writes all blocks concurrently.
-func (m *blockMove) put(ctx context.Context) (proofs []*wire.Proof, failures putFailures) {
-	proofs = make([]*wire.Proof, len(m.certs))
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for n, cert := range m.certs {
-		wg.Go(func() {
-			proof, perr := m.c.blocks.Put(ctx, cert, m.pages[n], m.cells[n])
-			proofs[n] = proof
-			if perr != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				failures.add(diskOf(cert), perr)
-			}
-		})
+// swapBlocks runs s with the page checksums and the cells of each new block. It writes them concurrently.
+func (c *Client) swapBlocks(ctx context.Context, s *blockswap.Swap, pages [][]byte, cells [][][]byte) error {
+	s.Shard, s.Logger = c.Shard, c.log
+	s.Put = func(ctx context.Context, certs []*wire.Certificate) ([]*wire.Proof, []eggs.DiskID, error) {
+		proofs := make([]*wire.Proof, len(certs))
+		var failures putFailures
+		var mu sync.Mutex
+		var wg sync.WaitGroup
+		for n, cert := range certs {
+			wg.Go(func() {
+				var err error
+				if proofs[n], err = c.blocks.Put(ctx, cert, pages[n], cells[n]); err != nil {
+					mu.Lock()
+					defer mu.Unlock()
+					failures.add(diskOf(cert), err)
+				}
+			})
+		}
+		if wg.Wait(); failures.err != nil {
+			return nil, failures.bad, failures.final("client.PutBlock")
+		}
+		return proofs, nil, nil
 	}
-	wg.Wait()
-	return proofs, failures
+	return s.Run(ctx)
+}
+
+// RequestReplacement has a node replace blocks of a span, and waits until it answers, stops responding or ctx ends. It
+// does not retry. It needs protocol 10. Kinds as for wire.Conn.Call; the node's own failure is in the reply.
+func (c *Client) RequestReplacement(ctx context.Context, node eggs.NodeID, r *wire.ReplaceBlocks) (
+	*wire.ReplaceBlocksReply, error,
+) {
+	conn, err := c.rpc.Conn(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	reply := &wire.ReplaceBlocksReply{}
+	if err := conn.Call(ctx, wire.MethodReplaceBlocks, r, reply); err != nil {
+		return nil, err
+	}
+	return reply, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockswap"
 	"eggsfs/internal/erasure"
 	"eggsfs/wire"
 )
@@ -47,10 +48,10 @@ func (t SpanTarget) Matches(b *BlockSpan) bool {
 // The span never becomes narrower than t: Kind NoSpace when the writable disks are too few, or in too few domains.
 // Conflict when the span or its file has changed meanwhile, Corrupt or Unavailable when it can't be read.
 func (c *Client) Rewrite(ctx context.Context, b *BlockSpan, t SpanTarget, perDomain int) error {
-	err := c.reencode(ctx, b, t.layout, func(m *blockMove) {
-		m.span.Class, m.span.ByDefault = uint32(t.Class), t.ByDefault
-		m.accept = func(blocks []*wire.Certificate) error { return c.checkSpread(blocks, perDomain) }
-		m.swap = func(scratch uint64, cookie []byte) *wire.Verb { return b.rewriteVerb(t, scratch, cookie) }
+	err := c.reencode(ctx, b, t.layout, func(s *blockswap.Swap) {
+		s.Scratch.Class, s.Scratch.ByDefault = uint32(t.Class), t.ByDefault
+		s.Accept = func(blocks []*wire.Certificate) error { return c.checkSpread(blocks, perDomain) }
+		s.Exchange = func(scratch uint64, cookie []byte) *wire.Verb { return b.rewriteVerb(t, scratch, cookie) }
 	})
 	return fail("Rewrite", b.File, "", err)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/blockswap"
 	"eggsfs/internal/erasure"
 	"eggsfs/wire"
 )
@@ -34,8 +35,8 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 	if err != nil {
 		return err
 	}
-	return c.reencode(ctx, b, l, func(m *blockMove) {
-		m.swap = func(scratch uint64, cookie []byte) *wire.Verb {
+	return c.reencode(ctx, b, l, func(s *blockswap.Swap) {
+		s.Exchange = func(scratch uint64, cookie []byte) *wire.Verb {
 			return &wire.Verb{Verb: &wire.Verb_WidenSpan{WidenSpan: &wire.WidenSpan{
 				File: uint64(b.File), Offset: uint64(b.Offset), Scratch: scratch, Cookie: cookie, Old: b.BlockIDs(),
 			}}}
@@ -43,9 +44,9 @@ func (c *Client) widen(ctx context.Context, b *BlockSpan) error {
 	})
 }
 
-// reencode reads a span and writes it to a scratch file in another layout. setup completes the move with the verb that
+// reencode reads a span and writes it to a scratch file in another layout. setup completes the swap with the verb that
 // exchanges the blocks.
-func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, setup func(*blockMove)) error {
+func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, setup func(*blockswap.Swap)) error {
 	buf := erasure.NewBuffer(int(l.Padded()))
 	defer buf.Release()
 	data := buf.Bytes[:b.Size]
@@ -57,13 +58,13 @@ func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, s
 		return err
 	}
 	defer enc.Release()
-	m := &blockMove{c: c, b: b, pages: enc.PageCRCs, cells: enc.Blocks, span: &wire.InitiateSpan{
+	s := &blockswap.Swap{File: b.File, Scratch: &wire.InitiateSpan{
 		Size: uint64(b.Size), Crc: enc.CRC, D: uint32(l.Parity.D), P: uint32(l.Parity.P),
 		Stripes: uint32(l.Stripes), CellSize: l.CellSize, Class: b.span.Class,
 		BlockCrcs: enc.BlockCRCs, StripeCrcs: enc.StripeCRCs,
 	}}
-	setup(m)
-	return m.run(ctx)
+	setup(s)
+	return c.swapBlocks(ctx, s, enc.PageCRCs, enc.Blocks)
 }
 
 // readSpanWhole fills data with the bytes of a span, from whole blocks that are verified.

@@ -82,7 +82,7 @@ var Rules = []Rule{
 		[]string{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
 			"internal/health", "internal/rpc", "internal/blockio", "internal/registration", "internal/quota",
-			"internal/fileread", "internal/backlog", "internal/blocklease", "internal/delta",
+			"internal/fileread", "internal/backlog", "internal/blocklease", "internal/delta", "internal/blockswap",
 		},
 		"knows no code of the servers",
 	},
@@ -109,6 +109,7 @@ var Rules = []Rule{
 	{"internal/delta", []string{"eggs", "wire"}, "differences of the map and the facts; it does no I/O"},
 	{"internal/health", []string{"eggs", "wire", "internal/safety", "internal/display"}, "pure; it sends no requests"},
 	{"internal/testing/memcluster", []string{"*"}, "a cluster in memory, for tests"},
+	{"internal/blockswap", []string{"eggs", "wire", "internal/erasure"}, "the requests of a swap; it reads no blocks"},
 	{"internal/blocklease", []string{"eggs", "wire", "internal/rpc"}, "leased block ids; it knows no files"},
 	{"internal/lease", []string{"eggs", "wire"}, "promises only; it knows no network and no state"},
 	{"internal/quota", []string{"eggs"}, "counts what a client adds to quotas; it knows no network and no names"},
@@ -128,7 +129,7 @@ var Rules = []Rule{
 		"internal/repair",
 		[]string{
 			"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety",
-			"internal/treewalk", "internal/placement",
+			"internal/treewalk", "internal/placement", "internal/blockio",
 		},
 		"an ordinary user, no back door",
 	},
