@@ -49,7 +49,7 @@
 # interval between garbage collection runs
 #gc-interval: 1m0s
 
-# repair bandwidth per node, in bytes per second; 0: no limit
+# repair bandwidth per node, in bytes per second; 0: no limit; by default each disk limits its share
 #repair-rate: 64 MiB
 
 # scrub bandwidth for detecting bit rot, in bytes per second; 0: no limit

@@ -74,8 +74,8 @@ func addFlags(f *pflag.FlagSet) {
 	add("string", "block-tls", "", "TLS for blocks: auto (all but loopback), on, off (default auto)")
 	add("string", "reserve", "1 GiB", "free space reserved on each disk for the Raft log and metadata")
 	add("duration", "gc-interval", "1m0s", "interval between garbage collection runs")
-	add("string", "repair-rate", "64 MiB",
-		"repair bandwidth per node, in bytes per second; 0: no limit")
+	add("string", "repair-rate", "",
+		"repair bandwidth per node, in bytes per second; 0: no limit; by default each disk limits its share")
 	add("string", "scrub-rate", "8 MiB", "scrub bandwidth for detecting bit rot, in bytes per second; 0: no limit")
 	add("string", "backup-dir", "", `existing folder for automatic backups of all metadata; "off" for none`)
 	add("duration", "backup-interval", node.DefaultBackupInterval.String(), "time between automatic backups")

@@ -47,7 +47,13 @@ func (n *Node) openMigrator() error {
 	n.safety = safety.NewMonitor(ledShards{n}, n.log)
 	n.migrator = repair.NewMigrator(repair.MigratorConfig{
 		Client: n.client, Rate: n.cfg.RepairRate, Logger: n.log, Event: n.events.add,
-		Leads: n.leads, Facts: n.router.Facts, Risks: n.risks,
+		Leads: n.leads, Facts: n.router.Facts, Risks: n.risks, Disks: len(n.identity.Disks),
+		Send: func(ctx context.Context, to eggs.NodeID, r *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
+			if to == n.id {
+				return n.migrator.Serve(ctx, r)
+			}
+			return n.client.RequestReplacement(ctx, to, r)
+		},
 		Bad: func(s eggs.ShardID) []*wire.BadBlock {
 			if shard := n.shards[s].Load(); shard != nil {
 				return shard.TakeBad()
@@ -56,6 +62,20 @@ func (n *Node) openMigrator() error {
 		},
 	})
 	return nil
+}
+
+// serveReplacements returns the handler of a leader's requests for new blocks. The work ends with the request's
+// deadline or with the node, and not with the leader's connection: that would waste it, and leave a scratch file.
+func serveReplacements(n *Node) func(context.Context, *wire.ReplaceBlocks) (wire.Message, error) {
+	return func(request context.Context, r *wire.ReplaceBlocks) (wire.Message, error) {
+		deadline, ok := request.Deadline()
+		if !ok {
+			return answered(n.migrator.Serve(request, r))
+		}
+		ctx, cancel := context.WithDeadline(n.ctx, deadline)
+		defer cancel()
+		return answered(n.migrator.Serve(ctx, r))
+	}
 }
 
 // scrub verifies the blocks of the shards that this node leads, slowly.

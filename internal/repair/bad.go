@@ -96,10 +96,20 @@ func (m *Migrator) editReports(id eggs.InodeID, f func(reports)) {
 	}
 }
 
-// forget drops what is known of a file that is repaired or gone. Reports that came meanwhile stay.
+// forget drops the confirmed reports of a file that is gone, or another node's to repair. Others stay.
 func (m *Migrator) forget(id eggs.InodeID) {
-	m.left.Forget(id)
 	m.editReports(id, func(r reports) { maps.DeleteFunc(r, func(_ uint64, confirmed bool) bool { return confirmed }) })
+}
+
+// forgetBlocks drops the confirmed reports of blocks that are replaced or intact again.
+func (m *Migrator) forgetBlocks(id eggs.InodeID, blocks []uint64) {
+	m.editReports(id, func(r reports) {
+		for _, b := range blocks {
+			if r[b] {
+				delete(r, b)
+			}
+		}
+	})
 }
 
 // verify takes the reports of the shards and verifies all that are new. It returns at once if another call is running.
@@ -155,6 +165,7 @@ func (m *Migrator) verifyFile(ctx context.Context, id eggs.InodeID) (done bool) 
 		for block, f := range results {
 			if f == damaged {
 				r[block] = true
+				m.confirmed.Add(1)
 			}
 		}
 	})
@@ -227,16 +238,22 @@ func (m *Migrator) listUnsafe(
 	ctx context.Context, shard eggs.ShardID, class wire.ListUnsafe_Class, f func(ids []uint64) bool,
 ) error {
 	for after := uint64(0); ; {
-		ans, err := m.c.Query(ctx, &wire.ShardQuery{
-			Shard: uint32(shard),
-			Query: &wire.ShardQuery_ListUnsafe{ListUnsafe: &wire.ListUnsafe{Class: class, After: after, Limit: page}},
-		})
-		got := ans.GetListUnsafe()
+		got, err := m.unsafePage(ctx, shard, class, after)
 		if len(got.GetIds()) == 0 || !f(got.Ids) || got.End {
 			return err
 		}
 		after = got.Ids[len(got.Ids)-1]
 	}
+}
+
+func (m *Migrator) unsafePage(
+	ctx context.Context, shard eggs.ShardID, class wire.ListUnsafe_Class, after uint64,
+) (*wire.Files, error) {
+	ans, err := m.c.Query(ctx, &wire.ShardQuery{
+		Shard: uint32(shard),
+		Query: &wire.ShardQuery_ListUnsafe{ListUnsafe: &wire.ListUnsafe{Class: class, After: after, Limit: page}},
+	})
+	return ans.GetListUnsafe(), err
 }
 
 // RepairBlocks rebuilds the given blocks, and all others that were reported. It returns how many of the given ones no

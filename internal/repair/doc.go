@@ -11,7 +11,10 @@
 //	CostOf               counts the files that depend on some disks
 //	Scrubber             has disks verify all their blocks, and reports the bad ones to a Migrator
 //
-// Run does the first three, in that order of urgency. Within the first, files that have lost most blocks come first.
+// Run does the first three, in that order of urgency. Within the first, the most damaged spans come first (migrate.go).
+//
+// The leader of a shard finds the work. Since protocol 10 it has storage nodes do it (dispatch.go): their
+// Migrator.Serve reads and writes the blocks (worker.go; docs/adr/0039).
 //
 // A new block is written as part of a scratch file, and its shard then swaps it with the old one in one step, if the
 // span is still as it was read. So two migrators at the same span do no harm: one of them is refused. The old block

@@ -2,89 +2,190 @@ package repair
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"sync"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/wire"
 )
 
-// job is a span with blocks to rebuild.
-type job struct {
-	span *client.BlockSpan
-	at   []int // their positions
-	dead int   // how many of them are on retired disks, or bad
+// fileInPass identifies the work on one file in one pass.
+type fileInPass struct {
+	file eggs.InodeID
+	pass pass
 }
 
-// file rebuilds blocks of one file, beginning with the span that has lost most.
-func (w *work) file(ctx context.Context, id eggs.InodeID) {
-	m := w.m
-	jobs, err := w.jobs(ctx, id)
-	if err == nil {
-		slices.SortStableFunc(jobs, func(a, b job) int { return b.dead - a.dead })
-		for _, j := range jobs {
-			jobErr := m.repair(ctx, j)
-			if jobErr == nil {
-				w.mu.Lock()
-				w.done++
-				w.mu.Unlock()
-				continue
-			}
-			if err = jobErr; !lost(err) {
-				break // the next span would fail in the same way
-			}
-		}
-	}
-	switch eggs.KindOf(err) {
-	case eggs.NotExist, eggs.Conflict:
-		err = nil // another migrator was faster, or the file is gone
-	case eggs.Permission: // the file is under construction, or being destroyed
-		m.left.Wait(id, retryFirst)
-		return
-	}
-	if err == nil {
-		m.forget(id)
-		return
-	}
-	if ctx.Err() != nil {
-		return
-	}
-	m.count.failed.Add(1)
-	m.left.Failed(id)
-	m.notify(err)
-	w.mu.Lock()
-	w.err = err
-	w.mu.Unlock()
+// fileRepair is that work. It ends when the file is listed and all its spans of the pass are done.
+type fileRepair struct {
+	fileInPass
+	r         *round
+	confirmed reports
+	queued    bool // it ends the file's time in the round's queue
+
+	mu      sync.Mutex
+	running int   // spans, and 1 for the listing
+	started bool  // it had a span of the pass
+	err     error // why the last span that failed did
+	stopped bool  // the next span would fail in the same way
 }
 
-// jobs finds the spans of a file that have blocks on leaving disks, or bad ones.
-func (w *work) jobs(ctx context.Context, id eggs.InodeID) ([]job, error) {
-	confirmed := w.m.reportsOf(id)
-	var jobs []job
-	for s, err := range Spans(ctx, w.m.c, id) {
+// list starts the repair of the file's spans that belong to the pass. They run concurrently, also after it returns.
+func (f *fileRepair) list(ctx context.Context, c candidate) {
+	r, m := f.r, f.r.m
+	defer f.end(ctx)
+	disks, least := c.filter(f.pass)
+	unseen := maps.Clone(f.confirmed)
+	for s, err := range spansOn(ctx, m.c, f.file, disks, least) {
 		if err != nil {
-			return nil, err
+			f.fail(err)
+			return
 		}
-		j := job{span: s}
-		suspect := func(block uint64) bool { return confirmed[block] || slices.Contains(s.Damaged, block) }
-		found := w.m.check(ctx, s, suspect, nil) // a block may be back, as from a copy of its disk
-		w.m.tryRecord(ctx, s, found)
-		for i, b := range s.Blocks {
-			why := w.leaving[eggs.DiskID(b.Disk)]
-			bad := found[i] == damaged || found[i] == noAnswer
-			if why == clusterfacts.Stays && !bad {
-				continue
-			}
-			j.at = append(j.at, i)
-			if why == clusterfacts.Retired || bad {
-				j.dead++
-			}
+		for _, b := range s.Blocks {
+			delete(unseen, b.Block)
 		}
-		if len(j.at) > 0 {
-			jobs = append(jobs, j)
+		if !f.belongs(s) {
+			continue
+		}
+		if !r.takes(f.file.Shard()) || !r.gate.enter(ctx, f.pass) {
+			return
+		}
+		if !f.begin() {
+			r.gate.leave()
+			return
+		}
+		r.tasks.Go(func() {
+			defer r.gate.leave()
+			defer f.end(ctx)
+			f.fail(f.span(ctx, s))
+		})
+	}
+	if disks == nil { // the file has these blocks no more
+		maps.DeleteFunc(unseen, func(_ uint64, confirmed bool) bool { return !confirmed })
+		m.forgetBlocks(f.file, slices.Collect(maps.Keys(unseen)))
+	}
+}
+
+// belongs reports whether a span is to be repaired in this pass. It schedules the passes that only the survey can know
+// to be necessary.
+func (f *fileRepair) belongs(s *client.BlockSpan) bool {
+	suspects := 0
+	need := f.r.needs(s, func(i int) bool {
+		bad := f.suspect(s, s.Blocks[i].Block)
+		if bad {
+			suspects++
+		}
+		return bad
+	})
+	if len(need.at) == 0 {
+		return false
+	}
+	p := passOf(s.Parity, need.dead)
+	if f.pass == survey && (p == oneParityLeft || p == severalDead) {
+		f.r.schedule(p, f.file.Shard())
+	}
+	return p == f.pass || f.pass == newDamage && suspects > 0
+}
+
+func (f *fileRepair) suspect(s *client.BlockSpan, block uint64) bool {
+	return f.confirmed[block] || slices.Contains(s.Damaged, block)
+}
+
+// needs returns which blocks of a span are on leaving disks, or bad.
+func (r *round) needs(s *client.BlockSpan, isBad func(position int) bool) replacement {
+	need, leaving := replacement{repair: true}, *r.leaving.Load()
+	for i, b := range s.Blocks {
+		why, bad := leaving[eggs.DiskID(b.Disk)], isBad(i)
+		if why == clusterfacts.Stays && !bad {
+			continue
+		}
+		need.at = append(need.at, i)
+		if why == clusterfacts.Retired || bad {
+			need.dead++
 		}
 	}
-	return jobs, nil
+	return need
+}
+
+// span repairs one span.
+func (f *fileRepair) span(ctx context.Context, s *client.BlockSpan) error {
+	m := f.r.m
+	// A block may be back, as from a copy of its disk.
+	found := m.check(ctx, s, func(block uint64) bool { return f.suspect(s, block) }, nil)
+	m.tryRecord(ctx, s, found)
+	need := f.r.needs(s, func(i int) bool { return found[i] == damaged || found[i] == noAnswer })
+	if len(need.at) > 0 {
+		if err := m.replace(ctx, s, need); err != nil {
+			return err
+		}
+		f.r.update(func() { f.r.done++ })
+	}
+	m.forgetBlocks(f.file, slices.DeleteFunc(s.BlockIDs(), func(block uint64) bool { return !f.confirmed[block] }))
+	return nil
+}
+
+// begin counts a span as running, unless the file has been given up.
+func (f *fileRepair) begin() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.stopped {
+		f.running++
+		f.started = true
+	}
+	return !f.stopped
+}
+
+// fail notes the error of a span or of the listing, which may be nil.
+func (f *fileRepair) fail(err error) {
+	if err == nil || eggs.KindOf(err) == eggs.Conflict { // another migrator was faster
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.stopped {
+		f.err, f.stopped = err, !lost(err)
+	}
+}
+
+// end notes that a span or the listing has ended. After the last one it decides when the file is tried again.
+func (f *fileRepair) end(ctx context.Context) {
+	f.mu.Lock()
+	f.running--
+	last := f.running == 0
+	f.mu.Unlock()
+	if !last {
+		return
+	}
+	r, m := f.r, f.r.m
+	defer r.fileEnded(f)
+	switch kind := eggs.KindOf(f.err); {
+	case ctx.Err() != nil:
+	case f.err == nil && !f.started && f.pausesElsewhere():
+		m.left.Failed(f.fileInPass) // it stays in the index, and would be listed in every round
+	case f.err == nil:
+		m.left.Forget(f.fileInPass)
+	case kind == eggs.NotExist:
+		m.forget(f.file)
+	case kind == eggs.Permission: // the file is under construction, or being destroyed
+		m.transient.Failed(f.file)
+	default:
+		m.count.failed.Add(1)
+		m.left.Failed(f.fileInPass)
+		m.notify(f.err)
+		r.update(func() { r.failed = f.err })
+	}
+}
+
+// pausesElsewhere reports whether the file has failed in another pass.
+func (f *fileRepair) pausesElsewhere() bool {
+	for p := range passes {
+		if p != f.pass && f.r.m.left.Pauses(fileInPass{f.file, p}) {
+			return true
+		}
+	}
+	return false
 }
 
 // tryRecord is record for a repair, which goes on if that fails.
@@ -94,49 +195,31 @@ func (m *Migrator) tryRecord(ctx context.Context, s *client.BlockSpan, found []f
 	}
 }
 
-// repair rebuilds blocks of one span on other disks.
-func (m *Migrator) repair(ctx context.Context, j job) error {
-	return m.rebuild(ctx, j, func(rec *client.Recovered) error {
-		var avoid []eggs.DiskID // leaving disks are never chosen; that of a bad block is only if there is no other
-		for i := range rec.Blocks {
-			avoid = append(avoid, eggs.DiskID(j.span.Blocks[i].Disk))
-		}
-		err := m.c.ReplaceBlocks(ctx, j.span, rec.Blocks, avoid)
-		if eggs.KindOf(err) == eggs.NoSpace {
-			err = m.c.ReplaceBlocks(ctx, j.span, rec.Blocks, nil)
-		}
-		return err
-	})
+// job is a span with blocks to rebuild.
+type job struct {
+	span *client.BlockSpan
+	at   []int // their positions
 }
 
-// rebuild reads blocks of a span, or reconstructs them, and has replace put them elsewhere, within the limits of
+// rebuild reads blocks of a span here, or reconstructs them, and has replace put them elsewhere, within the limits of
 // repair.
 func (m *Migrator) rebuild(ctx context.Context, j job, replace func(*client.Recovered) error) error {
-	size := j.span.BlockSize()
-	release, err := m.reserve(ctx, int64(len(j.at))*size, int64(int(j.span.Parity.D)+len(j.at))*size)
+	size, memory := replacement{at: j.at}.cost(j.span)
+	release, err := m.reserve(ctx, size, memory)
 	if err != nil {
 		return err
 	}
 	defer release()
 	rec, err := m.c.RecoverBlocks(ctx, j.span, j.at)
 	if err != nil {
-		if lost(err) {
-			m.count.lost.Add(1)
-			if j.dead <= int(j.span.Parity.P) { // more is wrong than was known
-				m.tryRecord(ctx, j.span, m.check(ctx, j.span, func(uint64) bool { return true }, nil))
-			}
-		}
 		return err
 	}
 	defer rec.Release()
 	if err := replace(rec); err != nil {
 		return err
 	}
-	n := uint64(len(rec.Blocks))
-	m.countSpan(len(rec.Blocks), int64(n)*size)
-	m.count.rebuilt.Add(n - uint64(rec.Copied))
-	m.log.Debug("a span has new blocks", "file", j.span.File, "offset", j.span.Offset, "blocks", n,
-		"rebuilt", n-uint64(rec.Copied))
+	m.countSpan(len(rec.Blocks), size)
+	m.count.rebuilt.Add(uint64(len(rec.Blocks) - rec.Copied))
 	return nil
 }
 
@@ -193,7 +276,7 @@ func (m *Migrator) eachSpan(
 
 // reread returns a span as it is now, nil when there is none at that offset any more.
 func (m *Migrator) reread(ctx context.Context, b *client.BlockSpan) (*client.BlockSpan, error) {
-	now, _, err := m.c.BlockSpans(ctx, b.File, b.Offset)
+	_, now, err := getSpans(ctx, m.c, &wire.GetSpans{File: uint64(b.File), Offset: uint64(b.Offset), Length: 1})
 	if err != nil || len(now) == 0 || now[0].Offset != b.Offset {
 		return nil, err
 	}

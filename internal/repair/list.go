@@ -44,6 +44,48 @@ func spansBetween(
 	}
 }
 
+// spansOn is Spans without most of those that have no damaged block, and fewer than least blocks on the disks. Shards
+// before protocol 10 leave out none, nor does any without disks.
+func spansOn(
+	ctx context.Context, c client.Operator, id eggs.InodeID, disks []uint64, least uint32,
+) iter.Seq2[*client.BlockSpan, error] {
+	return func(yield func(*client.BlockSpan, error) bool) {
+		for offset := uint64(0); ; {
+			got, spans, err := getSpans(ctx, c, &wire.GetSpans{
+				File: uint64(id), Offset: offset, Disks: disks, AtLeast: least,
+			})
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, s := range spans {
+				if !yield(s, nil) {
+					return
+				}
+			}
+			next := got.GetNext()
+			if all := got.GetSpans(); len(all) > 0 {
+				next = max(next, all[len(all)-1].Offset+all[len(all)-1].Size)
+			}
+			if next <= offset || next >= got.GetSize() {
+				return
+			}
+			offset = next
+		}
+	}
+}
+
+// getSpans returns the answer to a query, and its spans of blocks.
+func getSpans(ctx context.Context, c client.Operator, q *wire.GetSpans) (*wire.Spans, []*client.BlockSpan, error) {
+	id := eggs.InodeID(q.File)
+	ans, err := c.Query(ctx, &wire.ShardQuery{Shard: uint32(id.Shard()), Query: &wire.ShardQuery_GetSpans{GetSpans: q}})
+	if err != nil {
+		return nil, nil, err
+	}
+	spans, err := client.ParseBlockSpans(id, ans.GetGetSpans())
+	return ans.GetGetSpans(), spans, err
+}
+
 // fileGone reports whether an error of BlockSpans means that the file is deleted, under construction or being
 // destroyed.
 func fileGone(err error) bool {

@@ -6,155 +6,315 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
-	"eggsfs/internal/safety"
-	"eggsfs/wire"
 )
 
-// work is one round of repair.
-type work struct {
-	m       *Migrator
-	leaving map[eggs.DiskID]clusterfacts.Leaving
+// pass is one scan of a shard's indexes, which repairs the spans of one urgency. A block is dead if it is damaged or on
+// a retired disk.
+type pass int
 
-	mu   sync.Mutex
-	done int   // spans that got new blocks
-	err  error // why the last file that failed did
+// The passes, most urgent first.
+const (
+	// survey repairs spans with several dead blocks and no parity left. It also counts the files, and schedules the
+	// passes that have work.
+	survey        pass = iota
+	oneParityLeft      // several dead blocks, and one more may be lost
+	severalDead        // several dead blocks, and more parity left
+	newDamage          // damage that was confirmed during the round
+	oneDead
+	drain // no dead block, but some on draining disks
+	passes
+)
+
+// passOf returns the pass that repairs a span.
+func passOf(parity eggs.Parity, dead int) pass {
+	switch left := int(parity.P) - dead; {
+	case dead == 0:
+		return drain
+	case dead == 1:
+		return oneDead
+	case left <= 0:
+		return survey
+	case left == 1:
+		return oneParityLeft
+	}
+	return severalDead
 }
 
-// task is a file with blocks to rebuild.
-type task struct {
-	file eggs.InodeID
-	dead uint16 // retired disks that it has blocks on
-	all  uint16 // leaving disks that it has blocks on, retired or draining
+// maxListings is how many files' spans a pass lists at a time. Each listing holds one page of spans.
+const maxListings = 32
+
+// round repairs until it finds nothing more. Each pass that has work scans its shards one after the other, in a
+// goroutine of its own; the gate suspends it while a more urgent one has work. So a pass keeps its place when disks
+// leave meanwhile, and a round holds only a page of each index.
+type round struct {
+	m        *Migrator
+	takes    func(eggs.ShardID) bool
+	only     []eggs.DiskID // nil: all disks that are leaving
+	failFast bool          // end when a shard does not answer
+
+	leaving atomic.Pointer[map[eggs.DiskID]clusterfacts.Leaving]
+	gate    gate
+	tasks   sync.WaitGroup
+	start   func(pass)    // starts the goroutine of a pass
+	idle    chan struct{} // signaled when active becomes 0
+
+	// Of the goroutine of run.
+	version   uint64 // of the facts
+	confirmed uint64 // Migrator.confirmed
+	taken     [eggs.Shards]bool
+
+	mu        sync.Mutex
+	scheduled [passes][]eggs.ShardID
+	scanning  [passes]bool
+	active    int                // passes that are scanning, and files
+	files     int                // that are being listed or repaired
+	queue     [eggs.Shards]queue // what the survey has counted
+	queued    int                // the sum of these
+	done      int                // spans that got new blocks
+	failed    error              // why the last file that failed did
+	skipped   bool               // a file was left out, because it had failed before
+	err       error              // why a shard could not be scanned
 }
 
-// round looks once for work and does it, files that have lost most blocks first. done is how many spans got new blocks;
-// failed is why others did not. only limits it to some disks.
-func (m *Migrator) round(ctx context.Context, takes func(eggs.ShardID) bool, only []eggs.DiskID) (
-	done int, failed error, err error,
-) {
-	f, err := m.facts.Get(ctx)
-	if err != nil {
-		return 0, nil, err
-	}
-	leaving := clusterfacts.LeavingDisks(f)
-	if only != nil {
-		maps.DeleteFunc(leaving, func(d eggs.DiskID, _ clusterfacts.Leaving) bool { return !slices.Contains(only, d) })
-	}
-	m.verify(ctx)
-	tasks, err := m.find(ctx, takes, leaving)
-	if err != nil {
-		return 0, nil, err
-	}
-	slices.SortFunc(tasks, func(a, b task) int {
-		return cmp.Or(cmp.Compare(b.dead, a.dead), cmp.Compare(b.all, a.all), cmp.Compare(a.file, b.file))
-	})
-	w := &work{m: m, leaving: leaving}
-	var group errgroup.Group
-	group.SetLimit(m.cfg.Parallel)
-	for i, t := range tasks {
-		m.queue.Store(int64(len(tasks) - i))
-		if ctx.Err() != nil || m.changed(ctx, f) {
-			break // another disk may be more urgent
+// queue is the files of a shard that are not done.
+type queue struct {
+	files int
+	last  eggs.InodeID // later ones were not counted
+}
+
+// run returns when all passes have ended. The error is why a shard was not searched.
+func (r *round) run(parent context.Context) error {
+	ctx, cancel := context.WithCancel(parent)
+	defer cancel()
+	r.idle = make(chan struct{}, 1)
+	r.start = func(p pass) { r.tasks.Go(func() { r.scanAll(ctx, cancel, p) }) }
+	r.m.verify(ctx)
+	r.confirmed = r.m.confirmed.Load()
+	for _, id := range r.m.reported(true) {
+		if !r.takes(id.Shard()) {
+			r.m.forget(id) // the shard's leader finds it in the index
 		}
-		if !takes(t.file.Shard()) || m.left.Pauses(t.file) {
-			continue
+	}
+	if err := r.refresh(ctx); err != nil {
+		return err
+	}
+	tick := time.NewTicker(r.m.cfg.Interval)
+	defer tick.Stop()
+	for ctx.Err() == nil && r.busy() {
+		select {
+		case <-tick.C:
+			_ = r.refresh(ctx) // it goes on with the facts that it has
+		case <-r.idle:
+		case <-ctx.Done():
 		}
-		group.Go(func() error {
-			w.file(ctx, t.file)
-			return nil
+	}
+	r.tasks.Wait()
+	r.m.queue.Store(0)
+	if parent.Err() != nil {
+		return &eggs.Error{Op: "repair.Migrate", Kind: eggs.Canceled, Err: parent.Err()}
+	}
+	return r.err
+}
+
+func (r *round) busy() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.active > 0
+}
+
+// refresh schedules passes for what is new: leaving disks, shards that are led here, confirmed damage.
+func (r *round) refresh(ctx context.Context) error {
+	m := r.m
+	facts, err := m.facts.Get(ctx)
+	if err != nil {
+		return err
+	}
+	r.gate.resize(m.window())
+	more := false
+	if before := r.leaving.Load(); before == nil || facts.GetVersion() != r.version {
+		leaving := clusterfacts.LeavingDisks(facts)
+		maps.DeleteFunc(leaving, func(d eggs.DiskID, _ clusterfacts.Leaving) bool {
+			return r.only != nil && !slices.Contains(r.only, d)
 		})
+		for d, why := range leaving {
+			more = more || before != nil && why > (*before)[d]
+		}
+		r.leaving.Store(&leaving)
+		r.version = facts.GetVersion()
 	}
-	group.Wait()
-	m.queue.Store(0)
-	if ctx.Err() != nil {
-		return w.done, w.err, &eggs.Error{Op: "repair.Migrate", Kind: eggs.Canceled, Err: ctx.Err()}
+	if more {
+		m.left.Clear() // these files may be in greater danger now
 	}
-	return w.done, w.err, nil
-}
-
-// changed reports whether there are newer facts.
-func (m *Migrator) changed(ctx context.Context, f *wire.Facts) bool {
-	now, err := m.facts.Get(ctx)
-	return err == nil && now.GetVersion() != f.GetVersion()
-}
-
-// find lists the files with blocks to rebuild, by the shards' indexes and by the confirmed reports.
-func (m *Migrator) find(
-	ctx context.Context, takes func(eggs.ShardID) bool, leaving map[eggs.DiskID]clusterfacts.Leaving,
-) ([]task, error) {
-	var tasks []task
-	var confirmed [eggs.Shards][]uint64
-	for _, id := range m.reported(true) {
-		if takes(id.Shard()) {
-			confirmed[id.Shard()] = append(confirmed[id.Shard()], uint64(id))
-		} else {
-			m.forget(id) // the shard's leader finds it in the index
+	var shards []eggs.ShardID
+	for i := range eggs.Shards {
+		was := r.taken[i]
+		if r.taken[i] = r.takes(eggs.ShardID(i)); r.taken[i] && (more || !was) {
+			shards = append(shards, eggs.ShardID(i))
+		} else if was && !r.taken[i] {
+			r.update(func() { r.setQueue(eggs.ShardID(i), 0) })
 		}
 	}
-	for s := range eggs.Shards {
-		shard := eggs.ShardID(s)
-		if !takes(shard) {
+	r.schedule(survey, shards...)
+	if n := m.confirmed.Load(); n != r.confirmed {
+		r.confirmed = n
+		for _, id := range m.reported(true) {
+			r.schedule(newDamage, id.Shard())
+		}
+	}
+	return nil
+}
+
+// schedule has a pass scan shards. A shard that it is scanning now is scanned once more afterwards.
+func (r *round) schedule(p pass, shards ...eggs.ShardID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range shards {
+		if !slices.Contains(r.scheduled[p], s) {
+			r.scheduled[p] = append(r.scheduled[p], s)
+		}
+	}
+	if len(shards) > 0 && !r.scanning[p] {
+		r.scanning[p] = true
+		r.active++
+		r.gate.open(p)
+		r.start(p)
+	}
+}
+
+// nextShard returns the next shard of a pass. Without one, the pass has stopped scanning.
+func (r *round) nextShard(p pass) (s eggs.ShardID, ok bool) {
+	r.update(func() {
+		if ok = len(r.scheduled[p]) > 0; ok {
+			s, r.scheduled[p] = r.scheduled[p][0], r.scheduled[p][1:]
+		}
+		r.scanning[p] = ok
+	})
+	return s, ok
+}
+
+// scanAll is the goroutine of a pass.
+func (r *round) scanAll(ctx context.Context, cancel func(), p pass) {
+	var listings errgroup.Group
+	listings.SetLimit(max(r.m.cfg.Parallel, min(r.m.window()/8, maxListings)))
+	for s, ok := r.nextShard(p); ok; s, ok = r.nextShard(p) {
+		if ctx.Err() != nil || !r.takes(s) {
 			continue
 		}
-		files := make(map[eggs.InodeID]task)
-		addDamaged := func(ids []uint64) bool {
-			for _, id := range ids {
-				files[eggs.InodeID(id)] = task{file: eggs.InodeID(id), dead: 1, all: 1}
+		if err := r.scan(ctx, p, s, &listings); err != nil {
+			r.update(func() {
+				r.err = cmp.Or(r.err, err)
+				r.setQueue(s, 0)
+			})
+			if r.failFast {
+				cancel()
 			}
-			return len(files) < maxQueue
-		}
-		addDamaged(confirmed[shard])
-		if m.cfg.Risks(shard)&safety.HasDamage != 0 {
-			if err := m.listUnsafe(ctx, shard, wire.ListUnsafe_DAMAGED, addDamaged); err != nil {
-				return nil, err
-			}
-		}
-		for _, d := range slices.Sorted(maps.Keys(leaving)) {
-			if err := m.findOn(ctx, onDisk{shard, d}, leaving[d], files); err != nil {
-				return nil, err
-			}
-		}
-		for _, t := range files {
-			tasks = append(tasks, t)
-		}
-		if len(tasks) >= maxQueue {
-			break // the next round finds the rest
 		}
 	}
-	return tasks, nil
+	listings.Wait()
+	r.gate.close(p)
+	r.update(func() { r.active-- })
 }
 
-// findOn adds the files of a shard that have blocks on a leaving disk.
-func (m *Migrator) findOn(
-	ctx context.Context, on onDisk, why clusterfacts.Leaving, files map[eggs.InodeID]task,
-) error {
-	if m.empty.Pauses(on) {
-		return nil
-	}
-	found := false
-	err := on.eachPage(ctx, m.c, func(got *wire.DiskFiles) bool {
-		found = true
-		for _, id := range got.Files {
-			t := files[eggs.InodeID(id)]
-			t.file, t.all = eggs.InodeID(id), t.all+1
-			if why == clusterfacts.Retired {
-				t.dead++
-			}
-			files[t.file] = t
+// scan lists the files of a shard that may have spans of the pass.
+func (r *round) scan(ctx context.Context, p pass, shard eggs.ShardID, listings *errgroup.Group) error {
+	var needed [passes]bool
+	count := 0
+	for c, err := range r.candidates(ctx, p, shard) {
+		if err != nil {
+			return err
 		}
-		return len(files) < maxQueue
-	})
-	switch {
-	case err != nil:
-	case found:
-		m.empty.Forget(on)
-	default:
-		m.empty.Failed(on)
+		if ctx.Err() != nil || !r.takes(shard) {
+			return nil
+		}
+		if r.m.transient.Pauses(c.file) {
+			continue
+		}
+		if p == survey {
+			for _, later := range []pass{oneDead, drain} {
+				needed[later] = r.due(c, later) || needed[later]
+			}
+			if r.due(c, c.lastPass()) {
+				count++
+				r.update(func() {
+					r.queue[shard].last = max(r.queue[shard].last, c.file)
+					r.setQueue(shard, max(count, r.queue[shard].files))
+				})
+			}
+		}
+		if r.due(c, p) {
+			f := r.fileBegan(c, p)
+			listings.Go(func() error {
+				f.list(ctx, c)
+				return nil
+			})
+		}
 	}
-	return err
+	if p == survey {
+		r.update(func() { r.setQueue(shard, count) })
+	}
+	for later, has := range needed {
+		if has {
+			r.schedule(pass(later), shard)
+		}
+	}
+	return nil
+}
+
+// due reports whether a pass has to list the spans of a file now.
+func (r *round) due(c candidate, p pass) bool {
+	if !c.mayHave(p) {
+		return false
+	}
+	paused := r.m.left.Pauses(fileInPass{c.file, p})
+	if paused {
+		r.update(func() { r.skipped = true })
+	}
+	return !paused
+}
+
+func (r *round) fileBegan(c candidate, p pass) *fileRepair {
+	f := &fileRepair{fileInPass: fileInPass{c.file, p}, r: r, confirmed: r.m.reportsOf(c.file), running: 1}
+	r.update(func() {
+		r.active++
+		r.files++
+		f.queued = p == c.lastPass() && c.file <= r.queue[c.file.Shard()].last
+	})
+	return f
+}
+
+func (r *round) fileEnded(f *fileRepair) {
+	r.update(func() {
+		r.active--
+		r.files--
+		if shard := f.file.Shard(); f.queued {
+			r.setQueue(shard, max(r.queue[shard].files-1, 0))
+		}
+	})
+}
+
+// setQueue sets how many files of a shard are not done. The caller holds r.mu.
+func (r *round) setQueue(s eggs.ShardID, files int) {
+	r.queued += files - r.queue[s].files
+	r.queue[s].files = files
+}
+
+// update calls change with r.mu held, and publishes the result.
+func (r *round) update(change func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change()
+	r.m.queue.Store(int64(max(r.queued, r.files)))
+	if r.active == 0 {
+		select {
+		case r.idle <- struct{}{}:
+		default:
+		}
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-	"golang.org/x/time/rate"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -28,20 +27,28 @@ type MigratorConfig struct {
 	Risks       func(eggs.ShardID) safety.Risks     // of a shard's files, cheaply; nil: its safety index is not used
 	Facts       func() *wire.Facts                  // as this node has them; nil: the coordinator is asked
 	Interval    time.Duration                       // between two polls of Run; default 2 s
-	Rate        int64                               // bytes/s of new blocks; default 64 MiB/s; negative: no limit
-	Parallel    int                                 // files at a time; default 4
+	Parallel    int                                 // spans at a time without workers; default 4
 	GrowthDelay time.Duration                       // from new disks to balancing and widening; default 5 s
 	Logger      *slog.Logger                        // default: discard
 	Event       func(level, text string)            // what an operator should know; default: none
+
+	// Send delivers a request to Serve of a storage node. With nil, and below protocol 10, the work is done here.
+	Send func(context.Context, eggs.NodeID, *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error)
+	// Rate is in bytes/s of new blocks. It limits the work that this migrator finds, and separately the requests that
+	// it serves. Negative: no limit. By default only work that is found and done here is limited, to DefaultRepairRate.
+	Rate int64
+	// Disks is how many disks this node has. The memory for blocks grows with it.
+	Disks int
 }
 
 // Limits and defaults of repair.
 const (
 	DefaultRepairRate = 64 << 20         // bytes/s: half of what one spinning disk writes
 	defaultInterval   = 2 * time.Second  // between two polls; a poll is free when no disk is leaving
-	defaultParallel   = 4                // files at a time: each has a span in memory
-	maxMemory         = 192 << 20        // bytes of blocks at a time: one large span, or many small ones
-	maxQueue          = 1_000_000        // files of a round; 24 bytes each
+	defaultParallel   = 4                // spans at a time without workers
+	minMemory         = 192 << 20        // bytes of blocks at a time: one large span, or many small ones
+	diskMemory        = 32 << 20         // the same for each disk of a node: about one span
+	maxMemory         = 2 << 30          // the same, however many disks it has
 	emptyFirst        = 5 * time.Second  // a disk that had no block of a shard is asked again: a writer may have been
 	emptyLongest      = 5 * time.Minute  // late. Late writers get fewer, so the pause doubles up to this
 	retryFirst        = 15 * time.Second // pause before a file that could not be repaired is tried again
@@ -57,15 +64,21 @@ type Migrator struct {
 	c          client.Operator
 	cfg        MigratorConfig
 	log        *slog.Logger
-	limit      *rate.Limiter
+	limit      *throttle // of work that is found and done here
+	sent       *throttle // of work that is sent to workers
+	served     pacer     // of work that leaders send
+	workers    *workers
 	facts      *clusterfacts.Cache
 	memory     *semaphore.Weighted         // bytes of blocks
 	empty      *backoff.List[onDisk]       // shards that had no block on a leaving disk
-	left       *backoff.List[eggs.InodeID] // files that could not be repaired
+	left       *backoff.List[fileInPass]   // files that could not be repaired
+	transient  *backoff.List[eggs.InodeID] // files that were under construction or being destroyed
 	unverified *backoff.List[eggs.InodeID] // files whose reports could not be verified
 
 	verifying atomic.Bool
-	queue     atomic.Int64 // files of the present round that are not done
+	confirmed atomic.Uint64 // grows when damage is confirmed
+	queue     atomic.Int64  // files of the present round that are not done
+	waiting   atomic.Int64  // requests in Serve that have not begun
 
 	mu       sync.Mutex
 	bad      map[eggs.InodeID]reports // reported, not repaired yet
@@ -76,7 +89,8 @@ type Migrator struct {
 	}
 }
 
-// MigratorStats counts what a Migrator did since it was made.
+// MigratorStats counts what a Migrator did since it was made. New blocks and lost spans are counted by the migrator
+// that does the work, the rest by the one that finds it.
 type MigratorStats struct {
 	Spans, Blocks, Bytes uint64 // that got new blocks; bytes of those blocks
 	Rebuilt              uint64 // of Blocks, from parity
@@ -110,16 +124,26 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 	if cfg.Event == nil {
 		cfg.Event = func(string, string) {}
 	}
+	limit := newThrottle(cmp.Or(cfg.Rate, DefaultRepairRate))
+	sent := limit
+	if cfg.Rate == 0 {
+		sent = newThrottle(-1)
+	}
 	return &Migrator{
-		c: cfg.Client, cfg: cfg, log: cfg.Logger, limit: newLimiter(cfg.Rate, DefaultRepairRate),
+		c: cfg.Client, cfg: cfg, log: cfg.Logger, limit: limit, sent: sent, served: pacer{rate: cfg.Rate},
+		workers:    newWorkers(),
 		facts:      clusterfacts.NewCache(cfg.Client, cfg.Facts),
-		memory:     semaphore.NewWeighted(maxMemory),
+		memory:     semaphore.NewWeighted(memoryFor(cfg.Disks)),
 		empty:      backoff.NewList[onDisk](emptyFirst, emptyLongest, maxTracked),
-		left:       backoff.NewList[eggs.InodeID](retryFirst, retryLongest, maxTracked),
+		left:       backoff.NewList[fileInPass](retryFirst, retryLongest, maxTracked),
+		transient:  backoff.NewList[eggs.InodeID](retryFirst, retryFirst, maxTracked),
 		unverified: backoff.NewList[eggs.InodeID](defaultInterval, retryFirst, maxTracked),
 		bad:        make(map[eggs.InodeID]reports), notified: make(map[string]time.Time),
 	}
 }
+
+// memoryFor returns how many bytes of blocks a node with so many disks holds at a time.
+func memoryFor(disks int) int64 { return min(max(int64(disks)*diskMemory, minMemory), maxMemory) }
 
 func allShards(eggs.ShardID) bool { return true }
 
@@ -143,13 +167,18 @@ func (m *Migrator) Run(ctx context.Context) {
 	if _, ok := m.c.(widening); ok {
 		wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newWidener(m).poll) })
 	}
+	m.runRounds(ctx)
+}
+
+// runRounds repairs the shards that this node leads until ctx ends.
+func (m *Migrator) runRounds(ctx context.Context) {
 	for next := m.cfg.Interval; backoff.Sleep(ctx, next); {
-		done, _, err := m.round(ctx, m.cfg.Leads, nil)
-		if err != nil && ctx.Err() == nil {
+		r := &round{m: m, takes: m.cfg.Leads}
+		if err := r.run(ctx); err != nil && ctx.Err() == nil {
 			m.log.Info("repair", "err", err)
 		}
 		next = m.cfg.Interval
-		if done > 0 {
+		if r.done > 0 {
 			next = time.Millisecond // there may be more
 		}
 	}
@@ -158,15 +187,20 @@ func (m *Migrator) Run(ctx context.Context) {
 // Once empties the given disks, or with nil all that are leaving, as far as it can, in every shard. It returns when
 // nothing more can be done; the error is why blocks were left.
 func (m *Migrator) Once(ctx context.Context, disks []eggs.DiskID) (MigratorStats, error) {
+	var failed error
 	for {
-		done, failed, err := m.round(ctx, allShards, disks)
-		if err == nil && done == 0 {
+		r := &round{m: m, takes: allShards, only: disks, failFast: true}
+		err := r.run(ctx)
+		if r.failed != nil || !r.skipped { // a file that failed in an earlier round may still be pausing
+			failed = r.failed
+		}
+		if err == nil && r.done == 0 {
 			err = failed
 		}
 		if err != nil {
 			return m.Stats(), &eggs.Error{Op: "repair.Migrate", Err: err}
 		}
-		if done == 0 {
+		if r.done == 0 {
 			return m.Stats(), nil
 		}
 	}
@@ -185,10 +219,15 @@ func (m *Migrator) awaitRepair(ctx context.Context) error {
 // reserve waits until size bytes of new blocks may be written by the rate, and until there are memory bytes for the
 // work. release returns the memory.
 func (m *Migrator) reserve(ctx context.Context, size, memory int64) (release func(), err error) {
-	if err := waitFor(ctx, m.limit, size); err != nil {
+	if err := m.limit.wait(ctx, size); err != nil {
 		return nil, err
 	}
-	memory = min(memory, maxMemory)
+	return m.reserveMemory(ctx, memory)
+}
+
+// reserveMemory waits for memory for blocks. A span that needs more than there is takes all.
+func (m *Migrator) reserveMemory(ctx context.Context, memory int64) (release func(), err error) {
+	memory = min(memory, memoryFor(m.cfg.Disks))
 	if err := m.memory.Acquire(ctx, memory); err != nil {
 		return nil, &eggs.Error{Op: "repair.Wait", Kind: eggs.Canceled, Err: err}
 	}

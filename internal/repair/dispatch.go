@@ -1,0 +1,299 @@
+package repair
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
+	"eggsfs/internal/placement"
+	"eggsfs/wire"
+)
+
+// How a leader uses workers.
+const (
+	nodeSlots     = 4                      // requests at a time to one node, and one more for each of its disks
+	maxWindow     = 8192                   // spans at a time in a round; each takes a goroutine and about 3 KB
+	draws         = 8                      // destinations that are drawn in search of a node with a free slot
+	redrawFirst   = 200 * time.Millisecond // pause when none had one
+	redrawLongest = 5 * time.Second        // it doubles up to this
+	workerTries   = 3                      // nodes that fail at a span before it counts as failed
+	workerTimeout = time.Minute            // of the first request for a span; it doubles with each failure
+	busyFirst     = 100 * time.Millisecond // a node that answered Busy gets no requests
+	busyLongest   = 5 * time.Second        // the pause doubles up to this
+	failedFirst   = 2 * time.Second        // a node that failed gets requests only if there is no other
+	failedLongest = 2 * time.Minute        // the pause doubles up to this
+)
+
+// workers is what a leader knows of the storage nodes that work for it.
+type workers struct {
+	chooser placement.Chooser
+	busy    *backoff.List[eggs.NodeID]
+	failed  *backoff.List[eggs.NodeID]
+
+	mu     sync.Mutex
+	rnd    *rand.Rand
+	table  *placement.Table              // from which the fields below follow
+	slots  map[eggs.NodeID]chan struct{} // of the live nodes with disks; has an element for each request
+	window int
+}
+
+func newWorkers() *workers {
+	return &workers{
+		busy:   backoff.NewList[eggs.NodeID](busyFirst, busyLongest, maxTracked),
+		failed: backoff.NewList[eggs.NodeID](failedFirst, failedLongest, maxTracked),
+		rnd:    rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+	}
+}
+
+// refresh follows the cluster map. The caller holds w.mu.
+func (w *workers) refresh(routes *wire.Routes) {
+	t := w.chooser.Table(routes)
+	if t == w.table {
+		return
+	}
+	disks := make(map[eggs.NodeID]int)
+	for d := range t.All() {
+		if t.Alive(eggs.DiskID(d.Id)) {
+			disks[eggs.NodeID(d.Node)]++
+		}
+	}
+	slots, total := make(map[eggs.NodeID]chan struct{}), 0
+	for node, n := range disks {
+		if slots[node] = w.slots[node]; cap(slots[node]) != nodeSlots+n {
+			slots[node] = make(chan struct{}, nodeSlots+n)
+		}
+		total += nodeSlots + n
+	}
+	// With all slots in use, a span would rarely find one on the node of its destination.
+	w.table, w.slots, w.window = t, slots, min(total*3/4, maxWindow)
+}
+
+// distributes reports whether storage nodes do the work.
+func (m *Migrator) distributes() bool { return m.cfg.Send != nil && m.namesDisks() }
+
+// namesDisks reports whether all nodes know the requests that name the destination of a block.
+func (m *Migrator) namesDisks() bool { return m.c.Routes().GetProtocol() >= wire.LargeClusterVersion }
+
+// window returns how many calls of replace at a time keep the cluster busy.
+func (m *Migrator) window() int {
+	if !m.distributes() {
+		return m.cfg.Parallel
+	}
+	w := m.workers
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.refresh(m.c.Routes())
+	return max(w.window, m.cfg.Parallel)
+}
+
+// replace gives a span new blocks, within the limits of repair: on a storage node if possible, and otherwise here. Bad
+// blocks that it meets and does not replace are reported. Kind Conflict if the span has changed.
+func (m *Migrator) replace(ctx context.Context, s *client.BlockSpan, r replacement) error {
+	var out outcome
+	if m.distributes() {
+		out = m.dispatch(ctx, s, r)
+	} else {
+		out = m.workHere(ctx, s, r)
+	}
+	for _, i := range out.bad {
+		if i < len(s.Blocks) {
+			m.Report(&wire.BadBlock{
+				File: uint64(s.File), Offset: uint64(s.Offset), Disk: s.Blocks[i].Disk, Block: s.Blocks[i].Block,
+			})
+		}
+	}
+	if out.unreadable && r.dead <= int(s.Parity.P) { // more is wrong than was known
+		m.tryRecord(ctx, s, m.check(ctx, s, func(uint64) bool { return true }, nil))
+	}
+	return out.err
+}
+
+func (m *Migrator) workHere(ctx context.Context, s *client.BlockSpan, r replacement) outcome {
+	if len(r.to) > 0 && !m.namesDisks() {
+		r.to = nil
+	}
+	size, memory := r.cost(s)
+	release, err := m.reserve(ctx, size, memory)
+	if err != nil {
+		return outcome{err: err}
+	}
+	defer release()
+	return m.work(ctx, s, r)
+}
+
+// dispatch has a storage node do the work. If the node fails it tries others. That is safe even if the node is still
+// at work: the shard accepts only one swap.
+func (m *Migrator) dispatch(ctx context.Context, s *client.BlockSpan, r replacement) outcome {
+	size, _ := r.cost(s)
+	if err := m.sent.wait(ctx, size); err != nil {
+		return outcome{err: err}
+	}
+	w := m.workers
+	var tried []eggs.NodeID
+	for {
+		a, err := m.assign(ctx, s, r, tried)
+		if err != nil {
+			return outcome{err: err}
+		}
+		limited, cancel := context.WithTimeout(ctx, workerTimeout<<len(tried))
+		reply, err := m.cfg.Send(limited, a.node, a.request(s))
+		cancel()
+		out := outcome{err: err, unreadable: reply.GetUnreadable(), bad: convert[int](reply.GetBad())}
+		if err == nil {
+			out.err = reply.GetError().AsError()
+		}
+		again := true
+		switch {
+		case out.err != nil && ctx.Err() != nil:
+			out, again = outcome{err: canceled(ctx)}, false
+		case eggs.KindOf(err) == eggs.Busy:
+			w.busy.Failed(a.node)
+		case err == nil && final(out.err):
+			w.busy.Forget(a.node)
+			w.failed.Forget(a.node)
+			again = false
+		case out.unreadable: // the node may be cut off from disks that others reach
+			tried = append(tried, a.node)
+			again = len(tried) < 2
+		default:
+			m.log.Debug("a worker failed", "node", a.node, "file", s.File, "offset", s.Offset, "err", out.err)
+			w.failed.Failed(a.node)
+			tried = append(tried, a.node)
+			again = len(tried) < workerTries
+			if err != nil { // its kind must not be taken for a statement about the file
+				out.err = &eggs.Error{Op: "repair.Send", Name: a.node.String(), Kind: eggs.Unavailable, Err: err}
+			}
+		}
+		if <-a.slot; !again {
+			return out
+		}
+	}
+}
+
+// final reports whether another node would have the same result as a worker had.
+func final(err error) bool {
+	switch eggs.KindOf(err) {
+	case eggs.Conflict, eggs.NotExist, eggs.Permission, eggs.Invalid, eggs.Corrupt, eggs.IO, eggs.NoSpace, eggs.BadDisk:
+		return true
+	}
+	return err == nil
+}
+
+// assignment is a replacement with its destination, and the node that is to make it.
+type assignment struct {
+	replacement
+	node eggs.NodeID
+	slot chan struct{}
+}
+
+// assign waits for a slot of a worker, which the caller frees. It takes a node in tried, or one that has failed
+// lately, only if there is no other.
+func (m *Migrator) assign(ctx context.Context, s *client.BlockSpan, r replacement, tried []eggs.NodeID) (
+	assignment, error,
+) {
+	for pause := redrawFirst; ; pause = min(2*pause, redrawLongest) {
+		a, taken := m.workers.find(m.c.Routes(), s, r, tried)
+		if taken {
+			return a, nil
+		}
+		if a.node == 0 {
+			return a, eggs.E("repair.Send", eggs.Unavailable, "no node with a block of the span is reachable")
+		}
+		slot := a.slot
+		if m.workers.busy.Pauses(a.node) {
+			slot = nil
+		}
+		select {
+		case slot <- struct{}{}:
+			return a, nil
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return a, canceled(ctx)
+		}
+	}
+}
+
+// find takes a free slot of the destination's node, which saves a transfer. If it finds no such destination, it takes
+// one of a node that has a block of the span. The choice of disks is never narrowed to suit the workers, since that
+// could crowd the span. Without a free slot it returns the assignment to wait for.
+func (w *workers) find(routes *wire.Routes, s *client.BlockSpan, r replacement, tried []eggs.NodeID) (
+	_ assignment, taken bool,
+) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.refresh(routes)
+	var sound, suspect assignment // the first of each kind
+	take := func(disk eggs.DiskID) bool {
+		node := eggs.NodeID(w.table.Disk(disk).GetNode())
+		a := assignment{r, node, w.slots[node]}
+		switch {
+		case a.slot == nil:
+		case slices.Contains(tried, node) || w.failed.Pauses(node):
+			if suspect.node == 0 || slices.Contains(tried, suspect.node) {
+				suspect = a
+			}
+		case !w.busy.Pauses(node) && tryTake(a.slot):
+			sound = a
+			return true
+		case sound.node == 0:
+			sound = a
+		}
+		return false
+	}
+	draw := r.repair && len(r.to) == 0
+	for range draws {
+		if draw {
+			r.to = w.destination(routes, s, r.at)
+		}
+		if len(r.to) > 0 && take(r.to[0]) {
+			return sound, true
+		}
+		if !draw || len(r.to) == 0 {
+			break
+		}
+	}
+	first := w.rnd.IntN(len(s.Blocks))
+	for i := range s.Blocks {
+		if take(eggs.DiskID(s.Blocks[(first+i)%len(s.Blocks)].Disk)) {
+			return sound, true
+		}
+	}
+	if sound.node != 0 {
+		return sound, false
+	}
+	return suspect, false
+}
+
+func tryTake(slot chan struct{}) bool {
+	select {
+	case slot <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// destination draws a disk for each of the positions. It returns nil if there are too few; the shard then says why.
+// The caller holds w.mu.
+func (w *workers) destination(routes *wire.Routes, s *client.BlockSpan, at []int) []eggs.DiskID {
+	want := placement.Want{
+		File: s.File, Parity: eggs.Parity{D: uint8(len(at))}, BlockSize: uint32(s.BlockSize()), Class: s.Class(),
+	}
+	for i, b := range s.Blocks {
+		if slices.Contains(at, i) {
+			want.Blacklist = append(want.Blacklist, eggs.DiskID(b.Disk))
+		} else {
+			want.Apart = append(want.Apart, eggs.DiskID(b.Disk))
+		}
+	}
+	disks, err := w.chooser.Choose(routes, want, w.rnd)
+	if err != nil {
+		return nil
+	}
+	return disks
+}
