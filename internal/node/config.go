@@ -56,7 +56,7 @@ type Config struct {
 	// GCInterval is how often the collector looks for garbage. A shorter one costs reads, a longer one keeps garbage.
 	GCInterval time.Duration
 	// RepairRate is how many bytes/s of lost blocks, and of blocks that must leave their disk, this node repairs.
-	// The default is 64 MiB/s; a negative one is no limit. A higher rate is safer, and slows down clients.
+	// By default only the disks limit it; a negative one is no limit. A higher rate is safer, and slows down clients.
 	RepairRate int64
 	// TestClockFile names a file with the error of this node's clock, in ns, which is read each second. It is for tests
 	// only and needs UnsafeTestKnobs.
