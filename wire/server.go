@@ -21,7 +21,7 @@ type Handler func(ctx context.Context, body []byte, from *Hello) (Message, error
 type StreamHandler func(ctx context.Context, body []byte, from *Hello,
 	send func(Message) error) error
 
-// DefaultMaxConns bounds the memory of connections: an idle one takes about 80 KB.
+// DefaultMaxConns bounds the memory of connections: an idle one takes about 100 KB.
 const DefaultMaxConns = 32768
 
 // ServerConfig configures a Server. Zero values stand for the defaults.

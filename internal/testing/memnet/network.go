@@ -154,6 +154,9 @@ func (n *Network) assignPort(a *net.TCPAddr) {
 	}
 }
 
+// backlog is how many connections may wait to be accepted, as by default on Linux.
+const backlog = 4096
+
 // port is a listening port for streams.
 type port struct {
 	net     *Network
@@ -175,7 +178,7 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 	if h.net.ports[a.String()] != nil {
 		return nil, &net.OpError{Op: "listen", Net: "tcp", Addr: a, Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}
 	}
-	p := &port{net: h.net, addr: a, waiting: make(chan net.Conn, 128), closed: make(chan struct{})}
+	p := &port{net: h.net, addr: a, waiting: make(chan net.Conn, backlog), closed: make(chan struct{})}
 	h.net.ports[a.String()] = p
 	return p, nil
 }

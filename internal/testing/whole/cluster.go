@@ -50,6 +50,7 @@ type Cluster struct {
 	clients int
 
 	blockFiles bool // no segments, so that a test can remove single blocks
+	maxConns   int  // of each node; 0: the default
 }
 
 // NewCluster prepares n nodes below directory dir. Their logs go to directory out.
@@ -90,7 +91,7 @@ func (s *Server) Start() error {
 	cfg := node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
 		BlockServices: s.disks, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host,
-		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles,
+		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
 		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
 	if _, err := os.Stat(s.data); errors.Is(err, fs.ErrNotExist) && s.c.exists {

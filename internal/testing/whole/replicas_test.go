@@ -150,6 +150,8 @@ func runScenario(t *testing.T, steps func(*scenario)) {
 	cmd.Env = append(os.Environ(), scenarioEnv+"="+dir)
 	if output, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, output)
+	} else {
+		t.Logf("%s", output)
 	}
 }
 
