@@ -312,9 +312,13 @@ func (p *planner) spread() {
 
 // balance moves replicas from the most loaded nodes to nodes with at least two fewer. It prefers followers, and never
 // makes more replicas of a group share a failure domain. It does nothing while there are only enough nodes for one
-// voter per group, because the cluster would just depend on more nodes.
+// voter per group, because the cluster would just depend on more nodes. It also waits while a node with replicas is
+// down: if that is declared lost, its replicas go to the least loaded nodes, such as its replacement.
 func (p *planner) balance() {
 	if len(p.groups) > 0 && p.groups[0].target == 1 && p.in.Facts.Replicas > 1 {
+		return
+	}
+	if slices.ContainsFunc(p.nodes, func(n *planNode) bool { return n.load > 0 && !n.alive }) {
 		return
 	}
 	for p.budget > 0 && p.balanceOne() {

@@ -243,6 +243,39 @@ func TestPlanKeeps(t *testing.T) {
 	}
 }
 
+// TestPlanReplacement: a node loses its data and joins again as a new member, and only later is its old identity
+// declared lost. The planner used to fill the new member from the living nodes first, and then moved as many replicas
+// back to them.
+func TestPlanReplacement(t *testing.T) {
+	for _, nodes := range []int{3, 5} {
+		w := newPlanWorld(t, 1, 3)
+		for range nodes {
+			w.join("")
+		}
+		w.converge()
+		before := slices.Clone(w.facts.Groups)
+		const emptied = 2
+		w.alive[emptied] = false
+		w.join("")
+		for _, lost := range []bool{false, true} {
+			w.node(emptied).Lost = lost
+			w.converge()
+			moved := 0
+			for i, g := range before {
+				for _, v := range g.Voters {
+					if v != emptied && !slices.Contains(w.facts.Groups[i].Voters, v) {
+						moved++
+					}
+				}
+			}
+			if moved > 0 {
+				t.Fatalf("%d nodes, declared lost: %v: %d replicas left living nodes", nodes, lost, moved)
+			}
+		}
+		w.balance("after the replacement", 3)
+	}
+}
+
 // TestPlanSpread: the replicas of a group are in as many failure domains as possible. That is more important than
 // balance.
 func TestPlanSpread(t *testing.T) {
