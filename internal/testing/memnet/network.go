@@ -42,15 +42,16 @@ type Network struct {
 	ports   map[string]*port // by address
 	sockets map[string]*socket
 	conns   map[*conn]struct{}
-	changed chan struct{} // closed when paths change
-	used    int           // ports assigned to callers that asked for any
+	traffic map[string]Traffic // by host
+	changed chan struct{}      // closed when paths change
+	used    int                // ports assigned to callers that asked for any
 }
 
 // New returns a network. Its random delays and losses come from a seed.
 func New(seed uint64) *Network {
 	n := &Network{
 		rng: rand.New(rand.NewPCG(seed, 1)), ports: map[string]*port{}, sockets: map[string]*socket{},
-		conns: map[*conn]struct{}{}, changed: make(chan struct{}),
+		conns: map[*conn]struct{}{}, changed: make(chan struct{}), traffic: map[string]Traffic{},
 	}
 	n.paths.Store(&map[hosts]Path{})
 	return n
@@ -105,6 +106,43 @@ func (n *Network) delay(from, to string) time.Duration {
 		d += resend
 	}
 	return d
+}
+
+// Traffic is what a host has sent and been sent since the network was made.
+type Traffic struct {
+	Conns       int // open now
+	Writes      int // to streams
+	StreamBytes int
+	Packets     int
+	PacketBytes int
+}
+
+// Traffic returns the counts of a host.
+func (n *Network) Traffic(host string) Traffic {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	t := n.traffic[host]
+	for c := range n.conns {
+		if c.out.from == host {
+			t.Conns++
+		}
+	}
+	return t
+}
+
+// count counts a packet, or a write to a stream, for both hosts.
+func (n *Network) count(from, to string, packet bool, bytes int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, host := range []string{from, to} {
+		t := n.traffic[host]
+		if packet {
+			t.Packets, t.PacketBytes = t.Packets+1, t.PacketBytes+bytes
+		} else {
+			t.Writes, t.StreamBytes = t.Writes+1, t.StreamBytes+bytes
+		}
+		n.traffic[host] = t
+	}
 }
 
 // Down resets all connections of a host, as the end of a process does.

@@ -58,6 +58,7 @@ func (s *socket) WriteTo(b []byte, to net.Addr) (int, error) {
 	}
 	p := packet{append([]byte(nil), b...), s.addr}
 	from := s.addr.IP.String()
+	s.net.count(from, host, true, len(b))
 	if s.net.path(from, host).Lossy && s.net.random(3) == 0 {
 		return len(b), nil
 	}

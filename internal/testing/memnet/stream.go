@@ -110,6 +110,7 @@ func (s *stream) write(b []byte) (int, error) {
 		case s.bytes < maxInflight:
 			s.send(segment{data: append([]byte(nil), b...)})
 			s.bytes += len(b)
+			s.net.count(s.from, s.to, false, len(b))
 			return len(b), nil
 		}
 		s.wait(s.sendBy, time.Time{})
