@@ -3,8 +3,8 @@
 //
 // A Host is one node's part. It holds a Group, which is a replica, for each group that the node is a member of. All of
 // them share one log file (package raftlog), one state store (package statestore) and one connection in each direction
-// to every other node. A caller gives each group a statestore.Machine, proposes entries to the Group that leads, and
-// reads its state linearizably. All nodes tell each other which groups they lead.
+// to each peer. A caller gives each group a statestore.Machine, proposes entries to the Group that leads, and
+// reads its state linearizably. Peers tell each other which groups they lead.
 //
 // The package does not keep the members of the groups: package cdc does. It does not decide which nodes are alive for
 // others: package gossip does, and its view is a hint here. It forwards nothing: a node that does not lead answers
@@ -12,7 +12,7 @@
 //
 // # Order of use
 //
-// Open, then AddAll, and only then accept connections for Serve, then SetPeers. The first node of a cluster calls
+// Open, then AddAll, and only then accept connections for Serve, then SetMesh. The first node of a cluster calls
 // BootstrapAll once. To stop: Handover, after which no request is in flight, then Close.
 //
 // # Invariants
@@ -63,9 +63,10 @@
 //
 // # Connections
 //
-// Each node dials each other one: its requests go out on that connection, answers
-// come back on it, and the table of leaders goes both ways. Snapshots have connections of
-// their own. Integers are little-endian. A frame is
+// A node dials the members of its groups and the nodes that SetMesh names: its requests go out on that connection,
+// answers come back on it, and the table of leaders goes both ways. It answers other nodes, but neither dials nor pings
+// them. Those learn all leaders by subscribing at a relay. Snapshots have connections of their own. Integers are
+// little-endian. A frame is
 //
 //	u32 length of all that follows it   u32 CRC-32C of all that follows it
 //	u8 kind   u8 zero   u16 group   u64 id   body
@@ -79,7 +80,7 @@
 //	          u64 from, u64 to, u64 incarnation, sized refusal
 //	3 table   u8 whole, u64 incarnation, u64 version, u16 count, of each row u16 group,
 //	          u64 leader (0: the sender leads no more), u64 term; no answer
-//	4 ping    u64 incarnation, u64 version, u8 bits (1 draining, 2 send your table first),
+//	4 ping    u64 incarnation, u64 version, u8 bits (1 draining, 2 send your table first, 4 relay),
 //	          u16 count, u64 of each node that the sender reports down; the answer has the
 //	          same form
 //	5 heartbeats
@@ -101,4 +102,6 @@
 //	13 failed its failure, as text
 //	14 large snapshot
 //	          as a snapshot, with size 0; then the stream up to its own end. Since version 10
+//	15 relay  u8 whether the sender is isolated, u16 count, u64 of each node that is down, then
+//	          count and rows as in a table; only to a node whose pings ask for it; no answer
 package raftgroup

@@ -278,9 +278,9 @@ func TestAbstainingNodeLeadsNothing(t *testing.T) {
 func TestLateAnswerTakesNoReportBack(t *testing.T) {
 	h := &Host{incarnation: 5, start: time.Now(), store: &store{state: &statestore.Store{}}}
 	h.monitor = newMonitor(h)
-	answer := h.appendPingBody(nil, false)
+	answer := h.appendPingBody(nil, 0)
 	h.monitor.downs = []eggs.NodeID{9}
-	report := h.appendPingBody(nil, false)
+	report := h.appendPingBody(nil, 0)
 	p := &peer{host: h, id: 2}
 	for _, body := range [][]byte{report, answer} {
 		_, err := h.takePingBody(p, body)
@@ -290,11 +290,11 @@ func TestLateAnswerTakesNoReportBack(t *testing.T) {
 		}
 	}
 	h.monitor.downs = nil
-	if _, err := h.takePingBody(p, h.appendPingBody(nil, false)); err != nil || len(p.downs) != 0 {
+	if _, err := h.takePingBody(p, h.appendPingBody(nil, 0)); err != nil || len(p.downs) != 0 {
 		t.Fatalf("it is back, and reported down: %v, %v", p.downs, err)
 	}
 	h.incarnation, h.monitor.version, h.monitor.downs = 4, 0, []eggs.NodeID{8} // started again
-	if _, err := h.takePingBody(p, h.appendPingBody(nil, false)); err != nil || len(p.downs) != 1 {
+	if _, err := h.takePingBody(p, h.appendPingBody(nil, 0)); err != nil || len(p.downs) != 1 {
 		t.Fatalf("a new process is not heard: %v, %v", p.downs, err)
 	}
 }

@@ -28,6 +28,7 @@ const (
 	frameFailed     byte = 13 // its failure, as text
 
 	frameLargeSnapshot byte = 14 // as frameSnapshot, without a size. Since version 10
+	frameRelay         byte = 15 // leaders and failed nodes, for a node that has subscribed; no answer
 )
 
 // frameSums is the polynomial of a frame's checksum.

@@ -48,12 +48,13 @@ type Host struct {
 	updatesVersion uint64         // counts them
 
 	groups [eggs.Groups]atomic.Pointer[Group]
+	mesh   atomic.Pointer[Mesh] // never nil
 
 	mu     sync.Mutex // adds and drops, and peers
 	busy   [eggs.Groups]bool
 	closed bool
 	peers  map[eggs.NodeID]*peer
-	wanted map[eggs.NodeID]bool // as SetPeers says
+	wanted map[eggs.NodeID]bool // as SetMesh says
 }
 
 // Open opens log and state in Config.Dir and starts without groups.
@@ -93,6 +94,7 @@ func Open(cfg Config) (*Host, error) {
 		peers:       map[eggs.NodeID]*peer{}, wanted: map[eggs.NodeID]bool{},
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
+	h.mesh.Store(&Mesh{})
 	h.reads = newReadBatcher(h)
 	h.monitor = newMonitor(h)
 	h.wg.Add(3)

@@ -24,6 +24,9 @@ type inbound struct {
 	out     *outbox
 	inboxes [eggs.Groups]*inbox // by group, made on first use
 	bytes   atomic.Int64        // of requests not yet answered
+
+	subscribed atomic.Bool // its last ping asked us to relay
+	current    bool        // it has what monitor.relayed has; the monitor's own
 }
 
 // Serve answers a peer until the connection ends, and closes conn. peer is the node that the TLS certificate
@@ -62,7 +65,7 @@ func (h *Host) Serve(conn net.Conn, peer eggs.NodeID) {
 		return
 	}
 	_ = conn.SetDeadline(time.Time{})
-	p := h.peer(hello.from)
+	p := h.caller(hello.from)
 	if p == nil {
 		return
 	}
@@ -79,6 +82,7 @@ func (h *Host) serveMux(conn net.Conn, r *bufio.Reader, p *peer) {
 	old := p.inbound
 	p.inbound = in
 	p.mu.Unlock()
+	p.closeIfForgotten(in.out)
 	if old != nil { // the peer has given that one up
 		old.out.close()
 	}
@@ -118,14 +122,17 @@ func (in *inbound) read(r *bufio.Reader) error {
 func (in *inbound) take(f *frame) error {
 	switch f.kind {
 	case framePing:
-		want, err := in.host.takePingBody(in.peer, f.body)
+		bits, err := in.host.takePingBody(in.peer, f.body)
 		if err != nil {
 			return err
 		}
-		if want {
+		if bits&pingWantTable != 0 {
 			in.host.sendTable(in.out)
 		}
-		return in.answer(f, frameDone, func(b []byte) []byte { return in.host.appendPingBody(b, false) })
+		if relay := bits&pingRelay != 0; in.subscribed.Swap(relay) != relay {
+			in.host.monitor.nudge()
+		}
+		return in.answer(f, frameDone, func(b []byte) []byte { return in.host.appendPingBody(b, 0) })
 	case frameTable:
 		return in.host.takeTable(in.peer, f.body)
 	case frameTermCheck:

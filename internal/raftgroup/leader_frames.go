@@ -18,13 +18,34 @@ type announcement struct {
 }
 
 func (h *Host) appendTable(b []byte, whole bool, version uint64, rows []announcement) []byte {
-	b = appendU64(appendBool(b, whole), h.incarnation, version)
+	return appendRows(appendU64(appendBool(b, whole), h.incarnation, version), rows)
+}
+
+func appendRows(b []byte, rows []announcement) []byte {
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(rows)))
 	for _, r := range rows {
 		b = binary.LittleEndian.AppendUint16(b, uint16(r.group))
 		b = appendU64(b, uint64(r.row.node), r.row.term)
 	}
 	return b
+}
+
+// parseRows reads the rows with which a table or a relay frame ends.
+func parseRows(r *cursor) ([]announcement, error) {
+	n := int(r.u16())
+	if n > 2*eggs.Groups {
+		return nil, fmt.Errorf("%w: table of %d rows", errMalformed, n)
+	}
+	rows := make([]announcement, 0, n)
+	for range n {
+		a := announcement{group: eggs.GroupID(r.u16())}
+		a.row = leaderRow{node: eggs.NodeID(r.u64()), term: r.u64()}
+		if a.group >= eggs.Groups {
+			return nil, fmt.Errorf("%w: table of group %d", errMalformed, a.group)
+		}
+		rows = append(rows, a)
+	}
+	return rows, r.err("table")
 }
 
 // sendTable puts our whole table into o; it is the first frame after the greetings.
@@ -40,8 +61,7 @@ func (h *Host) sendTable(o *outbox) {
 	for i, r := range table {
 		ok, seen := live[r.node]
 		if !seen {
-			p := h.peer(r.node)
-			ok = p != nil && p.contact()
+			ok = h.monitor.inContact(r.node)
 			live[r.node] = ok
 		}
 		if ok {
@@ -58,23 +78,14 @@ func (h *Host) sendTable(o *outbox) {
 func (h *Host) takeTable(p *peer, body []byte) error {
 	from := p.id
 	r := cursor{b: body}
-	whole, incarnation, version, n := r.u8() == 1, r.u64(), r.u64(), int(r.u16())
-	if n > 2*eggs.Groups {
-		return fmt.Errorf("%w: table of %d rows", errMalformed, n)
-	}
-	rows := make([]announcement, 0, n)
-	var claims [eggs.Groups]bool
-	for range n {
-		a := announcement{group: eggs.GroupID(r.u16())}
-		a.row = leaderRow{node: eggs.NodeID(r.u64()), term: r.u64()}
-		if a.group >= eggs.Groups {
-			return fmt.Errorf("%w: table of group %d", errMalformed, a.group)
-		}
-		claims[a.group] = claims[a.group] || a.row.node == from
-		rows = append(rows, a)
-	}
-	if err := r.err("table"); err != nil {
+	whole, incarnation, version := r.u8() == 1, r.u64(), r.u64()
+	rows, err := parseRows(&r)
+	if err != nil {
 		return err
+	}
+	var claims [eggs.Groups]bool
+	for _, a := range rows {
+		claims[a.group] = claims[a.group] || a.row.node == from
 	}
 	changed := false
 	t := h.leaders

@@ -100,7 +100,7 @@ func (h *Host) Leaders() (leaders []eggs.NodeID, terms []uint64) {
 	return leaders, terms
 }
 
-// Changed is closed when Leaders or Down changes next.
+// Changed is closed when Leaders, Down or FailedRelays changes next.
 func (h *Host) Changed() <-chan struct{} {
 	h.leaders.mu.Lock()
 	defer h.leaders.mu.Unlock()

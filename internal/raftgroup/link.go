@@ -15,6 +15,8 @@ type link struct {
 	peer *peer
 	out  *outbox
 
+	relay relayStatus // what the peer last relayed; peer.mu guards it
+
 	mu    sync.Mutex
 	calls map[uint64]*call
 	next  uint64
@@ -46,6 +48,10 @@ func (l *link) read(r *bufio.Reader) error {
 				return err
 			}
 			p.markConnected(l)
+		case frameRelay:
+			if err := p.host.takeRelayed(l, f.body); err != nil {
+				return err
+			}
 		default:
 			return fmt.Errorf("%w: kind %d as an answer", errMalformed, f.kind)
 		}

@@ -23,10 +23,11 @@ type monitor struct {
 	mu      sync.Mutex
 	downs   []eggs.NodeID // the nodes that we report down, in order
 	version uint64        // how often downs was read: tells old reports from new ones
-	agreed  []eggs.NodeID // those of downs that a majority of all nodes reports down
+	agreed  []eggs.NodeID // see Host.Down
 
 	// The rest belongs to run's goroutine.
 	failovers     [eggs.Groups]failover
+	relayed       relayed
 	lastPass      int64
 	nextPing      int64
 	nextCheck     int64
@@ -81,7 +82,7 @@ func (mon *monitor) run() {
 func (mon *monitor) pass() time.Duration {
 	h, now := mon.host, mon.host.now()
 	t := &h.cfg.Timers
-	peers := h.allPeers()
+	peers, callers := h.peersAndCallers()
 	if mon.lastPass != 0 && now-mon.lastPass > int64(2*t.Ping+t.Silent/4) {
 		mon.forgiveSilence(peers, now)
 	}
@@ -93,11 +94,17 @@ func (mon *monitor) pass() time.Duration {
 			p.ping(now)
 		}
 	}
+	if changed && len(h.mesh.Load().Relays) > 0 {
+		h.leaders.announce()
+	}
 	mon.agreeOnFailures(peers, now)
-	h.sendUpdates(peers)
+	connected := slices.Concat(peers, callers)
+	h.sendUpdates(connected)
+	mon.relay(connected, 2*len(mon.downs) > len(peers), now >= mon.nextTable)
 	mon.markNoQuorum(peers)
 	again := min(mon.nextPing, mon.nextSilent(peers, now))
-	for _, g := range h.Groups() {
+	groups := h.Groups()
+	for _, g := range groups {
 		if at := mon.runFailover(g, now); at != 0 {
 			again = min(again, at)
 		}
@@ -112,7 +119,7 @@ func (mon *monitor) pass() time.Duration {
 		mon.nextTable = now + int64(tableTime)
 		for _, p := range peers {
 			p.mu.Lock()
-			p.tableStale = true
+			p.tableStale = p.tableStale || len(groups) > 0 // a node without replicas has no news
 			p.mu.Unlock()
 		}
 	}
@@ -161,20 +168,26 @@ func (mon *monitor) nextSilent(peers []*peer, now int64) int64 {
 	return next
 }
 
-// agreeOnFailures finds the nodes that a majority of all nodes reports down.
+// agreeOnFailures finds the nodes that Down returns.
 func (mon *monitor) agreeOnFailures(peers []*peer, now int64) {
-	var agreed []eggs.NodeID
+	mesh := mon.host.mesh.Load()
+	agreed := mon.relayedDown(mesh.Relays)
 	for _, down := range mon.downs {
-		n := 1
-		for _, p := range peers {
-			if mon.reportsDown(p.id, down) {
-				n++
+		reports, all := 1, 1
+		for _, w := range mesh.Witnesses {
+			if w == mon.host.cfg.Node {
+				continue
+			}
+			if all++; mon.reportsDown(w, down) {
+				reports++
 			}
 		}
-		if n > (len(peers)+1)/2 {
+		if reports > max(all/2, 1) {
 			agreed = append(agreed, down)
 		}
 	}
+	slices.Sort(agreed)
+	agreed = slices.Compact(agreed)
 	for _, p := range peers {
 		if slices.Contains(agreed, p.id) && !slices.Contains(mon.agreed, p.id) {
 			p.mu.Lock()
@@ -193,8 +206,9 @@ func (mon *monitor) agreeOnFailures(peers []*peer, now int64) {
 	}
 }
 
-// Down returns the nodes that this one and a majority of all nodes report down, in order. A silent node is
-// among them after about a second, before gossip gives it up. The result must not be changed.
+// Down returns the nodes that this one and a majority of Mesh.Witnesses report down, and those that are down according
+// to a relay, in order. A silent node is among them after about a second, before gossip gives it up. A node that
+// nobody pings never is. The result must not be changed.
 func (h *Host) Down() []eggs.NodeID {
 	h.monitor.mu.Lock()
 	defer h.monitor.mu.Unlock()

@@ -18,13 +18,17 @@ type peer struct {
 	id   eggs.NodeID
 	name raftName
 
+	dialled bool // by us; otherwise it only dials us. Host.mu guards it
+
 	heard atomic.Int64 // Host.now of the last frame on either connection
 	acked atomic.Int64 // the same of our connection only: it hears us, and we hear it
 
 	tableAt atomic.Int64 // the same of the last ping that brought its table
 
-	refusal   string    // why it did not accept us, as logged last; dialLoop's own, like refusalAt
-	refusalAt time.Time // when that was
+	refusal struct { // as logged last; dialLoop's own
+		why string // it did not accept us
+		at  time.Time
+	}
 
 	redial chan struct{} // holds one: dial now
 	gone   chan struct{} // closed when this peer is forgotten
@@ -82,7 +86,7 @@ func newPeer(h *Host, id eggs.NodeID) *peer {
 		host: h, id: id, name: newRaftName(id), up: make(chan struct{}),
 		redial: make(chan struct{}, 1), gone: make(chan struct{}),
 	}
-	p.heard.Store(h.now()) // it has the usual time to be heard
+	p.heard.Store(h.now())
 	return p
 }
 
@@ -129,8 +133,8 @@ func (p *peer) logRefusal(err error) {
 	p.host.mu.Lock()
 	wanted := p.host.wanted[p.id]
 	p.host.mu.Unlock()
-	if now := time.Now(); wanted && (err.Error() != p.refusal || now.Sub(p.refusalAt) > refusalLogInterval) {
-		p.refusal, p.refusalAt = err.Error(), now
+	if now := time.Now(); wanted && (err.Error() != p.refusal.why || now.Sub(p.refusal.at) > refusalLogInterval) {
+		p.refusal.why, p.refusal.at = err.Error(), now
 		p.host.log.Warn("a node does not accept us", "node", p.id, "err", err)
 	}
 }
@@ -158,6 +162,7 @@ func (p *peer) connect() (worked bool, err error) {
 	stop := context.AfterFunc(p.host.ctx, l.out.close)
 	defer stop()
 	p.attach(l, welcome.incarnation)
+	p.closeIfForgotten(l.out)
 	err = l.read(r)
 	p.detach(l)
 	if errors.Is(err, errMalformed) {

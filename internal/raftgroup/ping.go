@@ -50,8 +50,15 @@ func (p *peer) ping(now int64) {
 			break
 		}
 	}
+	var bits byte
+	if want {
+		bits |= pingWantTable
+	}
+	if slices.Contains(p.host.mesh.Load().Relays, p.id) {
+		bits |= pingRelay
+	}
 	_ = l.call(framePing, 0, p.host.cfg.Timers.Hung, false,
-		func(b []byte) []byte { return p.host.appendPingBody(b, want) },
+		func(b []byte) []byte { return p.host.appendPingBody(b, bits) },
 		func(body []byte, err error) {
 			if err != nil {
 				return
@@ -71,18 +78,15 @@ func (p *peer) ping(now int64) {
 const (
 	pingDraining  = 1 // give me no more leaderships
 	pingWantTable = 2 // answer with your whole table first
+	pingRelay     = 4 // send me relay frames
 )
 
 // appendPingBody writes the body of a ping and of its answer; doc.go has it.
-func (h *Host) appendPingBody(b []byte, want bool) []byte {
+func (h *Host) appendPingBody(b []byte, bits byte) []byte {
 	downs, version := h.monitor.reports()
 	b = appendU64(b, h.incarnation, version)
-	bits := byte(0)
 	if h.givesLeadershipsAway() {
 		bits |= pingDraining
-	}
-	if want {
-		bits |= pingWantTable
 	}
 	b = binary.LittleEndian.AppendUint16(append(b, bits), uint16(len(downs)))
 	for _, n := range downs {
@@ -91,19 +95,19 @@ func (h *Host) appendPingBody(b []byte, want bool) []byte {
 	return b
 }
 
-// takePingBody reads that body, and returns whether the peer wants our table.
-func (h *Host) takePingBody(p *peer, body []byte) (bool, error) {
+// takePingBody reads that body, and returns its bits.
+func (h *Host) takePingBody(p *peer, body []byte) (byte, error) {
 	r := cursor{b: body}
 	incarnation, version, bits, n := r.u64(), r.u64(), r.u8(), int(r.u16())
 	if n > maxPeers {
-		return false, fmt.Errorf("%w: %d nodes reported down", errMalformed, n)
+		return 0, fmt.Errorf("%w: %d nodes reported down", errMalformed, n)
 	}
 	downs := make([]eggs.NodeID, 0, n)
 	for range n {
 		downs = append(downs, eggs.NodeID(r.u64()))
 	}
 	if err := r.err("ping"); err != nil {
-		return false, err
+		return 0, err
 	}
 	draining := bits&pingDraining != 0
 	p.mu.Lock()
@@ -118,5 +122,5 @@ func (h *Host) takePingBody(p *peer, body []byte) (bool, error) {
 	if changed {
 		h.monitor.nudge()
 	}
-	return bits&pingWantTable != 0, nil
+	return bits, nil
 }

@@ -150,6 +150,7 @@ func (t *transport) await(p *peer, term uint64, limit time.Duration) error {
 	case <-up:
 		return nil
 	case <-deposed:
+	case <-p.gone:
 	case <-t.group.done:
 	case <-timer.C:
 	}
