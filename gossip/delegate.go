@@ -141,11 +141,13 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	}
 }
 
-// AckPayload sends this node's clock with the answer to a probe, and the version
-// of its record, so that a node that missed a broadcast finds out.
+// AckPayload sends with the answer to a probe this node's clock, the version of its record, so that a node that missed
+// a broadcast finds out, and its start and epoch.
 func (d delegate) AckPayload() []byte {
-	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 16), uint64(d.g.cfg.Clock()))
-	return binary.LittleEndian.AppendUint64(b, d.g.version.Load())
+	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 32), uint64(d.g.cfg.Clock()))
+	b = binary.LittleEndian.AppendUint64(b, d.g.version.Load())
+	b = binary.LittleEndian.AppendUint64(b, uint64(d.g.start))
+	return binary.LittleEndian.AppendUint64(b, uint64(d.g.epoch.Load()))
 }
 
 // NotifyPingComplete takes the clock of a member that answered a probe. The clock was read about half way through rtt.
@@ -161,6 +163,10 @@ func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payl
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
 	d.g.measured(id, offset)
+	if len(payload) >= 32 {
+		start, epoch := binary.LittleEndian.Uint64(payload[16:]), binary.LittleEndian.Uint64(payload[24:])
+		d.g.advanced(id, int64(start), int64(epoch))
+	}
 	if d.g.missed(id, version) {
 		d.g.exchange(n.Address())
 	}

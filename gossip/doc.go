@@ -38,8 +38,8 @@
 // A node makes the records about itself, and nobody else does. Of two records the higher version
 // counts. A node that receives a version of its own record that it did not make, as after
 // a restart, makes a higher one. The answer to a probe carries the answering node's clock and the
-// version of its record, 8 bytes each, little-endian. A node that learns of a version in this way
-// and gets no broadcast of it fetches it.
+// version of its record, and since protocol 10 its start and epoch, 8 bytes each, little-endian. A node
+// that learns of a version in this way and gets no broadcast of it fetches it.
 //
 // # Authentication
 //
@@ -50,6 +50,13 @@
 // # Timing
 //
 // A silent node is suspected within about half a second and declared dead 1.2 s after two
-// others missed it (2.4 s when only one can tell). Dead nodes are dialed again, one
-// every reconnectEvery, so that a healed partition merges automatically.
+// others missed it (2.4 s when only one can tell). With more than ten members these times are multiplied
+// by the decimal logarithm of their number. Dead nodes, and members of the Roster that were never met, are
+// dialed again, at most one every reconnectEvery, so that a healed partition merges automatically.
+//
+// # Traffic
+//
+// What an idle member sends is bounded, whatever the size of the cluster: see pace.go. A disk that comes, goes,
+// stops taking blocks, or whose free space changes by 1 % of its capacity, is broadcast at once. Smaller changes
+// and the periodic exchange of states share a fixed rate. A start exchanges states with maxJoining members.
 package gossip

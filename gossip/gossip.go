@@ -62,21 +62,26 @@ type Gossip struct {
 	transport *transport
 	bridge    *bridge
 	queue     *memberlist.TransmitLimitedQueue
-	view      atomic.Pointer[View]
+	view      atomic.Pointer[View] // nil: it has changed
 	alive     atomic.Int64
 
-	mu      sync.Mutex
-	members map[eggs.NodeID]*member // this node's too
-	meta    []byte                  // what this node announces
-	leaving bool
-	changed chan struct{} // closed by publish
+	mu       sync.Mutex
+	members  map[eggs.NodeID]*member // this node's too
+	meta     []byte                  // what this node announces
+	leaving  bool
+	changed  chan struct{} // closed by publish
+	roster   Roster
+	recorded time.Time // when this node's record was last broadcast
+	repeat   int       // how many of the next refreshes broadcast it in any case
 
-	push    chan struct{} // capacity 1: read Self and broadcast what changed
-	dialing atomic.Bool   // one of reconnect and exchange is under way
-	version atomic.Uint64 // of this node's record
-	quit    chan struct{}
-	once    sync.Once
-	done    chan struct{}
+	push     chan struct{} // capacity 1: read Self and broadcast what changed
+	dialing  atomic.Bool   // reconnect is under way
+	fetching atomic.Bool   // exchange is
+	epoch    atomic.Int64  // NodeInfo.Epoch of this node, announced or not
+	version  atomic.Uint64 // of this node's record
+	quit     chan struct{}
+	once     sync.Once
+	done     chan struct{}
 }
 
 // Open starts to gossip, alone until Join or until another joins this node.
@@ -98,9 +103,8 @@ func Open(cfg Config) (*Gossip, error) {
 	}
 	g := &Gossip{
 		cfg: cfg, members: map[eggs.NodeID]*member{}, changed: make(chan struct{}),
-		push: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{}),
+		push: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{}), repeat: repeats,
 	}
-	g.view.Store(&View{})
 	self := g.self()
 	g.start = self.Start
 	g.meta = (&meta{cluster: cfg.Cluster, info: self}).encode()
@@ -128,7 +132,7 @@ func Open(cfg Config) (*Gossip, error) {
 		return nil, &eggs.Error{Op: "gossip.Open", Kind: eggs.Invalid, Err: err}
 	}
 	g.transport.listen()
-	g.refresh(true)
+	g.refresh()
 	go g.run()
 	return g, nil
 }
@@ -150,7 +154,7 @@ func (g *Gossip) listConfig(label string) *memberlist.Config {
 	c.SuspicionMult, c.SuspicionMaxTimeoutMult = 3, 2
 	c.AwarenessMaxMultiplier = 4
 	c.GossipInterval = 200 * time.Millisecond
-	c.PushPullInterval = 15 * time.Second
+	c.PushPullInterval = 0 // see sync
 	return c
 }
 
@@ -185,7 +189,8 @@ func (g *Gossip) SetKeys(keys [][]byte) error {
 // ServeConn takes a stream that a peer opened, and returns at once.
 func (g *Gossip) ServeConn(conn net.Conn) { g.transport.serve(conn) }
 
-// Update says that Self has changed. The change is broadcast at once.
+// Update says that Self has changed. The change is broadcast at once, unless it is small and the
+// cluster large.
 func (g *Gossip) Update() { g.poke(g.push) }
 
 func (g *Gossip) poke(c chan struct{}) {
@@ -196,7 +201,8 @@ func (g *Gossip) poke(c chan struct{}) {
 }
 
 // Join exchanges states with the nodes at some addresses, and returns how many answered. When
-// none did it fails: with Kind Permission if one refused the key, otherwise Unavailable.
+// none did it fails: with Kind Permission if one refused the key, otherwise Unavailable. Beyond the first maxJoining
+// addresses, it skips those of members that it has learned to be alive, and counts them as having answered.
 func (g *Gossip) Join(ctx context.Context, addrs []string) (int, error) {
 	type result struct {
 		addr string
@@ -204,6 +210,7 @@ func (g *Gossip) Join(ctx context.Context, addrs []string) (int, error) {
 	}
 	results := make(chan result, len(addrs))
 	slots := make(chan struct{}, maxJoining)
+	var begun atomic.Int64
 	n := 0
 	for _, addr := range addrs {
 		if addr == g.cfg.Advertise || addr == "" {
@@ -213,7 +220,11 @@ func (g *Gossip) Join(ctx context.Context, addrs []string) (int, error) {
 		go func() {
 			select {
 			case slots <- struct{}{}:
-				results <- result{addr, g.joinOne(addr)}
+				r := result{addr: addr}
+				if begun.Add(1) <= maxJoining || !g.livesAt(addr) {
+					r.err = g.joinOne(addr)
+				}
+				results <- r
 				<-slots
 			case <-ctx.Done():
 				results <- result{addr, ctx.Err()}
@@ -251,6 +262,11 @@ func (g *Gossip) Join(ctx context.Context, addrs []string) (int, error) {
 	return 0, e
 }
 
+// livesAt reports whether a living member has an address.
+func (g *Gossip) livesAt(addr string) bool {
+	return slices.ContainsFunc(g.View().Nodes, func(n NodeView) bool { return n.State == Alive && n.Addr == addr })
+}
+
 // joinOne exchanges states with the node at an address. memberlist does not let it be canceled.
 func (g *Gossip) joinOne(addr string) error {
 	name, n := g.transport.joinName(addr)
@@ -264,71 +280,35 @@ func (g *Gossip) joinOne(addr string) error {
 	return fmt.Errorf("the exchange was broken off (is it of another cluster?): %w", err)
 }
 
-// run broadcasts what changes here, and dials dead members.
+// run broadcasts what changes here, exchanges states, and dials missing members.
 func (g *Gossip) run() {
 	defer close(g.done)
 	refresh := time.NewTicker(refreshEvery)
 	defer refresh.Stop()
 	reconnect := time.NewTicker(reconnectEvery)
 	defer reconnect.Stop()
+	exchange := time.NewTimer(minSyncEvery + rand.N(minSyncEvery))
+	defer exchange.Stop()
 	for {
 		select {
 		case <-g.quit:
 			return
 		case <-g.push:
-			g.refresh(true)
+			g.refresh()
 		case <-refresh.C:
-			g.refresh(false)
+			g.refresh()
 		case <-reconnect.C:
 			g.reconnect()
+			g.fetchFirstRecord()
+		case <-exchange.C:
+			g.sync()
+			exchange.Reset(g.syncEvery())
 		}
 	}
 }
 
-// reconnect dials a dead member, one at a time: a dial that nobody answers takes streamTime.
-func (g *Gossip) reconnect() {
-	addr := g.someDead()
-	if addr == "" || !g.dialing.CompareAndSwap(false, true) {
-		return
-	}
-	go func() {
-		defer g.dialing.Store(false)
-		if err := g.joinOne(addr); err != nil {
-			g.cfg.Logger.Debug("a dead member does not answer", "peer", addr, "error", err)
-		}
-	}()
-}
-
-// exchange exchanges states with a member that has a newer record, by the address that memberlist knows.
-func (g *Gossip) exchange(addr string) {
-	if !g.dialing.CompareAndSwap(false, true) {
-		return // the next probe asks again
-	}
-	go func() {
-		defer g.dialing.Store(false)
-		if _, err := g.list.Join([]string{addr}); err != nil {
-			g.cfg.Logger.Debug("a newer record cannot be fetched", "peer", addr, "error", err)
-		}
-	}()
-}
-
-// someDead returns the address of a dead member, or "". A member that left is not dialed: when it returns, it joins.
-func (g *Gossip) someDead() string {
-	var dead []string
-	for _, n := range g.View().Nodes {
-		if n.State == Dead {
-			dead = append(dead, n.Addr)
-		}
-	}
-	if len(dead) == 0 {
-		return ""
-	}
-	return dead[rand.IntN(len(dead))]
-}
-
-// refresh reads Self and broadcasts what changed: with all any change, otherwise only one that is worth a message of
-// its own.
-func (g *Gossip) refresh(all bool) {
+// refresh reads Self and broadcasts the changes that are due.
+func (g *Gossip) refresh() {
 	self := g.self()
 	self.Disks = self.Disks[:min(len(self.Disks), maxDisks)]
 	if self.Clock == 0 {
@@ -340,27 +320,19 @@ func (g *Gossip) refresh(all bool) {
 		g.mu.Unlock()
 		return
 	}
-	mt := (&meta{cluster: g.cfg.Cluster, info: self, leaving: g.leaving}).encode()
-	announce := len(mt) <= maxMeta && !slices.Equal(mt, g.meta)
-	if announce {
-		g.meta = mt
+	announce := g.announcementDue(self)
+	var chunks [][]byte
+	if g.recordDue(m.view.Disks, self.Disks) {
+		g.recorded = time.Now()
+		m.version = max(m.version+1, uint64(g.recorded.UnixNano()))
+		g.version.Store(m.version)
+		m.view.Disks, m.view.Clock = self.Disks, self.Clock
+		r := record{node: g.cfg.Node, version: m.version, clock: self.Clock, disks: self.Disks}
+		chunks = r.split()
+		g.publish()
 	}
-	if !all && !changedMuch(m.view.Disks, self.Disks) {
-		g.mu.Unlock()
-		if announce {
-			g.announce()
-		}
-		return
-	}
-	m.version = max(m.version+1, uint64(time.Now().UnixNano()))
-	g.version.Store(m.version)
-	m.view.Disks, m.view.Clock = self.Disks, self.Clock
-	r := record{
-		node: g.cfg.Node, version: m.version, clock: self.Clock, disks: self.Disks,
-	}
-	g.publish()
 	g.mu.Unlock()
-	for i, b := range r.split() {
+	for i, b := range chunks {
 		g.broadcast(g.cfg.Node, uint32(i), b)
 	}
 	if announce {
@@ -373,22 +345,6 @@ func (g *Gossip) announce() {
 	if err := g.list.UpdateNode(time.Second); err != nil {
 		g.cfg.Logger.Debug("an announcement takes long", "error", err)
 	}
-}
-
-// By how much a disk must have changed to be worth a message of its own.
-const (
-	freeChange = 100 // free space by more than one part of so many of the capacity
-	loadChange = 16  // requests under way
-)
-
-func changedMuch(old, now []DiskInfo) bool {
-	return !slices.EqualFunc(old, now, func(a, b DiskInfo) bool {
-		moved := max(a.Free, b.Free) - min(a.Free, b.Free)
-		load := int64(a.Load) - int64(b.Load)
-		return a.ID == b.ID && a.Class == b.Class && a.Writable == b.Writable &&
-			a.Capacity == b.Capacity && moved <= a.Capacity/freeChange &&
-			load < loadChange && load > -loadChange
-	})
 }
 
 // Leave tells the others that this node stops, and waits until that was broadcast, at most for timeout.

@@ -52,8 +52,11 @@ type peer struct {
 	cut  atomic.Pointer[[]string] // addresses that this node cannot reach
 	deaf atomic.Bool              // a firewall drops the packets for this node
 
+	dials atomic.Int64
+
 	mu    sync.Mutex
 	disks []DiskInfo
+	epoch int64
 }
 
 func (p *peer) setDisks(d ...DiskInfo) {
@@ -118,6 +121,7 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 	p.g, err = Open(Config{
 		Node: id, Cluster: clusterID, Advertise: p.addr, Keys: c.key.GossipKeys(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			p.dials.Add(1)
 			if !p.reaches(addr) {
 				return nil, eggs.E("test.Dial", eggs.Unavailable, "cut")
 			}
@@ -130,7 +134,7 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 			defer p.mu.Unlock()
 			return NodeInfo{
 				HTTP: "127.0.0.1:5000", Domain: fmt.Sprintf("rack %d", id),
-				Roles: 7, Version: "test", Disks: p.disks,
+				Roles: 7, Version: "test", Disks: p.disks, Epoch: p.epoch,
 			}
 		},
 	})

@@ -1,6 +1,8 @@
 package gossip
 
 import (
+	"maps"
+	"slices"
 	"sort"
 	"time"
 
@@ -88,7 +90,22 @@ type member struct {
 const maxMembers = 4096
 
 // View returns the members as they are known now.
-func (g *Gossip) View() *View { return g.view.Load() }
+func (g *Gossip) View() *View {
+	if v := g.view.Load(); v != nil {
+		return v
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if v := g.view.Load(); v != nil {
+		return v
+	}
+	v := &View{Nodes: make([]NodeView, 0, len(g.members))}
+	for _, id := range slices.Sorted(maps.Keys(g.members)) {
+		v.Nodes = append(v.Nodes, g.members[id].view)
+	}
+	g.view.Store(v)
+	return v
+}
 
 // Changed returns a channel that is closed when the view changes after this call.
 func (g *Gossip) Changed() <-chan struct{} {
@@ -97,21 +114,10 @@ func (g *Gossip) Changed() <-chan struct{} {
 	return g.changed
 }
 
-// publish makes a new view. g.mu is held.
+// publish notes that the view has changed. View makes the new one, since an exchange changes many members. g.mu is
+// held.
 func (g *Gossip) publish() {
-	v := &View{Nodes: make([]NodeView, 0, len(g.members))}
-	for _, m := range g.members {
-		v.Nodes = append(v.Nodes, m.view)
-	}
-	sort.Slice(v.Nodes, func(i, j int) bool { return v.Nodes[i].ID < v.Nodes[j].ID })
-	alive := 0
-	for i := range v.Nodes {
-		if v.Nodes[i].State == Alive {
-			alive++
-		}
-	}
-	g.alive.Store(int64(alive))
-	g.view.Store(v)
+	g.view.Store(nil)
 	close(g.changed)
 	g.changed = make(chan struct{})
 }
@@ -126,8 +132,12 @@ func (g *Gossip) announced(mt meta) {
 	}
 	if m.view.State != Alive {
 		m.view.State, m.view.Since = Alive, g.now()
+		g.alive.Add(1)
 	}
 	m.leaving = mt.leaving
+	if mt.info.Start == m.view.Start { // a probe may have brought a later one
+		mt.info.Epoch = max(mt.info.Epoch, m.view.Epoch)
+	}
 	disks, clock := m.view.Disks, m.view.Clock
 	m.view.NodeInfo = mt.info
 	m.view.Disks, m.view.Clock = disks, clock
@@ -158,6 +168,9 @@ func (g *Gossip) gone(id eggs.NodeID) {
 	if m == nil || id == g.cfg.Node {
 		return
 	}
+	if m.view.State == Alive {
+		g.alive.Add(-1)
+	}
 	m.view.State = Dead
 	if m.leaving {
 		m.view.State = Left
@@ -175,6 +188,7 @@ func (g *Gossip) received(r *record) bool {
 	case r.node == g.cfg.Node:
 		if r.version > m.version || r.version == m.version && r.clock != m.view.Clock {
 			m.version = r.version // it was made before a restart; the next one has to be higher
+			g.repeat = repeats
 			g.poke(g.push)
 		}
 		return false
@@ -239,6 +253,14 @@ func (g *Gossip) missed(id eggs.NodeID, version uint64) bool {
 		return time.Since(m.behind) > missedAfter
 	}
 	return false
+}
+
+// advanced takes the epoch that a member's process has named in the answer to a probe. g.mu is held.
+func (g *Gossip) advanced(id eggs.NodeID, start, epoch int64) {
+	if m := g.members[id]; m != nil && m.view.Start == start && m.view.Epoch < epoch {
+		m.view.Epoch = epoch
+		g.publish()
+	}
 }
 
 // offsetChange is by how much a clock's offset must have moved to be a change of the view.
