@@ -58,6 +58,7 @@ var Rules = []Rule{
 		"a group does not know what it replicates",
 	},
 	{"internal/safety", []string{"eggs", "wire", "internal/backoff"}, "definitions and counts; it repairs nothing"},
+	{"internal/mesh", []string{"eggs", "wire"}, "decides which nodes talk to each other; does no I/O"},
 	{"gossip", []string{"eggs", "wire"}, "spreads hints; it owns no fact"},
 	{
 		"raftshard",

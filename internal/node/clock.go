@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/mesh"
 	"eggsfs/wire"
 )
 
@@ -43,6 +44,7 @@ type clockOffset struct {
 	ahead  time.Duration // its wall clock, of ours
 	origin eggs.Time     // of its steady clock, by our monotonic clock: it stays true when our wall clock jumps
 	at     time.Time
+	leads  bool // it is a metadata node, so it may lead
 }
 
 // clockVerdict is the result of the last comparison of clocks.
@@ -50,7 +52,9 @@ type clockVerdict struct {
 	off    bool          // ours is wrong
 	by     time.Duration // by this much ahead of the median, if it is
 	unsure bool          // they differ, and there is no majority that shows whose is wrong
-	others int           // other nodes whose clocks are wrong
+	others int           // other metadata nodes whose clocks are wrong
+
+	storage bool // this is a storage node: nothing depends on its clock
 }
 
 // pauses reports whether the collector must pause, because it is not certain what has expired.
@@ -59,9 +63,10 @@ func (v clockVerdict) pauses() bool { return v.off || v.unsure || v.others > 0 }
 // compareClocks compares our clock with others, given how far those are ahead of it. It uses the median of all
 // clocks, ours included, so that among three nodes the wrong one can't make another look wrong. With an even number
 // the median is the range between the two in the middle, and our clock is wrong only if it is far from both. was is
-// whether our clock was wrong before.
-func compareClocks(ahead []time.Duration, was bool) clockVerdict {
-	all := append([]time.Duration{0}, ahead...)
+// whether our clock was wrong before. The clocks of storage nodes count for the median, but a wrong one is no reason to
+// pause: it is written into no log.
+func compareClocks(ahead, storage []time.Duration, was bool) clockVerdict {
+	all := slices.Concat([]time.Duration{0}, ahead, storage)
 	slices.Sort(all)
 	lo, hi := all[(len(all)-1)/2], all[len(all)/2]
 	limit := clockLimit
@@ -144,7 +149,7 @@ func (n *Node) readShift() {
 	}
 }
 
-// watchClocks compares this node's clock with those of the other members. While it is wrong, the node leads no group.
+// watchClocks compares this node's clock with those of other members. While it is wrong, the node leads no group.
 func (n *Node) watchClocks(ctx context.Context) {
 	tick := time.NewTicker(clockEvery)
 	defer tick.Stop()
@@ -157,8 +162,10 @@ func (n *Node) watchClocks(ctx context.Context) {
 		case <-tick.C:
 		}
 		n.readShift()
-		n.askClocks(ctx)
-		was, is := n.evaluateClock()
+		in, _ := meshInput(n.id, n.host, n.router.Facts(), n.gossip.View())
+		plan := mesh.New(in)
+		n.askClocks(ctx, plan.Clocks)
+		was, is := n.evaluateClock(plan.Metadata)
 		held = n.logJump(held)
 		switch {
 		case is.off && !was.off:
@@ -191,16 +198,12 @@ func (n *Node) logJump(was time.Duration) time.Duration {
 	return held
 }
 
-// askClocks asks all members at once.
-func (n *Node) askClocks(ctx context.Context) {
+// askClocks asks the nodes of mesh.Plan.Clocks at once.
+func (n *Node) askClocks(ctx context.Context, nodes map[eggs.NodeID]bool) {
 	ctx, cancel := context.WithTimeout(ctx, clockSlow)
 	defer cancel()
 	var all sync.WaitGroup
-	for _, f := range n.router.Facts().GetNodes() {
-		id := eggs.NodeID(f.Id)
-		if id == n.id {
-			continue
-		}
+	for id, leads := range nodes {
 		all.Go(func() {
 			begin := n.clocks.read()
 			m, err := n.client.CallNode(ctx, id, wire.MethodPing, &wire.Ping{},
@@ -215,6 +218,7 @@ func (n *Node) askClocks(ctx context.Context) {
 			n.clocks.offsets[id] = clockOffset{
 				ahead:  time.Duration(eggs.Time(pong.Clock)-end.wall) + half,
 				origin: eggs.Time(pong.Clock-pong.Held) - eggs.Time(end.running-half), at: time.Now(),
+				leads: leads,
 			}
 			n.clocks.mu.Unlock()
 		})
@@ -224,21 +228,26 @@ func (n *Node) askClocks(ctx context.Context) {
 
 // evaluateClock compares the clocks that answered lately, confirms a jump if they allow it, and returns the last
 // verdict and the new one.
-func (n *Node) evaluateClock() (was, is clockVerdict) {
+func (n *Node) evaluateClock(metadata bool) (was, is clockVerdict) {
 	c := &n.clocks
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var ahead []time.Duration
+	var ahead, storage []time.Duration
 	var origins []eggs.Time
 	for id, s := range c.offsets {
 		if time.Since(s.at) > clockOld {
 			delete(c.offsets, id)
 			continue
 		}
-		ahead, origins = append(ahead, s.ahead), append(origins, s.origin)
+		if origins = append(origins, s.origin); s.leads {
+			ahead = append(ahead, s.ahead)
+		} else {
+			storage = append(storage, s.ahead)
+		}
 	}
 	was = c.verdict
-	c.verdict = compareClocks(ahead, was.off)
+	c.verdict = compareClocks(ahead, storage, was.off)
+	c.verdict.storage = !metadata
 	c.steady.confirm(c.read(), origins, c.verdict.off || c.verdict.unsure)
 	return was, c.verdict
 }
@@ -252,22 +261,27 @@ func (n *Node) clockVerdict() clockVerdict {
 // clockProblem reports what is wrong with the clocks, nil if nothing is.
 func (n *Node) clockProblem(v clockVerdict) *wire.Problem {
 	me := n.id.String()[:8]
+	whileOff := "the node leads nothing, and garbage is kept, until its clock is set right"
+	whileUnsure := "garbage is kept until they agree; set the clocks"
+	if v.storage {
+		whileOff, whileUnsure = "set its clock; the node holds no replicas, so nothing waits for that", "set the clocks"
+	}
 	switch {
 	case v.off && v.by > 0:
 		return &wire.Problem{
 			What:  fmt.Sprintf("the clock of node %s is %v ahead of the others'", me, v.by.Round(time.Second)),
-			Doing: "the node leads nothing, and garbage is kept, until its clock is set right",
+			Doing: whileOff,
 		}
 	case v.off:
 		return &wire.Problem{
 			What:  fmt.Sprintf("the clock of node %s is %v behind the others'", me, (-v.by).Round(time.Second)),
-			Doing: "the node leads nothing, and garbage is kept, until its clock is set right",
+			Doing: whileOff,
 		}
 	case v.unsure:
 		return &wire.Problem{
 			What: fmt.Sprintf("the clocks of node %s and of others differ by more than %v, and nobody can tell "+
 				"whose is wrong", me, clockLimit),
-			Doing: "garbage is kept until they agree; set the clocks",
+			Doing: whileUnsure,
 		}
 	}
 	return nil

@@ -35,9 +35,24 @@ func TestCompareClocks(t *testing.T) {
 		}},
 		{"nearer than nine it is", []time.Duration{8500e6, 8500e6}, true, clockVerdict{}},
 	} {
-		if got := compareClocks(c.ahead, c.was); got != c.want {
+		if got := compareClocks(c.ahead, nil, c.was); got != c.want {
 			t.Errorf("%s: %+v, want %+v", c.what, got, c.want)
 		}
+	}
+}
+
+// TestStorageClocks: the clocks of storage nodes outvote a metadata node's, but a wrong one pauses no collector while
+// a majority agrees.
+func TestStorageClocks(t *testing.T) {
+	const h = time.Hour
+	if v := compareClocks([]time.Duration{0, 0}, []time.Duration{h, 0}, false); v.pauses() {
+		t.Errorf("one storage node is wrong: %+v", v)
+	}
+	if v := compareClocks(nil, []time.Duration{h, h}, false); !v.off {
+		t.Errorf("the only metadata node is wrong: %+v", v)
+	}
+	if v := compareClocks([]time.Duration{h}, []time.Duration{0, 0}, false); v.off || !v.pauses() {
+		t.Errorf("another metadata node is wrong: %+v", v)
 	}
 }
 

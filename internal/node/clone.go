@@ -150,7 +150,8 @@ func (n *Node) askStatus(ctx context.Context, addr string) *wire.NodeStatus {
 }
 
 // epochEvery is the time between advances of the epoch, and so the age at which a copy of a running node's data
-// directory is recognised as outdated. Each advance costs one synced write and one gossip message.
+// directory is recognised as outdated. Each advance costs one synced write and, in a small cluster, one gossip message.
+// In a large one a peer learns it with its next probe.
 const epochEvery = time.Minute
 
 // beginEpoch gives this process its start: an epoch later than all that the data directory has had.

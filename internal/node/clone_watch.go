@@ -19,7 +19,7 @@ import (
 const (
 	probeEvery = time.Second
 	// formerAddressWatch is how long a node that has moved probes its former address. After that only gossip reveals a
-	// process there, which can take 15 s.
+	// process there, which can take 15 s, or longer in a large cluster.
 	formerAddressWatch = time.Hour
 	// announcedWatch is how long an address from gossip is probed. Most are left over from before a restart.
 	announcedWatch = 30 * time.Second

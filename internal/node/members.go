@@ -3,19 +3,39 @@ package node
 import (
 	"context"
 	"errors"
+	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/mesh"
+	"eggsfs/internal/raftgroup"
+	"eggsfs/wire"
 )
 
 // watchMembers follows gossip, the groups and the facts, and tells each what it must know of the others.
 func (n *Node) watchMembers(ctx context.Context) {
 	n.joinGossip(ctx)
-	ask := time.NewTicker(2 * time.Second) // facts, where this node holds no replica of them
-	defer ask.Stop()
+	asked := make(chan struct{}, 1)
+	n.background(func(ctx context.Context) { // on its own: while the coordinator's leader hangs, routes must change
+		ask := time.NewTicker(2 * time.Second) // facts, where this node holds no replica of them
+		defer ask.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ask.C:
+			}
+			n.askFacts(ctx)
+			select {
+			case asked <- struct{}{}:
+			default:
+			}
+		}
+	})
 	for {
 		gossipChanged, groupsChanged := n.gossip.Changed(), n.host.Changed()
 		factsChanged := n.cdcState.FactsChanged()
@@ -31,8 +51,7 @@ func (n *Node) watchMembers(ctx context.Context) {
 		case <-gossipChanged:
 		case <-groupsChanged:
 		case <-factsChanged:
-		case <-ask.C:
-			n.askFacts(ctx)
+		case <-asked:
 		}
 		select {
 		case <-ctx.Done():
@@ -70,6 +89,7 @@ func (n *Node) joinGossip(ctx context.Context) {
 	n.mu.Unlock()
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
+	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] }) // see gossip.Join
 	if len(addrs) == 0 {
 		return
 	}
@@ -89,30 +109,21 @@ func (n *Node) joinGossip(ctx context.Context) {
 	})
 }
 
-// updateRaftPeers informs the Raft host which nodes exist, where they are, which should lead, and which seem dead.
+// updateRaftPeers informs the Raft host which nodes to connect to, which should lead, and which seem dead.
 func (n *Node) updateRaftPeers() {
-	view := n.gossip.View()
-	peers, gone := map[eggs.NodeID]string{}, map[eggs.NodeID]bool{}
-	facts := n.router.Facts()
-	for _, f := range facts.GetNodes() {
-		if gone[eggs.NodeID(f.Id)] = f.Removed; !f.Removed {
-			peers[eggs.NodeID(f.Id)] = f.Address
-		}
-	}
-	for _, nv := range view.Nodes {
-		if !gone[nv.ID] {
-			peers[nv.ID] = nv.Addr
-		}
-	}
-	delete(peers, n.id)
-	n.rememberPeers(peers)
+	view, facts := n.gossip.View(), n.router.Facts()
+	in, addrs := meshInput(n.id, n.host, facts, view)
+	n.rememberPeers(addrs)
 	n.rememberRetired(facts)
-	ids := make([]eggs.NodeID, 0, len(peers))
-	for id := range peers {
-		ids = append(ids, id)
+	n.gossip.SetRoster(rosterOf(n.host, facts))
+	// A new node, at version 0, needs no relay frames yet: it learns the leaders as it connects, and from nodes that
+	// dial all others.
+	if v := n.version.Load(); v > 0 && v < wire.LargeClusterVersion {
+		n.host.SetPeers(slices.Collect(maps.Keys(addrs)))
+	} else {
+		plan := mesh.New(in)
+		n.host.SetMesh(raftgroup.Mesh{Peers: plan.Peers, Witnesses: plan.Witnesses, Relays: plan.Relays})
 	}
-	slices.Sort(ids)
-	n.host.SetPeers(ids)
 	prefer := make([]eggs.NodeID, eggs.Groups)
 	for _, g := range facts.GetGroups() {
 		if g.Group < eggs.Groups {
@@ -158,10 +169,8 @@ func (n *Node) rememberPeers(peers map[eggs.NodeID]string) {
 // addrOf returns a node's address from gossip, or else the remembered one.
 func (n *Node) addrOf(id eggs.NodeID) string {
 	if n.gossip != nil {
-		for _, nv := range n.gossip.View().Nodes {
-			if nv.ID == id && nv.Addr != "" {
-				return nv.Addr
-			}
+		if nv, ok := n.gossip.View().Node(id); ok && nv.Addr != "" {
+			return nv.Addr
 		}
 	}
 	n.mu.Lock()

@@ -1,0 +1,51 @@
+package node
+
+import (
+	"eggsfs/eggs"
+	"eggsfs/gossip"
+	"eggsfs/internal/mesh"
+	"eggsfs/internal/raftgroup"
+	"eggsfs/wire"
+)
+
+// meshInput returns the nodes of the facts and of gossip's view that are not removed, and their addresses without that
+// of self.
+func meshInput(self eggs.NodeID, host *raftgroup.Host, facts *wire.Facts, view *gossip.View) (
+	mesh.Input, map[eggs.NodeID]string,
+) {
+	in := mesh.Input{
+		Self: self, Members: map[eggs.NodeID]mesh.Member{}, Groups: facts.GetGroups(), Failed: host.FailedRelays(),
+	}
+	addrs, gone := map[eggs.NodeID]string{}, map[eggs.NodeID]bool{}
+	for _, f := range facts.GetNodes() {
+		id := eggs.NodeID(f.Id)
+		if gone[id] = f.Removed; !f.Removed {
+			addrs[id], in.Members[id] = f.Address, mesh.Member{Meta: f.Roles&RoleMeta != 0}
+		}
+	}
+	for _, nv := range view.Nodes {
+		if !gone[nv.ID] {
+			addrs[nv.ID] = nv.Addr
+			in.Members[nv.ID] = mesh.Member{Meta: nv.Roles&RoleMeta != 0, Alive: nv.State == gossip.Alive}
+		}
+	}
+	if len(host.Groups()) > 0 { // whatever its roles, and before it has facts
+		in.Members[self] = mesh.Member{Meta: true, Alive: true}
+	}
+	delete(addrs, self)
+	return in, addrs
+}
+
+// rosterOf returns what gossip must know of the facts.
+func rosterOf(host *raftgroup.Host, facts *wire.Facts) gossip.Roster {
+	r := gossip.Roster{Members: map[eggs.NodeID]string{}, Current: facts.GetProtocol() >= wire.LargeClusterVersion}
+	for _, f := range facts.GetNodes() {
+		if !f.Removed && !f.Lost {
+			r.Members[eggs.NodeID(f.Id)] = f.Address
+		}
+	}
+	if g := host.Group(eggs.CDCGroup); g != nil {
+		r.Decides = g.Leads()
+	}
+	return r
+}
