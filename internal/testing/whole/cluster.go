@@ -29,6 +29,7 @@ type Server struct {
 	c     *Cluster
 	index int // from 1
 	disks int
+	roles uint32 // 0: all
 	host  *memnet.Host
 	data  string
 	clock string // the file with the offset of its clock
@@ -45,6 +46,7 @@ type Cluster struct {
 	Net     *memnet.Network
 	Servers []*Server
 	dir     string
+	out     string // for the logs
 	logf    func(format string, a ...any)
 	exists  bool // the first node has run: a node without data joins the cluster
 	clients int
@@ -55,22 +57,27 @@ type Cluster struct {
 
 // NewCluster prepares n nodes below directory dir. Their logs go to directory out.
 func NewCluster(n int, seed uint64, dir, out string, logf func(format string, a ...any)) (*Cluster, error) {
-	c := &Cluster{Net: memnet.New(seed), dir: dir, logf: logf}
-	for i := 1; i <= n; i++ {
-		s := &Server{
-			c: c, index: i, disks: disksEach, host: c.Net.Host(fmt.Sprintf("10.0.0.%d", i)),
-			data: filepath.Join(dir, fmt.Sprint("node", i)), clock: filepath.Join(dir, fmt.Sprint("clock", i)),
-		}
-		var err error
-		if s.log, err = os.Create(filepath.Join(out, s.String()+".log")); err != nil {
-			return nil, err
-		}
-		c.Servers = append(c.Servers, s)
-		if err := s.Shift(0); err != nil {
+	c := &Cluster{Net: memnet.New(seed), dir: dir, out: out, logf: logf}
+	for range n {
+		if _, err := c.add(); err != nil {
 			return nil, err
 		}
 	}
 	return c, nil
+}
+
+// add prepares one more node.
+func (c *Cluster) add() (s *Server, err error) {
+	i := len(c.Servers) + 1
+	s = &Server{
+		c: c, index: i, disks: disksEach, host: c.Net.Host(fmt.Sprintf("10.0.0.%d", i)),
+		data: filepath.Join(c.dir, fmt.Sprint("node", i)), clock: filepath.Join(c.dir, fmt.Sprint("clock", i)),
+	}
+	if s.log, err = os.Create(filepath.Join(c.out, s.String()+".log")); err != nil {
+		return nil, err
+	}
+	c.Servers = append(c.Servers, s)
+	return s, s.Shift(0)
 }
 
 // key returns the cluster's key file, which the first node writes.
@@ -90,7 +97,7 @@ func (s *Server) Skip(by time.Duration) error {
 func (s *Server) Start() error {
 	cfg := node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
-		BlockServices: s.disks, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host,
+		BlockServices: s.disks, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host, Roles: s.roles,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
 		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
