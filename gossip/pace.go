@@ -24,8 +24,8 @@ const (
 	// reconnecters is how many members dial one missing member in each reconnectEvery, on average. All of them
 	// exchange states with it when it returns.
 	reconnecters = 8
-	// repeats is how often a record is broadcast when a disk comes, goes or stops taking blocks. A member drops a record
-	// that arrives before its node's announcement.
+	// repeats is how often a record is broadcast when a disk comes, goes or stops taking blocks. A member drops a
+	// record that arrives before its node's announcement.
 	repeats = 3
 )
 

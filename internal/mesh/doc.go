@@ -6,7 +6,7 @@
 //   - Up to FullMesh metadata nodes are all connected to each other.
 //   - If there are more, each is connected to those with which it shares a group, and to the coordinator's members.
 //     These know all leaders, and relay them to the rest.
-//   - A storage node dials two metadata nodes as its relays. Nobody dials or pings it: gossip tells whether it is alive.
+//   - A storage node dials two metadata nodes as its relays. Nobody dials or pings it: gossip tells if it is alive.
 //
 // Two nodes may disagree about the members for a while. That is harmless, since a node answers whoever dials it.
 package mesh

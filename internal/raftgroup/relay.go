@@ -91,7 +91,7 @@ func (h *Host) takeRelayed(l *link, body []byte) error {
 	if err != nil {
 		return err
 	}
-	// A voter hears from the other voters directly. A relay's late claim that one of them leads would delay an election.
+	// A voter hears from the other voters directly. A relay's late claim that one leads would delay an election.
 	rows = slices.DeleteFunc(rows, func(a announcement) bool {
 		if g := h.Group(a.group); g != nil {
 			if m := g.members(); m.votes && slices.Contains(m.voters, a.row.node) {
