@@ -18,7 +18,7 @@ type peer struct {
 	id   eggs.NodeID
 	name raftName
 
-	dialled bool // by us; otherwise it only dials us. Host.mu guards it
+	passive bool // it dials us, and we do not dial it; Host.mu guards it
 
 	heard atomic.Int64 // Host.now of the last frame on either connection
 	acked atomic.Int64 // the same of our connection only: it hears us, and we hear it

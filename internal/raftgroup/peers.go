@@ -12,8 +12,8 @@ func (h *Host) peer(id eggs.NodeID) *peer {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	p := h.peerLocked(id)
-	if p != nil && !p.dialled && !h.closed {
-		p.dialled = true
+	if p != nil && p.passive && !h.closed {
+		p.passive = false
 		p.heard.Store(h.now()) // it has the usual time to be heard
 		h.wg.Add(1)
 		go p.dialLoop()
@@ -36,6 +36,7 @@ func (h *Host) peerLocked(id eggs.NodeID) *peer {
 		return nil
 	}
 	p := newPeer(h, id)
+	p.passive = true
 	h.peers[id] = p
 	return p
 }
@@ -51,10 +52,10 @@ func (h *Host) peersAndCallers() (dialled, callers []*peer) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, p := range h.peers {
-		if p.dialled {
-			dialled = append(dialled, p)
-		} else {
+		if p.passive {
 			callers = append(callers, p)
+		} else {
+			dialled = append(dialled, p)
 		}
 	}
 	return dialled, callers
@@ -91,7 +92,7 @@ func (h *Host) SetMesh(m Mesh) {
 	h.mu.Lock()
 	h.wanted = wanted
 	for id, p := range h.peers {
-		if !wanted[id] && (p.dialled || h.now()-p.heard.Load() > int64(h.cfg.Timers.Hung)) {
+		if !wanted[id] && (!p.passive || h.now()-p.heard.Load() > int64(h.cfg.Timers.Hung)) {
 			delete(h.peers, id)
 			gone = append(gone, p)
 		}
