@@ -44,13 +44,22 @@ func (c *Client) attempt(ctx context.Context, r *retrier, m wire.Method, req wir
 		node = c.Leader(cluster, r.group)
 	}
 	if node == 0 {
-		node = cluster.anyNode(r.misses) // it redirects to the leader if it knows one
+		node = c.whomToAsk(cluster, r.misses) // it redirects to the leader if it knows one
 	}
 	if node == 0 {
 		return nil, eggs.E("client.Route", eggs.Unavailable, "no node of the cluster is known")
 	}
 	r.lastNode = node
 	return c.CallNode(ctx, node, m, req, reply)
+}
+
+// whomToAsk returns a node that may know a leader which the map lacks. A node's own client asks that node, which hears
+// of every new leader. Otherwise all nodes would connect to the same other one, and stay connected.
+func (c *Client) whomToAsk(m *Map, n int) eggs.NodeID {
+	if c.cfg.Self != 0 && c.cfg.Local != nil {
+		return c.cfg.Self
+	}
+	return m.anyNode(n)
 }
 
 // CallNode sends one request to one node, without retries, and waits at most 5 s. It returns the message that reply
@@ -100,7 +109,7 @@ func (r *retrier) wait(ctx context.Context, err error) error {
 	r.redirects = 0
 	r.misses++
 	if r.misses%2 == 0 { // the map may be stale, and another node may know the leader
-		r.next = r.c.Map().anyNode(r.misses / 2)
+		r.next = r.c.whomToAsk(r.c.Map(), r.misses/2)
 	}
 	if r.misses%8 == 0 {
 		r.c.cfg.Invalidate()

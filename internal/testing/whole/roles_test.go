@@ -140,6 +140,7 @@ func (s *scenario) hangCoordinator(write func()) {
 // checkIdleTraffic starts the metadata nodes, and adds storage nodes until the cluster has each of the sizes. It
 // compares the mean traffic of an idle storage node with that at the first size.
 func (s *scenario) checkIdleTraffic(window time.Duration, sizes ...int) {
+	const maxConns = 8 // to two relays, and for requests to and from each metadata node
 	// Packets are gossip's, and depend on how the free space of this machine's disk drifts. Its own tests cover that.
 	const maxPacketBytes = 12 << 10 // a second, sent and received
 	for _, x := range s.Servers {
@@ -155,7 +156,7 @@ func (s *scenario) checkIdleTraffic(window time.Duration, sizes ...int) {
 		if i == 0 {
 			first = got
 		}
-		if got.Conns > first.Conns+1 || got.Writes > first.Writes*5/4 || got.PacketBytes > maxPacketBytes {
+		if got.Conns > maxConns || got.Writes > first.Writes*5/4 || got.PacketBytes > maxPacketBytes {
 			s.t.Errorf("%+v with %d nodes, %+v with %d", got, size, first, sizes[0])
 		}
 	}
