@@ -141,8 +141,8 @@ func (s *scenario) hangCoordinator(write func()) {
 // compares the mean traffic of an idle storage node with that at the first size.
 func (s *scenario) checkIdleTraffic(window time.Duration, sizes ...int) {
 	const maxConns = 8 // to two relays, and for requests to and from each metadata node
-	// Packets are gossip's, and depend on how the free space of this machine's disk drifts. Its own tests cover that.
-	const maxPacketBytes = 12 << 10 // a second, sent and received
+	// A second, sent and received. Gossip's share depends on how the free space of this machine's disk drifts.
+	const maxBytes = 12 << 10
 	for _, x := range s.Servers {
 		x.roles, x.disks = node.RoleMeta, 0
 	}
@@ -156,7 +156,7 @@ func (s *scenario) checkIdleTraffic(window time.Duration, sizes ...int) {
 		if i == 0 {
 			first = got
 		}
-		if got.Conns > maxConns || got.Writes > first.Writes*5/4 || got.PacketBytes > maxPacketBytes {
+		if got.Conns > maxConns || got.Writes > first.Writes*5/4 || got.PacketBytes+got.StreamBytes > maxBytes {
 			s.t.Errorf("%+v with %d nodes, %+v with %d", got, size, first, sizes[0])
 		}
 	}
