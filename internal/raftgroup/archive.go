@@ -211,6 +211,19 @@ func (r *replica) committedBelow() uint64 {
 	return index
 }
 
+// checkArchive clears an archive whose newest entry is neither applied nor in the log. Then log and state were put back
+// from an earlier copy, and the group may commit other entries at those indexes.
+func (r *replica) checkArchive() {
+	_, next := r.archive.Range()
+	if next <= r.state.AppliedIndex()+1 {
+		return
+	}
+	var archived, stored raft.Log
+	if !r.archive.Get(next-1, &archived) || r.storedEntry(next-1, &stored) != nil || stored.Term != archived.Term {
+		r.archive.Clear()
+	}
+}
+
 // storedEntry reads an entry that the log really has.
 func (r *replica) storedEntry(index uint64, l *raft.Log) error {
 	err := r.log.GetLog(index, l)

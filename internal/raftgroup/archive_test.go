@@ -203,3 +203,32 @@ func TestNoPipelineWithBacklog(t *testing.T) {
 		require.NoError(t, pipe.Close())
 	})
 }
+
+// Log and state may be put back from an earlier copy, and the group then commits other entries at the same indexes. The
+// archived ones would be sent in their place. After a crash only the state is older, and the archive stays.
+func TestArchiveOfDiscardedEntriesIsRemoved(t *testing.T) {
+	for name, x := range map[string]struct {
+		last, term, want uint64 // of the log, added to the terms in the archive, and where the archive should end
+	}{
+		"a crash":                 {last: 50, want: 41},
+		"a shorter log":           {last: 39},
+		"a deposed leader's tail": {last: 50, term: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, err := openStore(&Config{Dir: t.TempDir(), InMemory: true, noSync: true})
+			require.NoError(t, err)
+			defer func() { require.NoError(t, s.close()) }()
+			require.NoError(t, s.log.Group(5).StoreLogs(entries(1, x.last)))
+			require.NoError(t, s.archive.Group(5).Extend(1, 41, func(index uint64, l *raft.Log) error {
+				*l = *entries(index, index)[0]
+				l.Term += x.term
+				return nil
+			}))
+			r, err := s.replica(5, countMachine{})
+			require.NoError(t, err)
+			if _, next := r.archive.Range(); next != x.want {
+				t.Errorf("the archive ends before %d, want %d", next, x.want)
+			}
+		})
+	}
+}

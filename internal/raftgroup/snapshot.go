@@ -58,9 +58,11 @@ func (h *Host) sendSnapshot(
 	case <-g.done:
 		return errNoReplica
 	}
-	kind := frameSnapshot
+	kind, l := frameSnapshot, g.leadership.Load()
 	if s, ok := data.(*statestore.DeferredSnapshot); ok {
-		kind = h.snapshotKind(g)
+		if kind = h.snapshotKind(g); kind == frameLargeSnapshot && (l == nil || l.term != a.Term) {
+			return errDeposed // if the leadership is only about to begin, raft tries again
+		}
 		if err := beginSnapshot(s, a, kind); err != nil {
 			return err
 		}
@@ -81,7 +83,7 @@ func (h *Host) sendSnapshot(
 	defer stopGroup()
 	if kind == frameSnapshot {
 		data = io.LimitReader(data, a.Size)
-	} else if l := g.leadership.Load(); l != nil && l.term == a.Term { // the receiver would refuse a deposed leader's
+	} else { // the receiver would refuse a deposed leader's
 		stopLeader := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
 		defer stopLeader()
 	}

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/require"
+	"eggsfs/wire"
 )
 
 // Raft goes back to the index of a snapshot that is older than the state, and panics at the next commit when the
@@ -64,4 +65,28 @@ func TestDeposedLeaderSendsNoSnapshot(t *testing.T) {
 		}
 		r.Close()
 	}
+}
+
+// A leadership may end while its snapshot waits for others. A large one would then be sent and staged whole, however
+// long that takes, only for raft to refuse it.
+func TestLargeSnapshotNeedsLeadership(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTestCluster(t, 2, 1, func(cfg *Config) {
+			cfg.Version, cfg.largeState = func() uint32 { return wire.LargeClusterVersion }, -1
+		})
+		require.NoError(t, c.put(0, "k=v", time.Minute))
+		leader := c.leader(0)
+		h, to := leader.host, c.nodes[0].id
+		if to == leader.id {
+			to = c.nodes[1].id
+		}
+		g := h.Group(0)
+		_, state, err := g.replica.state.Open("live")
+		require.NoError(t, err)
+		defer state.Close()
+		a := &raft.InstallSnapshotRequest{Term: g.raft.CurrentTerm() + 100, SnapshotVersion: raft.SnapshotVersionMax}
+		if err := h.sendSnapshot(g, h.peer(to), a, &raft.InstallSnapshotResponse{}, state); err != errDeposed {
+			t.Errorf("in a term that this node does not lead: %v", err)
+		}
+	})
 }

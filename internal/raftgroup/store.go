@@ -67,7 +67,9 @@ func (s *store) replica(id eggs.GroupID, m statestore.Machine) (*replica, error)
 	if err := state.Attach(log); err != nil {
 		return nil, err
 	}
-	return &replica{log, s.archive.Group(id), state}, nil
+	r := &replica{log, s.archive.Group(id), state}
+	r.checkArchive()
+	return r, nil
 }
 
 // drop removes the log first: a log that begins above an empty state would be mistaken for data loss.
