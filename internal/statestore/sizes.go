@@ -16,7 +16,7 @@ import (
 // What the store takes of its machine. These are limits: a store that holds little uses little of them.
 const (
 	// cacheShare is the part of the memory that caches blocks; the kernel's page cache comes behind it. Several nodes
-	// may share a machine, and without cgo the garbage collector doubles it.
+	// may share a machine, and without cgo it is in Go's heap, which eggsnode lets grow to four times what is live.
 	cacheShare = 16
 
 	// minCacheBytes is the least cache. The store takes its memtables out of it. With one that fills and one that is
