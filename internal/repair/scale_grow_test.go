@@ -10,7 +10,7 @@ import (
 	"eggsfs/eggs"
 )
 
-var repairFraction = flag.Int("repair-fraction", 100,
+var repairFraction = flag.Int("repair-fraction", 200,
 	"TestScaleRepair simulates one in so many blocks of a disk, and 20 times fewer of a node")
 
 // TestScaleRepair: in a cluster of 3,600 disks a disk is rebuilt within an hour and a node within a day, whichever

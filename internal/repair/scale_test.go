@@ -59,7 +59,7 @@ func (l loss) check(t *testing.T) {
 			commits += int64(n)
 		}
 		t.Logf("%d spans in %v, so all in %v; the busiest node does %.2f times the mean work and %.2f times the mean "+
-			"traffic, the busiest disk %.2f times the mean seeks; %.0f commits/s in the busiest shard",
+			"traffic, the busiest disk %.2f times the mean seeks; the busiest shard averages %.0f commits/s",
 			spans, took.Round(time.Millisecond), (took * time.Duration(l.fraction)).Round(time.Minute),
 			overMean(work), overMean(traffic), overMean(seeks), float64(slices.Max(s.commits[:]))/took.Seconds())
 		if took*time.Duration(l.fraction) > l.limit {
