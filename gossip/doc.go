@@ -51,7 +51,7 @@
 //
 // A silent node is suspected within about half a second and declared dead 1.2 s after two
 // others missed it (2.4 s when only one can tell). With more than ten members these times are multiplied
-// by the decimal logarithm of their number. Dead nodes, and members of the Roster that were never met, are
+// by the decimal logarithm of their number. Dead nodes, and members of the Roster that left or were never met, are
 // dialed again, at most one every reconnectEvery, so that a healed partition merges automatically.
 //
 // # Traffic

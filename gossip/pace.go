@@ -38,7 +38,7 @@ const (
 
 // Roster is what the coordinator's facts say about the cluster.
 type Roster struct {
-	Members map[eggs.NodeID]string // with their addresses; those that gossip has not met are dialed like dead ones
+	Members map[eggs.NodeID]string // with their addresses; those that left or were never met are dialed like dead ones
 	Current bool                   // all members take epochs from probes
 	Decides bool                   // this node retires the disks of dead members, so it never leaves dialing to others
 }
@@ -108,15 +108,16 @@ func (g *Gossip) reconnect() {
 	}()
 }
 
-// someMissing returns the address of a member that is dead or was never met, or "" if there is none or it is the turn
-// of other members. A member that left is not dialed: when it returns, it joins. Nor is an address that a living
-// member has taken over.
+// someMissing returns the address of a member that is not alive or was never met, or "" if there is none or it is the
+// turn of other members. A member that left is dialed only while the roster has it: when it returns it joins a few
+// members, and the broadcast to the others may be lost. An address that a living member has taken over is not dialed.
 func (g *Gossip) someMissing() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var missing []string
 	for id, addr := range g.roster.Members {
-		if g.members[id] == nil && addr != "" {
+		m := g.members[id]
+		if addr != "" && (m == nil || m.view.State == Left || m.view.State == Dead && m.view.Addr != addr) {
 			missing = append(missing, addr)
 		}
 	}

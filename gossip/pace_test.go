@@ -169,6 +169,27 @@ func TestRosterIsMet(t *testing.T) {
 	})
 }
 
+// TestUnheardReturnIsNoticed: a member that left, or that died and moved, returns and joins other members, and the
+// broadcast of that is lost. Its disks must not count as silent until the next periodic exchange.
+func TestUnheardReturnIsNoticed(t *testing.T) {
+	for _, left := range []bool{true, false} {
+		bubble.Run(t, func(t *testing.T) {
+			c := newCluster(t)
+			a, b := start(t, c, 1, 0), start(t, c, 2, 0)
+			was := meta{info: NodeInfo{ID: 2, Addr: b.addr}, leaving: left}
+			if !left {
+				was.info.Addr = "127.0.0.1:1"
+			}
+			a.g.mu.Lock()
+			a.g.announced(was)
+			a.g.gone(2)
+			a.g.mu.Unlock()
+			a.g.SetRoster(Roster{Members: map[eggs.NodeID]string{2: b.addr}, Decides: true})
+			a.sees(time.Minute, "the member", state(2, Alive)) // each round dials one of its addresses at random
+		})
+	}
+}
+
 // TestDroppedFirstRecordIsFetched: a record that arrives before its node's announcement is dropped. The disks must not
 // count as silent until a probe happens to reach that node.
 func TestDroppedFirstRecordIsFetched(t *testing.T) {
