@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
 	"eggsfs/wire"
@@ -155,6 +156,62 @@ func TestFactsChange(t *testing.T) {
 			t.Errorf("%d listings of 52 files", s.listed)
 		}
 	})
+}
+
+// TestRetryDuringDrain: a dead block whose repair fails once does not wait until a long drain is over.
+func TestRetryDuringDrain(t *testing.T) {
+	const retired, draining = 1, 2
+	for name, x := range map[string]struct {
+		hit  func(*wire.ShardQuery) bool
+		kind eggs.Kind
+	}{
+		"the index fails":      {func(q *wire.ShardQuery) bool { return q.GetFilesOnDisk() != nil }, eggs.Timeout},
+		"the listing fails":    {func(q *wire.ShardQuery) bool { return q.GetGetSpans() != nil }, eggs.Timeout},
+		"the file is unclosed": {func(q *wire.ShardQuery) bool { return q.GetGetSpans() != nil }, eggs.Permission},
+	} {
+		t.Run(name, func(t *testing.T) {
+			setup := func(_ int, c *repair.MigratorConfig) {
+				back := time.Now().Add(20 * time.Second)
+				c.Send, c.Rate = nil, blockSize/10
+				c.Client = failingQueries{c.Client, func(q *wire.ShardQuery) error {
+					if q.Shard == 1 && x.hit(q) && time.Now().Before(back) {
+						return eggs.E("test", x.kind, "")
+					}
+					return nil
+				}}
+			}
+			simulate(t, setup, func(t *testing.T, s *simulation) {
+				s.addFile(1, 1, 2*smallDisks, retired)
+				s.addFiles(30, draining)
+				s.change(&wire.DiskFact{Id: retired, Retired: true}, &wire.DiskFact{Id: draining, Draining: true})
+				var dead *simSpan
+				for _, spans := range s.files {
+					if slices.Contains(spans[0].disks[:], retired) {
+						dead = spans[0]
+					}
+				}
+				s.start()
+				s.finish()
+				// It is tried after 15 s and after 45 s, when 5 spans are done and 4 are in progress.
+				if at := slices.Index(s.swapped, dead); at > 15 {
+					t.Errorf("the span with a dead block was number %d of %d", at, len(s.swapped))
+				}
+			})
+		})
+	}
+}
+
+// failingQueries answers queries with the error of fail, if there is one.
+type failingQueries struct {
+	client.Operator
+	fail func(*wire.ShardQuery) error
+}
+
+func (c failingQueries) Query(ctx context.Context, q *wire.ShardQuery) (*wire.ShardAnswer, error) {
+	if err := c.fail(q); err != nil {
+		return nil, err
+	}
+	return c.Operator.Query(ctx, q)
 }
 
 // TestOlderCluster: below protocol 10 the leader does the work, at the default rate.

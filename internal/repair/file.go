@@ -46,10 +46,14 @@ func (f *fileRepair) list(ctx context.Context, c candidate) {
 		for _, b := range s.Blocks {
 			delete(unseen, b.Block)
 		}
-		if !f.belongs(s) {
+		if !f.belongs(c, s) {
 			continue
 		}
-		if !r.takes(f.file.Shard()) || !r.gate.enter(ctx, f.pass) {
+		if !r.takes(f.file.Shard()) {
+			r.postpone(f.pass, f.file.Shard())
+			return
+		}
+		if !r.gate.enter(ctx, f.pass) {
 			return
 		}
 		if !f.begin() {
@@ -69,8 +73,9 @@ func (f *fileRepair) list(ctx context.Context, c candidate) {
 }
 
 // belongs reports whether a span is to be repaired in this pass. It schedules the passes that only the survey can know
-// to be necessary.
-func (f *fileRepair) belongs(s *client.BlockSpan) bool {
+// to be necessary. A span can be more urgent than the indexes suggest, as when that of damaged files is not read. Its
+// own pass does not list the file then, so this one takes it.
+func (f *fileRepair) belongs(c candidate, s *client.BlockSpan) bool {
 	suspects := 0
 	need := f.r.needs(s, func(i int) bool {
 		bad := f.suspect(s, s.Blocks[i].Block)
@@ -86,7 +91,7 @@ func (f *fileRepair) belongs(s *client.BlockSpan) bool {
 	if f.pass == survey && (p == oneParityLeft || p == severalDead) {
 		f.r.schedule(p, f.file.Shard())
 	}
-	return p == f.pass || f.pass == newDamage && suspects > 0
+	return p == f.pass || p < f.pass && !c.mayHave(p) || f.pass == newDamage && suspects > 0
 }
 
 func (f *fileRepair) suspect(s *client.BlockSpan, block uint64) bool {
@@ -160,6 +165,9 @@ func (f *fileRepair) end(ctx context.Context) {
 	}
 	r, m := f.r, f.r.m
 	defer r.fileEnded(f)
+	if f.err != nil {
+		r.postpone(f.pass, f.file.Shard())
+	}
 	switch kind := eggs.KindOf(f.err); {
 	case ctx.Err() != nil:
 	case f.err == nil && !f.started && f.pausesElsewhere():

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 	"eggsfs/internal/clusterfacts"
 )
 
@@ -50,6 +51,10 @@ func passOf(parity eggs.Parity, dead int) pass {
 // maxListings is how many files' spans a pass lists at a time. Each listing holds one page of spans.
 const maxListings = 32
 
+// resurveyLongest bounds the pause before a round returns to a shard in which it has left dead blocks. It starts at
+// retryFirst, and grows so far that files that always fail leave time for the later passes.
+const resurveyLongest = 4 * time.Hour
+
 // round repairs until it finds nothing more. Each pass that has work scans its shards one after the other, in a
 // goroutine of its own; the gate suspends it while a more urgent one has work. So a pass keeps its place when disks
 // leave meanwhile, and a round holds only a page of each index.
@@ -77,16 +82,43 @@ type round struct {
 	files     int                // that are being listed or repaired
 	queue     [eggs.Shards]queue // what the survey has counted
 	queued    int                // the sum of these
-	done      int                // spans that got new blocks
-	failed    error              // why the last file that failed did
-	skipped   bool               // a file was left out, because it had failed before
-	err       error              // why a shard could not be scanned
+	postponed [eggs.Shards]postponement
+	done      int   // spans that got new blocks
+	failed    error // why the last file that failed did
+	skipped   bool  // a file was left out, because it had failed before
+	err       error // why a shard could not be scanned
 }
 
 // queue is the files of a shard that are not done.
 type queue struct {
 	files int
 	last  eggs.InodeID // later ones were not counted
+}
+
+// postponement says when a round surveys a shard again.
+type postponement struct {
+	pending bool
+	pause   backoff.Pause
+}
+
+// postpone notes that a pass has left work in a shard. A round can take days, and dead blocks must not wait for the
+// next one.
+func (r *round) postpone(p pass, s eggs.ShardID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if x := &r.postponed[s]; p != drain && !x.pending {
+		x.pending, x.pause = true, x.pause.Double(time.Now(), retryFirst, resurveyLongest)
+	}
+}
+
+// resumes reports whether the postponed work of a shard is due, once for each postponement.
+func (r *round) resumes(s eggs.ShardID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	x := &r.postponed[s]
+	due := x.pending && x.pause.Over(time.Now())
+	x.pending = x.pending && !due
+	return due
 }
 
 // run returns when all passes have ended. The error is why a shard was not searched.
@@ -129,7 +161,8 @@ func (r *round) busy() bool {
 	return r.active > 0
 }
 
-// refresh schedules passes for what is new: leaving disks, shards that are led here, confirmed damage.
+// refresh schedules passes for what is new: leaving disks, shards that are led here, confirmed damage. It also returns
+// to postponed shards.
 func (r *round) refresh(ctx context.Context) error {
 	m := r.m
 	facts, err := m.facts.Get(ctx)
@@ -155,7 +188,7 @@ func (r *round) refresh(ctx context.Context) error {
 	var shards []eggs.ShardID
 	for i := range eggs.Shards {
 		was := r.taken[i]
-		if r.taken[i] = r.takes(eggs.ShardID(i)); r.taken[i] && (more || !was) {
+		if r.taken[i] = r.takes(eggs.ShardID(i)); r.taken[i] && (more || !was || r.resumes(eggs.ShardID(i))) {
 			shards = append(shards, eggs.ShardID(i))
 		} else if was && !r.taken[i] {
 			r.update(func() { r.setQueue(eggs.ShardID(i), 0) })
@@ -205,9 +238,11 @@ func (r *round) scanAll(ctx context.Context, cancel func(), p pass) {
 	listings.SetLimit(max(r.m.cfg.Parallel, min(r.m.window()/8, maxListings)))
 	for s, ok := r.nextShard(p); ok; s, ok = r.nextShard(p) {
 		if ctx.Err() != nil || !r.takes(s) {
+			r.postpone(p, s) // it may be led here again before refresh notices
 			continue
 		}
 		if err := r.scan(ctx, p, s, &listings); err != nil {
+			r.postpone(p, s)
 			r.update(func() {
 				r.err = cmp.Or(r.err, err)
 				r.setQueue(s, 0)
@@ -231,9 +266,13 @@ func (r *round) scan(ctx context.Context, p pass, shard eggs.ShardID, listings *
 			return err
 		}
 		if ctx.Err() != nil || !r.takes(shard) {
+			r.postpone(p, shard)
 			return nil
 		}
 		if r.m.transient.Pauses(c.file) {
+			if c.mayHave(oneDead) {
+				r.postpone(p, shard)
+			}
 			continue
 		}
 		if p == survey {
@@ -275,6 +314,7 @@ func (r *round) due(c candidate, p pass) bool {
 	paused := r.m.left.Pauses(fileInPass{c.file, p})
 	if paused {
 		r.update(func() { r.skipped = true })
+		r.postpone(p, c.file.Shard())
 	}
 	return !paused
 }

@@ -108,6 +108,31 @@ func TestWorkerMeetsDamage(t *testing.T) {
 	}
 }
 
+// TestMigrateMarkedSpan: a migrator that does not read the index of damaged files, as that of `eggs migrate`, also
+// moves the blocks of a span that has a damaged one.
+func TestMigrateMarkedSpan(t *testing.T) {
+	for _, state := range []string{"draining", "retired"} {
+		t.Run(state, func(t *testing.T) {
+			w, c := newLargeWorld(t)
+			id, data := putBytes(t, c, "f", 60_000)
+			blocks := spansOf(t, c, id)[0].Blocks
+			w.Disk(eggs.DiskID(blocks[0].Disk)).Corrupt(false)
+			_, err := c.Shard(bg, id.Shard(), &wire.Verb{Verb: &wire.Verb_MarkDamaged{
+				MarkDamaged: &wire.MarkDamaged{File: uint64(id), Damaged: []uint64{blocks[0].Block}},
+			}})
+			require.NoError(t, err)
+			leaving := eggs.DiskID(blocks[1].Disk)
+			w.SetDisk(bg, c, leaving, state)
+			st, err := newMigrator(c).Once(bg, []eggs.DiskID{leaving})
+			require.NoError(t, err)
+			if n := on(t, c, []eggs.InodeID{id}, leaving); n != 0 || st.Blocks != 2 {
+				t.Errorf("%d blocks are left on the disk after %+v", n, st)
+			}
+			reads(t, c, id, data)
+		})
+	}
+}
+
 // TestLostSpanAmongOthers: a lost span does not keep the others of its file from being repaired, and Once reports it
 // although its last round leaves the file out.
 func TestLostSpanAmongOthers(t *testing.T) {
