@@ -1,0 +1,110 @@
+package spill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+	"syscall"
+
+	"eggsfs/eggs"
+)
+
+// DefaultMemory is how many bytes a Sorter or a Buffer keeps in memory: 131,072 records. A sort of 1,024 times as many
+// still takes one merge pass.
+const DefaultMemory = 4 << 20
+
+// Config says where temporary files go.
+type Config struct {
+	Path   string       // a directory; "": os.TempDir()
+	Memory int          // bytes of each Sorter and Buffer; 0: DefaultMemory
+	Allow  func() error // called before each write, which it may refuse; may be nil
+}
+
+// Dir is the temporary storage of one job. Several goroutines may use it. A nil Dir keeps everything in memory.
+type Dir struct {
+	ctx context.Context
+	cfg Config
+
+	mu  sync.Mutex
+	err error
+}
+
+// New returns a Dir that fails with Kind Canceled once ctx ends. It touches no file until one is needed.
+func New(ctx context.Context, cfg Config) *Dir {
+	cfg.Path, cfg.Memory = cmp.Or(cfg.Path, os.TempDir()), cmp.Or(cfg.Memory, DefaultMemory)
+	return &Dir{ctx: ctx, cfg: cfg}
+}
+
+// Err returns the first failure. Kinds: NoSpace, IO, Canceled.
+func (d *Dir) Err() error {
+	if d == nil {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.ctx.Err(); d.err == nil && err != nil {
+		return &eggs.Error{Op: "spill.Dir", Kind: eggs.Canceled, Err: err}
+	}
+	return d.err
+}
+
+// ok records err if it is the first failure, and reports whether there was none so far.
+func (d *Dir) ok(err error) bool {
+	if err == nil {
+		return d.Err() == nil
+	}
+	kind := eggs.IO
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, eggs.NoSpace) {
+		kind = eggs.NoSpace
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		err = e.Err // nobody can find the file by its name
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.err == nil {
+		d.err = &eggs.Error{Op: "spill.Dir", Kind: kind, Err: fmt.Errorf("temporary file in %s: %w", d.cfg.Path, err)}
+	}
+	return false
+}
+
+// file is a temporary file, which the first append creates.
+type file struct {
+	dir  *Dir
+	f    *os.File
+	size int64
+}
+
+func (f *file) append(b []byte) bool {
+	if f.dir.Err() != nil || f.dir.cfg.Allow != nil && !f.dir.ok(f.dir.cfg.Allow()) {
+		return false
+	}
+	if f.f == nil {
+		var err error
+		if f.f, err = os.CreateTemp(f.dir.cfg.Path, ".eggs-spill-"); err == nil {
+			err = os.Remove(f.f.Name())
+		}
+		if !f.dir.ok(err) {
+			return false
+		}
+	}
+	n, err := f.f.WriteAt(b, f.size)
+	f.size += int64(n)
+	return f.dir.ok(err)
+}
+
+func (f *file) readAt(b []byte, offset int64) bool {
+	_, err := f.f.ReadAt(b, offset)
+	return f.dir.ok(err)
+}
+
+func (f *file) close() {
+	if f.f != nil {
+		f.f.Close() // its content is no longer needed
+	}
+	f.f, f.size = nil, 0
+}
