@@ -14,7 +14,7 @@ import (
 // reads everything: it is for tests, for restore and for the operator's check. The numbers are those of
 // docs/reliability.md.
 func Check(r statestore.Reader) []*wire.Fault {
-	c := &checker{r: r, state: loadState(r), parents: map[uint64]uint64{}}
+	c := &checker{r: r, state: loadState(r)}
 	c.parentMap()
 	c.loops()
 	c.moves()
@@ -24,10 +24,10 @@ func Check(r statestore.Reader) []*wire.Fault {
 }
 
 type checker struct {
-	r       statestore.Reader
-	state   *wire.CdcState
-	parents map[uint64]uint64
-	faults  []*wire.Fault
+	r      statestore.Reader
+	state  *wire.CdcState
+	dirs   uint64 // in the parent map
+	faults []*wire.Fault
 }
 
 func (c *checker) fault(invariant uint32, format string, args ...any) {
@@ -44,51 +44,59 @@ func (c *checker) parentMap() {
 			c.fault(10, "a record of the parent map has %d+%d bytes", len(k), len(v))
 			return
 		}
-		dir, parent := number(k), binary.BigEndian.Uint64(v)
-		c.parents[dir] = parent
-		id := eggs.InodeID(dir)
+		c.dirs++
+		id := eggs.InodeID(number(k))
 		if !id.IsDir() || id == eggs.Root || id.Number() >= c.state.NextDirectory {
 			c.fault(14, "directory %v was never handed out", id)
 		}
 	})
-	if n := uint64(len(c.parents)); n != c.state.Directories {
+	if n := c.dirs; n != c.state.Directories {
 		c.fault(10, "%d directories are counted and %d are in the map", c.state.Directories, n)
 	}
 }
 
-// loops checks 9, that following the parents leads to the root. It visits every directory once: it does not follow
-// again what is known to reach the root.
+// maxWalked bounds the directories that loops remembers: some 5 MB. Directories with near ids mostly have near parents.
+const maxWalked = 1 << 17
+
+// loops checks 9, that following the parents leads to the root. It does not follow again what it has walked recently.
 func (c *checker) loops() {
-	const walking, reaches = 1, 2
-	mark := make(map[uint64]byte, len(c.parents))
-	mark[uint64(eggs.Root)] = reaches
+	const walking, walked = 1, 2
+	mark := map[uint64]byte{}
 	unfinished := c.unfinished()
-	for dir := range c.parents {
-		var path []uint64
-		at := dir
-		for mark[at] == 0 {
-			mark[at] = walking
-			path = append(path, at)
-			parent, ok := c.parents[at]
-			if !ok {
-				if len(path) < 2 || !inTransition(unfinished, path[len(path)-2], at) {
-					c.fault(9, "%v lies under %v, which is not there",
-						eggs.InodeID(dir), eggs.InodeID(at))
+	var path []uint64
+	each(c.r, prefixParent, func(k, v []byte) {
+		if len(k) != 9 || len(v) != 8 {
+			return
+		}
+		if len(mark) >= maxWalked {
+			clear(mark)
+		}
+		mark[uint64(eggs.Root)] = walked
+		dir := number(k)
+		path = path[:0]
+		for at := dir; mark[at] == 0; {
+			parent, ok := binary.BigEndian.Uint64(v), true
+			if at != dir {
+				parent, ok = c.parentOf(at)
+			}
+			if !ok { // at is not marked, so that each of its children is reported too
+				if !inTransition(unfinished, path[len(path)-1], at) {
+					c.fault(9, "%v lies under %v, which is not there", eggs.InodeID(dir), eggs.InodeID(at))
 				}
-				path = path[:len(path)-1]
-				mark[at] = 0 // so that each of its children is reported too
 				break
 			}
-			at = parent
+			mark[at], path, at = walking, append(path, at), parent
 			if mark[at] == walking {
 				c.fault(9, "%v lies in a loop", eggs.InodeID(at))
 			}
 		}
 		for _, d := range path {
-			mark[d] = reaches
+			mark[d] = walked
 		}
-	}
+	})
 }
+
+func (c *checker) parentOf(dir uint64) (uint64, bool) { return numberAt(c.r, keyParent(dir)) }
 
 // moves checks 9, that no directory moves into itself, and 12, that each future parent is that of an unfinished move.
 func (c *checker) moves() {
@@ -107,12 +115,12 @@ func (c *checker) moves() {
 			c.fault(12, "directory %v moves to %v, and no transaction moves it", eggs.InodeID(dir), eggs.InodeID(to))
 		}
 		delete(moving, dir)
-		for range len(c.parents) {
+		for range c.dirs {
 			if to == dir {
 				c.fault(9, "directory %v moves into itself", eggs.InodeID(dir))
 				break
 			}
-			if to, ok = c.parents[to]; !ok {
+			if to, ok = c.parentOf(to); !ok {
 				break
 			}
 		}
@@ -172,7 +180,7 @@ func (c *checker) transactions() {
 		}
 	})
 	for id, p := range preallocated {
-		if _, there := c.parents[p.Id]; there {
+		if _, there := c.parentOf(p.Id); there {
 			c.fault(10, "directory %v is in the map, and is the preallocated inode of %d, which no mkdir has claimed",
 				eggs.InodeID(p.Id), id)
 		}

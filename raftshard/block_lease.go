@@ -269,25 +269,3 @@ func (s *surveyor) leasedBlocks() {
 		}
 	})
 }
-
-// blockLeases checks the free slots against the spans, which were read before.
-func (c *checker) blockLeases() {
-	next := uint64(eggs.MakeBlockID(c.shard, c.state.block))
-	c.scan(tableBlockLease, func(k, v []byte) {
-		l := decodeBlockLease(v)
-		if l == nil || l.id(c.shard) != u64(k[1:]) {
-			c.fault(0, "the value of key %x cannot be read", k)
-			return
-		}
-		for slot := range l.freeSlots() {
-			for _, b := range l.blocks(c.shard, slot) {
-				if file, ok := c.blocks[b.Id]; ok {
-					c.fault(20, "block %x is free in lease %x, and in a span of %v or another lease", b.Id, k[1:], file)
-				} else if b.Id >= next {
-					c.fault(20, "lease %x: block %x was never handed out", k[1:], b.Id)
-				}
-				c.blocks[b.Id] = 0
-			}
-		}
-	})
-}

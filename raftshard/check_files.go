@@ -1,42 +1,95 @@
 package raftshard
 
 import (
-	"encoding/binary"
 	"hash/crc32"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
 
-func (c *checker) linked() {
-	c.scan(tableFile, func(k, v []byte) {
-		id, f := eggs.InodeID(u64(k[1:])), &FileRecord{}
-		if !c.read(k, v, f) {
-			return
-		}
-		c.nFiles++
-		c.files[id] = &checkedFile{file: f}
-		c.fileID(id)
-		if (id.Kind() == eggs.KindSymlink) != (len(f.Symlink) > 0) {
-			c.fault(14, "%v %v has a target of %d bytes", id.Kind(), id, len(f.Symlink))
-		}
-	})
+// checkedFile is a linked or a transient file, and what was found of its spans.
+type checkedFile struct {
+	file      *FileRecord
+	transient *TransientRecord
+	size      uint64
+	spans     uint64
+	last      uint64
+	content   uint32
+	risks     [safety.NumberOfRisks]uint64 // how many of its spans have each
 }
 
-func (c *checker) transients() {
-	c.scan(tableTransient, func(k, v []byte) {
-		id, t := eggs.InodeID(u64(k[1:])), &TransientRecord{}
-		if !c.read(k, v, t) {
-			return
+func (f *checkedFile) exists() bool { return f.file != nil || f.transient != nil }
+
+// hasFile reports whether a file has a readable record, linked or transient.
+func (c *checker) hasFile(id eggs.InodeID) bool {
+	_, ok := load[FileRecord](c.r, key1(tableFile, id))
+	if !ok {
+		_, ok = load[TransientRecord](c.r, key1(tableTransient, id))
+	}
+	return ok
+}
+
+// files checks each file together with its spans, the edges that own it, and its keys in the indexes by file.
+func (c *checker) files() {
+	linked, transient, spans := c.table(tableFile), c.table(tableTransient), c.table(tableSpan)
+	targets, narrow, risks := c.targets.Sorted(), c.narrowIndex(), c.safetyIndex()
+	for c.ctx.Err() == nil {
+		at, ok := lowestID(linked, transient, spans)
+		if targets.Valid && (!ok || targets.Record[0] < at) {
+			at = targets.Record[0]
+		} else if !ok {
+			break
 		}
-		c.nTransient++
-		if c.files[id] != nil {
-			c.fault(14, "file %v is linked and transient", id)
-		} else {
-			c.files[id] = &checkedFile{transient: t}
+		id, f := eggs.InodeID(at), &checkedFile{}
+		for k, v := range linked.of(at) {
+			c.linked(id, f, k, v)
 		}
-		c.fileID(id)
-	})
+		for k, v := range transient.of(at) {
+			c.transient(id, f, k, v)
+		}
+		for k, v := range spans.of(at) {
+			if s := c.nextSpan(id, f, k, v); s != nil && len(s.locations) > 0 && s.narrow() {
+				c.nNarrow++
+				narrow.expect(key2(tableNarrow, id, f.last), nil)
+			}
+		}
+		c.fileTargets(id, f.file, targets)
+		if f.exists() {
+			c.file(id, f)
+			risks.file(id, f)
+		}
+	}
+	narrow.finish()
+	risks.finish()
+}
+
+func (c *checker) linked(id eggs.InodeID, f *checkedFile, k, v []byte) {
+	rec := &FileRecord{}
+	if !c.read(k, v, rec) {
+		return
+	}
+	c.nFiles++
+	f.file = rec
+	c.fileID(id)
+	if (id.Kind() == eggs.KindSymlink) != (len(rec.Symlink) > 0) {
+		c.fault(14, "%v %v has a target of %d bytes", id.Kind(), id, len(rec.Symlink))
+	}
+}
+
+func (c *checker) transient(id eggs.InodeID, f *checkedFile, k, v []byte) {
+	rec := &TransientRecord{}
+	if !c.read(k, v, rec) {
+		return
+	}
+	c.nTransient++
+	if f.exists() {
+		c.fault(14, "file %v is linked and transient", id)
+	} else {
+		f.transient = rec
+	}
+	c.fileID(id)
 }
 
 func (c *checker) fileID(id eggs.InodeID) {
@@ -45,36 +98,32 @@ func (c *checker) fileID(id eggs.InodeID) {
 	}
 }
 
-// spans checks that the spans of a file follow each other without gaps, and checks each span.
-func (c *checker) spans() {
-	c.scan(tableSpan, func(k, v []byte) {
-		id, offset, rec := eggs.InodeID(u64(k[1:])), u64(k[9:]), &SpanRecord{}
-		if !c.read(k, v, rec) {
-			return
-		}
-		c.nSpans++
-		s, ok := decodeSpan(rec)
-		if !ok {
-			c.fault(0, "the locations of file %v at %d cannot be read", id, offset)
-			return
-		}
-		f := c.files[id]
-		if f == nil {
-			c.fault(17, "a span of %v, which is not there", id)
-			return
-		}
-		if offset != f.size {
-			c.fault(15, "file %v: a span at %d; the one before ends at %d", id, offset, f.size)
-		}
-		f.size, f.last = offset+rec.Size, offset
-		f.spans++
-		f.content = contentSum(f.content, offset, rec)
-		c.span(id, offset, s)
-		c.spanRisks(k, f, s)
-	})
-	for id, f := range c.files {
-		c.file(id, f)
+// nextSpan checks a span, and that it follows the one before without a gap. It returns nil if the span can't be read or
+// has no file.
+func (c *checker) nextSpan(id eggs.InodeID, f *checkedFile, k, v []byte) *span {
+	offset, rec := u64(k[9:]), &SpanRecord{}
+	if !c.read(k, v, rec) {
+		return nil
 	}
+	c.nSpans++
+	s, ok := decodeSpan(rec)
+	if !ok {
+		c.fault(0, "the locations of file %v at %d cannot be read", id, offset)
+		return nil
+	}
+	if !f.exists() {
+		c.fault(17, "a span of %v, which is not there", id)
+		return nil
+	}
+	if offset != f.size {
+		c.fault(15, "file %v: a span at %d; the one before ends at %d", id, offset, f.size)
+	}
+	f.size, f.last = offset+rec.Size, offset
+	f.spans++
+	f.content = contentSum(f.content, offset, rec)
+	c.span(id, offset, s)
+	c.spanRisks(k, f, s)
+	return s
 }
 
 // span checks one span and counts its blocks.
@@ -87,10 +136,6 @@ func (c *checker) span(id eggs.InodeID, offset uint64, s *span) {
 		}
 		return
 	}
-	if s.narrow() {
-		c.nNarrow++
-		c.narrow[[2]uint64{uint64(id), offset}] = true
-	}
 	for _, l := range s.locations {
 		if s.narrow() && l.D+l.P >= rec.WantD+rec.WantP {
 			c.fault(25, "file %v at %d: %d+%d is not narrower than %d+%d", id, offset, l.D, l.P, rec.WantD, rec.WantP)
@@ -99,15 +144,11 @@ func (c *checker) span(id eggs.InodeID, offset uint64, s *span) {
 			rec.Size > uint64(l.D)*uint64(blockSize(l)) {
 			c.fault(25, "file %v at %d: the location makes no sense", id, offset)
 		}
-		var disks []uint64
+		disks := make([]uint64, 0, 2*eggs.MaxParity)
 		for _, b := range l.Blocks {
 			c.nBlocks++
 			disks = append(disks, b.Disk)
-			c.disks[diskFile{b.Disk, uint64(id)}]++
-			if other, ok := c.blocks[b.Id]; ok {
-				c.fault(20, "block %x is in a span of %v and of %v", b.Id, other, id)
-			}
-			c.blocks[b.Id] = id
+			c.blocks.add(id, b)
 			block, next := eggs.BlockID(b.Id), eggs.MakeBlockID(c.shard, c.state.block)
 			if block.Shard() != c.shard || block >= next {
 				c.fault(20, "file %v at %d: block %v was never handed out", id, offset, block)
@@ -149,7 +190,7 @@ func (c *checker) file(id eggs.InodeID, f *checkedFile) {
 	case wire.SpanState_CLEAN:
 	case wire.SpanState_DIRTY:
 		if s, ok := spanRecord(c.r, id, f.last); ok && len(s.blocks()) > 0 {
-			c.uncertified[s.blocks()[0].Id] = [2]uint64{uint64(id), f.last}
+			c.uncertified.Add(spill.Record{s.blocks()[0].Id, uint64(id), f.last})
 		} else {
 			c.fault(16, "file %v: its last span is uncertified and has no blocks", id)
 		}
@@ -160,27 +201,36 @@ func (c *checker) file(id eggs.InodeID, f *checkedFile) {
 	}
 }
 
-// indexes checks the index of disks and that of uncertified spans.
-func (c *checker) indexes() {
-	c.scan(tableDisk, func(k, v []byte) {
-		at := diskFile{u64(k[1:]), u64(k[9:])}
-		if len(v) != 4 || c.disks[at] != binary.BigEndian.Uint32(v) || c.disks[at] == 0 {
-			c.fault(23, "disk %016x file %016x: %x blocks are indexed; there are %d",
-				at.disk, at.file, v, c.disks[at])
-		}
-		delete(c.disks, at)
-	})
-	for at, n := range c.disks {
-		c.fault(23, "disk %016x file %016x: %d blocks are not indexed", at.disk, at.file, n)
+// narrowIndex returns the comparison of the index of narrow spans.
+func (c *checker) narrowIndex() *indexMerge {
+	report := func(what string) func([]byte) {
+		return func(k []byte) { c.fault(25, "file %v at %d is %s", eggs.InodeID(u64(k[1:])), u64(k[9:]), what) }
+	}
+	return &indexMerge{
+		Cursor: c.table(tableNarrow).Cursor, anyValue: true,
+		wrong: report("indexed as narrow and is not"), missing: report("narrow and is not indexed"),
+	}
+}
+
+// uncertifiedIndex checks the index of uncertified spans. It runs after files.
+func (c *checker) uncertifiedIndex() {
+	spans := c.uncertified.Sorted()
+	unindexed := func() {
+		c.fault(45, "block %016x of uncertified file %016x is not indexed", spans.Record[0], spans.Record[1])
 	}
 	c.scan(tableUncertified, func(k, v []byte) {
-		at, ok := c.uncertified[u64(k[1:])]
-		if !ok || len(v) != 16 || at != [2]uint64{u64(v), u64(v[8:])} {
+		block, found := u64(k[1:]), false
+		for ; spans.Valid && spans.Record[0] < block; spans.Next() {
+			unindexed()
+		}
+		for ; spans.At(block); spans.Next() {
+			found = found || len(v) == 16 && spans.Record[1] == u64(v) && spans.Record[2] == u64(v[8:])
+		}
+		if !found {
 			c.fault(45, "block %x is indexed as uncertified and is not", k[1:])
 		}
-		delete(c.uncertified, u64(k[1:]))
 	})
-	for block, at := range c.uncertified {
-		c.fault(45, "block %016x of uncertified file %016x is not indexed", block, at[0])
+	for ; spans.Valid; spans.Next() {
+		unindexed()
 	}
 }

@@ -5,23 +5,20 @@ import (
 	"eggsfs/wire"
 )
 
-// registrations checks invariants 51 to 53. It runs after directories.
+// registrations checks invariants 51 to 53.
 func (c *checker) registrations() {
-	var all []*registration
+	owned := map[byte]int{} // how many keys each table has that a registration accounts for
 	c.scan(tableRegistration, func(k, v []byte) {
 		g := &registration{dir: eggs.InodeID(u64(k[1:])), client: u64(k[9:]), rec: &RegistrationRecord{}}
-		if c.read(k, v, g.rec) {
-			all = append(all, g)
+		if !c.read(k, v, g.rec) {
+			return
 		}
-	})
-	// How many keys each table has that a registration accounts for.
-	owned := map[byte]int{tableRegistration: len(all)}
-	for _, g := range all {
-		if d := c.dirs[g.dir]; d == nil || removed(g.dir, d.rec) {
+		owned[tableRegistration]++
+		if d := c.dir(g.dir); d == nil || removed(g.dir, d) {
 			c.fault(51, "directory %v is removed, and client %016x is registered in it", g.dir, g.client)
 		}
 		c.registration(g, owned)
-	}
+	})
 	for _, table := range registrationTables {
 		n := 0
 		c.scan(table, func(_, _ []byte) { n++ })

@@ -2,10 +2,12 @@ package raftshard
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/safety"
+	"eggsfs/internal/statestore"
 )
 
 // safetyInvariant is the number of the invariant that the safety index agrees with the spans.
@@ -38,37 +40,64 @@ func (c *checker) nodeOf(disk uint64) eggs.NodeID {
 	return node
 }
 
-// safetyIndex checks the records of files, the totals and the lists against the spans.
-func (c *checker) safetyIndex() {
-	want := map[string][]byte{}
-	totals := map[safety.Risks][2]uint64{}
-	for id, f := range c.files {
-		rec := &RiskRecord{Spans: f.risks[:], Counted: f.file.GetSize()}
-		if rec.union() == 0 {
-			continue
+// safetyChecker checks the records of files, the totals and the lists against the spans.
+type safetyChecker struct {
+	c       *checker
+	records *indexMerge
+	lists   [len(listedRisks)]*indexMerge
+	totals  map[safety.Risks][2]uint64
+}
+
+func (c *checker) safetyIndex() *safetyChecker {
+	x := &safetyChecker{c: c, totals: map[safety.Risks][2]uint64{}}
+	x.records = x.merge([]byte{tableRisks}, []byte{tableRisks + 1})
+	lo := []byte{tableUnsafe} // the ranges cover the whole table, also keys of no class
+	for class := range x.lists {
+		hi := []byte{tableUnsafe, byte(class + 1)}
+		if class == len(x.lists)-1 {
+			hi = []byte{tableUnsafe + 1}
 		}
-		want[string(key1(tableRisks, id))] = encode(rec)
-		is := rec.contribution()
-		totals[is.risks] = [2]uint64{totals[is.risks][0] + 1, totals[is.risks][1] + is.size}
-		for class, risk := range listedRisks {
-			if is.risks&risk != 0 {
-				want[string(unsafeKey(class, id))] = nil
-			}
+		x.lists[class], lo = x.merge(lo, hi), hi
+	}
+	return x
+}
+
+func (x *safetyChecker) merge(lo, hi []byte) *indexMerge {
+	return &indexMerge{
+		Cursor: statestore.NewCursor(x.c.ctx, x.c.r, lo, hi),
+		wrong: func(k []byte) {
+			x.c.fault(safetyInvariant, "key %x of the safety index does not agree with the spans", k)
+		},
+		missing: func(k []byte) { x.c.fault(safetyInvariant, "key %x is missing from the safety index", k) },
+	}
+}
+
+// file must be called in the order of the ids.
+func (x *safetyChecker) file(id eggs.InodeID, f *checkedFile) {
+	rec := &RiskRecord{Spans: f.risks[:], Counted: f.file.GetSize()}
+	if rec.union() == 0 {
+		return
+	}
+	x.records.expect(key1(tableRisks, id), encode(rec))
+	is := rec.contribution()
+	x.totals[is.risks] = [2]uint64{x.totals[is.risks][0] + 1, x.totals[is.risks][1] + is.size}
+	for class, risk := range listedRisks {
+		if is.risks&risk != 0 {
+			x.lists[class].expect(unsafeKey(class, id), nil)
 		}
 	}
-	delete(totals, 0)
-	for risks, t := range totals {
-		want[string([]byte{tableRiskTotal, byte(risks)})] = key2(0, t[0], t[1])[1:]
+}
+
+func (x *safetyChecker) finish() {
+	x.records.finish()
+	for _, list := range x.lists {
+		list.finish()
 	}
-	for _, table := range []byte{tableRisks, tableRiskTotal, tableUnsafe} {
-		c.scan(table, func(k, v []byte) {
-			if w, ok := want[string(k)]; !ok || !bytes.Equal(v, w) {
-				c.fault(safetyInvariant, "key %x of the safety index does not agree with the spans", k)
-			}
-			delete(want, string(k))
-		})
+	delete(x.totals, 0)
+	totals := x.merge([]byte{tableRiskTotal}, []byte{tableRiskTotal + 1})
+	for _, risks := range slices.Sorted(maps.Keys(x.totals)) {
+		t := x.totals[risks]
+		totals.expect([]byte{tableRiskTotal, byte(risks)}, key2(0, t[0], t[1])[1:])
 	}
-	for k := range want {
-		c.fault(safetyInvariant, "key %x is missing from the safety index", k)
-	}
+	totals.finish()
 }

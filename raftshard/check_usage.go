@@ -1,9 +1,9 @@
 package raftshard
 
-import "eggsfs/eggs"
-
-// subdirectory is a directory with one or several entries in another.
-type subdirectory struct{ dir, child eggs.InodeID }
+import (
+	"eggsfs/eggs"
+	"eggsfs/internal/spill"
+)
 
 // miscounted reports a directory that RecountUsage would correct.
 func (c *checker) miscounted(dir eggs.InodeID, format string, args ...any) {
@@ -14,54 +14,55 @@ func (c *checker) miscounted(dir eggs.InodeID, format string, args ...any) {
 	}
 }
 
-// weigh adds a current edge to what its directory should have counted.
-func (c *checker) weigh(dir eggs.InodeID, d *checkedDir, e *EdgeRecord) {
-	d.own = d.own.plus(edgeWeight(e))
-	if child := eggs.InodeID(e.Target); child.IsDir() {
-		c.subdirs[subdirectory{dir, child}]++
+// subtrees checks a directory's records of its subdirectories against the sorted targets of its edges. d is nil if the
+// directory is not there.
+func (c *checker) subtrees(dir eggs.InodeID, d *checkedDir, subtrees tableCursor, children *spill.Reader) {
+	names := func(child uint64) (n uint32) {
+		for ; children.At(child); children.Next() {
+			n++
+		}
+		return n
+	}
+	unrecorded := func() {
+		child := children.Record[0]
+		names(child)
+		c.miscounted(dir, "directory %v has no record of what is below %v", dir, eggs.InodeID(child))
+	}
+	for k, v := range subtrees.of(uint64(dir)) {
+		child, s := u64(k[9:]), &SubtreeRecord{}
+		if !c.read(k, v, s) {
+			continue
+		}
+		if d != nil {
+			d.below = d.below.plus(s.usage())
+		}
+		for children.Valid && children.Record[0] < child {
+			unrecorded()
+		}
+		if n := names(child); n == 0 || n != s.Names {
+			c.miscounted(dir, "directory %v has a record of %d entries to %v; there are %d",
+				dir, s.Names, eggs.InodeID(child), n)
+		}
+	}
+	for children.Valid {
+		unrecorded()
 	}
 }
 
-// usage checks what directories know of what is in them and below them: the counters of each directory against its
-// edges and records, each record against its edge, and the index of directories to be reported.
-func (c *checker) usage() {
-	c.scan(tableSubtree, func(k, v []byte) {
-		at, s := subdirectory{eggs.InodeID(u64(k[1:])), eggs.InodeID(u64(k[9:]))}, &SubtreeRecord{}
-		if !c.read(k, v, s) {
-			return
-		}
-		if d := c.dirs[at.dir]; d != nil {
-			d.below = d.below.plus(s.usage())
-		}
-		if n := c.subdirs[at]; n == 0 || n != s.Names {
-			c.miscounted(at.dir, "directory %v has a record of %d entries to %v; there are %d",
-				at.dir, s.Names, at.child, n)
-		}
-		delete(c.subdirs, at)
-	})
-	for at := range c.subdirs {
-		c.miscounted(at.dir, "directory %v has no record of what is below %v", at.dir, at.child)
+// usage checks what a directory knows of what is in it and below it, and that it is indexed if it is to be reported.
+func (c *checker) usage(id eggs.InodeID, d *checkedDir) {
+	r := d.rec
+	own := usage{files: r.Entries - r.Directories, dirs: r.Directories, bytes: r.Bytes}
+	below := usage{r.BelowFiles, r.BelowDirectories, r.BelowBytes}
+	if own != d.own || below != d.below {
+		c.miscounted(id, "directory %v counts %v in it and %v below; there are %v and %v",
+			id, own, below, d.own, d.below)
 	}
-	for id, d := range c.dirs {
-		r := d.rec
-		own := usage{files: r.Entries - r.Directories, dirs: r.Directories, bytes: r.Bytes}
-		below := usage{r.BelowFiles, r.BelowDirectories, r.BelowBytes}
-		if own != d.own || below != d.below {
-			c.miscounted(id, "directory %v counts %v in it and %v below; there are %v and %v",
-				id, own, below, d.own, d.below)
-		}
-		_, indexed := c.r.Get(key1(tableUnreported, id))
-		if indexed != (r.Changed != 0) || r.Changed != 0 && r.Owner == 0 || r.Changed > int64(c.state.time) {
-			c.miscounted(id, "directory %v: it is to be reported since %d, for %x; in the index is %v",
-				id, r.Changed, r.Owner, indexed)
-		}
+	_, indexed := c.r.Get(key1(tableUnreported, id))
+	if indexed != (r.Changed != 0) || r.Changed != 0 && r.Owner == 0 || r.Changed > int64(c.state.time) {
+		c.miscounted(id, "directory %v: it is to be reported since %d, for %x; in the index is %v",
+			id, r.Changed, r.Owner, indexed)
 	}
-	c.scan(tableUnreported, func(k, _ []byte) {
-		c.nUnreported++
-		if c.dirs[eggs.InodeID(u64(k[1:]))] == nil {
-			c.fault(46, "directory %x is to be reported and is not there", k[1:])
-		}
-	})
 }
 
 // sized checks the size that an edge has of its file, which no longer changes.

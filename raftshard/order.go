@@ -155,19 +155,3 @@ func (a *query) sortedNames(dir eggs.InodeID, from string, limit int, out *wire.
 func entryOf(e *EdgeRecord, name string, hash uint64) *wire.Entry {
 	return &wire.Entry{Name: name, Target: e.Target, Time: e.Time, Hash: hash, Locked: e.Locked != 0}
 }
-
-// orderIndex checks that the indexes by name have nothing else than what edges looked for.
-func (c *checker) orderIndex() {
-	c.scan(tableOrder, func(k, _ []byte) {
-		if d := c.dirs[eggs.InodeID(u64(k[1:]))]; d != nil {
-			d.indexed++
-		} else {
-			c.fault(49, "the index by name has key %x, whose directory is not there", k)
-		}
-	})
-	for id, d := range c.dirs {
-		if d.indexed != d.ordered {
-			c.fault(49, "directory %v: its index by name has %d entries, and should have %d", id, d.indexed, d.ordered)
-		}
-	}
-}

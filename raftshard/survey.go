@@ -1,10 +1,11 @@
 package raftshard
 
 import (
+	"context"
 	"fmt"
-	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/spill"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )
@@ -23,13 +24,21 @@ const Unjudged = 24
 // surveyPiece is about how many items one message of a survey has: some 100 KiB.
 const surveyPiece = 4000
 
-// Survey emits what a shard's records say of other shards and of disks, and what Check finds, from one view of the
-// state. It needs 8 bytes of memory a file, and what Check needs. It fails only when emit does.
+// Survey is SurveyWith for a small shard, or for parts that sort nothing. It fails only when emit does.
 func Survey(r statestore.Reader, q *wire.SurveyGroup, emit func(*wire.Survey) error) error {
+	return SurveyWith(context.Background(), r, q, nil, emit)
+}
+
+// SurveyWith emits what a shard's records say of other shards and of disks, and what CheckWith finds, from one view of
+// the state. SurveyFaults and SurveyTree sort in temp, so its memory does not grow with the shard.
+func SurveyWith(
+	ctx context.Context, r statestore.Reader, q *wire.SurveyGroup, temp *spill.Dir, emit func(*wire.Survey) error,
+) error {
 	shard, parts := eggs.ShardID(q.Group), q.Parts
-	s := &surveyor{r: r, shard: shard, emit: emit, out: &wire.Survey{}}
+	s := &surveyor{ctx: ctx, r: r, shard: shard, temp: temp, emit: emit, out: &wire.Survey{}, owned: temp.Sorter()}
+	defer s.owned.Close()
 	if parts&SurveyFaults != 0 {
-		s.out.Faults = Check(r, shard)
+		s.out.Faults, s.err = CheckWith(ctx, r, shard, temp)
 	}
 	if parts&SurveyTree != 0 {
 		s.directories()
@@ -48,13 +57,15 @@ func Survey(r statestore.Reader, q *wire.SurveyGroup, emit func(*wire.Survey) er
 }
 
 type surveyor struct {
+	ctx   context.Context
 	r     statestore.Reader
 	shard eggs.ShardID
+	temp  *spill.Dir
 	emit  func(*wire.Survey) error
 	out   *wire.Survey
 	n     int
 	err   error
-	owned []uint64 // files that an edge of this shard owns
+	owned *spill.Sorter // files that an edge of this shard owns
 }
 
 // scan calls f for each record of a table, until emit fails. Check reports records that can't be read.
@@ -62,10 +73,9 @@ func (s *surveyor) scan(table byte, f func(k, v []byte)) {
 	if s.err != nil {
 		return
 	}
-	s.r.Scan([]byte{table}, []byte{table + 1}, false, func(k, v []byte) bool {
-		f(k, v)
-		return s.err == nil
-	})
+	for t := openTable(s.ctx, s.r, table); t.Key != nil && s.err == nil; t.Next() {
+		f(t.Key, t.Value)
+	}
 }
 
 // add counts n more items in the message, and sends it when it is full.
@@ -76,6 +86,9 @@ func (s *surveyor) add(n int) {
 }
 
 func (s *surveyor) flush() {
+	if s.err == nil {
+		s.err = interrupted(s.ctx, s.temp)
+	}
 	if s.err == nil {
 		s.err = s.emit(s.out)
 	}
@@ -127,7 +140,7 @@ func (s *surveyor) links() {
 func (s *surveyor) link(dir, target uint64, kind byte, sum uint64) {
 	id := eggs.InodeID(target)
 	if !id.IsDir() && id.Shard() == s.shard && kind != wire.LinkLocked {
-		s.owned = append(s.owned, target)
+		s.owned.Add(spill.Record{target})
 		return
 	}
 	s.out.LinkDirs = append(s.out.LinkDirs, dir)
@@ -139,15 +152,15 @@ func (s *surveyor) link(dir, target uint64, kind byte, sum uint64) {
 
 // files reports the linked files that no edge here owns. It merges two lists that are in the order of the ids.
 func (s *surveyor) files() {
-	slices.Sort(s.owned)
-	at := 0
+	defer s.owned.Close()
+	owned := s.owned.Sorted()
 	s.scan(tableFile, func(k, _ []byte) {
 		id := u64(k[1:])
-		for at < len(s.owned) && s.owned[at] < id {
-			at++
+		for owned.Valid && owned.Record[0] < id {
+			owned.Next()
 		}
 		s.out.Files++
-		if at == len(s.owned) || s.owned[at] != id {
+		if !owned.At(id) {
 			s.out.Loose = append(s.out.Loose, id)
 			s.add(1)
 		}
@@ -195,6 +208,7 @@ func (s *surveyor) blocks() {
 		file, offset uint64
 		unfinished   bool
 	}
+	transient := openTable(s.ctx, s.r, tableTransient)
 	s.scan(tableSpan, func(k, v []byte) {
 		rec := &SpanRecord{}
 		err := rec.UnmarshalVT(v)
@@ -209,9 +223,11 @@ func (s *surveyor) blocks() {
 		file, offset := u64(k[1:]), u64(k[9:])
 		if last.file != file {
 			last.file, last.unfinished = file, false
-			if t, ok := load[TransientRecord](s.r, key1(tableTransient, file)); ok {
-				last.offset = t.File.GetLast()
-				last.unfinished = wire.SpanState(t.State) != wire.SpanState_CLEAN
+			for _, v := range transient.of(file) {
+				if t := (&TransientRecord{}); t.UnmarshalVT(v) == nil {
+					last.offset = t.File.GetLast()
+					last.unfinished = wire.SpanState(t.State) != wire.SpanState_CLEAN
+				}
 			}
 		}
 		for _, l := range span.locations {

@@ -109,19 +109,5 @@ func (a *query) listNarrow(v *wire.ListNarrow) error {
 	return nil
 }
 
-// narrowIndex checks the index against the spans that are narrow.
-func (c *checker) narrowIndex() {
-	c.scan(tableNarrow, func(k, _ []byte) {
-		if at := [2]uint64{u64(k[1:]), u64(k[9:])}; !c.narrow[at] {
-			c.fault(25, "file %v at %d is indexed as narrow and is not", eggs.InodeID(at[0]), at[1])
-		} else {
-			delete(c.narrow, at)
-		}
-	})
-	for at := range c.narrow {
-		c.fault(25, "file %v at %d is narrow and is not indexed", eggs.InodeID(at[0]), at[1])
-	}
-}
-
 // Narrow counts the spans that are narrower than their policy, as this replica has them.
 func (s *Shard) Narrow() uint64 { return s.machine.narrow.Load() }
