@@ -31,13 +31,23 @@ func diskOf(c *wire.Certificate) eggs.DiskID { return eggs.DiskID(c.Disk) }
 // EraseLeaked erases those of the blocks that the shard confirms to be in none of its spans. It returns their number,
 // and the error of the last one that could not be erased.
 func (c *Client) EraseLeaked(ctx context.Context, s eggs.ShardID, disks, blocks []uint64) (erased int, err error) {
-	msg, err := c.rpc.Query(ctx, s.Group(), wire.MethodEraseLeaked,
-		&wire.EraseLeaked{Shard: uint32(s), Disks: disks, Blocks: blocks},
-		func() wire.Message { return &wire.LeakedBlocks{} }, func(wire.Message) *wire.Error { return nil })
+	var leaked *wire.LeakedBlocks
+	err = c.rpc.WithLeader(ctx, s.Group(), func(leader eggs.NodeID) error {
+		if leader == 0 {
+			return eggs.E("", eggs.Unavailable, "the group has no leader now")
+		}
+		conn, err := c.rpc.Conn(ctx, leader)
+		if err != nil {
+			return err
+		}
+		leaked = &wire.LeakedBlocks{}
+		q := &wire.EraseLeaked{Shard: uint32(s), Disks: disks, Blocks: blocks}
+		return conn.Call(ctx, wire.MethodEraseLeaked, q, leaked) // without a timeout: the leader reads all its spans
+	})
 	if err != nil {
 		return 0, fail("EraseLeaked", 0, "", err)
 	}
-	for _, cert := range msg.(*wire.LeakedBlocks).Erase {
+	for _, cert := range leaked.Erase {
 		if _, e := c.EraseBlock(ctx, cert); e != nil {
 			err = e
 			continue

@@ -34,6 +34,7 @@ import (
 //	               of other files: see package fileread. One reply has links of several directories: see lease.OfLink
 //	10 2026-12-27  large clusters (since 0fc3af7d).
 //	               Large snapshots travel without a size, and truncated entries are archived: see package raftgroup.
+//	               Followers pin views for checks and backups: see package cut.
 //
 // A change that raises it adds a line, and follows these rules:
 //

@@ -25,7 +25,10 @@ func backupCommand(o *options) *cobra.Command {
 		Args: args(cobra.ExactArgs(1)),
 		Long: `backup writes a consistent snapshot of the cluster's metadata to FILE, or to a new timestamped file
 in DIR: names, attributes, small files, and the block locations of all other files. Blocks are not copied. Clients keep
-working; creating, removing and moving directories pauses for a few milliseconds.
+working; creating, removing and moving directories pauses for a few milliseconds, or seconds on a saturated cluster.
+
+When a node restarts meanwhile, the backup continues with another replica. Large shards wait for their turn in
+temporary files next to FILE, or in $TMPDIR if FILE is a device or a pipe.
 
 The file appears once it is complete and synced, readable only by its owner. It replaces only an empty file or a
 backup of the same cluster; a device or a pipe is written to. It contains no key: keep a copy of the cluster key with
@@ -137,7 +140,11 @@ func writeBackup(ctx context.Context, c *client.Client, name string, show func(f
 		return backup.Totals{}, err
 	}
 	defer f.drop()
-	t, err := backup.Write(ctx, c, f, show)
+	source := backup.Online{Client: c, Clock: time.Now}
+	if f.name != "" { // not a device or a pipe
+		source.Temp = filepath.Dir(f.name)
+	}
+	t, err := source.Copy(ctx, f, show)
 	if err == nil {
 		err = backup.CheckReplace(name, cluster) // the file may have appeared meanwhile
 	}

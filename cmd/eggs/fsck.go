@@ -24,6 +24,7 @@ const (
 
 func fsckCommand(o *options) *cobra.Command {
 	var repair, metadata bool
+	var checkpoint string
 	cmd := &cobra.Command{
 		Use: "fsck", Short: "check the consistency of the cluster while it is online", Args: args(cobra.NoArgs),
 		Long: `fsck checks that the metadata is consistent across shards, that all replicas are identical, that every
@@ -34,16 +35,24 @@ for a few milliseconds. It does not read file contents; 'eggs scrub' does.
 With --repair it erases orphaned blocks, rebuilds missing ones from parity, and recomputes directory
 usage. It never changes a name or a file's content.
 
+It continues when a node restarts. With --checkpoint FILE it saves its progress after each shard, and the same command
+continues an interrupted check; the file is removed at the end. Shards of more than 131,072 blocks are sorted in
+temporary files in $TMPDIR, which should be on a disk: about 50 bytes for each block of the largest shard, and 60 bytes
+for each directory.
+
 Exit codes: 0 clean, 1 faults were found and all repaired, 4 faults remain, 8 it could not run or could not check
 everything, for example because a disk is unreachable.`,
-		Example: "  eggs fsck\n  eggs fsck --repair\n  eggs fsck -o json | jq .faults",
+		Example: "  eggs fsck\n  eggs fsck --repair\n  eggs fsck -o json | jq .faults\n" +
+			"  eggs fsck --checkpoint /var/tmp/eggs-fsck.json",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			err := withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
 				if err := checkMajority(ctx, c); err != nil {
 					return err
 				}
 				show, stop := fraction(o, "checking")
-				r, err := fsck.Run(ctx, fsck.Config{Client: c, Repair: repair, Trees: metadata, Progress: show})
+				r, err := fsck.Run(ctx, fsck.Config{
+					Client: c, Repair: repair, Trees: metadata, Checkpoint: checkpoint, Progress: show,
+				})
 				stop()
 				if err != nil {
 					return err
@@ -62,6 +71,7 @@ everything, for example because a disk is unreachable.`,
 	}
 	cmd.Flags().BoolVar(&repair, "repair", false, "repair the faults that are safe to repair")
 	cmd.Flags().BoolVar(&metadata, "metadata", false, "check only the metadata, not the disks")
+	cmd.Flags().StringVar(&checkpoint, "checkpoint", "", "save the progress in this file, and continue from it")
 	return cmd
 }
 

@@ -62,7 +62,10 @@ var Rules = []Rule{
 	{"gossip", []string{"eggs", "wire"}, "spreads hints; it owns no fact"},
 	{
 		"raftshard",
-		[]string{"eggs", "wire", "internal/statestore", "internal/auth", "internal/lease", "internal/safety"},
+		[]string{
+			"eggs", "wire", "internal/statestore", "internal/auth", "internal/lease", "internal/safety",
+			"internal/spill",
+		},
 		"knows no other shard",
 	},
 	{
@@ -84,6 +87,7 @@ var Rules = []Rule{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
 			"internal/health", "internal/rpc", "internal/blockio", "internal/registration", "internal/quota",
 			"internal/fileread", "internal/backlog", "internal/blocklease", "internal/delta", "internal/blockswap",
+			"internal/cut",
 		},
 		"knows no code of the servers",
 	},
@@ -134,10 +138,24 @@ var Rules = []Rule{
 		},
 		"an ordinary user, no back door",
 	},
+	{"internal/spill", []string{"eggs"}, "sorts and buffers in temporary files; it does not know what"},
+	{
+		"internal/cut",
+		[]string{"eggs", "wire", "internal/rpc", "internal/backoff"},
+		"pins all groups at one moment; it does not know what they store",
+	},
 	{"internal/treewalk", []string{"eggs", "client"}, "lists directories; it changes nothing"},
 	{"internal/usage", []string{"eggs", "wire", "client", "internal/backoff"}, "an ordinary user, no back door"},
-	{"internal/fsck", []string{"eggs", "wire", "client", "internal/repair"}, "an ordinary user, no back door"},
-	{"internal/backup", []string{"eggs", "wire", "client", "internal/backoff"}, "keys and values, whatever they mean"},
+	{
+		"internal/fsck",
+		[]string{"eggs", "wire", "client", "internal/repair", "internal/backoff", "internal/cut", "internal/spill"},
+		"an ordinary user, no back door",
+	},
+	{
+		"internal/backup",
+		[]string{"eggs", "wire", "client", "internal/backoff", "internal/spill"},
+		"keys and values, whatever they mean",
+	},
 	{
 		"internal/salvage",
 		[]string{"eggs", "wire", "cdc", "raftshard", "internal/statestore", "internal/backup", "internal/fsck"},

@@ -9,6 +9,10 @@
 // The moment is that of client.Snapshot, at which no transaction over two directories was in progress. So there is
 // nothing to complete and nothing to roll back: every directory has its name and every name its file.
 //
+// Several groups are copied at a time, each into a Zstandard frame of its own, which waits for its turn in memory or in
+// a temporary file. When a node fails, the groups that it was sending are copied again from another replica. The backup
+// fails only if all replicas of a group have lost the snapshot before it was copied.
+//
 // # Automatic backups
 //
 // A Scheduler writes eggs-auto-CLUSTER-TIME.backup into a folder, reads it back, and only then prunes. It counts and
@@ -22,7 +26,7 @@
 //	length u32, at most 1 MiB | CRC-32C of the chunk's number u32 and its bytes | bytes
 //
 // Chunks count from 0. The first one is the header, in JSON. The last one is empty, and nothing follows it. The bytes
-// of all others are one Zstandard stream with, for each group by number,
+// of all others are one Zstandard stream, of one frame or several, with, for each group by number,
 //
 //	group u32
 //	length of key u32 | length of value u32 | key | value; as often as there are pairs, in order

@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
 
@@ -17,6 +18,7 @@ const keysProtocol = 4
 type Online struct {
 	Client *client.Client
 	Clock  func() time.Time
+	Temp   string // the directory for large groups that are not written yet; "": os.TempDir()
 }
 
 // Now implements Source.
@@ -42,17 +44,18 @@ func (o Online) Header(ctx context.Context) (Header, error) {
 
 // Write implements Source.
 func (o Online) Write(ctx context.Context, to io.Writer) error {
-	_, err := o.write(ctx, to, nil)
+	_, err := o.Copy(ctx, to, nil)
 	return err
 }
 
-// Write writes a backup of the cluster as it is at one moment during the call. progress, which may be nil, gets the
-// share that is done, 0 to 1. After an error the file is unusable.
+// Write is Online.Copy with the system's clock and temporary directory.
 func Write(ctx context.Context, c *client.Client, to io.Writer, progress func(float64)) (Totals, error) {
-	return Online{c, time.Now}.write(ctx, to, progress)
+	return Online{Client: c, Clock: time.Now}.Copy(ctx, to, progress)
 }
 
-func (o Online) write(ctx context.Context, to io.Writer, progress func(float64)) (Totals, error) {
+// Copy writes a backup of the cluster as it is at one moment during the call. progress, which may be nil, gets the
+// share that is done, 0 to 1. After an error the file is unusable.
+func (o Online) Copy(ctx context.Context, to io.Writer, progress func(float64)) (Totals, error) {
 	snapshot, err := o.Client.Snapshot(ctx)
 	if err != nil {
 		return Totals{}, err
@@ -62,21 +65,20 @@ func (o Online) write(ctx context.Context, to io.Writer, progress func(float64))
 	if err != nil {
 		return Totals{}, err
 	}
-	return WriteGroups(to, h, func(g eggs.GroupID, put func(k, v []byte) error) error {
-		err := snapshot.Copy(ctx, g, func(p *wire.Pairs) error {
-			if len(p.Keys) != len(p.Values) {
-				return eggs.E("backup.Write", eggs.Corrupt, "keys without values")
-			}
-			for i, k := range p.Keys {
-				if err := put(k, p.Values[i]); err != nil {
-					return err
+	return Parallel{
+		Temp: spill.Config{Path: o.Temp}, Retry: snapshot.Retry, Progress: progress,
+		Pairs: func(ctx context.Context, g eggs.GroupID, put func(k, v []byte) error) error {
+			return snapshot.Copy(ctx, g, func(p *wire.Pairs) error {
+				if len(p.Keys) != len(p.Values) {
+					return eggs.E("backup.Write", eggs.Corrupt, "keys without values")
 				}
-			}
-			return nil
-		})
-		if err == nil && progress != nil {
-			progress(float64(g+1) / eggs.Groups)
-		}
-		return err
-	})
+				for i, k := range p.Keys {
+					if err := put(k, p.Values[i]); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+		},
+	}.Write(ctx, to, h)
 }

@@ -68,16 +68,11 @@ type Pairs func(g eggs.GroupID, put func(k, v []byte) error) error
 
 // WriteGroups writes a backup with the pairs of all groups. After an error the file is unusable.
 func WriteGroups(to io.Writer, h Header, pairs Pairs) (Totals, error) {
-	head, err := json.Marshal(h)
+	chunks, err := begin(to, h)
 	if err != nil {
 		return Totals{}, err
 	}
-	chunks := &chunkWriter{to: to}
-	_, err = io.WriteString(to, magic)
-	z, zerr := zstd.NewWriter(chunks, zstd.WithEncoderConcurrency(1))
-	if err = errors.Join(err, zerr); err == nil {
-		err = chunks.put(head)
-	}
+	z, err := zstd.NewWriter(chunks, zstd.WithEncoderConcurrency(1))
 	if err != nil {
 		return Totals{}, failed(err)
 	}
@@ -96,7 +91,29 @@ func WriteGroups(to io.Writer, h Header, pairs Pairs) (Totals, error) {
 	return w.total, nil
 }
 
-func failed(err error) error { return &eggs.Error{Op: "backup.Write", Kind: eggs.IO, Err: err} }
+// begin writes what precedes the compressed part.
+func begin(to io.Writer, h Header) (*chunkWriter, error) {
+	head, err := json.Marshal(h)
+	if err != nil {
+		return nil, err
+	}
+	chunks := &chunkWriter{to: to}
+	if _, err = io.WriteString(to, magic); err == nil {
+		err = chunks.put(head)
+	}
+	if err != nil {
+		return nil, failed(err)
+	}
+	return chunks, nil
+}
+
+// failed wraps an error of the file. That of a temporary file says enough.
+func failed(err error) error {
+	if e, ok := errors.AsType[*eggs.Error](err); ok {
+		return e
+	}
+	return &eggs.Error{Op: "backup.Write", Kind: eggs.IO, Err: err}
+}
 
 // writer writes the part that is compressed.
 type writer struct {
@@ -105,14 +122,11 @@ type writer struct {
 }
 
 func (w *writer) lengths(k, v uint32) {
-	var b [8]byte
-	binary.BigEndian.PutUint32(b[:], k)
-	binary.BigEndian.PutUint32(b[4:], v)
-	w.to.Write(b[:])
+	w.to.Write(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(w.to.AvailableBuffer(), k), v))
 }
 
 func (w *writer) group(g eggs.GroupID, each Pairs) error {
-	pairs := uint32(0)
+	pairs := int64(0)
 	w.to.Write(binary.BigEndian.AppendUint32(nil, uint32(g)))
 	err := each(g, func(k, v []byte) error {
 		w.lengths(uint32(len(k)), uint32(len(v)))
@@ -124,8 +138,8 @@ func (w *writer) group(g eggs.GroupID, each Pairs) error {
 		pairs++
 		return nil
 	})
-	w.lengths(endPairs, pairs)
+	w.lengths(endPairs, uint32(pairs))
 	w.total.Groups++
-	w.total.Pairs += int64(pairs)
+	w.total.Pairs += pairs
 	return err
 }

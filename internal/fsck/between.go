@@ -12,7 +12,7 @@ import (
 // which no transaction was in progress. Run takes such surveys itself; this is for a simulation, which has all groups
 // in memory.
 func Between(shards, coordinator []*wire.Survey) []*wire.Fault {
-	t := &tree{}
+	t := newTree(nil)
 	for _, s := range shards {
 		t.take(s)
 	}
@@ -20,7 +20,7 @@ func Between(shards, coordinator []*wire.Survey) []*wire.Fault {
 		t.takeParents(s)
 	}
 	var all []*wire.Fault
-	for w := range t.check() {
+	for w := range mismatches(t.check()) {
 		text := w.what.what + ": " + fmt.Sprintf(w.what.format, w.what.about(w)...)
 		all = append(all, &wire.Fault{Invariant: w.what.invariant, Text: text})
 	}

@@ -18,6 +18,14 @@
 //
 // Faults between groups are looked for again as of a second moment, and only those that are in both are reported.
 //
+// # Interruptions
+//
+// Only the comparison of the groups with each other needs one moment for all. A shard's own check, and that of its
+// blocks, need only that the disks are listed after its snapshot. When a node fails, a shard is read from another
+// replica. When none has the snapshot, or a run continues from Config.Checkpoint, the shards that are left are read
+// from a new one, with new listings, and the tree is read again as a whole. A disk that could not be listed stays in
+// the report as unchecked.
+//
 // # What is checked
 //
 // Faults have the numbers of the system's invariants, as docs/reliability.md lists them. raftshard.Check and cdc.Check
@@ -30,13 +38,15 @@
 //
 // # Replicas
 //
-// A group is read from its leader. To check the other replicas too, each node is asked for checksums of all its
+// A group is read from one replica, normally its leader.
+// To check the other replicas too, each node is asked for checksums of all its
 // replicas. The replicas of a group have to be at the same entry for that: its last one, or in a busy group one a
 // little ahead, at which every replica stops for a moment to keep its state. When a replica was past that entry
 // already, the group is asked again about one further ahead.
 //
 // # Memory
 //
-// 80 bytes for each directory, 32 bytes for each file that lives in another shard than its name, and 24 bytes for each
-// block of a few shards at a time. A cluster of 1,000,000 files in 10,000 directories takes some 50 MB in all.
+// The blocks of a shard, the disks' lists and the tree go through external sorts (package spill), so the memory does
+// not grow with the cluster: at most some 150 MB. Temporary files take about 50 bytes for each block of the largest
+// shard, 60 bytes for each directory, and 20 bytes for each file that lives in another shard than its name.
 package fsck

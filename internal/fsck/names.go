@@ -58,9 +58,12 @@ func (k *check) name(ctx context.Context, snapshot *client.Snapshot) error {
 
 // find asks one shard which names some inodes have in its directories.
 func (n *namer) find(ctx context.Context, s eggs.ShardID, ids []uint64) (names []*wire.SurveyName, err error) {
-	err = n.snapshot.Survey(ctx, &wire.SurveyGroup{Group: uint32(s), Find: ids}, func(w *wire.Survey) error {
-		names = append(names, w.Names...)
-		return nil
+	err = n.snapshot.Retry(ctx, s.Group(), func() error {
+		names = nil
+		return n.snapshot.Survey(ctx, &wire.SurveyGroup{Group: uint32(s), Find: ids}, func(w *wire.Survey) error {
+			names = append(names, w.Names...)
+			return nil
+		})
 	})
 	return names, err
 }

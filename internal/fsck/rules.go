@@ -1,6 +1,12 @@
 package fsck
 
-import "eggsfs/eggs"
+import (
+	"iter"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/spill"
+)
 
 // rule is one kind of mismatch between groups.
 type rule struct {
@@ -11,12 +17,37 @@ type rule struct {
 	advice    string
 }
 
-// mismatch is one thing that groups disagree about. It is comparable, so that a second check can confirm it.
+// mismatch is one thing that groups disagree about.
 type mismatch struct {
 	what   *rule
 	id     uint64 // the inode
 	dir    uint64 // where it has, or should have, a name
 	second uint64
+}
+
+// rules numbers the rules, for sorting.
+var rules = []*rule{
+	fileWithoutName, fileWithTwoNames, dangling, dirWithoutName, dirWithTwoNames, wrongOwner, removedWithName,
+	unreachable, wrongParent, unknownDir, lockedForever, unreachableRemoved, wrongCount,
+}
+
+func (m mismatch) record() spill.Record {
+	return spill.Record{m.id, m.dir, uint64(slices.Index(rules, m.what)), m.second}
+}
+
+// mismatches yields sorted records as mismatches, each once.
+func mismatches(s *spill.Sorter) iter.Seq[mismatch] {
+	return func(yield func(mismatch) bool) {
+		for r := s.Sorted(); r.Valid; {
+			x := r.Record
+			if x[2] < uint64(len(rules)) && !yield(mismatch{what: rules[x[2]], id: x[0], dir: x[1], second: x[3]}) {
+				return
+			}
+			for r.Valid && r.Record == x {
+				r.Next()
+			}
+		}
+	}
 }
 
 func ids(m mismatch) []any {

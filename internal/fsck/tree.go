@@ -1,274 +1,291 @@
 package fsck
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/cut"
+	"eggsfs/internal/spill"
 	"eggsfs/wire"
 )
 
-// owner says which directory owns another; 0: none, as it was removed.
-type owner struct {
-	dir, owner uint64
-	sum        uint64 // see dir_sums in wire.Survey
-}
-
-// link is a name of dir that points to target.
-type link struct {
-	target, dir uint64
-	sum         uint64 // see link_sums in wire.Survey
-	kind        byte   // wire.LinkCurrent and its like
-}
+// What a group says about an inode. It is the second word of a record of tree.facts; the first is the inode.
+const (
+	factDir    = iota // its shard has the directory: owner, 0 if it was removed; sum, see dir_sums in wire.Survey
+	factParent        // the coordinator has the directory: owner
+	factLoose         // no name of the file's own shard owns it
+	factLink          // plus wire.LinkCurrent or its like, a name points to it: directory; sum, see link_sums
+)
 
 // tree is what the groups say about each other as of one moment.
 type tree struct {
-	dirs    []owner  // as the shards have them
-	parents []owner  // as the coordinator has them
-	links   []link   // to directories, to files of other shards, and locked ones
-	unnamed []uint64 // files that no name of their own shard owns
+	temp        *spill.Dir
+	facts       *spill.Sorter
+	dirs, files uint64
+	faults      []*wire.Fault // the coordinator's own
 }
 
+func newTree(temp *spill.Dir) *tree { return &tree{temp: temp, facts: temp.Sorter()} }
+
+func (t *tree) close() { t.facts.Close() }
+
 func (t *tree) take(w *wire.Survey) {
+	t.dirs, t.files = t.dirs+uint64(len(w.Dirs)), t.files+w.Files
 	for i, d := range w.Dirs {
-		t.dirs = append(t.dirs, owner{d, w.Owners[i], w.DirSums[i]})
+		t.facts.Add(spill.Record{d, factDir, w.Owners[i], w.DirSums[i]})
 	}
 	for i, d := range w.LinkDirs {
-		t.links = append(t.links, link{target: w.LinkTargets[i], dir: d, sum: w.LinkSums[i], kind: w.LinkKinds[i]})
+		t.facts.Add(spill.Record{w.LinkTargets[i], factLink + uint64(w.LinkKinds[i]), d, w.LinkSums[i]})
 	}
-	t.unnamed = append(t.unnamed, w.Loose...)
+	for _, f := range w.Loose {
+		t.facts.Add(spill.Record{f, factLoose})
+	}
 }
 
 // takeParents takes a survey of the coordinator.
 func (t *tree) takeParents(w *wire.Survey) {
+	t.faults = append(t.faults, w.Faults...)
 	for i, d := range w.Dirs {
-		t.parents = append(t.parents, owner{dir: d, owner: w.Owners[i]})
+		t.facts.Add(spill.Record{d, factParent, w.Owners[i]})
 	}
 }
 
+// add moves what o has to t.
 func (t *tree) add(o *tree) {
-	t.dirs = append(t.dirs, o.dirs...)
-	t.links = append(t.links, o.links...)
-	t.unnamed = append(t.unnamed, o.unnamed...)
+	t.dirs, t.files, t.faults = t.dirs+o.dirs, t.files+o.files, append(t.faults, o.faults...)
+	for r := o.facts.Sorted(); r.Valid; r.Next() {
+		t.facts.Add(r.Record)
+	}
+	o.close()
 }
 
-func byDir(a, b owner) int { return cmp.Compare(a.dir, b.dir) }
-
-// find returns the owner of a directory in a sorted list.
-func find(list []owner, dir uint64) (uint64, bool) {
-	i, ok := slices.BinarySearchFunc(list, owner{dir: dir}, byDir)
-	if !ok {
-		return 0, false
-	}
-	return list[i].owner, true
+// inode is what the groups say about one inode.
+type inode struct {
+	id           uint64
+	there, known bool // its shard has the directory; the coordinator has it
+	owner, sum   uint64
+	parent       uint64
+	loose        bool
+	named        bool // one of the names so far is the one that it should have
+	bad          *spill.Sorter
 }
 
-// check returns all mismatches.
-func (t *tree) check() map[mismatch]bool {
-	slices.SortFunc(t.dirs, byDir)
-	slices.SortFunc(t.parents, byDir)
-	slices.SortFunc(t.links, func(a, b link) int {
-		return cmp.Or(cmp.Compare(a.target, b.target), cmp.Compare(a.kind, b.kind), cmp.Compare(a.dir, b.dir))
-	})
-	slices.Sort(t.unnamed)
-	bad := make(map[mismatch]bool)
-	for _, l := range t.links {
-		if l.kind == wire.LinkLocked {
-			bad[mismatch{what: lockedForever, id: l.target, dir: l.dir}] = true
+func (n *inode) report(what *rule, dir, second uint64) {
+	n.bad.Add(mismatch{what: what, id: n.id, dir: dir, second: second}.record())
+}
+
+// check returns all mismatches, to be closed, and closes the tree.
+func (t *tree) check() *spill.Sorter {
+	bad, ways := t.temp.Sorter(), t.temp.Sorter()
+	for r := t.facts.Sorted(); r.Valid; {
+		n := inode{id: r.Record[0], bad: bad}
+		for ; r.At(n.id); r.Next() {
+			switch x := r.Record; x[1] {
+			case factDir:
+				n.there, n.owner, n.sum = true, x[2], x[3]
+			case factParent:
+				n.known, n.parent = true, x[2]
+			case factLoose:
+				n.loose = true
+			default:
+				n.link(x[1]-factLink, x[2], x[3])
+			}
+		}
+		n.finish()
+		switch {
+		case !n.there:
+		case n.id == uint64(eggs.Root):
+			ways.Add(spill.Record{n.id, wayReaches})
+		case n.owner != 0:
+			ways.Add(spill.Record{n.id, wayOpen, n.owner})
 		}
 	}
-	named := make([]bool, len(t.dirs))
-	var next int
-	for i := 0; i < len(t.links); {
-		j := i + 1
-		for j < len(t.links) && t.links[j].target == t.links[i].target {
-			j++
-		}
-		links := t.links[i:j]
-		if eggs.InodeID(links[0].target).IsDir() {
-			t.directory(links, named, bad)
-		} else {
-			next = t.file(links, next, bad)
-		}
-		i = j
-	}
-	for ; next < len(t.unnamed); next++ {
-		bad[mismatch{what: fileWithoutName, id: t.unnamed[next]}] = true
-	}
-	t.owners(named, bad)
+	t.close()
+	findUnreachable(t.temp, ways, bad)
 	return bad
 }
 
-// directory compares all names of one directory with what its shard says.
-func (t *tree) directory(links []link, named []bool, bad map[mismatch]bool) {
-	id := links[0].target
-	at, there := slices.BinarySearchFunc(t.dirs, owner{dir: id}, byDir)
-	for _, l := range links {
-		m := mismatch{id: id, dir: l.dir}
-		switch {
-		case l.kind == wire.LinkPast: // it owns nothing; a removed directory is found by it
-			if there && t.dirs[at].owner == 0 && t.dirs[at].sum == l.sum {
-				named[at] = true
-			}
-			continue
-		case !there:
-			m.what = dangling
-		case t.dirs[at].owner == 0:
-			m.what = removedWithName
-		case t.dirs[at].owner != l.dir:
-			m.what, m.second = wrongOwner, t.dirs[at].owner
-		case named[at]:
-			m.what = dirWithTwoNames
-		default:
-			named[at] = true
-			if t.dirs[at].sum == 0 || t.dirs[at].sum == l.sum {
-				continue // a sum of 0 says that a report to the parent is due
-			}
-			m.what = wrongCount
-		}
-		bad[m] = true
+// link compares a name with what the inode's own shard says. Those of a file are in other shards, or locked.
+func (n *inode) link(kind, dir, sum uint64) {
+	if kind == wire.LinkLocked {
+		n.report(lockedForever, dir, 0)
 	}
-}
-
-// file compares the names that one file has in other shards, and locked ones, with what its own shard says. next is the
-// index in t.unnamed up to which all files were checked.
-func (t *tree) file(links []link, next int, bad map[mismatch]bool) int {
-	id := links[0].target
-	for ; next < len(t.unnamed) && t.unnamed[next] < id; next++ {
-		bad[mismatch{what: fileWithoutName, id: t.unnamed[next]}] = true
-	}
-	free := next < len(t.unnamed) && t.unnamed[next] == id
-	if free {
-		next++
-	}
-	owned := false
-	for _, l := range links {
-		switch {
-		case l.kind == wire.LinkLocked:
-			owned = true // it is reported as locked, and is a name all the same
-		case !free || owned:
-			bad[mismatch{what: fileWithTwoNames, id: id, dir: l.dir}] = true
-		default:
-			owned = true
+	switch {
+	case !eggs.InodeID(n.id).IsDir():
+		if kind != wire.LinkLocked && (!n.loose || n.named) { // a locked name is reported, and is a name all the same
+			n.report(fileWithTwoNames, dir, 0)
 		}
-	}
-	return next
-}
-
-// owners checks that each directory has its name, that the way up by owners leads to the root, and that the coordinator
-// has the same owners.
-func (t *tree) owners(named []bool, bad map[mismatch]bool) {
-	const walking, reaches, lost = 1, 2, 3
-	marks := make([]byte, len(t.dirs))
-	var path []int
-	for i, d := range t.dirs {
-		if d.dir == uint64(eggs.Root) || d.owner == 0 {
-			if d.dir == uint64(eggs.Root) {
-				marks[i] = reaches
-			} else if !named[i] {
-				bad[mismatch{what: unreachableRemoved, id: d.dir}] = true
-			}
-			continue
-		}
-		if !named[i] {
-			bad[mismatch{what: dirWithoutName, id: d.dir, dir: d.owner}] = true
-		}
-		if parent, ok := find(t.parents, d.dir); !ok || parent != d.owner {
-			bad[mismatch{what: wrongParent, id: d.dir, dir: d.owner, second: parent}] = true
-		}
-	}
-	for i := range t.dirs {
-		at, end := i, byte(lost)
-		for path = path[:0]; ; {
-			if marks[at] == reaches || marks[at] == lost {
-				end = marks[at]
-				break
-			}
-			if marks[at] == walking || t.dirs[at].owner == 0 {
-				break
-			}
-			marks[at] = walking
-			path = append(path, at)
-			next, ok := slices.BinarySearchFunc(t.dirs, owner{dir: t.dirs[at].owner}, byDir)
-			if !ok {
-				break
-			}
-			at = next
-		}
-		for _, p := range path {
-			if marks[p] = end; end == lost {
-				bad[mismatch{what: unreachable, id: t.dirs[p].dir}] = true
-			}
-		}
-	}
-	for _, p := range t.parents {
-		if o, ok := find(t.dirs, p.dir); !ok || o == 0 {
-			bad[mismatch{what: unknownDir, id: p.dir}] = true
+		n.named = true
+	case kind == wire.LinkPast: // it owns nothing; a removed directory is found by it
+		n.named = n.named || n.there && n.owner == 0 && n.sum == sum
+	case !n.there:
+		n.report(dangling, dir, 0)
+	case n.owner == 0:
+		n.report(removedWithName, dir, 0)
+	case n.owner != dir:
+		n.report(wrongOwner, dir, n.owner)
+	case n.named:
+		n.report(dirWithTwoNames, dir, 0)
+	default:
+		n.named = true
+		if n.sum != 0 && n.sum != sum { // a sum of 0 says that a report to the parent is due
+			n.report(wrongCount, dir, 0)
 		}
 	}
 }
 
-// tree reports the mismatches that a second survey confirms.
-func (k *check) tree(ctx context.Context, t *tree) error {
-	k.report.Directories = uint64(len(t.dirs))
-	bad := t.check()
-	if len(bad) == 0 {
-		return nil
+// finish checks that the inode has its name, and that the coordinator has a directory's owner.
+func (n *inode) finish() {
+	if n.loose && !n.named {
+		n.report(fileWithoutName, 0, 0)
 	}
-	*t = tree{} // its memory is needed again
-	snapshot, err := k.c.Snapshot(ctx)
+	if n.known && n.owner == 0 {
+		n.report(unknownDir, 0, 0)
+	}
+	switch {
+	case !n.there || n.id == uint64(eggs.Root):
+	case n.owner == 0:
+		if !n.named {
+			n.report(unreachableRemoved, 0, 0)
+		}
+	default:
+		if !n.named {
+			n.report(dirWithoutName, n.owner, 0)
+		}
+		if n.parent != n.owner {
+			n.report(wrongParent, n.owner, n.parent)
+		}
+	}
+}
+
+// The second word of a record about the way from a directory to the root.
+const (
+	wayReaches = iota // the owners lead to the root
+	wayOpen           // they lead to the ancestor in the third word
+)
+
+// findUnreachable adds to bad the directories whose owners do not lead to the root, and closes ways. It is pointer
+// jumping: each round replaces an ancestor by that ancestor's, so a tree of depth d takes log2(d) rounds. A way ends at
+// an ancestor that is not in ways. If a round decides nothing, the open ways are all in loops or lead into one.
+func findUnreachable(temp *spill.Dir, ways, bad *spill.Sorter) {
+	lost := func(dir uint64) { bad.Add(mismatch{what: unreachable, id: dir}.record()) }
+	for decided := true; decided; {
+		next, open := temp.Sorter(), temp.Sorter()
+		for r := ways.Sorted(); r.Valid; r.Next() {
+			if r.Record[1] == wayOpen {
+				open.Add(spill.Record{r.Record[2], r.Record[0]})
+			} else {
+				next.Add(r.Record)
+			}
+		}
+		decided = false
+		for r, above := open.Sorted(), ways.Sorted(); r.Valid; r.Next() {
+			ancestor, dir := r.Record[0], r.Record[1]
+			for above.Valid && above.Record[0] < ancestor {
+				above.Next()
+			}
+			if above.At(ancestor) {
+				next.Add(spill.Record{dir, above.Record[1], above.Record[2]})
+			} else {
+				lost(dir)
+			}
+			decided = decided || !above.At(ancestor) || above.Record[1] == wayReaches
+		}
+		for r := open.Sorted(); r.Valid && !decided; r.Next() {
+			lost(r.Record[1])
+		}
+		open.Close()
+		ways.Close()
+		ways = next
+	}
+	ways.Close()
+}
+
+// readTree completes t, which has the shards below from as of the snapshot.
+func (k *check) readTree(ctx context.Context, snapshot *client.Snapshot, t *tree, from int) error {
+	err := snapshot.Retry(ctx, eggs.CDCGroup, func() error {
+		part := newTree(k.temp)
+		defer part.close()
+		err := snapshot.Survey(ctx, &wire.SurveyGroup{Group: uint32(eggs.CDCGroup)}, func(s *wire.Survey) error {
+			part.takeParents(s)
+			return k.temp.Err()
+		})
+		if err == nil {
+			t.add(part)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	defer snapshot.Close()
-	again, err := k.readTree(ctx, snapshot)
+	return k.eachShard(ctx, snapshot, from, partTree, func(_ eggs.ShardID, p *shardSurvey) error {
+		t.add(p.tree)
+		return nil
+	})
+}
+
+// checkTree compares the groups with each other as of one snapshot, and reports the mismatches that a second one has
+// too.
+func (k *check) checkTree(ctx context.Context) error {
+	err := k.withSnapshot(ctx, func() error {
+		from := eggs.Shards
+		if k.tree == nil {
+			k.tree, from = newTree(k.temp), 0
+		}
+		return k.readTree(ctx, k.snapshot, k.tree, from)
+	})
+	if err != nil {
+		return err
+	}
+	k.report.Directories, k.report.Files = k.tree.dirs, k.tree.files
+	k.ownFaults("coordinator", k.tree.faults)
+	bad := k.tree.check()
+	defer bad.Close()
+	if err := k.temp.Err(); err != nil || bad.Len() == 0 {
+		return err
+	}
+	var again *tree
+	err = k.persist(ctx, cut.Transient, func() error {
+		snapshot, err := k.c.Snapshot(ctx)
+		if err != nil {
+			return err
+		}
+		defer snapshot.Close()
+		again = newTree(k.temp)
+		if err = k.readTree(ctx, snapshot, again, 0); err != nil {
+			again.close()
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	still := again.check()
-	var all []mismatch
-	for m := range bad {
-		if still[m] {
-			all = append(all, m)
+	defer still.Close()
+	r := still.Sorted()
+	for m := range mismatches(bad) {
+		x := m.record()
+		for r.Valid && slices.Compare(r.Record[:], x[:]) < 0 {
+			r.Next()
+		}
+		if r.Valid && r.Record == x && k.temp.Err() == nil {
+			k.reportMismatch(ctx, m)
 		}
 	}
-	slices.SortFunc(all, func(a, b mismatch) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.dir, b.dir)) })
-	for _, m := range k.known(ctx, all) {
-		f := k.report.fault(m.what.invariant, m.what.what, m.what.advice)
-		f.add(m.id, m.what.format, m.what.about(m)...)
-		if m.what == wrongCount && k.recount(ctx, eggs.InodeID(m.id)) {
-			f.Repaired++
-		}
-	}
-	return nil
+	return k.temp.Err()
 }
 
-func (k *check) readTree(ctx context.Context, snapshot *client.Snapshot) (*tree, error) {
-	t := &tree{}
-	if err := k.coordinator(ctx, snapshot, t, false); err != nil {
-		return nil, err
-	}
-	for s := range eggs.Shards {
-		p := readShard(ctx, snapshot, eggs.ShardID(s), partTree)
-		if p.err != nil {
-			return nil, p.err
-		}
-		t.add(&p.tree)
-	}
-	return t, nil
-}
-
-// known tells second names of a file from names that point to nothing. Surveys do not show the difference.
-func (k *check) known(ctx context.Context, all []mismatch) []mismatch {
-	for i, m := range all {
-		if m.what != fileWithTwoNames {
-			continue
-		}
+func (k *check) reportMismatch(ctx context.Context, m mismatch) {
+	if m.what == fileWithTwoNames { // surveys do not tell a second name from one that points to nothing
 		if a, err := k.c.Stat(ctx, eggs.InodeID(m.id)); eggs.KindOf(err) == eggs.NotExist || a.Transient {
-			all[i].what = dangling
+			m.what = dangling
 		}
 	}
-	return all
+	f := k.report.fault(m.what.invariant, m.what.what, m.what.advice)
+	f.add(m.id, m.what.format, m.what.about(m)...)
+	if m.what == wrongCount && k.recount(ctx, eggs.InodeID(m.id)) {
+		f.Repaired++
+	}
 }

@@ -26,7 +26,7 @@ func (k *check) recount(ctx context.Context, dir eggs.InodeID) bool {
 // recountAll repairs the directories with a wrong count of their own entries. By that a directory may lose what it knew
 // about its subdirectories, so they report again.
 func (k *check) recountAll(ctx context.Context) {
-	for _, id := range k.miscounted {
+	for _, id := range k.state.Miscounted {
 		dir := eggs.InodeID(id)
 		if !k.recount(ctx, dir) {
 			continue

@@ -66,7 +66,7 @@ func (id *identity) addBackupSettings(m map[string]string) {
 // openBackups makes the scheduler of automatic backups, if the node has a directory for them.
 func (n *Node) openBackups() error {
 	if s := n.identity.Backup; s != nil {
-		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock().Std() }}
+		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock().Std() }, Temp: s.Dir}
 		n.backups = backup.NewScheduler(*s, source, n.identity.cluster(), n.id, n.events.add)
 	}
 	return nil

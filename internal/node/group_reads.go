@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -8,14 +9,15 @@ import (
 
 	"eggsfs/cdc"
 	"eggsfs/eggs"
+	"eggsfs/internal/spill"
 	"eggsfs/internal/statestore"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
 
 const (
-	// maxReaders is how many groups are read through at a time. Each costs a processor, and the memory that one shard's
-	// check takes.
+	// maxReaders is how many groups are read through at a time. Each costs a processor, some 20 MiB of memory,
+	// and temporary files of up to 20 bytes for each file of the shard.
 	maxReaders = 2
 	// hashWait is how long a replica may take to apply the entry at which its checksum is wanted.
 	hashWait = 2 * time.Second
@@ -25,7 +27,9 @@ const (
 )
 
 // readGroup waits for its turn and gives a group's state to f: that of a pin, or with pin 0 the present one.
-func (n *Node) readGroup(ctx context.Context, pin uint64, group uint32, f func(statestore.View) error) error {
+func (n *Node) readGroup(
+	ctx context.Context, pin uint64, group uint32, f func(context.Context, statestore.View) error,
+) error {
 	if group >= eggs.Groups {
 		return eggs.E("node.Survey", eggs.Invalid, fmt.Sprintf("group %d: there are %d", group, eggs.Groups))
 	}
@@ -37,12 +41,7 @@ func (n *Node) readGroup(ctx context.Context, pin uint64, group uint32, f func(s
 	}
 	id := eggs.GroupID(group)
 	if pin != 0 {
-		v, done, err := n.pinnedViews.view(pin, id)
-		if err != nil {
-			return err
-		}
-		defer done()
-		return f(v)
+		return n.pinnedViews.read(ctx, pin, id, f)
 	}
 	g := n.host.Group(id)
 	if g == nil {
@@ -53,7 +52,50 @@ func (n *Node) readGroup(ctx context.Context, pin uint64, group uint32, f func(s
 		return err
 	}
 	defer v.Close()
-	return f(v)
+	return f(ctx, v)
+}
+
+// emitter passes a message on to a stream, and gives up when ctx ends.
+type emitter func(ctx context.Context, m wire.Message) error
+
+// relay runs produce, and sends what it emits. Unlike send, an emitter does not have to wait for a caller that has
+// stopped reading, so such a caller can't keep a pin from ending.
+func relay(ctx context.Context, send func(wire.Message) error, produce func(context.Context, emitter) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	out := make(chan wire.Message)
+	var failed, unsent error
+	go func() {
+		defer close(out)
+		failed = produce(ctx, func(ctx context.Context, m wire.Message) error {
+			select {
+			case out <- m:
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		})
+	}()
+	for m := range out {
+		if unsent == nil {
+			if unsent = send(m); unsent != nil {
+				cancel()
+			}
+		}
+	}
+	return cmp.Or(unsent, failed)
+}
+
+// tempDir returns temporary storage in the node's data directory. It refuses to write well before the node would be
+// short of space for log and state.
+func tempDir(ctx context.Context, n *Node) *spill.Dir {
+	return spill.New(ctx, spill.Config{Path: n.cfg.Data, Allow: func() error {
+		space := n.readDataSpace()
+		if space.free -= space.free / 3; space.short(n.cfg.Reserve) {
+			return eggs.E("", eggs.NoSpace, "node "+n.id.String()+" keeps the remaining space for log and state")
+		}
+		return nil
+	}})
 }
 
 // hashGroups sends checksums of this node's replicas, also where it does not lead. Each is of the state after the entry
@@ -110,12 +152,14 @@ func (n *Node) surveyGroup(ctx context.Context, body []byte, _ *wire.Hello, send
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.Survey", Kind: eggs.Invalid, Err: err}
 	}
-	emit := func(s *wire.Survey) error { return send(s) }
-	return n.readGroup(ctx, q.Cut, q.Group, func(v statestore.View) error {
-		if eggs.GroupID(q.Group) == eggs.CDCGroup {
-			return cdc.Survey(v, emit)
-		}
-		return raftshard.Survey(v, q, emit)
+	return relay(ctx, send, func(ctx context.Context, out emitter) error {
+		return n.readGroup(ctx, q.Cut, q.Group, func(ctx context.Context, v statestore.View) error {
+			emit := func(s *wire.Survey) error { return out(ctx, s) }
+			if eggs.GroupID(q.Group) == eggs.CDCGroup {
+				return cdc.Survey(v, emit)
+			}
+			return raftshard.SurveyWith(ctx, v, q, tempDir(ctx, n), emit)
+		})
 	})
 }
 
@@ -125,21 +169,25 @@ func (n *Node) copyGroup(ctx context.Context, body []byte, _ *wire.Hello, send f
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.Copy", Kind: eggs.Invalid, Err: err}
 	}
-	return n.readGroup(ctx, q.Cut, q.Group, func(v statestore.View) error {
-		out, size := &wire.Pairs{}, 0
-		var err error
-		v.Scan(nil, nil, false, func(k, val []byte) bool {
-			out.Keys = append(out.Keys, append([]byte(nil), k...))
-			out.Values = append(out.Values, append([]byte(nil), val...))
-			if size += len(k) + len(val); size >= pieceBytes || len(out.Keys) == piecePairs {
-				err = send(out)
-				out, size = &wire.Pairs{}, 0
-			}
-			return err == nil
+	return relay(ctx, send, func(ctx context.Context, out emitter) error {
+		return n.readGroup(ctx, q.Cut, q.Group, func(ctx context.Context, v statestore.View) error {
+			return copyPairs(ctx, v, out)
 		})
-		if err == nil && len(out.Keys) > 0 {
-			err = send(out)
-		}
-		return err
 	})
+}
+
+func copyPairs(ctx context.Context, r statestore.Reader, emit emitter) error {
+	out, size := &wire.Pairs{}, 0
+	for c := statestore.NewCursor(ctx, r, nil, nil); c.Key != nil; {
+		pair := append(append(make([]byte, 0, len(c.Key)+len(c.Value)), c.Key...), c.Value...)
+		out.Keys, out.Values = append(out.Keys, pair[:len(c.Key)]), append(out.Values, pair[len(c.Key):])
+		size += len(pair)
+		if c.Next(); c.Key == nil || size >= pieceBytes || len(out.Keys) == piecePairs {
+			if err := emit(ctx, out); err != nil {
+				return err
+			}
+			out, size = &wire.Pairs{}, 0
+		}
+	}
+	return ctx.Err() // the cursor may have ended early
 }

@@ -4,14 +4,27 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/raftgroup"
 	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )
 
-// maxPins is how many callers may have states pinned here. While one has, the store keeps what is overwritten.
-const maxPins = 8
+const (
+	// maxPins is how many requests may have states pinned here as the leader's, and how many as a follower's. While one
+	// has, the store keeps what is overwritten: at most one more copy of itself for each.
+	maxPins = 8
+	// maxPinAge ends a pin whose caller hangs. The backup of 2 billion files takes a quarter of it.
+	maxPinAge = 48 * time.Hour
+	// shortPinAge does so while the data directory is short of space. A small cluster's backup is done by then.
+	shortPinAge = 10 * time.Minute
+	// followerWait is how long a follower waits for the entry that it is to pin: it learns of the commit within
+	// Timers.Commit, or from the next leader. followerGrace is how long that may delay the first answer.
+	followerWait  = time.Minute
+	followerGrace = 5 * time.Millisecond
+)
 
 // pinnedViews are states of groups that this node keeps for callers who read all groups as of one moment.
 type pinnedViews struct {
@@ -19,110 +32,203 @@ type pinnedViews struct {
 	pins map[uint64]*viewPin
 }
 
-// viewPin has the views of one caller. They are closed when the caller is gone and nobody reads them any more.
+// viewPin has the views of one request. They are closed when it has ended and nobody uses them any more.
 type viewPin struct {
-	views   map[eggs.GroupID]statestore.View
-	readers sync.WaitGroup
+	id       uint64
+	ctx      context.Context // ends with the pin
+	follower bool
+	views    map[eggs.GroupID]statestore.View // guarded by pinnedViews.mu
+	users    sync.WaitGroup                   // goroutines that take or read views
 }
 
-// pinViews keeps the state of those of the groups that this node leads, until the caller ends the stream.
+// takenView reports the attempt to pin one group.
+type takenView struct {
+	group  uint32
+	index  uint64
+	ok     bool
+	behind bool // the replica did not have the entry when it was asked
+}
+
+// pinViews keeps the state of groups until the caller ends the stream; see wire.HoldViews.
 func (n *Node) pinViews(ctx context.Context, body []byte, _ *wire.Hello, send func(wire.Message) error) error {
 	q := &wire.HoldViews{}
 	if err := q.UnmarshalVT(body); err != nil {
 		return &eggs.Error{Op: "node.HoldViews", Kind: eggs.Invalid, Err: err}
 	}
+	if len(q.Indexes) > 0 && len(q.Indexes) != len(q.Groups) {
+		return eggs.E("node.HoldViews", eggs.Invalid, "an index for each group, or none")
+	}
 	id, err := newID()
 	if err != nil {
 		return err
 	}
-	pin := &viewPin{views: n.viewsOf(ctx, q.Groups)}
-	defer func() {
-		pin.readers.Wait()
-		for _, v := range pin.views {
-			v.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.ctx, cancel)()
+	pin := &viewPin{id: id, ctx: ctx, follower: len(q.Indexes) > 0, views: map[eggs.GroupID]statestore.View{}}
+	if err := n.pinnedViews.add(pin); err != nil {
+		return err
+	}
+	defer n.pinnedViews.release(pin, cancel)
+	taken := make(chan takenView, eggs.Groups)
+	if err := send(pin.firstAnswer(taken, n.takeViews(pin, q, taken))); err != nil {
+		return err
+	}
+	began, tick := time.Now(), time.NewTicker(time.Minute)
+	defer tick.Stop()
+	for err == nil {
+		select {
+		case t := <-taken:
+			if t.ok {
+				err = send(&wire.Held{Cut: id, Groups: []uint32{t.group}, Indexes: []uint64{t.index}})
+			}
+		case <-tick.C:
+			err = pinExpired(time.Since(began), n.readDataSpace().short(n.cfg.Reserve))
+		case <-ctx.Done():
+			return nil
 		}
-	}()
-	if err := n.pinnedViews.add(id, pin); err != nil {
-		return err
 	}
-	defer n.pinnedViews.remove(id)
-	answer := &wire.Held{Cut: id}
-	for g := range pin.views {
-		answer.Groups = append(answer.Groups, uint32(g))
-	}
-	if err := send(answer); err != nil {
-		return err
-	}
-	select {
-	case <-ctx.Done():
-	case <-n.ctx.Done():
+	return err
+}
+
+// pinExpired fails if a pin has held its space for too long.
+func pinExpired(age time.Duration, short bool) error {
+	switch {
+	case age >= maxPinAge:
+		return eggs.E("node.HoldViews", eggs.Stale, "a snapshot is kept for at most "+maxPinAge.String())
+	case age >= shortPinAge && short:
+		return eggs.E("node.HoldViews", eggs.Stale, "the node has dropped the snapshot: its data folder is nearly full")
 	}
 	return nil
 }
 
-// viewsOf returns the present states of groups. It leaves out those that this node does not lead.
-func (n *Node) viewsOf(ctx context.Context, groups []uint32) map[eggs.GroupID]statestore.View {
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	views := make(map[eggs.GroupID]statestore.View, len(groups))
-	for _, id := range groups[:min(len(groups), eggs.Groups)] {
+// expectedViews counts the attempts that takeViews has begun: all, and those that need not wait for an entry.
+type expectedViews struct{ all, prompt int }
+
+// takeViews starts to pin each of the groups that has a replica here, and reports each attempt to taken.
+func (n *Node) takeViews(pin *viewPin, q *wire.HoldViews, taken chan<- takenView) (expected expectedViews) {
+	take := func(i int, g *raftgroup.Group) (statestore.View, error) {
+		if pin.follower {
+			ctx, cancel := context.WithTimeout(pin.ctx, followerWait)
+			defer cancel()
+			return g.ViewAt(ctx, q.Indexes[i])
+		}
+		if q.Groups[i] < eggs.Shards && !q.Flushed {
+			s, err := n.shard(q.Groups[i])
+			if err == nil {
+				err = s.FlushHolders(pin.ctx)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		return g.Read(pin.ctx)
+	}
+	var seen [eggs.Groups]bool
+	for i, id := range q.Groups {
+		if id >= eggs.Groups || seen[id] {
+			continue
+		}
+		seen[id] = true
 		g := n.host.Group(eggs.GroupID(id))
 		if g == nil {
 			continue
 		}
-		all.Go(func() {
-			if id < eggs.Shards {
-				s, err := n.shard(id)
-				if err != nil || s.FlushHolders(ctx) != nil {
-					return
-				}
+		t := takenView{group: id, behind: pin.follower && g.AppliedIndex() < q.Indexes[i]}
+		if expected.all++; !t.behind {
+			expected.prompt++
+		}
+		pin.users.Go(func() {
+			if v, err := take(i, g); err == nil {
+				t.index, t.ok = statestore.IndexOf(v), true
+				n.pinnedViews.mu.Lock()
+				pin.views[eggs.GroupID(id)] = v
+				n.pinnedViews.mu.Unlock()
 			}
-			v, err := g.Read(ctx)
-			if err != nil {
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if views[eggs.GroupID(id)] != nil {
-				v.Close() // the request names the group twice
-				return
-			}
-			views[eggs.GroupID(id)] = v
+			taken <- t
 		})
 	}
-	all.Wait()
-	return views
+	return expected
 }
 
-func (s *pinnedViews) add(id uint64, pin *viewPin) error {
+// firstAnswer waits for the prompt attempts, and a moment for the others.
+func (p *viewPin) firstAnswer(taken <-chan takenView, expected expectedViews) *wire.Held {
+	answer := &wire.Held{Cut: p.id}
+	var grace <-chan time.Time
+	for ; expected.all > 0; expected.all-- {
+		if expected.prompt == 0 && grace == nil {
+			grace = time.After(followerGrace)
+		}
+		select {
+		case t := <-taken:
+			if t.ok {
+				answer.Groups, answer.Indexes = append(answer.Groups, t.group), append(answer.Indexes, t.index)
+			}
+			if !t.behind {
+				expected.prompt--
+			}
+		case <-grace:
+			return answer
+		}
+	}
+	return answer
+}
+
+func (s *pinnedViews) add(pin *viewPin) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.pins) >= maxPins {
+	others := 0
+	for _, p := range s.pins {
+		if p.follower == pin.follower {
+			others++
+		}
+	}
+	if others >= maxPins {
 		return eggs.E("node.HoldViews", eggs.Busy, fmt.Sprintf("%d others read all groups here", maxPins))
 	}
 	if s.pins == nil {
 		s.pins = map[uint64]*viewPin{}
 	}
-	s.pins[id] = pin
+	s.pins[pin.id] = pin
 	return nil
 }
 
-func (s *pinnedViews) remove(id uint64) {
+// release ends a pin with cancel, waits for its users, and closes its views.
+func (s *pinnedViews) release(pin *viewPin, cancel context.CancelFunc) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.pins, id)
+	delete(s.pins, pin.id)
+	s.mu.Unlock()
+	cancel()
+	pin.users.Wait()
+	for _, v := range pin.views {
+		v.Close()
+	}
 }
 
-// view returns a group's pinned state. The caller calls done when it has read it.
-func (s *pinnedViews) view(id uint64, g eggs.GroupID) (v statestore.View, done func(), err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if pin := s.pins[id]; pin != nil && pin.views[g] != nil {
-		pin.readers.Add(1)
-		return pin.views[g], pin.readers.Done, nil
-	}
-	return nil, nil, &eggs.Error{
+// read gives a group's pinned state to f, whose context ends with the pin. Kind Stale if that is first.
+func (s *pinnedViews) read(
+	ctx context.Context, id uint64, g eggs.GroupID, f func(context.Context, statestore.View) error,
+) error {
+	stale := &eggs.Error{
 		Op: "node.HoldViews", Name: "group " + g.String(), Kind: eggs.Stale,
 		Err: fmt.Errorf("its state is not held here"),
 	}
+	s.mu.Lock()
+	pin := s.pins[id]
+	if pin == nil || pin.views[g] == nil {
+		s.mu.Unlock()
+		return stale
+	}
+	v := pin.views[g]
+	pin.users.Add(1)
+	s.mu.Unlock()
+	defer pin.users.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(pin.ctx, cancel)()
+	err := f(ctx, v)
+	if err != nil && pin.ctx.Err() != nil {
+		return stale
+	}
+	return err
 }

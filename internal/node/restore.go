@@ -17,7 +17,7 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/raftgroup"
-	"eggsfs/internal/statestore"
+	"eggsfs/internal/spill"
 	"eggsfs/raftshard"
 	"eggsfs/wire"
 )
@@ -275,11 +275,16 @@ func (n *Node) seedGroup(
 		return err
 	}
 	defer view.Close()
-	faults := cdc.Check
-	if g != eggs.CDCGroup {
-		faults = func(r statestore.Reader) []*wire.Fault { return raftshard.Check(r, eggs.ShardID(g)) }
+	var faults []*wire.Fault
+	if g == eggs.CDCGroup {
+		faults = cdc.Check(view)
+	} else {
+		temp := spill.New(n.ctx, spill.Config{Path: n.cfg.Data})
+		if faults, err = raftshard.CheckWith(n.ctx, view, eggs.ShardID(g), temp); err != nil {
+			return err
+		}
 	}
-	for _, f := range faults(view) {
+	for _, f := range faults {
 		if len(out.Faults) < maxRestoreFaults {
 			out.Faults = append(out.Faults, fmt.Sprintf("group %v: invariant %d: %s", g, f.Invariant, f.Text))
 		}
