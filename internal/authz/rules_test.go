@@ -71,6 +71,8 @@ func deniedMessages(role auth.Role, t protoreflect.MessageType, rules map[protow
 			with(r.name, func(m protoreflect.Message) { m.Mutable(f).List().AppendMutable() })
 		case role > r.minRole && f.Message() != nil:
 			with(r.name, func(m protoreflect.Message) { m.Mutable(f) })
+		case role > r.minRole && f.Enum() != nil:
+			with(r.name, func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfEnum(1)) })
 		case role > r.minRole:
 			with(r.name, func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfBool(true)) })
 		case r.checkValue != nil:
