@@ -3,10 +3,13 @@ package client_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
+	"eggsfs/wire"
 )
 
 // TestReadAheadOutOfOrder: the kernel asks for the next megabytes of a stream all at once, and the
@@ -34,4 +37,52 @@ func TestReadAheadOutOfOrder(t *testing.T) {
 			t.Errorf("%d bytes were fetched for a file of %d", got, size)
 		}
 	})
+}
+
+// TestStreamsReadWholeBlocks: a stream gets each block of a spinning disk with one request, and cells of other disks.
+// It returns its memory, and can still read a span in which three blocks have bad pages, at most two in a stripe.
+func TestStreamsReadWholeBlocks(t *testing.T) {
+	const mib, size = 1 << 20, 24 << 20
+	want := content(size)
+	// The first two spans are fetched before the reader counts as a stream.
+	for class, wantGets := range map[uint8]int{eggs.ClassHDD: 16 + 4, eggs.ClassFlash: 16 + 8} {
+		bubble.Run(t, func(t *testing.T) {
+			w, c := newCluster(t, memcluster.Config{Network: inMemory(t), Class: class})
+			must(t, c.SetPolicy(bg, eggs.Root, &wire.Policies{
+				Span: &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: 8 * mib, D: 4, P: 2}}},
+			}, 0))
+			id, p, full := put(t, c, eggs.Root, "f", want), make([]byte, mib), client.Budget(c)
+			stream := func(end int) {
+				r, err := c.Open(bg, id)
+				must(t, err)
+				for off := 0; off < end; off += mib {
+					if n, err := r.ReadAt(p, int64(off)); n < mib || !bytes.Equal(p, want[off:off+mib]) {
+						t.Fatalf("%d bytes at %d: %v", n, off, err)
+					}
+				}
+				r.Close()
+				synctest.Wait()
+				if left := client.Budget(c); left != full {
+					t.Errorf("%d bytes of the budget were not returned", full-left)
+				}
+			}
+			stream(size)
+			gets := 0
+			for _, d := range w.Disks() {
+				gets += d.Gets()
+			}
+			if got := c.Counters().BytesGot; gets != wantGets || got != size {
+				t.Errorf("class %d: %d bytes with %d gets, want %d", class, got, gets, wantGets)
+			}
+			if class == eggs.ClassHDD {
+				stream(17 * mib)
+				spans, _, err := c.BlockSpans(bg, id, 0)
+				must(t, err)
+				for i, b := range spans[2].Blocks[:3] {
+					w.Disk(eggs.DiskID(b.Disk)).FlipBit(eggs.BlockID(b.Block), i%2*mib)
+				}
+				stream(size)
+			}
+		})
+	}
 }

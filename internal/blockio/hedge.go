@@ -29,6 +29,8 @@ type hedge struct {
 	stop context.CancelFunc // cancels the reconstruction
 	done chan struct{}      // closed when the reconstruction has ended; nil: none was started
 
+	large bool // it holds latencies.largeHedge
+
 	// Set before done is closed.
 	result *reconstruction
 	err    error
@@ -69,10 +71,11 @@ func (h *hedge) start() {
 	others, _ := h.sr.order(want)
 	need := int(h.sr.span.Layout.Parity.D)
 	wait := minHedgeDelay
-	if len(others) >= need {
+	if len(others) >= need && h.reserve(need) {
 		wait = h.sr.hedgeWait(h.piece, h.started, need)
 	}
 	if wait > 0 {
+		h.unreserve()
 		h.entry.reschedule(wait)
 		h.mu.Unlock()
 		return
@@ -84,6 +87,22 @@ func (h *hedge) start() {
 	h.sr.c.count.hedged.Add(1)
 	if h.result, h.err = h.sr.reconstruct(ctx, want, h.piece.from, h.piece.to, others); h.err == nil {
 		h.cancelPrimary(errLostHedge)
+	}
+}
+
+// reserve reports whether there is memory for a reconstruction from so many blocks.
+func (h *hedge) reserve(blocks int) bool {
+	if blocks*int(h.piece.to-h.piece.from) <= largeHedge {
+		return true
+	}
+	h.large = h.sr.c.latency.largeHedge.CompareAndSwap(false, true)
+	return h.large
+}
+
+func (h *hedge) unreserve() {
+	if h.large {
+		h.large = false
+		h.sr.c.latency.largeHedge.Store(false)
 	}
 }
 
@@ -101,6 +120,7 @@ func (h *hedge) end(err error) error {
 	}
 	<-done
 	h.stop()
+	defer h.unreserve()
 	defer h.result.release()
 	if err == nil || h.err != nil {
 		return err

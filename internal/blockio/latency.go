@@ -21,6 +21,7 @@ const (
 	recentReads       = 16                     // reads that decide whether all disks are slow
 	budgetRatio       = 20                     // reads that pay for one extra read: at most 5 % more load
 	hedgeBurst        = 32                     // extra reads in a burst, per size class: three reconstructions of 10+4
+	largeHedge        = 16 << 20               // bytes; a client runs one larger reconstruction at a time as a hedge
 	relocateBurst     = 4                      // spans that may be relocated in a burst
 )
 
@@ -41,6 +42,7 @@ type latencies struct {
 	recent      atomic.Int32 // among recent reads: those within the p95, minus the others
 	hedges      [sizeClasses]budget
 	relocations budget
+	largeHedge  atomic.Bool   // one is running
 	fixed       time.Duration // replaces the measured delays; see SetFixedDelay
 
 	mu    sync.Mutex // held to add a disk

@@ -28,6 +28,17 @@ type Span struct {
 // End returns the offset of the first byte after the span.
 func (s *Span) End() int64 { return s.Offset + s.Size }
 
+// Spinning reports whether one of a span's data blocks is on a disk of class hdd.
+func (c *Client) Spinning(s *Span) bool {
+	cluster := c.rpc.Map()
+	for _, cert := range s.Certs[:s.Layout.Parity.D] {
+		if cluster.Disk(diskOf(cert)).GetClass() == uint32(eggs.ClassHDD) {
+			return true
+		}
+	}
+	return false
+}
+
 // ParseSpan validates and converts a span from a shard's reply. The span uses the first n of certs.
 func ParseSpan(w *wire.Span, certs []*wire.Certificate) (s *Span, n int, err error) {
 	s = &Span{Offset: int64(w.Offset), Size: int64(w.Size), CRC: w.Crc, Class: w.Class, fetched: time.Now()}

@@ -9,6 +9,10 @@
 // to 256 KiB are fetched whole, and so are those of up to 4 MiB while such files are being read to their ends
 // (readahead.go). All readers share a budget of 96 MiB.
 //
+// Read-ahead fetches 1 MiB at a time. From disks of class hdd, a stream that has read 8 MiB gets the rest of each span,
+// up to 32 MiB, with one request for each block (batch.go). The budget holds two such batches; further streams get
+// single chunks.
+//
 // # The span cache
 //
 // With Config.Cache the spans of files that have only one are cached for up to ten minutes, in 24 MiB (span_cache.go).

@@ -41,6 +41,7 @@ type readAhead struct {
 	total  int64            // bytes of all reads
 	start  bool             // the first read was at offset 0
 	used   time.Time
+	began  time.Time // of this run
 	closed bool
 }
 
@@ -48,10 +49,11 @@ type readAhead struct {
 type chunk struct {
 	ready chan struct{}
 	err   error
-	buf   *erasure.Buffer
+	bytes []byte          // nil once it is freed
+	buf   *erasure.Buffer // holds bytes, unless batch does
+	batch *batch
 	users int   // callers that wait or copy; guarded by mu
 	taken int64 // bytes copied out
-	cost  int64 // bytes of budget that it holds
 	gone  bool  // removed from the map; guarded by mu
 }
 
@@ -109,9 +111,12 @@ func (a *readAhead) step(ctx context.Context, p []byte, off int64, view *View) (
 		}
 		if err := c.err; err != nil {
 			a.release(index, c, chunkSize)
+			if c.batch != nil { // the chunk alone may be readable: one bad page spoils a whole block
+				continue
+			}
 			return n, err
 		}
-		from := c.buf.Bytes[at-index*chunkSize:]
+		from := c.bytes[at-index*chunkSize:]
 		from = from[:min(len(from), len(p)-n)]
 		if view != nil {
 			view.lend(from, a, index, c)
@@ -150,6 +155,9 @@ func (a *readAhead) sequential(off, n int64) bool {
 	} else {
 		a.run, a.reads, a.high, a.begun = n, 1, 0, 0
 	}
+	if a.reads == 1 || a.began.IsZero() {
+		a.began = a.used
+	}
 	a.high = max(a.high, off+n)
 	return a.reads >= runReads || a.reads > 1 && a.run >= runBytes || n >= chunkSize
 }
@@ -173,13 +181,13 @@ func (a *readAhead) peek(p []byte, off int64) (int, bool) {
 	a.mu.Lock()
 	c := a.chunks[index]
 	in := off - index*chunkSize
-	if c == nil || !isClosed(c.ready) || c.err != nil || in+int64(len(p)) > int64(len(c.buf.Bytes)) {
+	if c == nil || !isClosed(c.ready) || c.err != nil || in+int64(len(p)) > int64(len(c.bytes)) {
 		a.mu.Unlock()
 		return 0, false
 	}
 	c.users++
 	a.mu.Unlock()
-	n := copy(p, c.buf.Bytes[in:])
+	n := copy(p, c.bytes[in:])
 	a.release(index, c, int64(n))
 	return n, true
 }
@@ -210,7 +218,8 @@ func (a *readAhead) newChunk(index int64) *chunk {
 		budget.Add(size)
 		return nil
 	}
-	c := &chunk{ready: make(chan struct{}), buf: erasure.NewBuffer(int(size)), cost: size}
+	c := &chunk{ready: make(chan struct{}), buf: erasure.NewBuffer(int(size))}
+	c.bytes = c.buf.Bytes
 	if a.chunks == nil {
 		a.chunks = make(map[int64]*chunk)
 	}
@@ -221,7 +230,7 @@ func (a *readAhead) newChunk(index int64) *chunk {
 
 // fill fetches a chunk.
 func (a *readAhead) fill(ctx context.Context, c *chunk, index int64) {
-	_, c.err = a.r.readUncached(ctx, c.buf.Bytes, index*chunkSize, true)
+	_, c.err = a.r.readUncached(ctx, c.bytes, index*chunkSize, true)
 	close(c.ready)
 }
 
@@ -233,6 +242,9 @@ func (a *readAhead) prefetch(index int64) {
 	for i := max(index, a.begun+1); i < index+window && i*chunkSize < a.r.size; i++ {
 		if a.chunks[i] != nil {
 			continue
+		}
+		if a.prefetchBatch(i) {
+			break
 		}
 		c := a.newChunk(i)
 		if c == nil {
@@ -254,7 +266,8 @@ func (a *readAhead) prefetch(index int64) {
 	}
 	low := (a.high - farGap) / chunkSize
 	for i, c := range a.chunks {
-		if i < low || i > a.high/chunkSize+windowMax {
+		ahead := i - a.high/chunkSize
+		if i < low || ahead > windowMax && (c.batch == nil || ahead > windowMax+batchChunks) {
 			a.drop(i, c)
 		}
 	}
@@ -270,7 +283,7 @@ func (a *readAhead) release(index int64, c *chunk, taken int64) {
 	switch {
 	case c.gone:
 		a.free(c)
-	case failed, c.taken >= int64(len(c.buf.Bytes)) && a.r.size > smallFile:
+	case failed, c.taken >= int64(len(c.bytes)) && a.r.size > smallFile:
 		a.drop(index, c)
 	}
 }
@@ -284,12 +297,20 @@ func (a *readAhead) drop(index int64, c *chunk) {
 
 // free releases the memory of a chunk that nobody uses. mu is held.
 func (a *readAhead) free(c *chunk) {
-	if c.users > 0 || c.buf == nil {
+	if c.users > 0 || c.bytes == nil {
 		return
 	}
-	c.buf.Release()
-	c.buf = nil
-	a.r.c.budget.Add(c.cost)
+	buf := c.buf
+	c.bytes, c.buf = nil, nil
+	if b := c.batch; b != nil {
+		if b.left--; b.left > 0 {
+			return
+		}
+		buf = b.buf
+	}
+	size := int64(len(buf.Bytes))
+	buf.Release()
+	a.r.c.budget.Add(size)
 }
 
 // clear drops everything, permanently, and records whether the file was read whole.
@@ -309,15 +330,17 @@ func (a *readAhead) clear() {
 	}
 }
 
-// expire drops everything if nobody has read since that time.
+// expire drops everything if nobody has read since that time, and the batches of a stream that has ended.
 func (a *readAhead) expire(before time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.used.After(before) {
-		return
+	idle := !a.used.After(before)
+	if idle {
+		a.run, a.reads, a.begun = 0, 0, 0
 	}
-	a.run, a.reads, a.begun = 0, 0, 0
 	for i, c := range a.chunks {
-		a.drop(i, c)
+		if idle || c.batch != nil && a.run < batchRun {
+			a.drop(i, c)
+		}
 	}
 }

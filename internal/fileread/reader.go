@@ -155,6 +155,11 @@ func WithoutEOF(err error) error {
 // readUncached fills p from off on, without read-ahead. All bytes that it returns are verified. With padded it
 // may overwrite the capacity of p.
 func (r *Reader) readUncached(ctx context.Context, p []byte, off int64, padded bool) (int, error) {
+	return r.readParts(ctx, p, off, padded, readPart)
+}
+
+// readParts is readUncached with at most limit bytes at a time.
+func (r *Reader) readParts(ctx context.Context, p []byte, off int64, padded bool, limit int64) (int, error) {
 	n := 0
 	for n < len(p) {
 		s, err := r.span(ctx, off+int64(n))
@@ -162,7 +167,7 @@ func (r *Reader) readUncached(ctx context.Context, p []byte, off int64, padded b
 			return n, err
 		}
 		in := off + int64(n) - s.Offset
-		part := p[n:min(int64(len(p)), int64(n)+min(s.Size-in, readPart))]
+		part := p[n:min(int64(len(p)), int64(n)+min(s.Size-in, limit))]
 		if s.Inline != nil {
 			copy(part, s.Inline[in:])
 		} else if err := r.readSpan(ctx, s, in, part, padded); err != nil {

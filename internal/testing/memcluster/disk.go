@@ -159,6 +159,16 @@ func (d *Disk) Lose() {
 	d.blocks = make(map[eggs.BlockID]*block)
 }
 
+// FlipBit damages one page of a block.
+func (d *Disk) FlipBit(id eggs.BlockID, offset int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	b := *d.blocks[id]
+	b.data = bytes.Clone(b.data)
+	b.data[offset] ^= 1
+	d.blocks[id] = &b
+}
+
 // Corrupt flips a bit in each page of all blocks. With seal, the checksums of the pages fit the wrong bytes, and only
 // the checksum of the block shows the fault.
 func (d *Disk) Corrupt(seal bool) {
