@@ -23,7 +23,7 @@ func (s *Server) find(id eggs.DiskID) *service {
 	return s.byID[id]
 }
 
-// admit takes a disk that was opened into service. s.mu is held, or Open has not returned.
+// admit takes a disk that was opened into service. s.mu is held.
 func (s *Server) admit(d *service) {
 	if d.serving(false) != nil {
 		return
@@ -45,7 +45,8 @@ func (s *Server) admit(d *service) {
 	d.volume = v
 	s.byID[d.id] = d
 	s.setRepairRates()
-	s.work.Go(func() { d.count(s.stop) })
+	s.work.Go(func() { d.count(s.stop, s.config.Scrub.enabled) })
+	s.work.Go(func() { s.scrub(d) })
 }
 
 // Unopened returns the paths of the disks whose directories could not be opened. Attach can try them again. A disk that

@@ -12,6 +12,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
 	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/scrub"
 	"eggsfs/internal/segment"
 	"eggsfs/wire"
 )
@@ -33,18 +34,14 @@ type service struct {
 	probe   probe
 	opened  time.Time
 
-	segments *segment.Store // nil when it could not be opened; the disk is gone then
+	segments *segment.Store                 // nil when it could not be opened; the disk is gone then
+	scrubber atomic.Pointer[scrub.Scrubber] // nil until the disk scrubs itself
 
 	// duplicate means that the disk's id is served from another directory. The status then has no id, so that the other
 	// directory is not considered failed.
 	duplicate atomic.Bool
 
-	// One lock for each shard: renames and unlinks of its blocks.
-	shards [eggs.Shards]struct {
-		sync.Mutex
-		made    bool // its directory is there, durably
-		counted bool // blocks counts what is in it
-	}
+	shards [eggs.Shards]shardDir
 
 	mu        sync.Mutex
 	gone      error                 // why the disk is not served
@@ -56,6 +53,7 @@ type service struct {
 
 // openService opens a disk. A disk that cannot be opened is one that is gone.
 func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(level, text string)) *service {
+	setDefault(&dc.countsFrom, defaultCountsFrom)
 	s := &service{
 		config: dc, node: c.Node, report: report, id: dc.Want,
 		unlinking: map[eggs.BlockID]int{}, unlinked: map[eggs.ShardID]bool{},
@@ -141,35 +139,6 @@ func shardOf(name string) (eggs.ShardID, bool) {
 		}
 	}
 	return 0, false
-}
-
-// count counts the blocks of directories that were there at the start, one shard
-// at a time, so that a start does not wait for millions of names.
-func (s *service) count(stop <-chan struct{}) {
-	for i := range s.shards {
-		select {
-		case <-stop:
-			return
-		default:
-		}
-		l := &s.shards[i]
-		l.Lock()
-		if !l.counted {
-			names, err := s.diskDir.Names(dirOf(eggs.ShardID(i)))
-			if err != nil {
-				l.Unlock()
-				s.noteError(err)
-				return
-			}
-			for _, n := range names {
-				if _, ok := idOf(n); ok {
-					s.blocks.Add(1)
-				}
-			}
-			l.counted = true
-		}
-		l.Unlock()
-	}
 }
 
 // serving fails with Kind BadDisk if the disk is not served or, for a write, takes none.
@@ -265,6 +234,9 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		share := s.volume.share(space)
 		st.Capacity, st.Free, st.NoInodes = share.Capacity, share.Free, space.NoInodes
 		st.Opened = s.opened.UnixNano()
+		if scrubber := s.scrubber.Load(); scrubber != nil {
+			st.Scrub = scrubber.Status()
+		}
 		err = s.readOnly
 	}
 	s.mu.Unlock()

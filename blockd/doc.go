@@ -79,6 +79,14 @@
 //	erased          the journal of marks and tombstones
 //	segments/ index/  of package internal/segment
 //	blocks/SS/ID    a block; SS is its shard, ID its id, in hexadecimal
+//	scrub           the state of package scrub, from cluster version 10 on
+//	counts          of a disk with many block files, from cluster version 10 on
+//
+// # Counts, version 1
+//
+// A start lists only the directories of blocks/ whose modification time differs from the one in this file:
+//
+//	8 magic "EGGSCNT\x01"   256 × (8 time of a shard's directory, or 0   8 its block files)   4 CRC32C of all before
 //
 // # Block file, version 1
 //

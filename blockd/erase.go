@@ -74,9 +74,7 @@ func (s *service) removeFile(id eggs.BlockID) error {
 	if err != nil {
 		return err
 	}
-	if l.counted {
-		s.blocks.Add(-1)
-	}
+	s.addFiles(l, -1)
 	s.mu.Lock()
 	s.unlinked[id.Shard()] = true
 	s.mu.Unlock()

@@ -192,7 +192,8 @@ func (s *service) verify(cert auth.BlockCert, progress func()) error {
 		return err
 	}
 	defer file.Close()
-	s.diskDir.Uncache(file) // otherwise the page cache would answer, not the disk
+	s.diskDir.Uncache(file)                  // otherwise the page cache would answer, not the disk
+	disk.Ahead(file, 0, fileSize(cert.Size)) // in one piece, which waits behind other requests only once
 	h, err := readHeader(s.diskDir, file, cert.Block, cert.Size, 0, cert.Size/pageSize, *sums)
 	if err != nil {
 		return err

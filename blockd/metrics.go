@@ -7,6 +7,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
 	"eggsfs/internal/metrics"
+	"eggsfs/internal/scrub"
 	"eggsfs/wire"
 )
 
@@ -23,6 +24,7 @@ type DiskStats struct {
 
 	Class uint8
 	Calls disk.Calls
+	Scrub scrub.Stats
 }
 
 // counters is what DiskStats is made of.
@@ -43,6 +45,9 @@ func (s *Server) Stats() []DiskStats {
 			Corrupt: c.corrupt.Load(), Busy: d.slots.inUse(), Unreadable: c.unreadable.Load(),
 			Class: d.config.Class, Calls: d.diskDir.Calls(),
 		})
+		if scrubber := d.scrubber.Load(); scrubber != nil {
+			out[len(out)-1].Scrub = scrubber.Stats()
+		}
 	}
 	return out
 }

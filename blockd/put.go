@@ -171,8 +171,8 @@ func (s *service) commit(t *disk.Temp, id eggs.BlockID) error {
 	err := s.marks.unlessRefused(id, func() error {
 		renamed = true
 		replaced, err := t.Rename(nameOf(id))
-		if err == nil && !replaced && l.counted {
-			s.blocks.Add(1)
+		if err == nil && !replaced {
+			s.addFiles(l, 1)
 		}
 		return err
 	})

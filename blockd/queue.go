@@ -12,7 +12,7 @@ import (
 // queuedEvery is how often the sender of a waiting request is told that it is still queued.
 const queuedEvery = time.Second
 
-// setRepairRates divides the repair traffic among the disks. s.mu is held, or Open has not returned.
+// setRepairRates divides the repair traffic among the disks. s.mu is held.
 func (s *Server) setRepairRates() {
 	bytes := diskqueue.RepairRate(s.config.RepairRate, len(s.byID))
 	for _, d := range s.byID {

@@ -35,6 +35,7 @@ type Config struct {
 
 	// RepairRate is the node's rate of new blocks, from which that of each disk follows: see diskqueue.RepairRate.
 	RepairRate int64
+	Scrub      ScrubConfig
 
 	MaxRequests int // requests in progress, at most half of them on one disk; more wait, and then get Busy
 	MaxConns    int // open connections; one more replaces the one that has been idle longest
@@ -55,8 +56,9 @@ type DiskConfig struct {
 	Refuse error  // if not nil, the disk is not opened, and is shown with this error
 
 	// For tests.
-	fault  func(op, name string) error // see disk.Options
-	limits segment.Options
+	fault      func(op, name string) error // see disk.Options
+	limits     segment.Options
+	countsFrom int64
 }
 
 // Defaults of Config.
@@ -125,6 +127,8 @@ func Open(c Config) (*Server, error) {
 		opening.Go(func() { s.services[i] = openService(c, dc, s.cache, s.report) })
 	}
 	opening.Wait()
+	s.mu.Lock() // scrubbers start meanwhile
+	defer s.mu.Unlock()
 	for _, expected := range []bool{true, false} { // of a disk and its copy, the one at the known path is served
 		for _, d := range s.services {
 			if (d.config.Want != 0) == expected {
@@ -254,7 +258,12 @@ func (s *Server) Close() {
 	go func() {
 		var closing sync.WaitGroup
 		for _, d := range s.services {
-			closing.Go(d.close) // it may write a checkpoint
+			closing.Go(func() {
+				if s.config.Scrub.enabled() {
+					d.saveCounts()
+				}
+				d.close() // it may write a checkpoint
+			})
 		}
 		closing.Wait()
 		close(closed)

@@ -52,8 +52,8 @@
 # repair bandwidth per node, in bytes per second; 0: no limit; by default each disk limits its share
 #repair-rate: 64 MiB
 
-# scrub bandwidth for detecting bit rot, in bytes per second; 0: no limit
-#scrub-rate: 8 MiB
+# scrub bandwidth per node for detecting bit rot, in bytes per second; 0: no limit (default: each disk is read within a month)
+#scrub-rate: 100 MiB
 
 # existing folder for automatic backups of all metadata; "off" for none
 #backup-dir: /mnt/safe

@@ -151,6 +151,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.listDirs(x.ListDirs)
 	case *wire.ShardQuery_FilesOnDisk:
 		return a.filesOnDisk(x.FilesOnDisk)
+	case *wire.ShardQuery_BlocksOnDisk:
+		return a.blocksOnDisk(x.BlocksOnDisk, diskPage)
 	case *wire.ShardQuery_ShardStat:
 		return a.shardStat()
 	case *wire.ShardQuery_ListFiles:

@@ -35,6 +35,7 @@ import (
 //	10 2026-12-27  large clusters (since 0fc3af7d).
 //	               Large snapshots travel without a size, and truncated entries are archived: see package raftgroup.
 //	               Followers pin views for checks and backups: see package cut.
+//	               Block requests have priorities, and disks scrub themselves: see packages diskqueue and scrub.
 //
 // A change that raises it adds a line, and follows these rules:
 //

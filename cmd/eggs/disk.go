@@ -40,6 +40,8 @@ type diskRow struct {
 	Blocks   uint64 `json:"blocks"`
 	Why      string `json:"why,omitempty"`
 	Since    string `json:"since,omitempty"` // retired or silent
+
+	OldestCheck *float64 `json:"oldest_check_seconds,omitempty"` // absent if the disk does not scrub itself
 }
 
 func (m *members) diskRow(f *wire.DiskFact) diskRow {
@@ -50,6 +52,9 @@ func (m *members) diskRow(f *wire.DiskFact) diskRow {
 	s := m.disks[f.Id]
 	if s != nil {
 		r.Path, r.Capacity, r.Free, r.Blocks = s.Path, s.Capacity, s.Free, s.Blocks
+	}
+	if scrub := s.GetScrub(); scrub != nil {
+		r.OldestCheck = new(time.Duration(scrub.OldestNs).Truncate(time.Second).Seconds())
 	}
 	if b := m.failed[f.Id]; s == nil && b != nil && !f.Retired {
 		r.Path, r.Why = b.Path, client.PlainCause(b.Error)

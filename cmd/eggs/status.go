@@ -68,6 +68,7 @@ type statusReport struct {
 	Safety   *safetyReport   `json:"safety"` // null below protocol 7
 	Notes    []string        `json:"notes"`
 	Backups  []statusBackup  `json:"backups"`
+	Scrub    *statusScrub    `json:"scrub"` // null below protocol 10
 	Groups   int             `json:"groups"`
 	Led      int             `json:"groups_with_leader"`
 	Capacity uint64          `json:"capacity_bytes"`
@@ -100,7 +101,7 @@ func statusJSON(st *client.ClusterStatus) statusReport {
 		Cluster: st.Cluster.String(), Health: st.Health, Groups: eggs.Groups,
 		Problems: []statusProblem{}, Nodes: statusNodes(st), Safety: safetyOf(st),
 		Notes:   append([]string{}, st.Notes...),
-		Backups: statusBackups(st),
+		Backups: statusBackups(st), Scrub: scrubOf(st),
 	}
 	for _, p := range st.Problems {
 		r.Problems = append(r.Problems, statusProblem{What: p.What, Doing: p.Doing, Unavailable: p.Unavailable})
@@ -178,6 +179,7 @@ func printStatus(out io.Writer, st *client.ClusterStatus) error {
 	fmt.Fprintf(out, "\n%d of %d groups have a leader; %s free of %s on %s; protocol %d\n", r.Led, r.Groups,
 		humanize.IBytes(r.Free), humanize.IBytes(r.Capacity), display.Count(len(r.Nodes), "node"), r.Protocol)
 	printSafety(out, st)
+	printScrub(out, r.Scrub)
 	printLastBackup(out, r.Backups, time.Now())
 	if r.Next > 0 {
 		fmt.Fprintf(out, "%d nodes speak protocol %d already; the cluster follows when all do\n", r.Next, r.Protocol+1)

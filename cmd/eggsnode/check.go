@@ -126,6 +126,6 @@ func presetsOf(c *node.Config) map[string]string {
 	return map[string]string{
 		"listen": node.DefaultListen, "advertise": "as listen", "http": node.DefaultHTTP, "block-tls": "auto",
 		"key-file": filepath.Join(c.Data, "cluster.key"), "replicas": strconv.Itoa(node.DefaultReplicas),
-		"roles": node.RolesText(node.RoleMeta | node.RoleBlock | node.RoleUpkeep),
+		"roles": node.RolesText(node.RoleMeta | node.RoleBlock | node.RoleUpkeep), "scrub-rate": "by disk",
 	}
 }

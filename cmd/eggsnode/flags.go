@@ -35,8 +35,7 @@ then the values stored in the data folder. --check prints the effective
 settings without starting the node.
 
 A node with the role meta holds replicas of the metadata. The leader of a shard
-always runs its repair, scrubbing and garbage collection, with or without the
-role upkeep.
+always runs its repair and garbage collection, with or without the role upkeep.
 
 Exit codes: 0 stopped, 1 failure, 2 usage. A node also exits with 1 if other
 nodes could have taken over its leaderships but did not within 10 s of SIGTERM.
@@ -76,7 +75,8 @@ func addFlags(f *pflag.FlagSet) {
 	add("duration", "gc-interval", "1m0s", "interval between garbage collection runs")
 	add("string", "repair-rate", "",
 		"repair bandwidth per node, in bytes per second; 0: no limit; by default each disk limits its share")
-	add("string", "scrub-rate", "8 MiB", "scrub bandwidth for detecting bit rot, in bytes per second; 0: no limit")
+	add("string", "scrub-rate", "", "scrub bandwidth per node for detecting bit rot, in bytes per second; 0: no limit "+
+		"(default: each disk is read within a month)")
 	add("string", "backup-dir", "", `existing folder for automatic backups of all metadata; "off" for none`)
 	add("duration", "backup-interval", node.DefaultBackupInterval.String(), "time between automatic backups")
 	add("int", "backup-keep", strconv.Itoa(node.DefaultBackupKeep), "number of automatic backups to keep")

@@ -283,7 +283,7 @@ func TestCheck(t *testing.T) {
 	}
 	for name, want := range map[string][]string{
 		"listen": {"10.0.0.1:3447", "--listen"}, "gc-interval": {"2m0s", "EGGS_GC_INTERVAL"},
-		"roles": {"meta,block,upkeep", "default"}, "scrub-rate": {"8", "MiB", "default"},
+		"roles": {"meta,block,upkeep", "default"}, "scrub-rate": {"by", "disk", "default"},
 		"A": strings.Fields("start joins the cluster of a:3447."),
 	} {
 		if !slices.Equal(said[name], want) {

@@ -15,6 +15,11 @@ var Rules = []Rule{
 	{"internal/disk", []string{"eggs"}, "one disk's folder; eggs, the standard library and x/sys"},
 	{"internal/segment", []string{"eggs", "internal/disk"}, "small blocks of one disk; it knows no protocol"},
 	{"internal/diskqueue", []string{"eggs"}, "decides when a request begins; it does no I/O"},
+	{
+		"internal/scrub",
+		[]string{"eggs", "wire", "internal/diskqueue", "internal/backoff"},
+		"one disk verifies itself; it knows no format of blocks, and repairs nothing",
+	},
 	{"internal/auth", []string{"eggs"}, "keys know no protocol"},
 	{"docs/runbook", nil, "the pages, for the status page"},
 	{"internal/display", []string{"eggs"}, "text for people; it knows no protocol"},
@@ -77,7 +82,7 @@ var Rules = []Rule{
 		"blockd",
 		[]string{
 			"eggs", "wire", "internal/auth", "internal/disk", "internal/segment", "internal/metrics",
-			"internal/diskqueue",
+			"internal/diskqueue", "internal/scrub", "internal/backoff",
 		},
 		"knows no metadata",
 	},

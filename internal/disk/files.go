@@ -114,23 +114,40 @@ func (f *Dir) Remove(name string) error {
 }
 
 // Names returns the names in a subdirectory, in no order.
-func (f *Dir) Names(dir string) ([]string, error) {
-	d, err := f.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY)
-	if err != nil {
+func (f *Dir) Names(dir string) (names []string, err error) {
+	if err := f.EachName(dir, func(name string) { names = append(names, name) }); err != nil {
 		return nil, err
-	}
-	defer d.Close()
-	names, err := d.Readdirnames(-1)
-	if err != nil {
-		return nil, wrap("disk.Names", f.at(dir), err)
 	}
 	return names, nil
 }
 
+// EachName calls yield with the names in a subdirectory, in no order, without holding them all.
+func (f *Dir) EachName(dir string, yield func(name string)) error {
+	const batch = 1024 // names
+	d, err := f.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	for {
+		names, err := d.Readdirnames(batch)
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return wrap("disk.Names", f.at(dir), err)
+		}
+		for _, name := range names {
+			yield(name)
+		}
+	}
+}
+
 // FileInfo is what Stat returns.
 type FileInfo struct {
-	Size    int64
-	Written eggs.Time
+	Size      int64
+	Allocated int64 // bytes on the disk
+	Written   eggs.Time
 }
 
 // Stat returns a file's size and when it was written.
@@ -139,7 +156,7 @@ func (f *Dir) Stat(name string) (FileInfo, error) {
 	if err := unix.Fstatat(f.fd, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return FileInfo{}, wrap("disk.Stat", f.at(name), err)
 	}
-	return FileInfo{Size: st.Size, Written: eggs.Time(st.Mtim.Nano())}, nil
+	return FileInfo{Size: st.Size, Allocated: st.Blocks * 512, Written: eggs.Time(st.Mtim.Nano())}, nil
 }
 
 // WriteFile puts a small file in place, whole and durable, or leaves what was there.

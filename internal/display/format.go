@@ -2,6 +2,7 @@ package display
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 
@@ -25,4 +26,18 @@ func Class(class uint32) string {
 		return "flash"
 	}
 	return "any"
+}
+
+// Age formats a duration in at most two units.
+func Age(d time.Duration) string {
+	hours, minutes := int(d.Hours()), int(d.Minutes())
+	switch {
+	case hours >= 48:
+		return fmt.Sprintf("%d days", hours/24)
+	case hours > 0:
+		return fmt.Sprintf("%d h %d min", hours, minutes%60)
+	case minutes > 0:
+		return fmt.Sprintf("%d min", minutes)
+	}
+	return fmt.Sprintf("%d s", max(0, int(d.Seconds())))
 }

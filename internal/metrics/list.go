@@ -110,6 +110,11 @@ var (
 	DiskBlocks   = ofNode.gauge("disk_blocks", "blocks on the disk", "disk")
 	DiskFailed   = ofNode.gauge("disk_failed", "1 when the disk is out of service", "disk")
 
+	ScrubAge = ofNode.gauge("disk_scrub_age_seconds",
+		"age of the oldest check of a block on the disk; absent below protocol 10", "disk")
+	ScrubOverdue = ofNode.gauge("disk_scrub_overdue",
+		"1 when that age exceeds 35 days, or the scrub has been failing for a day", "disk")
+
 	DiskCalls = ofNode.counter("disk_calls_total",
 		"disk reads, writes and syncs", "disk", "class", "call")
 	DiskSeconds = ofNode.counter("disk_call_seconds_total", "time spent in disk reads, writes and syncs",
@@ -139,7 +144,7 @@ var (
 	ScrubbedBytes   = ofNode.counter("upkeep_scrubbed_bytes_total", "bytes verified by scrubbing")
 	ScrubBadBlocks  = ofNode.counter("upkeep_scrub_bad_blocks_total", "blocks that scrubbing found missing or corrupt")
 	ScrubPassesDone = ofNode.counter("upkeep_scrub_passes_total",
-		"scrub passes over the shards that this node leads")
+		"scrub passes of this node's disks; below protocol 10, over the shards that it leads")
 )
 
 // A mount.

@@ -67,8 +67,11 @@ type Config struct {
 	// TestMaxConns replaces the limit of RPC connections, which follows from the limit of open files.
 	TestMaxConns int
 
-	// ScrubRate is how many bytes/s disks read to find rot; default 8 MiB/s; negative: no limit.
+	// ScrubRate is how many bytes/s the node's disks read together to find rot; negative: no limit. By default each
+	// disk finds its rate: see package scrub.
 	ScrubRate int64
+	// TestScrubPause replaces the pauses of the disks' scrubs.
+	TestScrubPause time.Duration
 
 	// BackupDir is the directory for automatic backups; "off" turns them off. A shorter interval loses less in a
 	// restore; each backup reads all metadata.

@@ -1,6 +1,9 @@
 package node
 
-import "eggsfs/internal/metrics"
+import (
+	"eggsfs/internal/metrics"
+	"eggsfs/internal/repair"
+)
 
 // Measure implements web.Measurer.
 func (r reporter) Measure(to metrics.Sink) {
@@ -42,13 +45,18 @@ func (n *Node) measureUpkeep(to metrics.Sink) {
 		to.Value(metrics.UsageReports, float64(us.Reports))
 		to.Value(metrics.UsageRequests, float64(us.Requests))
 	}
+	var sc repair.ScrubStats
 	if s := n.scrubber.Load(); s != nil {
-		sc := s.Stats()
-		to.Value(metrics.ScrubbedBlocks, float64(sc.Blocks))
-		to.Value(metrics.ScrubbedBytes, float64(sc.Bytes))
-		to.Value(metrics.ScrubBadBlocks, float64(sc.Bad))
-		to.Value(metrics.ScrubPassesDone, float64(sc.Passes))
+		sc = s.Stats()
 	}
+	for _, d := range n.blocks.Stats() {
+		sc.Blocks, sc.Bytes = sc.Blocks+d.Scrub.Blocks, sc.Bytes+d.Scrub.Bytes
+		sc.Bad, sc.Passes = sc.Bad+d.Scrub.Bad, sc.Passes+d.Scrub.Passes
+	}
+	to.Value(metrics.ScrubbedBlocks, float64(sc.Blocks))
+	to.Value(metrics.ScrubbedBytes, float64(sc.Bytes))
+	to.Value(metrics.ScrubBadBlocks, float64(sc.Bad))
+	to.Value(metrics.ScrubPassesDone, float64(sc.Passes))
 }
 
 // measureRequests gives the durations of what was asked at least once.

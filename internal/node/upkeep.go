@@ -78,10 +78,11 @@ func serveReplacements(n *Node) func(context.Context, *wire.ReplaceBlocks) (wire
 	}
 }
 
-// scrub verifies the blocks of the shards that this node leads, slowly.
+// scrub verifies the blocks of the shards that this node leads, slowly, until the disks scrub themselves.
 func (n *Node) scrub(ctx context.Context) {
 	s := repair.NewScrubber(repair.ScrubberConfig{
 		Client: n.client, Rate: n.cfg.ScrubRate, Logger: n.log, Leads: n.leads, Bad: n.migrator.Report,
+		Until: func() bool { return n.writes() >= wire.LargeClusterVersion },
 	})
 	n.scrubber.Store(s)
 	s.Run(ctx)

@@ -32,6 +32,7 @@ type ScrubberConfig struct {
 	Bad    func(*wire.BadBlock)    // called for each block that is damaged, or marked so and intact
 	Logger *slog.Logger            // default: discard
 	Pause  time.Duration           // between two passes of Run; default 1 h
+	Until  func() bool             // Run ends when it is true; nil: never
 }
 
 // Scrubber has disks read all blocks and compare them with their checksums, so that
@@ -58,6 +59,9 @@ func NewScrubber(cfg ScrubberConfig) *Scrubber {
 	if cfg.Leads == nil {
 		cfg.Leads = allShards
 	}
+	if cfg.Until == nil {
+		cfg.Until = func() bool { return false }
+	}
 	if cfg.Bad == nil {
 		cfg.Bad = func(*wire.BadBlock) {}
 	}
@@ -76,11 +80,13 @@ func (s *Scrubber) Stats() ScrubStats {
 	}
 }
 
-// Run scrubs the files of the shards that this node leads, pass after pass, until ctx ends.
+// Run scrubs the files of the shards that this node leads, pass after pass, until ctx ends. It serves clusters
+// below wire.LargeClusterVersion, whose disks don't scrub themselves.
 func (s *Scrubber) Run(ctx context.Context) {
-	for pause := scrubRetry; backoff.Sleep(ctx, pause); {
+	takes := func(shard eggs.ShardID) bool { return !s.cfg.Until() && s.cfg.Leads(shard) }
+	for pause := scrubRetry; backoff.Sleep(ctx, pause) && !s.cfg.Until(); {
 		pause = s.cfg.Pause
-		if err := s.pass(ctx, s.cfg.Leads); err != nil && ctx.Err() == nil {
+		if err := s.pass(ctx, takes); err != nil && ctx.Err() == nil {
 			s.log.Info("a scrub was interrupted", "err", err)
 			pause = scrubRetry
 		}

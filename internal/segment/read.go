@@ -36,6 +36,15 @@ func (s *Store) ReadFresh(id eggs.BlockID, size uint32, buf []byte) (Block, erro
 	return s.read(id, size, 0, size, buf, s.readFresh)
 }
 
+// Size returns the size of a block, from the index.
+func (s *Store) Size(id eggs.BlockID) (uint32, error) {
+	_, p, _, err := s.find(keyOf(id))
+	if err != nil {
+		return 0, err
+	}
+	return p.size(), nil
+}
+
 // read takes mu. A record may be punched while it is being read, so what was read counts only if it is still live.
 func (s *Store) read(
 	id eggs.BlockID, size, from, to uint32, buf []byte, readAt func(*segment, []byte, int64) error,

@@ -94,7 +94,7 @@ func (l *model) answers(d *detail, s *wire.NodeStatus, row nodeRow) {
 	d.add("Memory", row.Memory)
 	if up := l.now.Sub(eggs.Time(s.Started).Std()).Seconds(); up > 0 {
 		used := time.Duration(s.CpuSeconds * float64(time.Second))
-		d.add("CPU", fmt.Sprintf("%s, on average %.1f %% of one core", formatDuration(used), 100*s.CpuSeconds/up))
+		d.add("CPU", fmt.Sprintf("%s, on average %.1f %% of one core", display.Age(used), 100*s.CpuSeconds/up))
 	}
 	d.add("Status page", s.Http)
 	nodes := []*wire.NodeStatus{s}
@@ -141,6 +141,7 @@ func (l *model) disk(id uint64) *detail {
 	d.add("Path", row.Path)
 	d.add("Class", display.Class(max(f.GetClass(), s.GetClass())))
 	d.add("Blocks", row.Blocks)
+	d.add("Oldest check", row.Checked)
 	if left, ok := l.known.left[eggs.DiskID(id)]; ok {
 		d.add("Not rebuilt yet", fmt.Sprintf("%d blocks of %d files", left.Blocks, left.Files))
 	}

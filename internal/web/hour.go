@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -147,7 +148,7 @@ func fullIn(nodes []*wire.NodeStatus, now time.Time) string {
 		return "At the last hour's rate, the free space lasts for years."
 	}
 	return fmt.Sprintf("At the last hour's rate it is full in %s, if nothing is removed.",
-		formatDuration(time.Duration(minutes)*time.Minute))
+		display.Age(time.Duration(minutes)*time.Minute))
 }
 
 // perSecond is a rate in words.

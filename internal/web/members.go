@@ -145,7 +145,7 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 		return row
 	}
 	row.Version, row.Holds, row.Memory = s.Version, len(s.Groups), humanize.IBytes(s.Memory)
-	row.Up = formatDuration(now.Sub(eggs.Time(s.Started).Std()))
+	row.Up = display.Age(now.Sub(eggs.Time(s.Started).Std()))
 	for _, d := range s.Disks {
 		row.Free, row.capacity = row.Free+d.Free, row.capacity+d.Capacity
 	}
@@ -157,14 +157,15 @@ func (m *members) node(top string, id uint64, address, domain string, now time.T
 type diskRow struct {
 	ID, Short, Link, Path, Node, NodeLink, Host string
 
-	State  string // "ok" when there is nothing to say
-	Why    string // and since when
-	Fill   int    // per cent
-	Space  string
-	Blocks string // "" if unknown
-	Bad    bool   // an operator should look at it
-	Serves bool
-	rank   int // those with the highest are shown first
+	State   string // "ok" when there is nothing to say
+	Why     string // and since when
+	Fill    int    // per cent
+	Space   string
+	Blocks  string // "" if unknown
+	Checked string // the age of its oldest check; "" if unknown
+	Bad     bool   // an operator should look at it
+	Serves  bool
+	rank    int // those with the highest are shown first
 }
 
 // What comes first in a list of disks.
@@ -206,6 +207,9 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 	if d != nil {
 		row.Blocks = humanize.Comma(int64(d.Blocks))
 	}
+	if s := d.GetScrub(); s != nil {
+		row.Checked = display.Age(time.Duration(s.OldestNs)) + " ago"
+	}
 	if id != 0 { // else it could not be read
 		row.ID, row.Short = eggs.DiskID(id).String(), display.ShortID(id)
 		row.Link = top + "disk/" + row.ID
@@ -239,6 +243,8 @@ func (m *members) disk(top string, id uint64, d *wire.DiskStatus, node uint64) d
 		row.State, row.Why, row.Bad, row.rank = "slow", "nothing is written to it for now", true, rankFull
 	case d.Free == 0:
 		row.State, row.Bad, row.rank = "full", true, rankFull
+	case d.Scrub.GetOverdue():
+		row.State, row.Why, row.Bad, row.rank = "scrub overdue", d.Scrub.Error, true, rankLeaving
 	}
 	return row
 }
@@ -261,17 +267,3 @@ func spaceText(free, capacity uint64) string {
 func timeOfDay(ns int64) string { return eggs.Time(ns).Std().Local().Format("15:04:05") }
 
 func dateTime(ns int64) string { return eggs.Time(ns).Std().Local().Format(time.DateTime) }
-
-// formatDuration formats a duration in at most two units.
-func formatDuration(d time.Duration) string {
-	hours, minutes := int(d.Hours()), int(d.Minutes())
-	switch {
-	case hours >= 48:
-		return fmt.Sprintf("%d days", hours/24)
-	case hours > 0:
-		return fmt.Sprintf("%d h %d min", hours, minutes%60)
-	case minutes > 0:
-		return fmt.Sprintf("%d min", minutes)
-	}
-	return fmt.Sprintf("%d s", max(0, int(d.Seconds())))
-}

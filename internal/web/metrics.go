@@ -2,6 +2,7 @@ package web
 
 import (
 	"slices"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -85,6 +86,10 @@ func measureStatus(to metrics.Sink, st *wire.NodeStatus) {
 		to.Value(metrics.DiskFree, float64(d.Free), id)
 		to.Value(metrics.DiskBlocks, float64(d.Blocks), id)
 		to.Value(metrics.DiskFailed, metrics.Truth(d.Error != ""), id)
+		if s := d.Scrub; s != nil {
+			to.Value(metrics.ScrubAge, time.Duration(s.OldestNs).Seconds(), id)
+			to.Value(metrics.ScrubOverdue, metrics.Truth(s.Overdue), id)
+		}
 	}
 	if st.Cdc != nil {
 		to.Value(metrics.RunningTransact, float64(st.Cdc.Running))

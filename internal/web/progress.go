@@ -128,7 +128,7 @@ func until(was, is sample) string {
 	case took < minRateWindow, is.left >= was.left && took < stuckAfter:
 		return ""
 	case is.left >= was.left:
-		return "nothing has moved for " + formatDuration(took)
+		return "nothing has moved for " + display.Age(took)
 	}
 	rest := time.Duration(float64(took) * float64(is.left) / float64(was.left-is.left))
 	if rest > 100*24*time.Hour {
@@ -139,5 +139,5 @@ func until(was, is sample) string {
 	if rest > 12*time.Hour {
 		format = "2006-01-02 15:04"
 	}
-	return fmt.Sprintf("done at about %s, in %s", end.Format(format), formatDuration(rest))
+	return fmt.Sprintf("done at about %s, in %s", end.Format(format), display.Age(rest))
 }

@@ -179,6 +179,16 @@ groups:
         annotations:
           summary: "Automatic backups of {{ $labels.instance }} fail or are overdue."
           runbook_url: docs/runbook/backup-failing.md
+      - alert: EggsScrubOverdue
+        expr: |-
+          sum by (job, instance) (eggsfs_disk_scrub_overdue) > 0
+          unless on (job) ALERTS{alertstate="firing", alertname="EggsNoMajority"}
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Disks of {{ $labels.instance }} have not verified their blocks in time: {{ $value }}."
+          runbook_url: docs/runbook/scrub-overdue.md
       - alert: EggsBadBlocks
         expr: |-
           (sum by (job) (increase(eggsfs_upkeep_scrub_bad_blocks_total[6h])) > 0

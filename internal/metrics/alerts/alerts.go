@@ -122,6 +122,12 @@ func redundancyAlerts() []Alert {
 			"Automatic backups of {{ $labels.instance }} fail or are overdue.", "backup-failing",
 		},
 		{
+			"EggsScrubOverdue", "warning", "15m",
+			fmt.Sprintf("sum by (job, instance) (%s) > 0", metrics.ScrubOverdue) +
+				unlessFiring(`alertname="EggsNoMajority"`),
+			"Disks of {{ $labels.instance }} have not verified their blocks in time: {{ $value }}.", "scrub-overdue",
+		},
+		{
 			"EggsBadBlocks", "warning", "15m",
 			fmt.Sprintf("(%[1]s(increase(%[2]s[6h])) > 0\nor %[1]s(increase(%[3]s[6h]) unless %[4]s > 0) > 0)", sum,
 				metrics.ScrubBadBlocks, metrics.DiskBadReads, metrics.DiskFailed) +

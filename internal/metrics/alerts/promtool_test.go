@@ -165,6 +165,7 @@ func lastingScenarios() []scenario {
 		{"a node holds too many blocks", node("1", at(metrics.UnsafeFiles, "a", "at_risk"), one), fire("EggsFilesUnsafe")},
 		{"a single node holds all blocks", node("0", at(metrics.UnsafeFiles, "a", "at_risk"), one), nil},
 		{"backups fail", node("1", at(metrics.BackupFailing, "a"), one), fire("EggsBackupFailing")},
+		{"a scrub is overdue", node("1", at(metrics.ScrubOverdue, "a", "a1"), one), fire("EggsScrubOverdue")},
 		{"degraded for another reason", node("1"), fire("EggsDegraded")},
 		{"unavailable for another reason", node("2"), fire("EggsUnavailable")},
 	}

@@ -1,0 +1,174 @@
+package blockd
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/auth"
+	"eggsfs/internal/backoff"
+	"eggsfs/internal/disk"
+	"eggsfs/internal/diskqueue"
+	"eggsfs/internal/scrub"
+	"eggsfs/internal/segment"
+)
+
+const (
+	scrubName = "scrub"
+	// enabledEvery is how often ScrubConfig.Enabled is asked until it is true.
+	enabledEvery = 2 * time.Second
+	// holeDiscount is how many bytes of a hole cost as much as one that is read from the disk.
+	holeDiscount = 16
+)
+
+// ScrubConfig says how disks scrub themselves: see package scrub.
+type ScrubConfig struct {
+	// Enabled reports whether disks may scrub themselves and save their counts. Once true it stays so. nil means no.
+	Enabled func() bool
+	Shards  scrub.Shards
+	Rate    int64 // bytes/s of all disks together; 0: each finds its own; negative: no limit
+
+	TestPause time.Duration
+}
+
+func (c ScrubConfig) enabled() bool { return c.Enabled != nil && c.Enabled() }
+
+// scrub scrubs a disk until the server stops.
+func (s *Server) scrub(d *service) {
+	c := s.config.Scrub
+	for !c.enabled() {
+		if c.Enabled == nil || !backoff.Sleep(s.ctx, enabledEvery) {
+			return
+		}
+	}
+	scrubber := scrub.New(scrub.Config{
+		ID: d.id, Disk: scrubbed{d, s}, Queue: d.queue, Shards: c.Shards, Logger: s.log,
+		NodeRate: c.Rate, TestPause: c.TestPause,
+	})
+	d.scrubber.Store(scrubber)
+	scrubber.Run(s.ctx)
+}
+
+// scrubbed is a disk as a scrub.Disk.
+type scrubbed struct {
+	s      *service
+	server *Server
+}
+
+// classify returns the error for the scrubber. Damage is neither counted nor logged here: the block may belong to no
+// file. If it does, the shard's leader has it checked.
+func (d scrubbed) classify(err error) error {
+	s, kind := d.s, eggs.KindOf(err)
+	if err == nil {
+		return nil
+	}
+	if gone := s.diskDir.Check(); gone != nil {
+		s.setGone(gone)
+	}
+	switch gone := s.serving(false); {
+	case gone != nil:
+		return eggs.E("blockd.Scrub", eggs.Unavailable, gone.Error())
+	case kind == eggs.Corrupt, kind == eggs.NotExist:
+		return err
+	case disk.Unreadable(err):
+		return &eggs.Error{Op: "blockd.Scrub", Kind: eggs.Corrupt, Err: err}
+	}
+	return s.noteError(err)
+}
+
+func (d scrubbed) List(shard eggs.ShardID) ([]eggs.BlockID, error) {
+	if err := d.s.serving(false); err != nil {
+		return nil, d.classify(err)
+	}
+	ids, err := d.s.listShard(shard)
+	if err != nil {
+		return nil, d.classify(err)
+	}
+	after := eggs.BlockID(0) // is no block's id
+	if shard > 0 {
+		after = idAt(uint64(shard)<<56 - 1)
+	}
+	for limit, more := 16, true; more; limit = min(8*limit, maxListed) { // most shards of a small disk have none
+		small, err := d.s.segments.List(after, limit)
+		if err != nil {
+			return nil, d.classify(err)
+		}
+		more = len(small) == limit
+		for _, b := range small {
+			if more = more && b.Block.Shard() == shard; b.Block.Shard() == shard {
+				ids, after = append(ids, b.Block), b.Block
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), nil
+}
+
+func (d scrubbed) Stat(id eggs.BlockID) (uint32, diskqueue.Cost, error) {
+	if err := d.s.serving(false); err != nil {
+		return 0, diskqueue.Cost{}, d.classify(err)
+	}
+	size, err := d.s.segments.Size(id)
+	if err != segment.ErrNotFound {
+		return size, diskqueue.Cost{Bytes: segment.HeaderBytes + int64(size), Seeks: 1}, d.classify(err)
+	}
+	info, err := d.s.diskDir.Stat(nameOf(id))
+	bytes := max(min(info.Size, info.Allocated), info.Size/holeDiscount)
+	return sizeOf(min(info.Size, fileSize(eggs.MaxBlock))), diskqueue.Cost{Bytes: bytes, Seeks: 2}, d.classify(err)
+}
+
+func (d scrubbed) Verify(id eggs.BlockID, size uint32) error {
+	return d.classify(d.s.verify(auth.BlockCert{Disk: d.s.id, Block: id, Size: size}, func() {}))
+}
+
+func (d scrubbed) Usage() scrub.Usage {
+	s := d.s
+	space, _ := s.probeDisk(probeTimeout)
+	share := s.volume.share(space)
+	d.server.mu.RLock()
+	defer d.server.mu.RUnlock()
+	return scrub.Usage{
+		Cost: diskqueue.Cost{
+			Bytes: int64(share.Capacity - min(share.Free, share.Capacity)),
+			Seeks: 2*s.blocks.Load() + s.segments.Blocks(),
+		},
+		Spinning: s.config.Class == eggs.ClassHDD, Disks: len(d.server.byID),
+	}
+}
+
+func (d scrubbed) Load() ([]byte, error) { return d.s.diskDir.ReadFile(scrubName, scrub.MaxState) }
+
+func (d scrubbed) Save(b []byte) error {
+	if err := d.s.serving(true); err != nil {
+		return err
+	}
+	return d.s.diskDir.WriteFile(scrubName, b)
+}
+
+// listShard returns the blocks of a shard that have a file, in no order. It corrects their count on the way.
+func (s *service) listShard(shard eggs.ShardID) ([]eggs.BlockID, error) {
+	l := &s.shards[shard]
+	l.Lock()
+	changes := l.changes
+	l.Unlock()
+	ids, err := s.readShardDir(shard)
+	l.Lock()
+	defer l.Unlock()
+	if err == nil && l.counted && l.changes == changes {
+		s.addFiles(l, int64(len(ids))-l.files)
+	}
+	return ids, err
+}
+
+func (s *service) readShardDir(shard eggs.ShardID) (ids []eggs.BlockID, err error) {
+	err = s.diskDir.EachName(dirOf(shard), func(name string) {
+		if id, ok := idOf(name); ok && id.Shard() == shard {
+			ids = append(ids, id)
+		}
+	})
+	if errors.Is(err, eggs.NotExist) {
+		return nil, s.diskDir.Check()
+	}
+	return ids, err
+}

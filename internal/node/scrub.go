@@ -1,0 +1,49 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"eggsfs/blockd"
+	"eggsfs/internal/display"
+	"eggsfs/wire"
+)
+
+// scrubConfig has the disks of a node scrub themselves once all shards can list what they expect on a disk.
+func scrubConfig(n *Node) blockd.ScrubConfig {
+	if n.identity.Lineage.isDrill() {
+		return blockd.ScrubConfig{}
+	}
+	return blockd.ScrubConfig{
+		Enabled: func() bool { return n.writes() >= wire.LargeClusterVersion },
+		Shards:  n.client, Rate: n.cfg.ScrubRate, TestPause: n.cfg.TestScrubPause,
+	}
+}
+
+// scrubProblems reports the disks whose scrub is overdue. Those of a node mostly share the cause, so it is one problem.
+func scrubProblems(me string, st *wire.NodeStatus, rate int64) []*wire.Problem {
+	var worst *wire.DiskStatus
+	count := 0
+	for _, d := range st.Disks {
+		if d.Scrub.GetOverdue() && !factOfDisk(st.Facts, d.Id).GetRetired() {
+			if count++; worst == nil || d.Scrub.OldestNs > worst.Scrub.OldestNs {
+				worst = d
+			}
+		}
+	}
+	if worst == nil {
+		return nil
+	}
+	p := &wire.Problem{
+		What: fmt.Sprintf("the scrub of %s of node %s is overdue: the oldest check on %s was %s ago",
+			display.Count(count, "disk"), me, worst.Path, display.Age(time.Duration(worst.Scrub.OldestNs))),
+		Doing: "it continues; if the age keeps growing, set a --scrub-rate that reads the node's disks within a month",
+	}
+	switch {
+	case worst.Scrub.Error != "":
+		p.Doing = "it retries every minute after this error: " + worst.Scrub.Error
+	case rate > 0:
+		p.Doing = "it continues at the node's --scrub-rate; raise that if the age keeps growing"
+	}
+	return []*wire.Problem{p}
+}

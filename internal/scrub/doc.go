@@ -1,0 +1,28 @@
+// Package scrub has one disk verify its own blocks, and tells the shards which are corrupt or missing.
+//
+// # Passes
+//
+// A pass reads every block, in order of shard and id, behind clients and repair in the disk's queue (see package
+// diskqueue). The default rate follows from what the disk holds, so that a pass takes at most 20 days, or 27 on a disk
+// that is always busy. A pass starts ten times the duration of the previous one after that started, but after one day
+// at the earliest and 20 at the latest.
+//
+// # Comparisons
+//
+// Reading never waits for a shard. When it has passed a shard's blocks, or found a bad one, it records that the disk
+// must be compared with that shard. The record is on the disk, and stays until the comparison has succeeded.
+//
+// The shard lists the blocks that it expects (wire.BlocksOnDisk). To find them it must read all spans of their files,
+// of which a disk of a large cluster has few. So it lists only a bounded part and counts the rest, from its index. The
+// disk asks for the full list if the count does not fit or it has a bad block to locate, and in every 16th pass, since
+// a leaked block can hide a missing one from the count.
+//
+// A block of a linked file that is missing or corrupt is marked as damaged, which is durable, and reported, so that the
+// shard's leader verifies the whole span. One that is marked and intact is reported too, and the leader clears its
+// mark. Bad blocks that no linked file has are ignored.
+//
+// # State, version 1
+//
+// One line of JSON (the type state), and one with the CRC32C of that line in 8 hexadecimal digits. It is saved every
+// five minutes during a pass, after a bad block, and at a stop. A state that can't be read starts a new pass.
+package scrub
