@@ -71,7 +71,9 @@ func (g *Group) refresh() {
 	// if the term is the same before and after.
 	_, id := g.raft.LeaderWithID()
 	if n := nodeOf(id); n != 0 && n != g.host.cfg.Node && g.raft.CurrentTerm() == term {
-		g.host.leaders.learn(0, g.id, leaderRow{node: n, term: term})
+		if g.host.leaders.learn(0, g.id, leaderRow{node: n, term: term}) {
+			g.host.monitor.nudge() // to relay it: the leader's announcement, if it comes later, is no news
+		}
 	}
 }
 

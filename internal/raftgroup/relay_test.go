@@ -25,6 +25,7 @@ func TestRelay(t *testing.T) {
 		}
 		wait.Until(t, "all nodes lead", c.leading(2, 2, 2))
 		wait.Until(t, "the node knows the leaders", current)
+		time.Sleep(time.Second) // of the fake clock: start has begun to dial all nodes, and those dials must end
 		if n := c.net.memory.Traffic(ipOf(storage.id)).Conns; n != 1 {
 			t.Errorf("the node has %d connections", n)
 		}
