@@ -58,7 +58,7 @@ func (a *applier) newFacts() *wire.Facts {
 	old := a.m.Facts()
 	a.facts = &wire.Facts{
 		Cluster: old.Cluster, Replicas: old.Replicas, RetireAfterNs: old.RetireAfterNs, Version: a.state.Facts,
-		Protocol: old.Protocol, Policies: old.Policies,
+		Protocol: old.Protocol, Policies: old.Policies, NoRebalance: old.NoRebalance,
 		Nodes:  slices.Clone(old.Nodes),
 		Disks:  slices.Clone(old.Disks),
 		Groups: slices.Clone(old.Groups),
@@ -320,6 +320,9 @@ func (a *applier) putCluster(op *wire.PutCluster) *wire.Error {
 	if op.Policies != 0 && a.version >= 2 {
 		have.Policies = op.Policies
 	}
+	if op.Rebalance != wire.PutCluster_UNSET && a.version >= wire.LargeClusterVersion {
+		have.Rebalance = op.Rebalance
+	}
 	if f, ok := a.set(keyCluster, have); ok {
 		setCluster(f, have)
 	}
@@ -329,6 +332,7 @@ func (a *applier) putCluster(op *wire.PutCluster) *wire.Error {
 // setCluster copies the cluster's record into the facts.
 func setCluster(f *wire.Facts, c *wire.PutCluster) {
 	f.Cluster, f.Replicas, f.RetireAfterNs, f.Policies = c.Id, c.Replicas, c.RetireAfterNs, c.Policies
+	f.NoRebalance = c.Rebalance == wire.PutCluster_OFF
 }
 
 // order returns the id by which the facts' lists are sorted.

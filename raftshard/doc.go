@@ -95,6 +95,9 @@
 // steps; until then the counts say that they are incomplete. CountSafety adds what outages and damage mean, and reads
 // only the files that they affect (query_safety.go).
 //
+// Since version 10 a span that is narrow or has several blocks in one failure domain is also indexed by its
+// safety.Shape (apply_shapes.go). The same steps of AssessSpans keep that index right.
+//
 // # Invariants
 //
 // Check checks the system's invariants that one shard can see, by the numbers of docs/reliability.md. It trusts what

@@ -30,13 +30,18 @@ func clusterCommand(o *options) *cobra.Command {
 
   replicas=N         voters per group (1, 3, 5 or 7), once there are enough nodes
   retire-after=TIME  how long a disk may be offline before its blocks are rebuilt, such as 1h; or never
+  rebalance=on|off   whether blocks move from the fullest disks to the emptiest; on by default
 
 ` + exitCodes,
 		Example: "  eggs cluster set replicas=5 retire-after=2h",
-		RunE: withMembers(o, func(ctx context.Context, c *client.Client, _ *members, a []string) error {
+		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
 			put, err := parseCluster(a)
 			if err != nil {
 				return err
+			}
+			if v := m.facts.Protocol; put.Rebalance != wire.PutCluster_UNSET && v < wire.LargeClusterVersion {
+				return eggs.E("", eggs.Version, fmt.Sprintf("the cluster speaks protocol %d, and rebalances disks "+
+					"from %d on: upgrade all nodes first", v, wire.LargeClusterVersion))
 			}
 			_, err = c.CDC(ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: put}})
 			return err
@@ -54,12 +59,18 @@ func printCluster(o *options, f *wire.Facts) error {
 	case f.RetireAfterNs > 0:
 		after = time.Duration(f.RetireAfterNs).String()
 	}
+	rebalance := "on"
+	if f.NoRebalance || f.Protocol < wire.LargeClusterVersion {
+		rebalance = "off"
+	}
 	if o.json() {
 		return printJSON(map[string]any{
 			"cluster": eggs.ClusterID(f.Cluster).String(), "replicas": f.Replicas, "retire_after": after,
+			"rebalance": rebalance,
 		})
 	}
-	fmt.Fprintf(stdout, "cluster=%s\nreplicas=%d\nretire-after=%s\n", eggs.ClusterID(f.Cluster), f.Replicas, after)
+	fmt.Fprintf(stdout, "cluster=%s\nreplicas=%d\nretire-after=%s\nrebalance=%s\n", eggs.ClusterID(f.Cluster),
+		f.Replicas, after, rebalance)
 	return nil
 }
 
@@ -84,8 +95,17 @@ func parseCluster(list []string) (*wire.PutCluster, error) {
 				return nil, usageError{fmt.Errorf("%s: must be a duration of at least 1s, such as 1h, or never", s)}
 			}
 			put.RetireAfterNs = int64(d)
+		case "rebalance":
+			switch value {
+			case "on":
+				put.Rebalance = wire.PutCluster_ON
+			case "off":
+				put.Rebalance = wire.PutCluster_OFF
+			default:
+				return nil, usageError{fmt.Errorf("%s: must be on or off", s)}
+			}
 		default:
-			return nil, usageError{fmt.Errorf("%s: the keys are replicas and retire-after", s)}
+			return nil, usageError{fmt.Errorf("%s: the keys are replicas, retire-after and rebalance", s)}
 		}
 	}
 	return put, nil

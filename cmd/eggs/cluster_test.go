@@ -3,6 +3,8 @@ package main
 import (
 	"testing"
 	"time"
+
+	"eggsfs/wire"
 )
 
 // TestParseCluster: invalid settings are rejected, and omitted ones are unchanged.
@@ -14,7 +16,12 @@ func TestParseCluster(t *testing.T) {
 	if p, err = parseCluster([]string{"retire-after=never"}); err != nil || p.RetireAfterNs >= 0 || p.Replicas != 0 {
 		t.Fatalf("%v, %v", p, err)
 	}
-	for _, bad := range []string{"replicas=4", "replicas=9", "replicas", "retire-after=5", "retire-after=-1h", "x=1"} {
+	if p, err = parseCluster([]string{"rebalance=off"}); err != nil || p.Rebalance != wire.PutCluster_OFF {
+		t.Errorf("%v, %v", p, err)
+	}
+	for _, bad := range []string{
+		"replicas=4", "replicas=9", "replicas", "retire-after=5", "retire-after=-1h", "x=1", "rebalance=no",
+	} {
 		if _, err := parseCluster([]string{bad}); err == nil {
 			t.Errorf("%s is taken", bad)
 		}

@@ -36,7 +36,7 @@ type Result struct {
 	Problems   []*wire.Problem // those that make data unavailable come first
 	Routes     *wire.Routes    // Input.Map with the leaders that the nodes report
 	Safety     *wire.Safety    // counts of unsafe files; nil below protocol 7
-	Notes      []string        // failures that the cluster is too small to survive; they don't affect State
+	Notes      []string        // failures that the cluster is too small for, and uneven fill; no part of State
 	NoMajority int             // number of groups without a majority of their replicas
 }
 
@@ -77,6 +77,7 @@ func (e *diagnosis) run() {
 	}
 	e.nodeProblems()
 	e.fileSafety()
+	e.rebalancing()
 	slices.SortStableFunc(e.Problems, func(a, b *wire.Problem) int {
 		switch {
 		case a.Unavailable == b.Unavailable:

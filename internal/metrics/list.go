@@ -135,6 +135,9 @@ var (
 		"times that a span had too few reachable good blocks")
 	SpreadSpans = ofNode.counter("upkeep_spread_spans_total",
 		"spans rebalanced across failure domains")
+	RebalancedBytes = ofNode.counter("upkeep_rebalanced_bytes_total", "bytes moved from full disks to emptier ones")
+	Rebalancing     = ofNode.gauge("upkeep_rebalancing",
+		"1 while disks are unevenly full and the node moves blocks between them")
 	RepairQueue  = ofNode.gauge("upkeep_repair_queue_files", "files queued in the current repair pass")
 	UsageReports = ofNode.counter("upkeep_usage_reports_total",
 		"directories whose usage was reported to their parents")

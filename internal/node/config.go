@@ -66,6 +66,9 @@ type Config struct {
 	TestBlockFiles bool
 	// TestMaxConns replaces the limit of RPC connections, which follows from the limit of open files.
 	TestMaxConns int
+	// TestDiskSpace changes the capacity and the free space that gossip reports, for tests whose disks share a file
+	// system.
+	TestDiskSpace func(*wire.DiskStatus)
 
 	// ScrubRate is how many bytes/s the node's disks read together to find rot; negative: no limit. By default each
 	// disk finds its rate: see package scrub.

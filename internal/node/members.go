@@ -205,6 +205,9 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 		if d.Error != "" || d.Id == 0 {
 			continue
 		}
+		if n.cfg.TestDiskSpace != nil {
+			n.cfg.TestDiskSpace(d)
+		}
 		info.Disks = append(info.Disks, gossip.DiskInfo{
 			ID: eggs.DiskID(d.Id), Class: uint8(d.Class), Capacity: d.Capacity, Free: d.Free, Writable: d.Writable,
 		})

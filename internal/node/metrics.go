@@ -3,6 +3,7 @@ package node
 import (
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/repair"
+	"eggsfs/wire"
 )
 
 // Measure implements web.Measurer.
@@ -39,6 +40,9 @@ func (n *Node) measureUpkeep(to metrics.Sink) {
 	to.Value(metrics.RepairFailures, float64(st.Failed))
 	to.Value(metrics.LostSpans, float64(st.Lost))
 	to.Value(metrics.SpreadSpans, float64(st.Balanced))
+	rebalance := n.migrator.RebalanceStatus()
+	to.Value(metrics.RebalancedBytes, float64(n.migrator.RebalancedBytes()))
+	to.Value(metrics.Rebalancing, metrics.Truth(rebalance != nil && rebalance.State == wire.RebalanceStatus_MOVING))
 	to.Value(metrics.RepairQueue, float64(st.Queued))
 	if u := n.usage.Load(); u != nil {
 		us := u.Stats()

@@ -54,6 +54,12 @@ func (n *Node) openMigrator() error {
 			}
 			return n.client.RequestReplacement(ctx, to, r)
 		},
+		Shapes: func(s eggs.ShardID) *wire.ColocatedSpans {
+			if shard := n.shards[s].Load(); shard != nil {
+				return shard.Shapes()
+			}
+			return nil
+		},
 		Bad: func(s eggs.ShardID) []*wire.BadBlock {
 			if shard := n.shards[s].Load(); shard != nil {
 				return shard.TakeBad()

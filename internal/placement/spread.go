@@ -263,3 +263,10 @@ func (t *Table) Uncrowd(s Span, maxAvoid int) (at int, avoid []eggs.DiskID, ok b
 	}
 	return slices.Index(s.Disks, t.disks[blocks[from]].id()), avoid, true
 }
+
+// BestSpread returns how many blocks of a new span the fullest failure domain and the fullest node would get. It
+// returns false if there are too few disks.
+func (t *Table) BestSpread(blocks int, blockSize uint32, class uint8) (perDomain, perNode int, ok bool) {
+	worst, ok := t.spread(setOf(class), blockSize, nil, nil).fill(blocks)
+	return worst.domain, worst.node, ok
+}

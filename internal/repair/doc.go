@@ -12,6 +12,7 @@
 //	Scrubber             has disks verify all their blocks, and reports the bad ones to a Migrator
 //
 // Run does the first three, in that order of urgency. Within the first, the most damaged spans come first (migrate.go).
+// It also moves blocks from the fullest disks to the emptiest (rebalance.go; docs/adr/0040).
 //
 // The leader of a shard finds the work. Since protocol 10 it has storage nodes do it (dispatch.go): their
 // Migrator.Serve reads and writes the blocks (worker.go; docs/adr/0039).
@@ -21,8 +22,8 @@
 // goes with the scratch file, by package gc.
 //
 // The package is an ordinary user of client, without special privileges. It persists nothing: the shards have indexes
-// of the files on each disk, of damaged and crowded files and of narrow spans, and a new leader's node looks at
-// everything once. A reported block is verified by its disk before the shard records it as damaged (bad.go).
+// of the files on each disk, of damaged files, and of narrow and crowded spans (shapes.go). A reported block is
+// verified by its disk before the shard records it as damaged (bad.go).
 //
 // What it does not do: choose disks for new spans (package node), and decide that a disk is retired (the coordinator's
 // facts, package clusterfacts).

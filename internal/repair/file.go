@@ -203,34 +203,6 @@ func (m *Migrator) tryRecord(ctx context.Context, s *client.BlockSpan, found []f
 	}
 }
 
-// job is a span with blocks to rebuild.
-type job struct {
-	span *client.BlockSpan
-	at   []int // their positions
-}
-
-// rebuild reads blocks of a span here, or reconstructs them, and has replace put them elsewhere, within the limits of
-// repair.
-func (m *Migrator) rebuild(ctx context.Context, j job, replace func(*client.Recovered) error) error {
-	size, memory := replacement{at: j.at}.cost(j.span)
-	release, err := m.reserve(ctx, size, memory)
-	if err != nil {
-		return err
-	}
-	defer release()
-	rec, err := m.c.RecoverBlocks(ctx, j.span, j.at)
-	if err != nil {
-		return err
-	}
-	defer rec.Release()
-	if err := replace(rec); err != nil {
-		return err
-	}
-	m.countSpan(len(rec.Blocks), size)
-	m.count.rebuilt.Add(uint64(len(rec.Blocks) - rec.Copied))
-	return nil
-}
-
 // reencode calls write, which gives a span n new blocks of size bytes in all. It yields to repair and keeps its limits.
 func (m *Migrator) reencode(ctx context.Context, b *client.BlockSpan, n int, size int64, write func() error) error {
 	if err := m.awaitRepair(ctx); err != nil {

@@ -37,6 +37,8 @@ type MigratorConfig struct {
 	// Rate is in bytes/s of new blocks. It limits the work that this migrator finds, and separately the requests that
 	// it serves. Negative: no limit. By default only work that is found and done here is limited, to DefaultRepairRate.
 	Rate int64
+	// Shapes answers ListColocated for shape 0 cheaply, with nil for a shard without blocks. nil: the shard is asked.
+	Shapes func(eggs.ShardID) *wire.ColocatedSpans
 	// Disks is how many disks this node has. The memory for blocks grows with it.
 	Disks int
 }
@@ -68,6 +70,7 @@ type Migrator struct {
 	sent       *throttle // of work that is sent to workers
 	served     pacer     // of work that leaders send
 	workers    *workers
+	rebalancer *rebalancer
 	facts      *clusterfacts.Cache
 	memory     *semaphore.Weighted         // bytes of blocks
 	empty      *backoff.List[onDisk]       // shards that had no block on a leaving disk
@@ -129,7 +132,7 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 	if cfg.Rate == 0 {
 		sent = newThrottle(-1)
 	}
-	return &Migrator{
+	m := &Migrator{
 		c: cfg.Client, cfg: cfg, log: cfg.Logger, limit: limit, sent: sent, served: pacer{rate: cfg.Rate},
 		workers:    newWorkers(),
 		facts:      clusterfacts.NewCache(cfg.Client, cfg.Facts),
@@ -140,6 +143,8 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 		unverified: backoff.NewList[eggs.InodeID](defaultInterval, retryFirst, maxTracked),
 		bad:        make(map[eggs.InodeID]reports), notified: make(map[string]time.Time),
 	}
+	m.rebalancer = newRebalancer(m)
+	return m
 }
 
 // memoryFor returns how many bytes of blocks a node with so many disks holds at a time.
@@ -157,13 +162,14 @@ func (m *Migrator) Stats() MigratorStats {
 }
 
 // Run repairs the shards that this node leads until ctx ends. While there is nothing to repair it balances and widens
-// their spans.
+// their spans, and evens out the fill of the disks.
 func (m *Migrator) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	// A round can take hours, and the status must learn of damage meanwhile.
 	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, m.verify) })
 	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newBalancer(m).poll) })
+	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, m.rebalancer.poll) })
 	if _, ok := m.c.(widening); ok {
 		wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newWidener(m).poll) })
 	}

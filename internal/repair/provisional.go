@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
 	"eggsfs/internal/safety"
 )
@@ -15,21 +17,22 @@ import (
 const (
 	// provisionalEvery is how often provisional files are counted while no disk arrives. A count is one query a shard.
 	provisionalEvery = time.Minute
-	// provisionalLongest bounds the pause after a walk that left provisional files. A walk reads all metadata, and one
-	// lost file would cause it again and again.
+	// provisionalLongest bounds the pause after an attempt that left provisional files.
 	provisionalLongest = 6 * time.Hour
 )
 
 // parityUpgrader gives files that were written with the default policy of a small cluster the parity of the present
-// one. It walks the whole tree, since a file does not know its directory.
+// one. It walks the whole tree, since a file does not know its directory. Files that fail, such as lost ones, are
+// tried again by their paths, so they cause no more walks.
 type parityUpgrader struct {
 	m     *Migrator
 	c     *client.Client
 	leads func() bool
 
-	open  int       // disks that take blocks; 0 while another node is in charge
+	open  int       // the most disks that have taken blocks; 0 while another node is in charge
 	next  time.Time // of the next count
 	pause backoff.Pause
+	left  []string // the path of each file that failed in the last attempt
 }
 
 // UpgradeParity rewrites provisional spans whenever the shards count files that have any, until ctx ends. It works only
@@ -53,10 +56,14 @@ func (u *parityUpgrader) poll(ctx context.Context) {
 		u.next = time.Now().Add(u.m.cfg.GrowthDelay)
 	}
 	if count.GetProvisional().GetFiles() == 0 {
-		u.pause = backoff.Pause{}
+		u.pause, u.left = backoff.Pause{}, nil
 		return
 	}
-	stats, err := u.walk(ctx)
+	paths := []string{"/"}
+	if count.Provisional.Files <= uint64(len(u.left)) {
+		paths = slices.Compact(slices.Sorted(slices.Values(u.left)))
+	}
+	stats, err := u.walk(ctx, paths)
 	if stats.Rewritten > 0 {
 		u.m.cfg.Event("info", fmt.Sprintf("%d files that were written with fewer disks have more parity now",
 			stats.Rewritten))
@@ -84,13 +91,13 @@ func (u *parityUpgrader) due(ctx context.Context) bool {
 	if open > u.open {
 		u.next, u.pause = now.Add(u.m.cfg.GrowthDelay), backoff.Pause{}
 	}
-	u.open = open
+	u.open = max(u.open, open) // disks that return are not new
 	return open > 1 && !now.Before(u.next) && u.pause.Over(now)
 }
 
-// walk rewrites the provisional spans of all files. It ends early when another node takes charge. The error is why it
-// ended, or why the first file failed.
-func (u *parityUpgrader) walk(ctx context.Context) (RewriteStats, error) {
+// walk rewrites the provisional spans at and below some paths. It ends early when another node takes charge. The error
+// is why it ended, or why the first file failed.
+func (u *parityUpgrader) walk(ctx context.Context, paths []string) (RewriteStats, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
@@ -102,11 +109,20 @@ func (u *parityUpgrader) walk(ctx context.Context) (RewriteStats, error) {
 			}
 		})
 	})
-	var first sync.Once
-	var failed error
-	r := u.m.NewRewriter(RewriteConfig{Client: u.c, Provisional: true, Failed: func(_ string, _ bool, err error) {
-		first.Do(func() { failed = err })
+	var mu sync.Mutex
+	var failed, ended error
+	u.left = nil
+	r := u.m.NewRewriter(RewriteConfig{Client: u.c, Provisional: true, Failed: func(path string, _ bool, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if failed = cmp.Or(failed, err); len(u.left) < maxTracked {
+			u.left = append(u.left, path)
+		}
 	}})
-	err := r.Run(ctx, "/")
-	return r.Stats(), cmp.Or(err, failed)
+	for _, path := range paths {
+		if err := r.Run(ctx, path); eggs.KindOf(err) != eggs.NotExist { // a walk finds a file that has moved
+			ended = cmp.Or(ended, err)
+		}
+	}
+	return r.Stats(), cmp.Or(ended, failed)
 }

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// widenEvery is how often shards are asked for narrow spans when no disk has come: there may be new ones, or
-	// free space on disks that were full.
+	// widenEvery is how often shards below protocol 10 are asked for narrow spans when no disk has come: there may be
+	// new ones, or free space on disks that were full.
 	widenEvery = time.Minute
 	// widenTries is how often a span is read again that others change.
 	widenTries = 3
@@ -27,8 +27,9 @@ const (
 // have an index of such spans.
 type widener struct {
 	m        *Migrator
-	open     int       // disks that can take blocks
-	grown    time.Time // when that was last seen to grow
+	index    *shapeWalker // from protocol 10 on; the next three fields are for earlier ones
+	open     int          // disks that can take blocks
+	grown    time.Time    // when that was last seen to grow
 	shards   map[eggs.ShardID]*widenPass
 	widened  atomic.Uint64 // spans
 	notified uint64        // of them, those that an event has reported
@@ -47,7 +48,9 @@ type widening interface {
 }
 
 func newWidener(m *Migrator) *widener {
-	return &widener{m: m, shards: make(map[eggs.ShardID]*widenPass)}
+	w := &widener{m: m, shards: make(map[eggs.ShardID]*widenPass)}
+	w.index = &shapeWalker{m: m, what: "widened", improves: widens, span: w.span}
+	return w
 }
 
 // Widen looks once at all narrow spans, and widens those for which there are disks. It returns how many; the error is
@@ -65,6 +68,20 @@ func (m *Migrator) Widen(ctx context.Context) (widened int, err error) {
 
 // poll does what is due in the shards that this node leads.
 func (w *widener) poll(ctx context.Context) {
+	if indexed, _ := w.m.indexesShapes(ctx); indexed {
+		w.index.poll(ctx)
+	} else {
+		w.pollNarrow(ctx)
+	}
+	if n := w.widened.Load(); n > w.notified {
+		w.m.cfg.Event("info", fmt.Sprintf(
+			"%d spans that were written with too few disks are as wide as their policy now", n-w.notified))
+		w.notified = n
+	}
+}
+
+// pollNarrow looks at all narrow spans of the shards that are due, also those for which there are too few disks.
+func (w *widener) pollNarrow(ctx context.Context) {
 	open := len(NewPlacement(w.m.c.Routes()).open)
 	if open > w.open {
 		w.grown = time.Now()
@@ -96,11 +113,6 @@ func (w *widener) poll(ctx context.Context) {
 		p.left = p.left.Double(time.Now(), retryFirst, retryLongest)
 		w.m.log.Info("spans could not be widened", "shard", id, "err", err)
 	}
-	if n := w.widened.Load(); n > w.notified {
-		w.m.cfg.Event("info", fmt.Sprintf(
-			"%d spans that were written with too few disks are as wide as their policy now", n-w.notified))
-		w.notified = n
-	}
 }
 
 // due reports whether a shard is to be asked: a moment after it is led here, a moment after disks were added, as more
@@ -115,12 +127,6 @@ func (w *widener) due(p *widenPass, now time.Time) bool {
 		}
 	}
 	return now.Sub(p.lastPass) > widenEvery && now.Sub(p.led) > widenEvery
-}
-
-// spanRange is a part of a file that has all its narrow spans.
-type spanRange struct {
-	file        eggs.InodeID
-	first, last int64 // offsets of spans
 }
 
 // shard widens the narrow spans of a shard for which there are disks. It continues after a file that fails, and returns
@@ -142,11 +148,7 @@ func (w *widener) shard(ctx context.Context, id eggs.ShardID) error {
 		var group errgroup.Group
 		group.SetLimit(w.m.cfg.Parallel)
 		for _, s := range spanRanges(got) {
-			group.Go(func() error {
-				return w.m.eachSpan(ctx, s.file, s.first, s.last, func(b *client.BlockSpan) error {
-					return w.span(ctx, b)
-				})
-			})
+			group.Go(func() error { return w.m.eachIn(ctx, s, w.span) })
 		}
 		if err := group.Wait(); err != nil {
 			failed = err
@@ -158,27 +160,16 @@ func (w *widener) shard(ctx context.Context, id eggs.ShardID) error {
 	}
 }
 
-// spanRanges puts the spans of each file together.
-func spanRanges(got *wire.NarrowSpans) (all []spanRange) {
-	for i, f := range got.Files {
-		at := int64(got.Offsets[i])
-		if n := len(all); n > 0 && all[n-1].file == eggs.InodeID(f) {
-			all[n-1].last = at
-			continue
-		}
-		all = append(all, spanRange{file: eggs.InodeID(f), first: at, last: at})
-	}
-	return all
-}
-
 // span widens one span, if there are disks for it. When repair gave it another block meanwhile, it tries again.
 func (w *widener) span(ctx context.Context, b *client.BlockSpan) error {
 	for range widenTries {
 		if !NewPlacement(w.m.c.Routes()).Widens(b) {
 			return nil
 		}
-		size := b.Size * int64(b.Want.Blocks()) / int64(b.Want.D)
-		err := w.m.reencode(ctx, b, b.Want.Blocks(), size, func() error { return w.m.c.(widening).Widen(ctx, b) })
+		if err := w.m.awaitRepair(ctx); err != nil {
+			return err
+		}
+		err := w.m.replace(ctx, b, replacement{widen: true})
 		if err == nil {
 			w.widened.Add(1)
 		}

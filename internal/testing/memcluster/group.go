@@ -89,7 +89,12 @@ func (g *group) Read(ctx context.Context) (view statestore.View, err error) {
 }
 
 // Local returns the state as of now.
-func (g *group) Local() statestore.View { return g.state.View() }
+func (g *group) Local() statestore.View {
+	if g.w.keys != nil {
+		return countedView{g.state.View(), g.w.keys}
+	}
+	return g.state.View()
+}
 
 // Leads is always true.
 func (g *group) Leads() bool { return true }

@@ -29,6 +29,7 @@ type Config struct {
 	Network wire.Network
 	Key     *auth.Key      // nil: a new one
 	Cluster eggs.ClusterID // 0: the same in all tests
+	Keys    *KeyCount      // counts the keys that the groups read and write; nil: nothing does
 	Class   uint8          // of all disks
 }
 
@@ -44,6 +45,7 @@ type World struct {
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	state   *statestore.Store
+	keys    *KeyCount
 	skew    atomic.Int64 // how far the groups' clock is ahead
 	holders holders
 	commit  atomic.Int64 // set by SlowCommits
@@ -87,7 +89,7 @@ func New(tb testing.TB, cfg Config) *World {
 	state, err := statestore.Open("", statestore.Options{InMemory: true})
 	require.NoError(tb, err)
 	w := &World{
-		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state,
+		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state, keys: cfg.Keys,
 		changed: make(chan struct{}), calm: make(chan struct{}), groups: make(map[eggs.GroupID]*group),
 		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int),
 	}
@@ -159,6 +161,9 @@ func (w *World) clock() eggs.Time {
 func (w *World) Advance(d time.Duration) { w.skew.Add(int64(d)) }
 
 func (w *World) group(id eggs.GroupID, m statestore.Machine) *group {
+	if w.keys != nil {
+		m = countedMachine{m, w.keys}
+	}
 	gs, err := w.state.Group(id, m)
 	if err != nil {
 		panic(err)

@@ -15,6 +15,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/internal/node"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/wire"
 )
 
 const (
@@ -53,6 +54,8 @@ type Cluster struct {
 
 	blockFiles bool // no segments, so that a test can remove single blocks
 	maxConns   int  // of each node; 0: the default
+
+	diskSpace func(*wire.DiskStatus) // see node.Config.TestDiskSpace
 }
 
 // NewCluster prepares n nodes below directory dir. Their logs go to directory out.
@@ -99,7 +102,8 @@ func (s *Server) Start() error {
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
 		BlockServices: s.disks, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host, Roles: s.roles,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
-		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
+		TestDiskSpace: s.c.diskSpace,
+		Logger:        slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
 	if _, err := os.Stat(s.data); errors.Is(err, fs.ErrNotExist) && s.c.exists {
 		for _, other := range s.c.Servers {
