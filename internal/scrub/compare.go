@@ -117,7 +117,7 @@ func (c *comparison) compare(ctx context.Context) (fits bool, err error) {
 			err = eggs.E("scrub.Compare", eggs.Unsupported, "the shard has not listed its blocks")
 		}
 		if err == nil && first { // after the answer, whose blocks were written before it
-			held, err = c.cfg.Disk.List(c.shard)
+			held, err = c.list(c.shard)
 			listed, limit = make([]bool, len(held)), eggs.BlockID(page.NextBlock)
 		}
 		if err != nil {

@@ -19,10 +19,12 @@
 //
 // A block of a linked file that is missing or corrupt is marked as damaged, which is durable, and reported, so that the
 // shard's leader verifies the whole span. One that is marked and intact is reported too, and the leader clears its
-// mark. Bad blocks that no linked file has are ignored.
+// mark. Bad blocks that no linked file has are ignored. If the disk can't read its list of a shard's blocks, the
+// comparison verifies each block that the shard expects.
 //
 // # State, version 1
 //
 // One line of JSON (the type state), and one with the CRC32C of that line in 8 hexadecimal digits. It is saved every
-// five minutes during a pass, after a bad block, and at a stop. A state that can't be read starts a new pass.
+// five minutes during a pass, after a bad block, and at a stop. A state that can't be read starts a new pass. Until
+// the first pass of a state has finished, the age of the oldest check counts from the state's creation.
 package scrub

@@ -28,6 +28,7 @@ type world struct {
 	linked   map[eggs.BlockID]bool // those of files: whether they are marked
 	saved    []byte
 	down     bool // the shards
+	unlisted bool // the disk's list of testShard is damaged
 	verified int
 	lists    int // of testShard, in full
 	reports  []uint64
@@ -48,6 +49,9 @@ func (w *world) List(shard eggs.ShardID) ([]eggs.BlockID, error) {
 	defer w.mu.Unlock()
 	if shard != testShard {
 		return nil, nil
+	}
+	if w.unlisted {
+		return nil, eggs.Corrupt
 	}
 	return slices.Sorted(maps.Keys(w.intact)), nil
 }
@@ -184,6 +188,20 @@ func TestLeakHidesNothingForEver(t *testing.T) {
 		delete(w.linked, block(2))
 		if w.run(fullEvery*day, 0); !w.linked[block(1)] {
 			t.Error("the missing block was not found")
+		}
+	})
+}
+
+// TestDamagedList: a directory that can't be read does not stop the pass, and its bad blocks are found.
+func TestDamagedList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(3)
+		w.unlisted, w.intact[block(1)] = true, false
+		delete(w.intact, block(2))
+		s := w.run(time.Hour, 0)
+		want := map[eggs.BlockID]bool{block(1): true, block(2): true, block(3): false}
+		if !maps.Equal(w.linked, want) || s.Stats().Passes != 1 || s.Status().Error != "" {
+			t.Errorf("marked %v, %+v, %v", w.linked, s.Stats(), s.Status())
 		}
 	})
 }

@@ -31,7 +31,7 @@ const (
 
 // Disk is the disk that is scrubbed. Errors of Kind Unavailable and Busy are temporary.
 type Disk interface {
-	// List returns the blocks of a shard in ascending order.
+	// List returns the blocks of a shard in ascending order. Kind Corrupt if the list itself is damaged.
 	List(eggs.ShardID) ([]eggs.BlockID, error)
 	// Stat returns a block's size and the cost of reading it. Kind NotExist if the disk does not have it.
 	Stat(eggs.BlockID) (size uint32, cost diskqueue.Cost, err error)
@@ -218,13 +218,25 @@ func (s *Scrubber) awaitPass(ctx context.Context) bool {
 	return false
 }
 
+// list returns the blocks of a shard, or none if their list is damaged. That would otherwise stop the pass for ever.
+// The comparison then misses all blocks that the shard expects, and so verifies each.
+func (s *Scrubber) list(shard eggs.ShardID) ([]eggs.BlockID, error) {
+	ids, err := s.cfg.Disk.List(shard)
+	if eggs.KindOf(err) == eggs.Corrupt {
+		s.cfg.Logger.Warn("the blocks of a shard can't be listed; those that it expects are verified one by one",
+			"disk", s.cfg.ID, "shard", shard, "err", err)
+		return nil, nil
+	}
+	return ids, err
+}
+
 // readShard verifies the blocks from the cursor to the end of its shard.
 func (s *Scrubber) readShard(ctx context.Context) error {
 	s.mu.Lock()
 	cursor := s.state.Cursor
 	s.mu.Unlock()
 	shard := eggs.ShardID(cursor >> 56)
-	ids, err := s.cfg.Disk.List(shard)
+	ids, err := s.list(shard)
 	if err != nil {
 		return err
 	}
