@@ -56,8 +56,8 @@ type scrubbed struct {
 	server *Server
 }
 
-// classify returns the error for the scrubber. Damage is neither counted nor logged here: the block may belong to no
-// file. If it does, the shard's leader has it checked.
+// classify returns the error for the scrubber. Wrong content is neither counted nor logged here: the block may belong
+// to no file. If it does, the shard's leader has it checked.
 func (d scrubbed) classify(err error) error {
 	s, kind := d.s, eggs.KindOf(err)
 	if err == nil {
@@ -119,7 +119,11 @@ func (d scrubbed) Stat(id eggs.BlockID) (uint32, diskqueue.Cost, error) {
 }
 
 func (d scrubbed) Verify(id eggs.BlockID, size uint32) error {
-	return d.classify(d.s.verify(auth.BlockCert{Disk: d.s.id, Block: id, Size: size}, func() {}))
+	err := d.s.verify(auth.BlockCert{Disk: d.s.id, Block: id, Size: size}, func() {})
+	if disk.Unreadable(err) { // a lost sector counts against the disk, whether or not a file has the block
+		err = d.s.unreadable(id, err)
+	}
+	return d.classify(err)
 }
 
 func (d scrubbed) Usage() scrub.Usage {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
@@ -56,6 +58,29 @@ func TestScrubbedDisk(t *testing.T) {
 	require.NoError(t, err)
 	if st := r.status(0); st.Blocks != 19 || st.Error != "" || r.server.Stats()[0].Corrupt != 0 {
 		t.Errorf("%v, %+v", st, r.server.Stats()[0])
+	}
+}
+
+// TestScrubOfDyingDisk: blocks that the scrub can't read count against their disk, which then gets no new ones. A
+// directory that can't be read is damage too.
+func TestScrubOfDyingDisk(t *testing.T) {
+	var f faults
+	r := newRig(t, 1, inFiles, func(c *Config) { c.Disks[0].fault = f.check })
+	p, d := r.dial(), scrubbed{r.disk(0), r.server}
+	for id := eggs.BlockID(1); id <= maxUnreadable; id++ {
+		require.NoError(t, p.put(d.s.id, id<<8, pattern(id, pageSize)))
+	}
+	f.set("open", dirOf(0), unix.EBADMSG)
+	_, err := d.List(0)
+	wantKind(t, err, eggs.Corrupt)
+	for id := eggs.BlockID(1); id <= maxUnreadable; id++ {
+		if st := r.status(0); !st.Writable {
+			t.Fatal(id, st)
+		}
+		wantKind(t, d.Verify(id<<8, pageSize), eggs.Corrupt)
+	}
+	if st, n := r.status(0), r.server.Stats()[0]; st.Writable || n.Unreadable != maxUnreadable {
+		t.Fatal(st, n)
 	}
 }
 
