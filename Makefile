@@ -26,7 +26,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 
 .DEFAULT_GOAL := help
 .PHONY: help build cluster test test-full test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
-.PHONY: small-blocks
+.PHONY: small-blocks scale
 .PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing jepsen-datasets programs-sharing soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
@@ -177,10 +177,14 @@ bench-s3: build ## compare eggss3 with versitygw over a folder and SeaweedFS's g
 	@$(GO) build -C $(S3) -o $(abspath $(BIN))/ ./s3load
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --parts s3
 
-grow: build ## long tests of growing, shrinking, repair and a million files (about 25 minutes, as root)
+grow: build scale ## scale, and long tests of growing, shrinking, repair and a million files (about an hour, as root)
 	$(GO) test -tags grow ./client -run ListWhileChanging -count=1 -v -timeout 600s
 	$(GO) test -tags grow ./jepsen -run 'Grow|Repair' -count=1 -v -timeout 3600s
 	$(GO) test -tags grow ./internal/fsck -run Million -count=1 -v -timeout 3600s
+
+scale: ## count the work of large clusters and shards, with made-up disks, nodes and clients (half an hour, 15 GB in TMPDIR)
+	$(GO) test -tags grow -p 1 -run '^TestScale.' -count=1 -v -timeout 3600s ./gossip \
+	  $(addprefix ./internal/,backup fsck node placement raftgroup repair scrub testing/whole)
 
 measure-grow: ## measure disk fill (FILL_MIB=20480), replica moves (FILES=1000000) and repair MB/s (half an hour)
 	$(GO) test -tags grow ./jepsen -run 'TestMeasure(Fill|Move|Repair)' -count=1 -v -timeout 7200s
