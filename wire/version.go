@@ -36,8 +36,8 @@ import (
 //	               Large snapshots travel without a size, and truncated entries are archived: see package raftgroup.
 //	               Followers pin views for checks and backups: see package cut.
 //	               Block requests have priorities, and disks scrub themselves: see packages diskqueue and scrub.
-//	               Shards index spans by shape and keep the collector's last scan, and the coordinator has a switch for
-//	               rebalancing: see packages raftshard, gc and repair.
+//	               Shards index spans by shape and keep the collector's last scan, and the coordinator has a switch
+//	               for rebalancing: see packages raftshard, gc and repair.
 //
 // A change that raises it adds a line, and follows these rules:
 //
