@@ -34,8 +34,22 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 		time.Sleep(startTick)
 		f.io.Lock()
 	}
-	f.countClosed(h)
+	if f.countClosed(h); f.err != nil && f.unclosed == 0 && !f.isChangeable() {
+		f.hideIncomplete()
+	}
 	return f.err
+}
+
+// hideIncomplete takes the name from a write-once file that lacks a write, so that it is gone when close(2) returns.
+// The last RELEASE, which comes later, keeps the content as an unfinished version. io is held.
+func (f *file) hideIncomplete() {
+	t := f.fs.inodes
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f.linked && f.state.unpublished() && !f.pending {
+		t.unlink(f)
+		f.orphan = incomplete
+	}
 }
 
 // markLeft notes the handles that a process has opened and closed, if its close of h leaves it no descriptor of the

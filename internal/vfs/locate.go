@@ -17,13 +17,14 @@ const (
 
 var errMovedAway = eggs.E("", eggs.Conflict, "another mount has moved the file, and this one has not found it")
 
-// orphan says how another mount has taken a changeable file's name away.
+// orphan says how an open file has lost its name: to another mount, if it is changeable.
 type orphan uint8
 
 const (
-	notOrphan orphan = iota
-	removed          // or replaced by another file
-	movedAway        // to a name that this mount has not come across
+	notOrphan  orphan = iota
+	removed           // or replaced by another file
+	movedAway         // to a name that this mount has not come across
+	incomplete        // a write-once file was closed after a failed write
 )
 
 // lookupVersion returns what has a name, if that is a version of the file whose first version is first. Otherwise it

@@ -82,6 +82,20 @@ func TestRefusedWriteLeavesUnfinishedFile(t *testing.T) {
 	})
 }
 
+// TestIncompleteFileIsGoneAtClose: the name of a file that lacks a write does not outlast close(2) until RELEASE.
+func TestIncompleteFileIsGoneAtClose(t *testing.T) {
+	runInCluster(t, client.Options{}, quotaOf(100, false), func(m *clusterFS) {
+		h := m.open("f", unix.O_WRONLY)
+		m.ok(tryWrite(h, 0, 100))
+		m.fails("write", tryWrite(h, 100, 1), eggs.Quota)
+		m.fails("close", h.Flush(Caller{}, 0), eggs.Quota)
+		_, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "f")
+		m.fails("lookup", err, eggs.NotExist)
+		h.Release()
+		m.has("f", "", strings.Repeat("x", 100))
+	})
+}
+
 // TestWriteNeedsNoRequest: while the quota has space, a write to memory does not notice an outage.
 func TestWriteNeedsNoRequest(t *testing.T) {
 	runInCluster(t, client.Options{}, quotaOf(100, false), func(m *clusterFS) {
