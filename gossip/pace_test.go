@@ -63,7 +63,8 @@ func idleRate(t *testing.T, members, disks int) (rate int) {
 		}
 		// untilRecord returns the number of reports until a broadcasts its record.
 		untilRecord := func(each func(report int)) (reports int) {
-			for v := a.g.version.Load(); v == a.g.version.Load(); reports++ {
+			before := a.g.version.Load()
+			for ; a.g.version.Load() == before; reports++ {
 				a.drift()
 				b.drift()
 				each(reports)

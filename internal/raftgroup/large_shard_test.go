@@ -139,7 +139,7 @@ func testLargeShard(t *testing.T, size largeShard) {
 		first, second := c.nodes[0], c.nodes[1]
 		seedShard(t, first, size.files)
 		leader, machine := start(first)
-		follower, _ := start(second)
+		start(second)
 		c.leader(id)
 		w := &shardWriter{Group: leader, t: t}
 		w.shard = raftshard.New(raftshard.Config{Shard: eggs.Root.Shard(), Group: w, Machine: machine})
@@ -174,7 +174,7 @@ func testLargeShard(t *testing.T, size largeShard) {
 		sent.bytes.Store(0)
 		w.bytes = 0
 		w.create(size.writes, size.size, 2*time.Minute)
-		follower, _ = start(second)
+		follower, _ := start(second)
 		catchUp()
 		t.Logf("a restart: %d bytes missed, %d sent", w.bytes, sent.bytes.Load())
 		if sent.bytes.Load() > 2*w.bytes {

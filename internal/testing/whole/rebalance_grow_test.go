@@ -1,3 +1,5 @@
+//go:build grow
+
 package whole
 
 import (
@@ -13,16 +15,12 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
-	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
-// TestNewNodeFills: blocks move to the disks of a node that joins until the fill is even, unless the operator has
+// TestScaleNewNodeFills: blocks move to the disks of a node that joins until the fill is even, unless the operator has
 // turned that off. Every file can be read afterwards, and then nothing moves.
-func TestNewNodeFills(t *testing.T) {
-	if seed.Sample(true, false) {
-		t.Skip("it takes seconds of CPU time; package repair has the same test without real nodes")
-	}
+func TestScaleNewNodeFills(t *testing.T) {
 	const files, blockSize, diskBlocks = 80, 8 << 10, 80
 	runScenario(t, func(s *scenario) {
 		ctx := s.t.Context()
