@@ -113,6 +113,7 @@ func TestArchiveIsGivenUp(t *testing.T) {
 			}
 			c.free.Store(minReserve / 2)
 			wait.Until(c.t, "the archives are removed", func() bool { return c.archived() == 0 })
+			c.write(40, 40) // a request that waits for the node may hold all earlier entries
 		},
 		"an old cluster": func(c *archiveCluster) {
 			c.version.Store(wire.LargeClusterVersion - 1)
