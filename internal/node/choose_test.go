@@ -27,6 +27,8 @@ func TestSpinningDisksAndFlash(t *testing.T) {
 		r := c.Routes()
 		return r.MemberDisks == 9 && len(repair.NewPlacement(r).Table().Open()) == 9 && len(r.DefaultSpans.Classes) == 3
 	})
+	_, err := c.FreshPolicies(ctx, eggs.Root) // the node may have cached the default of an earlier protocol
+	require.NoError(t, err)
 	disks, files := repair.NewPlacement(c.Routes()).Table(), 0
 	put := func(size int, want string) {
 		files++
