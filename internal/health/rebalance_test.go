@@ -15,9 +15,10 @@ func TestRebalancingNote(t *testing.T) {
 		}}
 	}
 	stuck := node(wire.RebalanceStatus_STUCK)
+	const moving = "12% to 78% full: the nodes move blocks to the emptiest (2.0 GiB"
 	for want, nodes := range map[string][]*wire.NodeStatus{
-		"": {{}},
-		"12% to 78% full: the nodes move blocks to the emptiest (2.0 GiB": {stuck, {}, node(wire.RebalanceStatus_MOVING)},
+		"":                         {{}},
+		moving:                     {stuck, {}, node(wire.RebalanceStatus_MOVING)},
 		"waits; repair goes first": {node(wire.RebalanceStatus_WAITING), stuck},
 		"rebalance=on":             {stuck, node(wire.RebalanceStatus_OFF)},
 		"no block that can move":   {stuck},
