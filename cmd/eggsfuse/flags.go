@@ -112,7 +112,7 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.Var(size(&m.FileMemory, 4<<20), "file-memory", "memory buffer limit for each file being written")
 	f.Var(size(&m.TotalMemory, 96<<20), "memory", "memory buffer limit for all files being written")
 	f.StringVar(&m.SpillDir, "spill-dir", fuse.SpillFolder(),
-		"directory for spilling large files that are not written sequentially")
+		"directory for files that exceed the memory limits and can't be streamed")
 	f.Var(size(&m.SpillMax, 64<<30), "spill-max", "total size limit of spilled files")
 	f.Var(size(&m.ChangeMax, 256<<20), "change-max",
 		"maximum size of a file that can be modified under files=changeable")

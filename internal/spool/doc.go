@@ -10,6 +10,9 @@
 //	          spill file, in blocks of 4 KiB. Large files end up here after a backward seek, a
 //	          truncation or a large gap.
 //
+// While all files together exceed their memory, a small file that grows sequentially is staged: it is an overlay
+// without a base, and still becomes a stream if it turns out to be large.
+//
 // Sending a file from memory or as a stream transfers each byte once. Sending an overlay transfers the whole file
 // again, except for its holes. A buffer is shared with the Writer, and copied only if the file changes meanwhile.
 //

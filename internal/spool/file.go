@@ -3,6 +3,7 @@ package spool
 import (
 	"errors"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"eggsfs/eggs"
@@ -29,8 +30,12 @@ type Limits struct {
 	SpillDir    string // directory for spill files
 	SpillMax    int64  // bytes in all spill files together
 
-	memory atomic.Int64 // bytes in use
-	spill  atomic.Int64 // bytes in use
+	memory     atomic.Int64 // bytes in use
+	spill      atomic.Int64 // bytes in use
+	spillFiles atomic.Int64 // that are open
+
+	makeSending sync.Once
+	sending     chan struct{} // has an element for each staged file that is being sent
 }
 
 // MemoryUsed returns the bytes that all files hold in memory.
@@ -108,8 +113,12 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 	if off < f.end {
 		f.overwritten = true
 	}
+	sequential := writer != nil && !f.overwritten && f.appends(off)
 	switch {
+	case f.staged() && sequential:
+		return f.extend(p, off, writer)
 	case f.over != nil:
+		f.over.staged = false
 	case f.stream != nil:
 		if off >= f.end && f.appends(off) {
 			return f.append(p, off)
@@ -124,17 +133,8 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 		f.end = max(f.end, to)
 		f.size = max(f.size, to)
 		return nil
-	case writer != nil && !f.overwritten && off >= f.end && f.appends(off):
-		w, err := writer()
-		if err != nil {
-			return err
-		}
-		if err := writeAll(w, f.buffered()[f.sentTo(w):]); err != nil {
-			return err
-		}
-		f.setBuffer(nil)
-		f.stream = w
-		return f.append(p, off)
+	case sequential:
+		return f.extend(p, off, writer)
 	}
 	if err := f.ToOverlay(); err != nil {
 		return err
@@ -144,6 +144,26 @@ func (f *File) Write(p []byte, off int64, writer func() (Writer, error)) error {
 	}
 	f.size = max(f.size, to)
 	return nil
+}
+
+// extend is a sequential write that exceeds the file's memory. It stages the file or starts streaming it.
+func (f *File) extend(p []byte, off int64, writer func() (Writer, error)) error {
+	if f.stage(p, off) {
+		return nil
+	}
+	if err := f.unstage(); err != nil {
+		return err
+	}
+	w, err := writer()
+	if err != nil {
+		return err
+	}
+	if err := writeAll(w, f.buffered()[f.sentTo(w):]); err != nil {
+		return err
+	}
+	f.setBuffer(nil)
+	f.stream = w
+	return f.append(p, off)
 }
 
 // append streams p, after zeros up to off.
@@ -216,6 +236,10 @@ func (f *File) Truncate(size int64) error {
 		if err := f.over.truncate(size); err != nil {
 			return err
 		}
+		if f.staged() {
+			f.invalidate(size)
+			f.end = min(f.end, size)
+		}
 	case size >= f.end:
 	case f.stream != nil:
 		if err := f.ToOverlay(); err != nil {
@@ -236,8 +260,11 @@ func (f *File) Truncate(size int64) error {
 // Zero fills n bytes at off with zeros. It does not extend the file.
 func (f *File) Zero(off, n int64) error {
 	n = min(n, f.size-off)
-	if off < 0 || n <= 0 || f.over == nil && off >= f.end {
+	if off < 0 || n <= 0 || (f.over == nil || f.staged()) && off >= f.end {
 		return nil
+	}
+	if f.staged() {
+		f.invalidate(off)
 	}
 	if f.over == nil && f.stream == nil {
 		f.invalidate(off)

@@ -27,6 +27,7 @@ type overlay struct {
 	bits    []uint64
 	used    int64  // bytes in the blocks whose bit is set
 	punched ranges // holes punched into the base
+	staged  bool   // see File.staged
 }
 
 func (o *overlay) has(b int64) bool {
@@ -83,6 +84,7 @@ func (o *overlay) close() {
 	if o.file != nil {
 		o.file.Close()
 		o.file = nil
+		o.lim.spillFiles.Add(-1)
 	}
 }
 
@@ -102,21 +104,29 @@ func (o *overlay) open(n int64) error {
 	if o.file != nil {
 		return nil
 	}
-	fd, err := unix.Open(o.lim.SpillDir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600)
-	if err == nil {
-		o.file = os.NewFile(uintptr(fd), "spill")
-		return nil
-	}
-	f, err := os.CreateTemp(o.lim.SpillDir, ".eggsfuse-")
+	f, err := createUnlinked(o.lim.SpillDir)
 	if err != nil {
 		return spillError(err)
 	}
+	o.file = f
+	o.lim.spillFiles.Add(1)
+	return nil
+}
+
+// createUnlinked creates a file without a name in the file system of dir.
+func createUnlinked(dir string) (*os.File, error) {
+	if fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600); err == nil {
+		return os.NewFile(uintptr(fd), "spill"), nil
+	}
+	f, err := os.CreateTemp(dir, ".eggsfuse-")
+	if err != nil {
+		return nil, err
+	}
 	if err := os.Remove(f.Name()); err != nil {
 		f.Close()
-		return spillError(err)
+		return nil, err
 	}
-	o.file = f
-	return nil
+	return f, nil
 }
 
 // copyUp copies a block of the base to the spill file before a partial write.

@@ -74,6 +74,7 @@ func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) 
 }
 
 func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err error) {
+	defer f.body.AwaitTurn(f.fs.ctx)()
 	if err := f.body.Send(f.writer); err != nil {
 		return 0, err
 	}

@@ -58,6 +58,7 @@ func (f *file) checkpoint() error {
 	if err != nil {
 		return err
 	}
+	defer f.body.AwaitTurn(f.fs.ctx)()
 	if err = f.body.Checkpoint(w); err == nil {
 		err = w.Save(f.fs.ctx)
 	}
@@ -143,6 +144,7 @@ func (f *file) saveContent() error {
 
 // saveIn sends a writer what it lacks, and makes that durable. io is held.
 func (f *file) saveIn(w Writer) error {
+	defer f.body.AwaitTurn(f.fs.ctx)()
 	if w != f.sent {
 		if err := f.body.Send(w); err != nil {
 			return err

@@ -1,0 +1,185 @@
+package spool
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
+)
+
+// sequentialFile is a File and its expected content. It replaces a stale writer, as a mount does.
+type sequentialFile struct {
+	File
+	t    *testing.T
+	m    *fstest.Memory
+	w    Writer
+	want []byte
+}
+
+func newSequentialFile(t *testing.T, lim *Limits) *sequentialFile {
+	return &sequentialFile{File: New(lim), t: t, m: fstest.NewMemory()}
+}
+
+// exhaustedLimits are those of a mount whose other files use all memory.
+func exhaustedLimits(t *testing.T) *Limits {
+	lim := testLimits(t, 4*MinMemory)
+	lim.memory.Store(lim.TotalMemory + 1)
+	return lim
+}
+
+func (f *sequentialFile) writer() (Writer, error) {
+	if f.w == nil || f.WriterStale() {
+		w, err := f.m.Create(f.t.Context(), eggs.Root, "f", client.CreateOptions{})
+		require.NoError(f.t, err)
+		f.w = w.(Writer)
+		f.SetWriterStale(false)
+	}
+	return f.w, nil
+}
+
+func (f *sequentialFile) add(gap, n int) {
+	f.t.Helper()
+	p := fstest.Pattern(n, byte(len(f.want)))
+	require.NoError(f.t, f.Write(p, int64(len(f.want)+gap), f.writer))
+	f.want = append(append(f.want, make([]byte, gap)...), p...)
+}
+
+// publish checks what the file reads and what it sends, and releases it.
+func (f *sequentialFile) publish() {
+	f.t.Helper()
+	got := make([]byte, len(f.want)+1)
+	if n, err := f.Read(got, 0); err != nil || !bytes.Equal(got[:n], f.want) {
+		f.t.Fatalf("read %d wrong bytes, want %d: %v", n, len(f.want), err)
+	}
+	if f.HasOverlay() {
+		f.w = nil
+	}
+	check(f.t, f.m, &f.File, f.want, f.writer)
+	f.Release()
+}
+
+// A writer keeps a small file in memory until its close, so files that stay open must not be streamed.
+func TestOpenFilesStayWithinTotalMemory(t *testing.T) {
+	lim := testLimits(t, mib)
+	lim.TotalMemory = 2 * mib
+	files := make([]*sequentialFile, 20)
+	for i := range files {
+		files[i] = newSequentialFile(t, lim)
+		for range 8 {
+			files[i].add(0, mib/8)
+		}
+		if files[i].w != nil || lim.MemoryUsed() > lim.TotalMemory+lim.FileMemory {
+			t.Fatalf("file %d: streamed: %v; %d bytes in memory", i, files[i].w != nil, lim.MemoryUsed())
+		}
+	}
+	for _, f := range files {
+		f.publish()
+	}
+	if lim.MemoryUsed() != 0 || lim.SpillUsed() != 0 || lim.spillFiles.Load() != 0 {
+		t.Errorf("%d bytes in memory and %d in %d files leak", lim.MemoryUsed(), lim.SpillUsed(), lim.spillFiles.Load())
+	}
+}
+
+// A sequential writer needs no local disk: not for a large file, and not when the disk fails it.
+func TestStagedFileBecomesStream(t *testing.T) {
+	for name, c := range map[string]struct {
+		setUp  func(*Limits)
+		staged int // writes of MinMemory bytes, including the first, after which the file is not a stream yet
+	}{
+		"large file":          {func(*Limits) {}, 4},
+		"spill limit":         {func(l *Limits) { l.SpillMax = 3 * MinMemory }, 3},
+		"no spill directory":  {func(l *Limits) { l.SpillDir = filepath.Join(l.SpillDir, "missing") }, 1},
+		"too many open files": {func(l *Limits) { l.spillFiles.Store(maxStaged) }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lim := exhaustedLimits(t)
+			c.setUp(lim)
+			f := newSequentialFile(t, lim)
+			for n := 1; n <= 8; n++ {
+				if f.add(0, MinMemory); f.Streaming() != (n > c.staged) || f.Streaming() && lim.SpillUsed() != 0 {
+					t.Fatalf("write %d: streaming: %v; %d bytes in spill files", n, f.Streaming(), lim.SpillUsed())
+				}
+			}
+			f.publish()
+		})
+	}
+}
+
+// A change of a staged file reaches the stream, also where a checkpoint has already sent the old bytes.
+func TestStagedFileMatchesModel(t *testing.T) {
+	r := seed.Rand(t, 1)
+	for run := range 100 {
+		t.Run(fmt.Sprint(run), func(t *testing.T) {
+			f := newSequentialFile(t, exhaustedLimits(t))
+			if f.add(0, 1+r.IntN(MinMemory)); r.IntN(2) == 0 {
+				w, _ := f.writer()
+				require.NoError(t, f.Checkpoint(w))
+			}
+			f.add(0, MinMemory)
+			for range r.IntN(12) {
+				size := len(f.want)
+				switch at := r.IntN(size); r.IntN(12) {
+				case 0:
+					require.NoError(t, f.Truncate(int64(at+1)))
+					f.want = f.want[:at+1]
+				case 1:
+					require.NoError(t, f.Truncate(int64(size+at)))
+					f.want = append(f.want, make([]byte, at)...)
+				case 2:
+					require.NoError(t, f.Zero(int64(at), 9000))
+					clear(f.want[at:min(at+9000, size)])
+				case 3:
+					require.NoError(t, f.Write([]byte("x"), int64(at), f.writer))
+					f.want[at] = 'x'
+				default:
+					f.add(r.IntN(2)*r.IntN(9000), 1+r.IntN(MinMemory))
+				}
+			}
+			f.publish()
+		})
+	}
+}
+
+// Files that are closed at once must not all return to memory, and a stalled one must not block the others for good.
+func TestStagedFilesAreSentInTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lim, stored := exhaustedLimits(t), make(chan struct{})
+		defer close(stored)
+		var admitted atomic.Int64
+		send := func(size int) {
+			f := newSequentialFile(t, lim)
+			f.add(0, size)
+			go func() {
+				defer f.Release()
+				defer f.AwaitTurn(t.Context())()
+				admitted.Add(1)
+				<-stored
+			}()
+		}
+		want := func(when string, n int64) {
+			t.Helper()
+			if synctest.Wait(); admitted.Load() != n {
+				t.Errorf("%s: %d files were admitted, want %d", when, admitted.Load(), n)
+			}
+		}
+		for range maxSending + 2 {
+			send(2 * MinMemory)
+		}
+		want("at first", maxSending)
+		stored <- struct{}{}
+		want("after one is stored", maxSending+1)
+		send(MinMemory)
+		want("with a file in memory", maxSending+2)
+		time.Sleep(maxSendWait)
+		want("after a stall", maxSending+3)
+	})
+}
