@@ -42,11 +42,11 @@ type workers struct {
 	window int
 }
 
-func newWorkers() *workers {
+func newWorkers(seed uint64) *workers {
 	return &workers{
 		busy:   backoff.NewList[eggs.NodeID](busyFirst, busyLongest, maxTracked),
 		failed: backoff.NewList[eggs.NodeID](failedFirst, failedLongest, maxTracked),
-		rnd:    rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		rnd:    rand.New(rand.NewPCG(seed, 0)),
 	}
 }
 

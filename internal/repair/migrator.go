@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,6 +42,8 @@ type MigratorConfig struct {
 	Shapes func(eggs.ShardID) *wire.ColocatedSpans
 	// Disks is how many disks this node has. The memory for blocks grows with it.
 	Disks int
+	// Seed determines its choices of workers, sources and destinations. Default: a random one, so that nodes differ.
+	Seed uint64
 }
 
 // Limits and defaults of repair.
@@ -127,6 +130,7 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 	if cfg.Event == nil {
 		cfg.Event = func(string, string) {}
 	}
+	cfg.Seed = cmp.Or(cfg.Seed, rand.Uint64())
 	limit := newThrottle(cmp.Or(cfg.Rate, DefaultRepairRate))
 	sent := limit
 	if cfg.Rate == 0 {
@@ -134,7 +138,7 @@ func NewMigrator(cfg MigratorConfig) *Migrator {
 	}
 	m := &Migrator{
 		c: cfg.Client, cfg: cfg, log: cfg.Logger, limit: limit, sent: sent, served: pacer{rate: cfg.Rate},
-		workers:    newWorkers(),
+		workers:    newWorkers(cfg.Seed),
 		facts:      clusterfacts.NewCache(cfg.Client, cfg.Facts),
 		memory:     semaphore.NewWeighted(memoryFor(cfg.Disks)),
 		empty:      backoff.NewList[onDisk](emptyFirst, emptyLongest, maxTracked),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,7 @@ type rebalancer struct {
 	failure error                // why, if a move failed
 
 	// Only poll uses the rest.
+	rnd      *rand.Rand
 	asked    time.Time // for the root's policy
 	gain     float64
 	misses   int // see roundMisses
@@ -73,7 +75,7 @@ type fillView struct {
 }
 
 func newRebalancer(m *Migrator) *rebalancer {
-	r := &rebalancer{m: m}
+	r := &rebalancer{m: m, rnd: rand.New(rand.NewPCG(m.cfg.Seed, 1))}
 	r.reset()
 	return r
 }

@@ -65,7 +65,7 @@ type rebalanceRound struct {
 func (r *rebalancer) newRound(v fillView) *rebalanceRound {
 	return &rebalanceRound{
 		r: r, view: v, shards: r.shards(), share: r.gain / float64(v.leaders), began: time.Now(), cursors: r.cursors,
-		rnd: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), busy: map[spanID]bool{},
+		rnd: rand.New(rand.NewPCG(r.rnd.Uint64(), 0)), busy: map[spanID]bool{},
 		promised: map[eggs.DiskID]int64{}, received: map[eggs.DiskID]int64{}, touched: map[eggs.ShardID]bool{},
 	}
 }
@@ -76,7 +76,8 @@ func (x *rebalanceRound) run(ctx context.Context) {
 		return
 	}
 	sources := slices.Clone(x.view.plan.Sources())
-	rand.Shuffle(len(sources), func(i, j int) { sources[i], sources[j] = sources[j], sources[i] }) // unlike other nodes
+	// Each node takes them in another order.
+	x.r.rnd.Shuffle(len(sources), func(i, j int) { sources[i], sources[j] = sources[j], sources[i] })
 	var group errgroup.Group
 	group.SetLimit(x.r.m.window())
 	for _, s := range sources {
@@ -85,7 +86,7 @@ func (x *rebalanceRound) run(ctx context.Context) {
 		}
 		d := &sourceDrain{
 			x: x, disk: s.Disk, at: x.cursors[s.Disk], left: min(x.share*float64(s.Excess), roundBytes),
-			misses: max(roundMisses, min(x.r.misses, maxMisses/len(sources))), rounding: rand.Float64(),
+			misses: max(roundMisses, min(x.r.misses, maxMisses/len(sources))), rounding: x.r.rnd.Float64(),
 		}
 		group.Go(func() error {
 			err := d.run(ctx)

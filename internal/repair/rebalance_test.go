@@ -16,6 +16,7 @@ import (
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
@@ -113,7 +114,7 @@ func (f *fillWorld) start(shards []eggs.ShardID) {
 	}).Run)
 	for _, shard := range shards {
 		m := repair.NewMigrator(repair.MigratorConfig{
-			Client: f, Rate: -1, Facts: f.facts.Load, Interval: 10 * time.Second,
+			Client: f, Rate: -1, Facts: f.facts.Load, Interval: 10 * time.Second, Seed: seed.Get(f.t)<<32 + uint64(shard),
 			Leads:  func(id eggs.ShardID) bool { return id == shard },
 			Shapes: func(id eggs.ShardID) *wire.ColocatedSpans { return f.w.Shard(id).Shapes() },
 		})

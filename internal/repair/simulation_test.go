@@ -108,6 +108,7 @@ func newSimulation(t *testing.T, nodes, disks, leaders int, setup func(i int, c 
 		n, id := &simNode{s: s}, eggs.NodeID(i+1)
 		cfg := repair.MigratorConfig{
 			Client: n, Send: s.send, Leads: func(x eggs.ShardID) bool { return int(x)%leaders == i-nodes },
+			Seed: seed.Get(t)<<32 + uint64(i),
 			Facts: func() *wire.Facts {
 				s.mu.Lock()
 				defer s.mu.Unlock()

@@ -10,13 +10,14 @@ import (
 	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/seed"
 	"eggsfs/wire"
 )
 
 // leaderOf returns a migrator that sends all work to one worker.
-func leaderOf(c client.Operator, worker *repair.Migrator) *repair.Migrator {
+func leaderOf(t *testing.T, c client.Operator, worker *repair.Migrator) *repair.Migrator {
 	return repair.NewMigrator(repair.MigratorConfig{
-		Client: c,
+		Client: c, Seed: seed.Get(t),
 		Send: func(ctx context.Context, _ eggs.NodeID, r *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
 			return worker.Serve(ctx, r)
 		},
@@ -88,7 +89,7 @@ func TestWorkerMeetsDamage(t *testing.T) {
 	w, c := newLargeWorld(t)
 	id, _ := putBytes(t, c, "f", 60_000) // 4+2
 	worker := newMigrator(c)
-	leader := leaderOf(c, worker)
+	leader := leaderOf(t, c, worker)
 	s := spansOf(t, c, id)[0]
 	w.Disk(eggs.DiskID(s.Blocks[0].Disk)).Lose()
 	w.Disk(eggs.DiskID(s.Blocks[1].Disk)).Lose()
@@ -142,7 +143,7 @@ func TestLostSpanAmongOthers(t *testing.T) {
 	if len(spans) < 2 {
 		t.Fatal("the file has one span")
 	}
-	leader := leaderOf(c, newMigrator(c))
+	leader := leaderOf(t, c, newMigrator(c))
 	spare := spareDisks(w, spans[0])
 	for i := range 3 { // only the first span uses these disks
 		require.NoError(t, leader.Move(bg, spansOf(t, c, id)[0], i, spare[i].ID))
