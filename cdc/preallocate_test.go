@@ -159,6 +159,10 @@ func TestPreallocatedForNextLeader(t *testing.T) {
 		w.group.lead(1)
 		w.mkdir(root, "a")
 		time.Sleep(time.Millisecond) // both engines know the inode that was preallocated with it
+		old, next := w.freeInodes(0), w.freeInodes(1)
+		if len(next) == 0 || slices.ContainsFunc(next, func(id uint64) bool { return slices.Contains(old, id) }) {
+			t.Errorf("the deposed leader may use the inodes of transactions %v, and the next one those of %v", old, next)
+		}
 		reply, err := w.group.replicas[0].cdc.Do(t.Context(), w.number(mkdir(dir, "b")))
 		if eggs.KindOf(err) != eggs.NotLeader {
 			t.Errorf("the deposed leader answers %v, %v", reply, err)
@@ -230,4 +234,18 @@ func TestResurrectPreallocated(t *testing.T) {
 	if a := l.begin(resurrect(free.rec.Id, root, "x"), s, 1, 1); kind(a.reply) != eggs.NotExist {
 		t.Errorf("answered %v", a)
 	}
+}
+
+// freeInodes returns the transactions of the preallocated inodes that a replica's engine may use.
+func (w *testCluster) freeInodes(replica int) (ids []uint64) {
+	c := w.group.replicas[replica].cdc
+	c.mu.Lock()
+	p := &c.engine.preallocated
+	c.mu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, t := range p.free {
+		ids = append(ids, t.id)
+	}
+	return ids
 }
