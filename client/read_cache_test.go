@@ -170,7 +170,7 @@ func TestCachedSpanOfLostBlocks(t *testing.T) {
 func TestCachedSpanOfReplacedFile(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		w, other := memcluster.NewWithPolicy(t, memcluster.Config{Network: inMemory(t)}, memcluster.Policy(0, 0))
-		c, first, second := w.ClientWith(client.Options{Lease: true}), content(100_000), content(100_001)
+		c, first, second := w.ClientWith(client.Options{Lease: true}), content(50_000), content(50_001) // one span
 		id := put(t, other, eggs.Root, "f", first)
 		wantContent(t, c, id, first)
 		put(t, other, eggs.Root, "f", second)
@@ -179,7 +179,10 @@ func TestCachedSpanOfReplacedFile(t *testing.T) {
 		e, err := c.Lookup(bg, eggs.Root, "f")
 		must(t, err)
 		wantContent(t, c, e.Target, second)
-		_, err = contentOf(c, id)
+		r, err := c.Open(bg, id) // from the cache
+		must(t, err)
+		defer r.Close()
+		_, err = r.ReadAt(make([]byte, len(first)), 0)
 		wantKind(t, err, eggs.NotExist)
 		_, err = c.Open(bg, id)
 		wantKind(t, err, eggs.NotExist)

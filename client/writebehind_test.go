@@ -225,10 +225,11 @@ func TestPendingChangesAreAwaited(t *testing.T) {
 // TestPendingLinkOfLargeFile: the cluster has a file's content, but its link is pending. A read, stat or change by its
 // id waits for the link.
 func TestPendingLinkOfLargeFile(t *testing.T) {
+	const size = 300_000 // two spans: the upload of one span would be pending, too
 	for what, ask := range map[string]func(*client.Client, eggs.InodeID) error{
 		"read": func(c *client.Client, id eggs.InodeID) error {
 			got, err := contentOf(c, id)
-			if err == nil && len(got) != 100_000 {
+			if err == nil && len(got) != size {
 				return fmt.Errorf("it has %d bytes", len(got))
 			}
 			return err
@@ -252,7 +253,7 @@ func TestPendingLinkOfLargeFile(t *testing.T) {
 				x.ok(other.SetPolicy(bg, eggs.Root, policies(4, 10_000, 32<<10), 0))
 				dir := mkdir(t, wb, eggs.Root, "dir")
 				for n := range 10 {
-					id := put(t, wb, dir, fmt.Sprint(n), make([]byte, 100_000))
+					id := put(t, wb, dir, fmt.Sprint(n), content(size))
 					x.ok(ask(other, id))
 				}
 				x.wantDeferred(10)
