@@ -74,8 +74,9 @@ func (f *File) Size() int64 { return f.size }
 // Streaming reports whether the bytes are in a Writer only, so that they are lost if that writer fails.
 func (f *File) Streaming() bool { return f.stream != nil }
 
-// HasOverlay reports whether the file is an overlay.
-func (f *File) HasOverlay() bool { return f.over != nil }
+// HasOverlay reports whether the file is an overlay, which must be sent to an empty writer. A staged file does not
+// count: like one in memory, it continues the writer of its last checkpoint.
+func (f *File) HasOverlay() bool { return f.over != nil && !f.staged() }
 
 // Reset releases the file's resources and makes it empty.
 func (f *File) Reset() {

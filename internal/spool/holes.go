@@ -41,17 +41,17 @@ func (f *File) appends(off int64) bool { return off-f.end <= maxGap || off >= f.
 
 // Holes returns the holes that the file is known to have when it is sent.
 func (f *File) Holes() []client.Hole {
-	if f.over != nil || f.size-f.end <= maxGap {
+	if f.HasOverlay() || f.size-f.end <= maxGap {
 		return nil
 	}
 	return []client.Hole{{Offset: f.end, Size: f.size - f.end}}
 }
 
-// send writes the first size bytes to w. Long runs of zeros are passed as a count.
-func (o *overlay) send(w Writer, size int64) error {
+// send writes the bytes [from, size) to w. Long runs of zeros are passed as a count.
+func (o *overlay) send(w Writer, from, size int64) error {
 	buf := make([]byte, min(size, mib))
 	var gap int64 // zeros not yet sent to w
-	for off := int64(0); off < size; {
+	for off := from; off < size; {
 		if to := o.gapEnd(off, size); to > off {
 			gap += to - off
 			off = to

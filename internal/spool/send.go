@@ -6,8 +6,15 @@ const maxCheckpoints = 64
 
 // Send writes to w all bytes that it has not received yet.
 func (f *File) Send(w Writer) error {
+	if f.staged() {
+		err := f.over.send(w, f.sentTo(w), f.size)
+		if err != nil { // after a failed read of the spill file, w is intact and has a part of the bytes
+			f.checkpoint.stale = true
+		}
+		return err
+	}
 	if f.over != nil {
-		return f.over.send(w, f.size)
+		return f.over.send(w, 0, f.size)
 	}
 	if f.stream == nil {
 		if err := f.sendBuffer(w); err != nil {

@@ -214,3 +214,32 @@ func TestLastClosePublishesBeforeEarlierRelease(t *testing.T) {
 		})
 	}
 }
+
+// TestStagedFileKeepsInode: fsync(2) does not change the inode number of a file that is written sequentially while
+// the mount's memory is exhausted.
+func TestStagedFileKeepsInode(t *testing.T) {
+	for _, steps := range []string{"Ws", "wsW", "wsWs", "wsWsW"} { // a small write, a large one, fsync(2)
+		t.Run(steps, func(t *testing.T) {
+			runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+				m.config.Limits.FileMemory, m.config.Limits.TotalMemory = 1<<20, -1
+				h, want := m.open("f", toAppend), ""
+				defer h.Release()
+				for i, step := range steps {
+					if step == 's' {
+						m.ok(h.Fsync())
+						continue
+					}
+					part := string(fstest.Pattern(map[rune]int{'w': 5000, 'W': 2 * spool.MinMemory}[step], byte(i)))
+					m.ok(h.Write(Caller{}, []byte(part), int64(len(want)), toAppend, false))
+					want += part
+				}
+				m.ok(h.Flush(Caller{}, 0))
+				m.has("f", want)
+				e, err := m.other.Lookup(m.ctx, eggs.Root, "f")
+				if m.ok(err); e.Target != h.node {
+					m.t.Errorf("published as %v, but fstat(2) has shown %v", e.Target, h.node)
+				}
+			})
+		})
+	}
+}
