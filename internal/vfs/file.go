@@ -256,7 +256,7 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) er
 	if err := f.resumeStream(off); err != nil {
 		return err
 	}
-	if err := f.body.Write(p, off, func() (spool.Writer, error) { return f.currentWriter() }); err != nil {
+	if err := f.writeBody(p, off); err != nil {
 		return f.failWrite(err)
 	}
 	f.record(func(c *spool.Changes) { c.Write(off, int64(len(p)), appends) })

@@ -243,3 +243,27 @@ func TestStagedFileKeepsInode(t *testing.T) {
 		})
 	}
 }
+
+// TestSyncedBytesOutliveTheirWriter: a file that becomes a stream may need another writer, as after a truncation. What
+// fsync(2) has saved must be in the cluster all the time, in case the mount dies.
+func TestSyncedBytesOutliveTheirWriter(t *testing.T) {
+	runInCluster(t, client.Options{}, &wire.Policies{}, func(m *clusterFS) {
+		h := m.open("f", unix.O_WRONLY)
+		defer h.Release()
+		m.ok(tryWrite(h, 0, 1000))
+		m.ok(h.Fsync())
+		m.ok(h.file.truncate(origin{h: h}, 900))
+		m.ok(tryWrite(h, 900, 2*spool.MinMemory))
+		synctest.Wait()
+		var sizes []int64
+		m.ok(m.other.Unfinished(m.ctx, eggs.Root, func(u client.UnfinishedFile) error {
+			sizes = append(sizes, u.Size)
+			return nil
+		}))
+		if len(sizes) != 1 || sizes[0] < 900 {
+			m.t.Errorf("the unfinished files have %v bytes, want one with at least 900", sizes)
+		}
+		m.ok(h.Flush(Caller{}, 0))
+		m.has("f", strings.Repeat("x", 900+2*spool.MinMemory))
+	})
+}

@@ -4,20 +4,36 @@ import (
 	"context"
 
 	"eggsfs/client"
+	"eggsfs/internal/spool"
 )
 
 // currentWriter returns the writer. It creates one if the last was published, or was created for another directory and
-// has no bytes yet. io is held.
+// has no bytes yet. The caller retires the previous one. io is held.
 func (f *file) currentWriter() (Writer, error) {
 	if f.writer != nil && f.writerFor.dir == f.info().at.dir && !f.body.WriterStale() {
 		return f.writer, nil
 	}
+	return f.newWriter()
+}
+
+// writeBody writes to the content. If that starts a stream in another writer, the previous one is abandoned, but not
+// before the new one has saved what fsync(2) had made durable. io is held.
+func (f *file) writeBody(p []byte, off int64) error {
 	old := f.writer
-	w, err := f.newWriter()
-	if err == nil && old != nil {
-		f.retireWriter(old)
+	err := f.body.Write(p, off, func() (spool.Writer, error) { return f.currentWriter() })
+	if old == nil || old == f.writer {
+		return err
 	}
-	return w, err
+	if f.durable && f.info().linked {
+		if err == nil {
+			err = f.writer.Save(f.fs.ctx)
+		}
+		if err != nil {
+			old.Leave()
+		}
+	}
+	f.retireWriter(old)
+	return err
 }
 
 // newWriter creates another writer for the same name, which shares the registration and the reservation of the
