@@ -2,18 +2,26 @@ package spool
 
 import (
 	"context"
+	"syscall"
 	"time"
 )
 
 const (
-	// maxStaged is the number of spill files from which no file is staged. Each takes a descriptor, and this is half of
-	// the kernel's default hard limit.
-	maxStaged = 2048
 	// maxSending is how many staged files are sent at a time: 96 MiB with files of 4 MiB and their parity.
 	maxSending = 16
 	// maxSendWait is how long a file waits for the others, which may belong to a shard that is unavailable.
 	maxSendWait = 20 * time.Second
 )
+
+// maxStaged returns the number of spill files from which no file is staged: a quarter of the process's descriptors.
+// Without descriptors for connections, no file could be closed.
+func maxStaged() int64 {
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+		return 0
+	}
+	return int64(limit.Cur / 4)
+}
 
 // staged reports whether the file is an overlay only because Limits.TotalMemory was exceeded. As in memory, its bytes
 // from end to size have not been written.
@@ -28,7 +36,7 @@ func (f *File) stage(p []byte, off int64) bool {
 		return false
 	}
 	if !f.staged() {
-		if f.lim.spillFiles.Load() >= maxStaged || f.ToOverlay() != nil {
+		if f.lim.spillFiles.Load() >= maxStaged() || f.ToOverlay() != nil {
 			return false
 		}
 		f.over.staged = true

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -95,10 +96,9 @@ func TestStagedFileBecomesStream(t *testing.T) {
 		setUp  func(*Limits)
 		staged int // writes of MinMemory bytes, including the first, after which the file is not a stream yet
 	}{
-		"large file":          {func(*Limits) {}, 4},
-		"spill limit":         {func(l *Limits) { l.SpillMax = 3 * MinMemory }, 3},
-		"no spill directory":  {func(l *Limits) { l.SpillDir = filepath.Join(l.SpillDir, "missing") }, 1},
-		"too many open files": {func(l *Limits) { l.spillFiles.Store(maxStaged) }, 1},
+		"large file":         {func(*Limits) {}, 4},
+		"spill limit":        {func(l *Limits) { l.SpillMax = 3 * MinMemory }, 3},
+		"no spill directory": {func(l *Limits) { l.SpillDir = filepath.Join(l.SpillDir, "missing") }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			lim := exhaustedLimits(t)
@@ -111,6 +111,23 @@ func TestStagedFileBecomesStream(t *testing.T) {
 			}
 			f.publish()
 		})
+	}
+}
+
+// Staged files must leave descriptors for the connections over which they are sent.
+func TestStagingLeavesDescriptors(t *testing.T) {
+	var before syscall.Rlimit
+	require.NoError(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &before))
+	require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: 64, Max: before.Max}))
+	defer func() { require.NoError(t, syscall.Setrlimit(syscall.RLIMIT_NOFILE, &before)) }()
+	lim := exhaustedLimits(t)
+	for range 64 {
+		f := newSequentialFile(t, lim)
+		f.add(0, 2*MinMemory)
+		defer f.publish()
+	}
+	if n := lim.spillFiles.Load(); n != 16 {
+		t.Errorf("%d of 64 descriptors are spill files, want 16", n)
 	}
 }
 
