@@ -48,18 +48,15 @@ func (f *file) checkpoint() error {
 		}
 	}
 	old, oldFor := f.writer, f.writerFor
-	var w Writer
-	var err error
-	if moved || f.body.HasOverlay() || f.body.WriterStale() {
-		w, err = f.newWriter()
-	} else {
-		w, err = f.currentWriter()
-	}
-	if err != nil {
-		return err
+	if old == nil || moved || f.body.HasOverlay() || f.body.WriterStale() {
+		if _, err := f.newWriter(); err != nil {
+			return err
+		}
 	}
 	defer f.body.AwaitTurn(f.fs.ctx)()
-	if err = f.body.Checkpoint(w); err == nil {
+	w := f.writer
+	err := f.body.Checkpoint(w)
+	if err == nil {
 		err = w.Save(f.fs.ctx)
 	}
 	if err != nil && !f.body.Streaming() && w != old { // the old writer has all that was saved before

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -254,7 +255,7 @@ func TestSyncedBytesOutliveTheirWriter(t *testing.T) {
 		m.ok(h.Fsync())
 		m.ok(h.file.truncate(origin{h: h}, 900))
 		m.ok(tryWrite(h, 900, 2*spool.MinMemory))
-		synctest.Wait()
+		time.Sleep(time.Second) // on the fake clock: an abort sends its request in the background
 		var sizes []int64
 		m.ok(m.other.Unfinished(m.ctx, eggs.Root, func(u client.UnfinishedFile) error {
 			sizes = append(sizes, u.Size)

@@ -7,20 +7,17 @@ import (
 	"eggsfs/internal/spool"
 )
 
-// currentWriter returns the writer. It creates one if the last was published, or was created for another directory and
-// has no bytes yet. The caller retires the previous one. io is held.
-func (f *file) currentWriter() (Writer, error) {
-	if f.writer != nil && f.writerFor.dir == f.info().at.dir && !f.body.WriterStale() {
-		return f.writer, nil
-	}
-	return f.newWriter()
-}
-
-// writeBody writes to the content. If that starts a stream in another writer, the previous one is abandoned, but not
-// before the new one has saved what fsync(2) had made durable. io is held.
+// writeBody writes to the content. A stream starts in another writer if the last one was published, is stale, or was
+// created for another directory. That one is abandoned, but not before the new one has saved what fsync(2) had made
+// durable. io is held.
 func (f *file) writeBody(p []byte, off int64) error {
 	old := f.writer
-	err := f.body.Write(p, off, func() (spool.Writer, error) { return f.currentWriter() })
+	err := f.body.Write(p, off, func() (spool.Writer, error) {
+		if old != nil && f.writerFor.dir == f.info().at.dir && !f.body.WriterStale() {
+			return old, nil
+		}
+		return f.newWriter()
+	})
 	if old == nil || old == f.writer {
 		return err
 	}
