@@ -53,7 +53,7 @@ type writeBehind struct {
 	bytes         int
 	overdue       map[eggs.GroupID]int // operations that were not committed in time
 	finished      chan struct{}        // closed and replaced when an operation ends
-	waiting       chan struct{}        // holds a token when a caller is waiting
+	waiting       chan struct{}        // holds a token when a caller waits for next; filled under mu
 	lost          map[eggs.InodeID]error
 	leaseRequests *lru.Cache[eggs.InodeID, time.Time] // time of the last one; zero: the directory is new
 
@@ -397,11 +397,12 @@ func (b *writeBehind) waitUnless(ctx context.Context, list []*pendingOp, skip fu
 	return nil
 }
 
-// hurry ends the collection of the next batch.
+// hurry ends the collection of the next batch, if that has begun.
 func (b *writeBehind) hurry() {
-	select {
-	case b.waiting <- struct{}{}:
-	default:
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.next) > 0 && len(b.waiting) == 0 {
+		b.waiting <- struct{}{}
 	}
 }
 

@@ -34,6 +34,9 @@ func (b *writeBehind) batchLoop() {
 		batch := b.next
 		b.next = nil
 		b.running = len(batch) > 0
+		if len(b.waiting) > 0 {
+			<-b.waiting // it was meant for this batch, and would split the next one
+		}
 		b.mu.Unlock()
 		if len(batch) == 0 {
 			return

@@ -475,3 +475,16 @@ func TestManyLargeWriters(t *testing.T) {
 		x.wantDeferred(uint64(writers) + 1)
 	})
 }
+
+// TestSyncDoesNotSplitNextBatch: a Sync that waits for a batch in flight must not have a later batch sent early.
+func TestSyncDoesNotSplitNextBatch(t *testing.T) {
+	withUploads(t, time.Minute, func(x *writeBehindTest) {
+		x.eachDisk(func(d *memcluster.Disk) { d.Slow(100 * time.Millisecond) })
+		x.upload("in flight")
+		time.Sleep(2 * client.BatchDelay)
+		x.ok(x.wb.Sync(bg))
+		put(x.T, x.wb, x.dir, "later", nil)
+		time.Sleep(client.BatchDelay / 2)
+		x.ok(x.count(1, x.wb.Pending(), nil))
+	})
+}
