@@ -182,7 +182,7 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	b.finished = make(chan struct{})
 }
 
-// renewLoop renews the leases of pending operations, as long as there are any.
+// renewLoop renews the leases of pending operations, as long as there are any. Their own requests don't.
 func (b *writeBehind) renewLoop() {
 	for {
 		select {
@@ -193,9 +193,7 @@ func (b *writeBehind) renewLoop() {
 		b.mu.Lock()
 		groups := map[eggs.GroupID]bool{}
 		for op := range b.all {
-			if time.Since(op.since) > renewEvery { // otherwise its own request renews the lease
-				groups[op.dir.Shard().Group()] = true
-			}
+			groups[op.dir.Shard().Group()] = true
 		}
 		b.renewing = len(b.all) > 0
 		over := !b.renewing

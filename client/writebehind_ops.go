@@ -27,6 +27,9 @@ func (b *writeBehind) applyLocally(
 	}
 	for range lookupTries {
 		h := b.holder.Load()
+		if _, state, left := h.cache.Attr(uint64(dir)); state == lease.Hit {
+			h.renewSoon(dir.Shard().Group(), left-renewEvery) // the lease must last until renewLoop renews it
+		}
 		b.mu.Lock()
 		o, state := apply(h)
 		if o != nil {

@@ -488,3 +488,23 @@ func TestSyncDoesNotSplitNextBatch(t *testing.T) {
 		x.ok(x.count(1, x.wb.Pending(), nil))
 	})
 }
+
+// TestPendingUploadKeepsLease: a file is closed at any age of the lease, and its upload outlasts that. Another client
+// must wait for it. No change renews a lease.
+func TestPendingUploadKeepsLease(t *testing.T) {
+	withUploads(t, time.Minute, func(x *writeBehindTest) {
+		x.eachDisk(func(d *memcluster.Disk) { d.Slow(200 * time.Millisecond) })
+		for age := time.Duration(0); age < lease.Trust; age += lease.Trust / 16 {
+			time.Sleep(time.Second) // the lease expires
+			x.dir = mkdir(x.T, x.wb, eggs.Root, age.String())
+			put(x.T, x.wb, x.dir, "renews", nil)
+			x.ok(x.wb.Unlink(bg, x.dir, "renews", 0))
+			x.ok(x.wb.Sync(bg))
+			time.Sleep(age)
+			x.upload("file")
+			x.ok(x.count(1, x.wb.Pending(), nil))
+			time.Sleep(2 * client.BatchDelay)
+			x.wantUploaded(x.dir, 1)
+		}
+	})
+}
