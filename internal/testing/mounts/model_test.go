@@ -118,7 +118,8 @@ func (m *model) lookup(by *mount, p string) (*draft, *file) {
 	f := m.files[p]
 	for _, d := range m.drafts {
 		if f != nil && d.mount == by && d.base == f && (d.changeable || d.dirty) {
-			if d.changeable && d.path != "" {
+			if d.changeable {
+				d.path = p // also if an unpublished file had replaced it on this mount
 				m.refresh(d)
 			}
 			if d.keepsVersion() {
