@@ -95,6 +95,27 @@ func TestChangeOfUnsentFile(t *testing.T) {
 	})
 }
 
+// TestSecondRecallDuringFlush: a holder that is flushing has no lease renewed, but it is alive. The recall of its next
+// directory gets time for a flush, too.
+func TestSecondRecallDuringFlush(t *testing.T) {
+	inBubble(t, func(t *testing.T, w *testTable) {
+		for _, dir := range modelDirs[:2] {
+			w.grant(holderA, dir, true)
+			if !w.Exclusively(holderA, dir) {
+				t.Fatal("the lease is not exclusive")
+			}
+		}
+		defer w.Read(holderB, modelDirs[:1]).End()
+		for beat := Trust / 2; beat < 2*time.Second; beat += Trust / 2 {
+			time.AfterFunc(beat, func() { w.Renew(holderA) })
+		}
+		time.Sleep(2 * Lapse)
+		change := w.Change(holderB, modelDirs[1:2])
+		w.answer(holderA, time.Second)
+		w.waits(change, time.Second)
+	})
+}
+
 // TestReadAtNewLeader: a new leader does not know who has an exclusive lease.
 func TestReadAtNewLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -57,6 +57,7 @@ type holder struct {
 	id         uint64
 	generation uint64
 	lastSeen   time.Time // when its leases were last granted or renewed
+	lastRenew  time.Time // when it last asked for a renewal, even if that was refused
 	leases     int
 	pending    map[uint64]*recall // by number
 	exclusive  bool               // it has had an exclusive lease, and may have pending changes
@@ -303,6 +304,9 @@ func (t *Table) recall(except uint64, ids []uint64, now time.Time) (waits []*rec
 			Recall: Recall{t.last, ids}, holder: h, exclusive: exclusives[h], done: make(chan struct{}),
 			begun: now, lapse: h.lastSeen.Add(Lapse),
 		}
+		if r.exclusive && h.lastRenew.After(h.lastSeen) { // it is alive, and flushing for an earlier recall
+			r.lapse = h.lastRenew.Add(Lapse)
+		}
 		h.pending[r.Number] = r
 		for _, id := range ids {
 			x := t.inodes[id]
@@ -342,6 +346,7 @@ func (t *Table) Renew(id uint64) (generation uint64, unanswered []Recall, ok boo
 		return 0, nil, false
 	}
 	now := time.Now()
+	h.lastRenew = now
 	for _, r := range h.pending {
 		unanswered = append(unanswered, r.Recall)
 		if end := r.begun.Add(MaxFlush); r.exclusive && !r.over(now) { // it is alive and flushing
