@@ -59,3 +59,6 @@ func leasedOf(c *Client) *leased {
 	}
 	return c.meta.metadata.(*leased)
 }
+
+// ReplaceHolder gives the client a new identity as a lease holder, as a change with an unknown outcome does.
+func (c *Client) ReplaceHolder() { leasedOf(c).holder.Load().replace() }

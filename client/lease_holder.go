@@ -43,7 +43,10 @@ func (h *holder) replace() {
 	h.replaced.Do(func() {
 		h.cache.Close()
 		h.layer.holder.CompareAndSwap(h, newHolder(h.layer))
-		time.AfterFunc(lease.Lapse, h.close) // until then recalls are acknowledged, so that nobody waits for them
+		h.c.spawn(func() {
+			h.layer.dirty.awaitHolder(h)
+			time.AfterFunc(lease.Lapse, h.close) // until then recalls are acknowledged, so that nobody waits for them
+		})
 	})
 }
 

@@ -28,6 +28,8 @@ type dirtyCache interface {
 	// isDirty reports whether flushRecalled has to commit changes before a recall is acknowledged.
 	isDirty(r *wire.Recall) bool
 	flushRecalled(r *wire.Recall)
+	// awaitHolder waits for the changes that were applied under a holder's leases.
+	awaitHolder(h *holder)
 }
 
 // neverDirty is the dirtyCache of a client without write-behind.
@@ -36,6 +38,7 @@ type neverDirty struct{}
 func (neverDirty) beforeBrowse(context.Context, *wire.Browse) error { return nil }
 func (neverDirty) isDirty(*wire.Recall) bool                        { return false }
 func (neverDirty) flushRecalled(*wire.Recall)                       {}
+func (neverDirty) awaitHolder(*holder)                              {}
 
 func newLeased(c *Client, below metadata) *leased {
 	l := &leased{metadata: below, c: c, dirty: neverDirty{}}

@@ -326,6 +326,12 @@ func (b *writeBehind) recalled(r *wire.Recall) []*pendingOp {
 func (b *writeBehind) isDirty(r *wire.Recall) bool  { return len(b.recalled(r)) > 0 }
 func (b *writeBehind) flushRecalled(r *wire.Recall) { b.flush(b.recalled(r)) }
 
+func (b *writeBehind) awaitHolder(h *holder) {
+	for _, op := range b.filter(func(op *pendingOp) bool { return op.local.holder == h }) {
+		<-op.done
+	}
+}
+
 func (b *writeBehind) filter(match func(*pendingOp) bool) (list []*pendingOp) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

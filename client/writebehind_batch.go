@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -129,9 +130,10 @@ func (b *writeBehind) wasApplied(ctx context.Context, op *pendingOp) bool {
 	if op.name == "" {
 		return false
 	}
-	ans, err := b.leased.query(ctx, &wire.ShardQuery{
-		Shard: uint32(op.dir.Shard()),
-		Query: &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: uint64(op.dir), Name: op.name}},
+	ans, err := b.leased.metadata.query(ctx, &wire.ShardQuery{
+		Shard:  uint32(op.dir.Shard()),
+		Holder: op.local.holderID(), // it may have been replaced, and a recall of its lease would wait for op
+		Query:  &wire.ShardQuery_Lookup{Lookup: &wire.Lookup{Dir: uint64(op.dir), Name: op.name}},
 	})
 	target := eggs.InodeID(ans.GetLookup().GetTarget()) // 0: the name does not exist
 	if op.to != 0 {
@@ -182,7 +184,8 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	b.finished = make(chan struct{})
 }
 
-// renewLoop renews the leases of pending operations, as long as there are any. Their own requests don't.
+// renewLoop renews the leases of pending operations, as long as there are any. Their own requests don't. It
+// covers each node whose recall may wait for a flush, since that blocks the node's other renewals.
 func (b *writeBehind) renewLoop() {
 	for {
 		select {
@@ -191,9 +194,14 @@ func (b *writeBehind) renewLoop() {
 			return
 		}
 		b.mu.Lock()
-		groups := map[eggs.GroupID]bool{}
+		groups := map[*holder]map[eggs.GroupID]bool{} // a holder that was replaced still has its leases
 		for op := range b.all {
-			groups[op.dir.Shard().Group()] = true
+			h := op.local.holder
+			if groups[h] == nil {
+				groups[h] = map[eggs.GroupID]bool{}
+			}
+			groups[h][op.group()] = true
+			groups[h][cmp.Or(op.file, op.dir).Shard().Group()] = true
 		}
 		b.renewing = len(b.all) > 0
 		over := !b.renewing
@@ -201,6 +209,8 @@ func (b *writeBehind) renewLoop() {
 		if over {
 			return
 		}
-		b.holder.Load().keepAlive(b.c.ctx, groups)
+		for h, leased := range groups {
+			h.keepAlive(b.c.ctx, leased)
+		}
 	}
 }

@@ -508,3 +508,22 @@ func TestPendingUploadKeepsLease(t *testing.T) {
 		}
 	})
 }
+
+// TestReplacedHolderKeepsLease: a change with an unknown outcome replaces the holder. Other clients still wait for the
+// changes that are pending under the old one's leases, and no longer than those take.
+func TestReplacedHolderKeepsLease(t *testing.T) {
+	const upload = 4 * lease.Lapse
+	for _, delay := range []time.Duration{0, 2 * lease.Lapse} {
+		withUploads(t, time.Minute, func(x *writeBehindTest) {
+			x.eachDisk(func(d *memcluster.Disk) { d.Slow(upload) })
+			x.upload("file")
+			x.wb.ReplaceHolder()
+			acknowledged := within(x.T, upload+lease.Trust/2)
+			time.Sleep(delay)
+			x.ok(x.count(1, x.wb.Pending(), nil))
+			list, _, _, err := x.other.ReadDir(bg, x.dir, 0, 10, false)
+			x.ok(x.count(2, len(list), err))
+			acknowledged()
+		})
+	}
+}
