@@ -101,7 +101,7 @@ func (n *leaseNode) watch() {
 			}
 			n.h.applyRecall(r)
 			dirty := n.h.layer.dirty
-			if !dirty.isDirty(r) || !n.h.c.spawn(func() { dirty.flushRecalled(r); n.acknowledge(r) }) {
+			if !dirty.isDirty(n.h, r) || !n.h.c.spawn(func() { dirty.flushRecalled(n.h, r); n.acknowledge(r) }) {
 				n.acknowledge(r)
 			}
 			return nil
@@ -243,7 +243,7 @@ func (n *leaseNode) renewAll(done chan struct{}) {
 		for _, r := range kept.Unanswered {
 			leased[r.Group] = true
 			n.h.applyRecall(r)
-			n.h.layer.dirty.flushRecalled(r)
+			n.h.layer.dirty.flushRecalled(n.h, r)
 			q.Answered = append(q.Answered, &wire.Recall{Group: r.Group, Term: r.Term, Number: r.Number})
 		}
 		n.h.cache.End(req)

@@ -26,8 +26,8 @@ type dirtyCache interface {
 	// beforeBrowse is called before a lease is requested. It may wait, and may ask for an exclusive lease.
 	beforeBrowse(ctx context.Context, b *wire.Browse) error
 	// isDirty reports whether flushRecalled has to commit changes before a recall is acknowledged.
-	isDirty(r *wire.Recall) bool
-	flushRecalled(r *wire.Recall)
+	isDirty(h *holder, r *wire.Recall) bool
+	flushRecalled(h *holder, r *wire.Recall)
 	// awaitHolder waits for the changes that were applied under a holder's leases.
 	awaitHolder(h *holder)
 }
@@ -36,8 +36,8 @@ type dirtyCache interface {
 type neverDirty struct{}
 
 func (neverDirty) beforeBrowse(context.Context, *wire.Browse) error { return nil }
-func (neverDirty) isDirty(*wire.Recall) bool                        { return false }
-func (neverDirty) flushRecalled(*wire.Recall)                       {}
+func (neverDirty) isDirty(*holder, *wire.Recall) bool               { return false }
+func (neverDirty) flushRecalled(*holder, *wire.Recall)              {}
 func (neverDirty) awaitHolder(*holder)                              {}
 
 func newLeased(c *Client, below metadata) *leased {

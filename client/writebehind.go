@@ -314,17 +314,18 @@ func (b *writeBehind) affecting(ids []uint64) []*pendingOp {
 	})
 }
 
-// recalled lists the pending operations that a recall concerns. A new leader's recall concerns its whole group.
-func (b *writeBehind) recalled(r *wire.Recall) []*pendingOp {
+// recalled lists the pending operations that a holder's recall concerns. Those of another holder may have caused it. A
+// new leader's recall concerns its whole group.
+func (b *writeBehind) recalled(h *holder, r *wire.Recall) []*pendingOp {
 	if len(r.Inodes) > 0 {
-		return b.affecting(r.Inodes)
+		return slices.DeleteFunc(b.affecting(r.Inodes), func(op *pendingOp) bool { return op.local.holder != h })
 	}
 	in := eggs.ShardID(r.Group)
 	return b.filter(func(op *pendingOp) bool { return op.dir.Shard() == in || op.file != 0 && op.file.Shard() == in })
 }
 
-func (b *writeBehind) isDirty(r *wire.Recall) bool  { return len(b.recalled(r)) > 0 }
-func (b *writeBehind) flushRecalled(r *wire.Recall) { b.flush(b.recalled(r)) }
+func (b *writeBehind) isDirty(h *holder, r *wire.Recall) bool  { return len(b.recalled(h, r)) > 0 }
+func (b *writeBehind) flushRecalled(h *holder, r *wire.Recall) { b.flush(b.recalled(h, r)) }
 
 func (b *writeBehind) awaitHolder(h *holder) {
 	for _, op := range b.filter(func(op *pendingOp) bool { return op.local.holder == h }) {

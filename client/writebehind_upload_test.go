@@ -527,3 +527,26 @@ func TestReplacedHolderKeepsLease(t *testing.T) {
 		})
 	}
 }
+
+// TestRecallOfReplacedHolder: the new holder's change of a file recalls it from the old holder, which must not wait
+// for that change.
+func TestRecallOfReplacedHolder(t *testing.T) {
+	withUploads(t, time.Minute, func(x *writeBehindTest) {
+		x.eachDisk(func(d *memcluster.Disk) { d.Slow(lease.MaxFlush) })
+		x.upload("slow")
+		x.wb.ReplaceHolder()
+		next := mkdir(x.T, x.wb, eggs.Root, "next")
+		file := put(x.T, x.wb, next, "file", nil)
+		time.Sleep(client.OverdueAfter * 7 / 8) // the batch has gone ahead without the upload
+		x.ok(x.count(1, x.wb.Pending(), nil))
+		mode := uint32(0o600)
+		_, err := x.wb.SetAttr(bg, file, client.SetAttr{Mode: &mode})
+		x.ok(x.count(2, x.wb.Pending(), err))
+		prompt := within(x.T, lease.Trust)
+		e, err := x.other.Lookup(bg, next, "file")
+		prompt()
+		if x.ok(err); e.Attr.Mode != mode {
+			x.Errorf("the mode is %o", e.Attr.Mode)
+		}
+	})
+}

@@ -311,7 +311,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"recall of a directory with changes that were not sent yet", "client", "TestPendingChangesAreAwaited",
 		"leaseNode.watch sends them before it answers",
-		cut("client/lease_nodes.go", "if !dirty.isDirty(r) ||", "if OFF || !dirty.isDirty(r) ||"),
+		cut("client/lease_nodes.go", "if !dirty.isDirty(n.h, r) ||", "if OFF || !dirty.isDirty(n.h, r) ||"),
 	},
 	{
 		"fsync while changes are on their way", "client", "TestPendingChangesAreAwaited",

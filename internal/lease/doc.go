@@ -30,7 +30,8 @@
 //   - A new leader first has the holders flush their pending changes. From then on they apply no more changes locally
 //     under older leases.
 //   - If the outcome of a change is unknown, a delayed copy may still be in flight. The client then becomes a new
-//     holder, so that the copy counts as another client's change.
+//     holder, so that the copy counts as another client's change. The old holder keeps its leases until its pending
+//     changes have ended.
 //
 // A machine that is suspended without any of its clocks noticing may serve one stale read. Changes are safe even then,
 // since servers decide them.

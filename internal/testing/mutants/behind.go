@@ -10,7 +10,8 @@ import (
 var (
 	hastyAnswer = patch.Patch{
 		Name: "hasty-answer", // a recall is answered before what was shown is sent
-		Cuts: patch.Replace("client/lease_nodes.go", "if !dirty.isDirty(r) ||", "if OFF || !dirty.isDirty(r) ||"),
+		Cuts: patch.Replace("client/lease_nodes.go", "if !dirty.isDirty(n.h, r) ||",
+			"if OFF || !dirty.isDirty(n.h, r) ||"),
 	}
 	lostLease = patch.Patch{
 		Name: "lost-lease", // changes are shown under a lease that was lost
