@@ -243,6 +243,7 @@ func (f writeOnce) adopt(at dentry, a client.Attr) {
 	}
 	t := f.fs.inodes
 	t.relink(f.file, at)
+	f.fs.cacheName(&a, at) // readers of the node open a, which no lookup may have shown
 	t.mu.Lock()
 	f.id, f.replaces = a.ID, true
 	t.setState(f.file, next)

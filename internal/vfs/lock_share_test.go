@@ -404,6 +404,31 @@ func TestLockOfUnknownName(t *testing.T) {
 	})
 }
 
+// TestLockOfAdoptedFile: a lock has made a new file adopt the one that another mount created. An open(2) whose lookup
+// still found the new file can lock it, under the same locks.
+func TestLockOfAdoptedFile(t *testing.T) {
+	runMounts(t, false, func(a, b *lockMount) {
+		first := a.open("L", unix.O_RDWR)
+		b.put("L", "theirs")
+		a.tryLock(first, flock(1, true), nil)
+		late, err := a.Open(a.ctx, Caller{}, first.node, unix.O_RDONLY)
+		a.ok(err)
+		a.tryLock(late, flock(2, true), syscall.EAGAIN)
+		a.ok(first.Unlock(flock(1, true)))
+		a.tryLock(late, flock(2, true), nil)
+	})
+}
+
+// TestLockBesideUnknownName: a handle without a name does not keep later ones, which have it, from locking the file.
+func TestLockBesideUnknownName(t *testing.T) {
+	runMounts(t, false, func(a, b *lockMount) {
+		_, err := a.Open(a.ctx, Caller{}, memcluster.Put(t, a.api, eggs.Root, "L", 0), unix.O_RDONLY)
+		a.ok(err)
+		a.tryLock(a.open("L", unix.O_RDWR), flock(1, true), nil)
+		b.tryLock(b.open("L", unix.O_RDONLY), flock(1, true), syscall.EAGAIN)
+	})
+}
+
 // TestRemovedFileBesideLock: SQLite locks its database and commits to its log, which the next holder of the lock
 // removes. fsync(2) of that log succeeded, so a mount that had been evicted acknowledged a commit that was lost.
 func TestRemovedFileBesideLock(t *testing.T) {

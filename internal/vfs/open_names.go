@@ -40,6 +40,10 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 			t.openNames[at] = n.name
 		}
 		n.name.nodes++
+	} else if named && n.name.at == (dentry{}) { // the earlier handles did not know it
+		if n.name.at = at; t.openNames[at] == nil {
+			t.openNames[at] = n.name
+		}
 	}
 	h.inode, h.name = n, n.name
 	h.name.addOpener(h)
