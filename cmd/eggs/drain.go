@@ -86,6 +86,32 @@ type drainLeft struct {
 	slow  func() string // as drainWaitsFor; nil: unknown
 }
 
+// leftOnNode returns what keeps a node from being removed.
+func (m *members) leftOnNode(ctx context.Context, c *client.Client, f *wire.NodeFact) drainLeft {
+	r, disks := m.nodeRow(f), m.disksOf(f.Id)
+	l := drainLeft{
+		n:     uint64(r.Replicas) + r.Blocks,
+		text:  fmt.Sprintf("%d replicas, %d leaders and %d blocks left", r.Replicas, r.Leads, r.Blocks),
+		stuck: func() string { return drainBlocked(ctx, c, disks...) },
+		slow:  func() string { return drainWaitsFor(ctx, c, disks) },
+	}
+	switch {
+	case !r.Known:
+		l.n, l.stuck = max(l.n, 1), func() string {
+			return "not all of its disks are served, so what is on them is not known: start it with " +
+				"all of them, or 'eggs node remove --lost' it if it is permanently lost"
+		}
+	case l.n == 0: // a file under construction may have been assigned blocks that it has not written
+		left, err := repair.RemainingOn(ctx, c, disks)
+		if err != nil {
+			l.n, l.text = 1, err.Error()
+		} else if l.n = uint64(left.Linked + left.Writing + left.Expired); l.n > 0 {
+			l.text = fmt.Sprintf("blocks of %d files left", l.n)
+		}
+	}
+	return l
+}
+
 // waitDrained waits until nothing is left. Every 10 s it says how much is, with an estimate of the time.
 func waitDrained(ctx context.Context, o *options, name string, sample func() (drainLeft, error)) error {
 	const every, reportEvery = 500 * time.Millisecond, 10 * time.Second

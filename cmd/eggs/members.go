@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -192,19 +194,21 @@ func (m *members) disksOf(node uint64) (all []eggs.DiskID) {
 
 // filesOnDisk counts files with blocks on a disk, by the shards' reverse index, up to limit.
 func filesOnDisk(ctx context.Context, c *client.Client, disk uint64, limit int) (int, error) {
-	count := 0
-	for s := range uint32(eggs.Shards) {
-		a, err := c.Query(ctx, &wire.ShardQuery{Shard: s, Query: &wire.ShardQuery_FilesOnDisk{
-			FilesOnDisk: &wire.FilesOnDisk{Disk: disk, Limit: uint32(limit - count)},
-		}})
-		if err != nil {
-			return 0, err
-		}
-		if count += len(a.GetFilesOnDisk().GetFiles()); count >= limit {
-			break
-		}
+	const concurrent = 16 // shards; one at a time takes many seconds for each disk of a busy cluster
+	var count atomic.Int64
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(concurrent)
+	for s := uint32(0); s < eggs.Shards && count.Load() < int64(limit); s++ {
+		g.Go(func() error {
+			a, err := c.Query(ctx, &wire.ShardQuery{Shard: s, Query: &wire.ShardQuery_FilesOnDisk{
+				FilesOnDisk: &wire.FilesOnDisk{Disk: disk, Limit: uint32(limit)},
+			}})
+			count.Add(int64(len(a.GetFilesOnDisk().GetFiles())))
+			return err
+		})
 	}
-	return count, nil
+	err := g.Wait()
+	return min(int(count.Load()), limit), err
 }
 
 func refuse(op, name, format string, a ...any) error {

@@ -149,19 +149,7 @@ Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 				if err != nil {
 					return drainLeft{n: 1, text: err.Error(), stuck: func() string { return "" }}, nil
 				}
-				r := m.nodeRow(f)
-				left := uint64(r.Replicas) + r.Blocks
-				if !r.Known && left == 0 {
-					left = 1
-				}
-				text := fmt.Sprintf("%d replicas, %d leaders and %d blocks left", r.Replicas, r.Leads, r.Blocks)
-				return drainLeft{left, text, func() string {
-					if !r.Known {
-						return "not all of its disks are served, so what is on them is not known: start it with " +
-							"all of them, or 'eggs node remove --lost' it if it is permanently lost"
-					}
-					return drainBlocked(ctx, c, m.disksOf(f.Id)...)
-				}, func() string { return drainWaitsFor(ctx, c, m.disksOf(f.Id)) }}, nil
+				return m.leftOnNode(ctx, c, f), nil
 			})
 		}),
 	}
