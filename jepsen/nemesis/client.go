@@ -73,11 +73,16 @@ func killClients(ctx context.Context, t *Target, rng *rand.Rand) (*activeFault, 
 		wg.Wait()
 		ctx, cancel := detached(context.Background())
 		defer cancel()
-		dir, err := t.Client.Lookup(ctx, eggs.Root, name)
-		if err != nil {
-			return err
+		for {
+			dir, err := t.Client.Lookup(ctx, eggs.Root, name)
+			if err == nil {
+				err = t.checkFiles(ctx, dir.Target, data)
+			}
+			// Another fault may still keep a group from answering.
+			if k := eggs.KindOf(err); k != eggs.Timeout && k != eggs.Unavailable || !sleep(ctx, pollEvery) {
+				return err
+			}
 		}
-		return t.checkFiles(ctx, dir.Target, data)
 	}}, nil
 }
 

@@ -114,11 +114,15 @@ func grow(ctx context.Context, t *Target, _ *rand.Rand) (*activeFault, error) {
 
 // retry runs an eggs command until it succeeds: other faults may make it fail.
 func (t *Target) retry(ctx context.Context, args ...string) error {
-	for {
+	for previous := error(nil); ; {
 		_, err := t.Cluster.Eggs(ctx, args...)
-		if err == nil || !sleep(ctx, pollEvery) {
-			return err
+		if err == nil {
+			return nil
 		}
+		if !sleep(ctx, pollEvery) { // the last attempt was probably killed, and says nothing
+			return errors.Join(previous, err)
+		}
+		previous = err
 	}
 }
 
