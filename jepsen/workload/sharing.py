@@ -249,7 +249,8 @@ class Git(Program):
         done = subprocess.run(["git", *settings, *args], env=env, input="", capture_output=True, text=True)
         if done.returncode == 0:
             return done.stdout.strip()
-        if any(text in done.stderr for text in refusals):
+        left_lock = "unable to unlink" in done.stderr  # the workload removes lock files only after a failure
+        if not left_lock and any(text in done.stderr for text in refusals):
             raise Refused(errno.EAGAIN, done.stderr)
         raise OSError(errno.EIO, done.stderr)
 
