@@ -87,12 +87,12 @@ func (t *locks) namesOf(ctx context.Context, h *Handle) ([]dentry, error) {
 		if err != nil {
 			return nil, err
 		}
-		if a != nil {
+		if a != nil && t.fs.inodes.ensureName(h.name, at) {
 			names = append(names, at)
 		}
 	}
 	if len(names) == 0 {
-		t.fs.log.Warn("a file with an unknown name cannot be locked: open it again by its name", "inode", h.node)
+		t.fs.log.Warn("a file with an unknown name cannot be locked: close it, and open it by its name", "inode", h.node)
 		return nil, syscall.ENOLCK
 	}
 	return names, nil

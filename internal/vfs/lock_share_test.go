@@ -429,6 +429,48 @@ func TestLockBesideUnknownName(t *testing.T) {
 	})
 }
 
+// TestLockBesideRemovedUnknownName: a removed file that is opened again does not take the name of its successor.
+func TestLockBesideRemovedUnknownName(t *testing.T) {
+	runMounts(t, false, func(a, _ *lockMount) {
+		id := memcluster.Put(t, a.api, eggs.Root, "L", 1)
+		_, err := a.Open(a.ctx, Caller{}, id, unix.O_RDONLY)
+		a.ok(err)
+		_, err = a.Lookup(a.ctx, Caller{}, eggs.Root, "L")
+		a.ok(err)
+		a.ok(a.Unlink(Caller{}, eggs.Root, "L"))
+		removed, err := a.Open(a.ctx, Caller{}, id, unix.O_RDONLY)
+		a.ok(err)
+		a.put("L", "new")
+		a.tryLock(removed, flock(1, true), syscall.ENOLCK)
+		a.tryLock(a.open("L", unix.O_RDONLY), flock(2, true), nil)
+	})
+}
+
+// TestLockOfVersionWithUnknownName: two versions of one name never hold an exclusive lock at the same time, in
+// whichever order they were opened.
+func TestLockOfVersionWithUnknownName(t *testing.T) {
+	t.Run("the named one first", func(t *testing.T) {
+		runMounts(t, false, func(a, b *lockMount) {
+			b.put("L", "old")
+			a.tryLock(a.open("L", unix.O_RDONLY), flock(1, true), nil)
+			_, err := a.Open(a.ctx, Caller{}, memcluster.Put(t, b.api, eggs.Root, "L", 1), unix.O_RDONLY)
+			a.ok(err)
+			a.tryLock(a.open("L", unix.O_RDONLY), flock(2, true), syscall.ENOLCK)
+		})
+	})
+	t.Run("the named one last", func(t *testing.T) {
+		runMounts(t, false, func(a, b *lockMount) {
+			old, err := a.Open(a.ctx, Caller{}, memcluster.Put(t, b.api, eggs.Root, "L", 1), unix.O_RDONLY)
+			a.ok(err)
+			_, err = a.Lookup(a.ctx, Caller{}, eggs.Root, "L")
+			a.ok(err)
+			a.tryLock(old, flock(1, true), nil)
+			memcluster.Put(t, b.api, eggs.Root, "L", 2)
+			a.tryLock(a.open("L", unix.O_RDONLY), flock(2, true), syscall.EAGAIN)
+		})
+	})
+}
+
 // TestRemovedFileBesideLock: SQLite locks its database and commits to its log, which the next holder of the lock
 // removes. fsync(2) of that log succeeded, so a mount that had been evicted acknowledged a commit that was lost.
 func TestRemovedFileBesideLock(t *testing.T) {

@@ -40,13 +40,27 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 			t.openNames[at] = n.name
 		}
 		n.name.nodes++
-	} else if named && n.name.at == (dentry{}) { // the earlier handles did not know it
-		if n.name.at = at; t.openNames[at] == nil {
-			t.openNames[at] = n.name
-		}
+	} else if h.file != nil && h.file.linked { // a reader's name comes from a cache, and may be stale
+		t.setMissingName(n.name, at)
 	}
 	h.inode, h.name = n, n.name
 	h.name.addOpener(h)
+}
+
+// setMissingName gives a file that was opened without a name its current one, unless another version is open by it: the
+// two would not share their locks. It reports whether the file has a name now. mu is held.
+func (t *inodeTable) setMissingName(n *openName, at dentry) bool {
+	if n.at == (dentry{}) && t.openNames[at] == nil {
+		n.at, t.openNames[at] = at, n
+	}
+	return n.at != (dentry{})
+}
+
+// ensureName is setMissingName for a caller that does not hold mu.
+func (t *inodeTable) ensureName(n *openName, at dentry) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.setMissingName(n, at)
 }
 
 // execFlag is the kernel's FMODE_EXEC: the flag of an OPEN by execve(2).
