@@ -88,7 +88,7 @@ type drainLeft struct {
 
 // leftOnNode returns what keeps a node from being removed.
 func (m *members) leftOnNode(ctx context.Context, c *client.Client, f *wire.NodeFact) drainLeft {
-	r, disks := m.nodeRow(f), m.disksOf(f.Id)
+	r, disks := m.nodeRow(f), m.disksInUse(f.Id)
 	l := drainLeft{
 		n:     uint64(r.Replicas) + r.Blocks,
 		text:  fmt.Sprintf("%d replicas, %d leaders and %d blocks left", r.Replicas, r.Leads, r.Blocks),

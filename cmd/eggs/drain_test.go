@@ -11,17 +11,21 @@ import (
 )
 
 // TestDrainWaitsUntilRemovable: a writer was assigned a block and died before it wrote it. The disk is empty, but
-// 'node remove' refuses, so 'node drain' must not end.
+// 'node remove' refuses, so 'node drain' must not end, and 'node list' must not say "drained". That also holds for a
+// retired disk that is still served.
 func TestDrainWaitsUntilRemovable(t *testing.T) {
 	w := memcluster.New(t, memcluster.Config{})
-	c, node := w.Client(), &wire.NodeFact{Id: 1}
-	m := &members{facts: &wire.Facts{}, status: &client.ClusterStatus{}, disks: map[uint64]*wire.DiskStatus{}}
+	c, node := w.Client(), &wire.NodeFact{Id: 1, Draining: true}
+	m := &members{
+		facts: &wire.Facts{}, status: &client.ClusterStatus{}, disks: map[uint64]*wire.DiskStatus{},
+		responding: map[uint64]*wire.NodeStatus{node.Id: {Ready: true}},
+	}
 	for _, d := range w.Disks() {
 		m.facts.Disks = append(m.facts.Disks, &wire.DiskFact{Id: uint64(d.ID), Node: node.Id})
 		m.disks[uint64(d.ID)] = &wire.DiskStatus{}
 	}
-	if l := m.leftOnNode(t.Context(), c, node); l.n != 0 {
-		t.Fatalf("an empty node has %s", l.text)
+	if state := m.listedNode(t.Context(), c, node).State; state != "drained" {
+		t.Fatalf("an empty node is %s: %s", state, m.leftOnNode(t.Context(), c, node).text)
 	}
 	_, err := c.Shard(t.Context(), 7,
 		&wire.Verb{Verb: &wire.Verb_Construct{Construct: &wire.Construct{Name: "unwritten"}}},
@@ -29,10 +33,18 @@ func TestDrainWaitsUntilRemovable(t *testing.T) {
 			Size: 4096, D: 1, Stripes: 1, CellSize: 4096, BlockCrcs: []uint32{1}, StripeCrcs: []uint32{1}, Crc: 1,
 		}}})
 	require.NoError(t, err)
-	if err := removeNode(t.Context(), &options{}, c, m, node); eggs.KindOf(err) != eggs.Conflict {
-		t.Fatalf("node remove: %v, want a refusal", err)
-	}
-	if l := m.leftOnNode(t.Context(), c, node); l.n != 1 {
-		t.Errorf("node drain waits for %d files (%s), want 1", l.n, l.text)
+	for _, retired := range []bool{false, true} {
+		for _, d := range m.facts.Disks {
+			d.Retired = retired
+		}
+		if err := removeNode(t.Context(), &options{}, c, m, node); eggs.KindOf(err) != eggs.Conflict {
+			t.Fatalf("retired %t: node remove: %v, want a refusal", retired, err)
+		}
+		if l := m.leftOnNode(t.Context(), c, node); l.n != 1 {
+			t.Errorf("retired %t: node drain waits for %d files (%s), want 1", retired, l.n, l.text)
+		}
+		if state := m.listedNode(t.Context(), c, node).State; state != "draining" {
+			t.Errorf("retired %t: node list says %s, want draining", retired, state)
+		}
 	}
 }

@@ -192,6 +192,17 @@ func (m *members) disksOf(node uint64) (all []eggs.DiskID) {
 	return all
 }
 
+// disksInUse lists the disks that must be empty before a node is removed. A retired disk that is still served is one
+// of them: it may have the only copy of a block.
+func (m *members) disksInUse(node uint64) (all []eggs.DiskID) {
+	for _, d := range m.facts.Disks {
+		if d.Node == node && (!d.Retired || m.disks[d.Id] != nil) {
+			all = append(all, eggs.DiskID(d.Id))
+		}
+	}
+	return all
+}
+
 // filesOnDisk counts files with blocks on a disk, by the shards' reverse index, up to limit.
 func filesOnDisk(ctx context.Context, c *client.Client, disk uint64, limit int) (int, error) {
 	const concurrent = 16 // shards; one at a time takes many seconds for each disk of a busy cluster

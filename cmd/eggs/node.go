@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -66,10 +67,20 @@ func (m *members) nodeRow(f *wire.NodeFact) nodeRow {
 		r.State = "lost"
 	case f.Draining && r.State == "down":
 		r.State = "down, draining"
-	case f.Draining && r.Replicas == 0 && r.Blocks == 0 && r.Known:
-		r.State = "drained"
 	case f.Draining:
 		r.State = "draining"
+	}
+	return r
+}
+
+// listedNode is nodeRow with the state "drained" for a node that can be removed.
+func (m *members) listedNode(ctx context.Context, c *client.Client, f *wire.NodeFact) nodeRow {
+	const limit = 5 * time.Second // the check asks every shard, and the list is needed most while one is down
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r := m.nodeRow(f)
+	if r.State == "draining" && m.leftOnNode(ctx, c, f).n == 0 {
+		r.State = "drained"
 	}
 	return r
 }
@@ -84,11 +95,11 @@ newest protocol that it supports ('eggs status' shows the cluster's protocol). -
 includes removed nodes.
 
 ` + exitCodes,
-		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *members, _ []string) error {
+		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, _ []string) error {
 			rows := []nodeRow{}
 			for _, f := range m.facts.Nodes {
 				if all || !f.Removed {
-					rows = append(rows, m.nodeRow(f))
+					rows = append(rows, m.listedNode(ctx, c, f))
 				}
 			}
 			m.warnStale(o)
@@ -222,11 +233,8 @@ func removeNode(ctx context.Context, o *options, c *client.Client, m *members, f
 		return refuse(op, name, "it holds %d replicas: 'eggs node drain' it first, or say --lost "+
 			"if it is permanently lost", holds)
 	}
-	for _, d := range m.facts.Disks {
-		if d.Node != f.Id || d.Retired && m.disks[d.Id] == nil { // a retired disk that is served may have the only copy
-			continue
-		}
-		if err := emptyDisk(ctx, c, op, d.Id); err != nil {
+	for _, d := range m.disksInUse(f.Id) {
+		if err := emptyDisk(ctx, c, op, uint64(d)); err != nil {
 			return err
 		}
 	}
