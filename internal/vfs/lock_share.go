@@ -92,7 +92,7 @@ func (t *locks) namesOf(ctx context.Context, h *Handle) ([]dentry, error) {
 		}
 	}
 	if len(names) == 0 {
-		t.fs.log.Warn("a file with an unknown name cannot be locked: close it, and open it by its name", "inode", h.node)
+		t.fs.log.Warn("a file with an unknown name cannot be locked: reopen it by its name", "inode", h.node)
 		return nil, syscall.ENOLCK
 	}
 	return names, nil
