@@ -254,10 +254,11 @@ type Syncer interface {
 var _ Syncer = (*Client)(nil)
 
 // Sync waits until all changes that have returned are committed, which matters only with Config.WriteBehind. If one of
-// them was lost, it fails once with Kind IO.
+// them was lost, it fails with Kind IO, as does every Sync that began before it returned. Later calls succeed again.
 func (c *Client) Sync(ctx context.Context) error { return c.meta.sync(ctx) }
 
-// Flush is Sync for a caller that may be unable to pass the error on: ErrUnreportedLoss lasts until the next Sync.
+// Flush is Sync for a caller that may be unable to pass the error on: the next Sync reports the loss again, and
+// ErrUnreportedLoss lasts until then.
 func (c *Client) Flush(ctx context.Context) error {
 	if b := c.behind(); b != nil {
 		return b.awaitAll(ctx, false)

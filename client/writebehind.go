@@ -39,6 +39,7 @@ type writeBehind struct {
 	*leased
 	uploads     *backlog.Uploads
 	links       backlog.Links
+	losses      backlog.Losses
 	buffers     *backlog.Buffers
 	uploadSlots chan struct{} // holds a token for each file whose blocks are being written
 
@@ -51,10 +52,9 @@ type writeBehind struct {
 	running       bool
 	renewing      bool
 	bytes         int
-	overdue       map[eggs.GroupID]int // operations that were not committed in time
-	finished      chan struct{}        // closed and replaced when an operation ends
-	waiting       chan struct{}        // holds a token when a caller waits for next; filled under mu
-	lost          map[eggs.InodeID]error
+	overdue       map[eggs.GroupID]int                // operations that were not committed in time
+	finished      chan struct{}                       // closed and replaced when an operation ends
+	waiting       chan struct{}                       // holds a token when a caller waits for next; filled under mu
 	leaseRequests *lru.Cache[eggs.InodeID, time.Time] // time of the last one; zero: the directory is new
 
 	acknowledged, failed atomic.Uint64
@@ -96,9 +96,9 @@ func newWriteBehind(below *leased) *writeBehind {
 	b := &writeBehind{
 		leased: below, all: map[*pendingOp]struct{}{}, last: map[lease.Touch]*pendingOp{},
 		overdue: map[eggs.GroupID]int{}, finished: make(chan struct{}), waiting: make(chan struct{}, 1),
-		lost: map[eggs.InodeID]error{}, leaseRequests: newLRU[eggs.InodeID, time.Time](maxPendingOps),
-		uploads: backlog.NewUploads(), buffers: backlog.NewBuffers(), uploadSlots: make(chan struct{}, maxUploads),
-		uploading: map[eggs.InodeID]*spanUpload{},
+		leaseRequests: newLRU[eggs.InodeID, time.Time](maxPendingOps),
+		uploads:       backlog.NewUploads(), buffers: backlog.NewBuffers(),
+		uploadSlots: make(chan struct{}, maxUploads), uploading: map[eggs.InodeID]*spanUpload{},
 	}
 	below.dirty = b
 	return b
@@ -415,25 +415,20 @@ func (b *writeBehind) hurry() {
 
 func (b *writeBehind) sync(ctx context.Context) error { return b.awaitAll(ctx, true) }
 
-// awaitAll waits for the pending operations, and reports a loss once. With resume, files may be removed again.
+// awaitAll waits for the pending operations, and fails for any loss that was not reported when it began. With resume it
+// is a Sync, after which files may be removed again; otherwise it is a Flush.
 func (b *writeBehind) awaitAll(ctx context.Context, resume bool) error {
+	report := b.losses.Begin(resume)
 	if err := b.wait(ctx, b.affecting(nil)); err != nil {
 		return fail("Sync", 0, "", fmt.Errorf("%w: %s", err, describeChanges(b.affecting(nil))))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if resume {
-		if err := b.links.TakeFailure(); err != nil && len(b.lost) == 0 { // Flush has reported it
-			b.lost[0] = err
-		}
+		b.links.ClearFailures()
 	}
-	for id, err := range b.lost {
-		n := len(b.lost)
-		clear(b.lost)
-		return fail("Sync", id, "", &eggs.Error{
-			Kind: eggs.IO,
-			Err:  fmt.Errorf("%d files or directories have lost an acknowledged change: %w", n, err),
-		})
+	if dir, err := report(); err != nil {
+		return fail("Sync", dir, "", &eggs.Error{Kind: eggs.IO, Err: err})
 	}
 	return nil
 }
@@ -454,13 +449,10 @@ func describeChanges(list []*pendingOp) string {
 
 // takeLost reports, once, that an earlier change in a directory was lost.
 func (b *writeBehind) takeLost(dir eggs.InodeID) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	err := b.lost[dir]
+	err := b.losses.TakeIn(dir)
 	if err == nil {
 		return nil
 	}
-	delete(b.lost, dir)
 	return &eggs.Error{Kind: eggs.IO, Err: fmt.Errorf("an earlier change in this directory was lost: %w", err)}
 }
 

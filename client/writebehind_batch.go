@@ -157,11 +157,7 @@ func (b *writeBehind) finish(op *pendingOp, err error) {
 	defer b.mu.Unlock()
 	op.link.End(err)
 	if err != nil {
-		for _, id := range []eggs.InodeID{op.dir, op.file} {
-			if id != 0 && b.lost[id] == nil && len(b.lost) < maxPendingOps {
-				b.lost[id] = err
-			}
-		}
+		b.losses.Add(op.dir, err)
 	}
 	if isClosed(op.overdue) {
 		g := op.dir.Shard().Group()

@@ -149,6 +149,23 @@ func (b *writeBehind) tryLink(ctx context.Context, w *writer, queued func(*pendi
 	return replaced, true, nil
 }
 
+// Deferrer is a Writer whose Close may return before the file is linked. The writers of a Client implement it.
+type Deferrer interface {
+	Writer
+	// LinkErr returns why the file was lost after a successful Close, or nil. It is final after a Sync, even if that
+	// succeeds because another caller's Sync has reported the loss.
+	LinkErr() error
+}
+
+var _ Deferrer = (*writer)(nil)
+
+// LinkErr returns the error of a deferred link.
+func (w *writer) LinkErr() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.linkErr
+}
+
 // deferLink freezes the file as it will be when it is linked, and returns its attributes.
 func (w *writer) deferLink(replaces eggs.InodeID) Attr {
 	w.mu.Lock()
@@ -180,6 +197,9 @@ func (w *writer) commitLink(ctx context.Context, op *pendingOp) error {
 func (w *writer) endLink(ctx context.Context, op *pendingOp, archive bool, err error) error {
 	if err != nil {
 		w.setError(err)
+		w.mu.Lock()
+		w.linkErr = failIn("Close", w.dir, w.name, &eggs.Error{Kind: eggs.IO, Err: err})
+		w.mu.Unlock()
 		if !archive || !w.archiveAfter(op.done) {
 			w.end(aborted)
 		}

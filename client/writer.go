@@ -41,6 +41,7 @@ type writer struct {
 	mu          sync.Mutex
 	state       writerState
 	err         error // the first error; it is permanent
+	linkErr     error // of a deferred link
 	sess        *rpc.Session
 	id          eggs.InodeID
 	cookie      []byte // nil until the shard has constructed the file

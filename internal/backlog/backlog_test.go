@@ -102,8 +102,11 @@ func TestBarrier(t *testing.T) {
 	if ok, err := early.Wait(stop); !ok || err != nil || !early.Passed() {
 		t.Errorf("a later upload has failed it: %v", err)
 	}
-	if !q.Barrier(0).Blocked(1) || !errors.Is(q.TakeFailure(), lost) || !q.Barrier(0).Passed() {
-		t.Error("the failure is not kept until it is taken")
+	if !q.Barrier(0).Blocked(1) {
+		t.Error("the failure is not kept")
+	}
+	if q.ClearFailures(); !q.Barrier(0).Passed() {
+		t.Error("the failure is not cleared")
 	}
 	if _, err := late.Wait(stop); !errors.Is(err, lost) || late.Passed() {
 		t.Errorf("after a failed upload: %v", err)
@@ -167,9 +170,7 @@ func TestInlineBarrier(t *testing.T) {
 	check(true)
 	l.End(errors.New("lost"))
 	check(true)
-	if q.TakeFailure() == nil {
-		t.Error("the failure is not reported")
-	}
+	q.ClearFailures()
 	check(false)
 }
 

@@ -6,6 +6,8 @@
 // Links orders removals after the links of earlier files: a program that copies a file and removes the original must
 // not lose both.
 //
+// Losses decides which callers are told that an acknowledged change was lost.
+//
 // Buffers bounds the memory of the files that are not closed yet, by letting only some of them grow at a time.
 //
 // The package sends no requests.

@@ -52,7 +52,7 @@ type Links struct {
 	inline []*Link // from the oldest that has not ended
 	round  int     // of the next link
 
-	// Since TakeFailure.
+	// Since ClearFailures.
 	failed       error           // the first failure of a file with blocks
 	failedInline map[int64]error // by size
 }
@@ -108,13 +108,11 @@ func trimEnded(list []*Link) []*Link {
 	return list
 }
 
-// TakeFailure returns a failure since the last call, which the caller must report. Later barriers ignore all of them.
-func (q *Links) TakeFailure() error {
+// ClearFailures makes later barriers ignore the failures so far, which the caller must report.
+func (q *Links) ClearFailures() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	err := q.failure(AnySize)
 	q.failed, q.failedInline = nil, nil
-	return err
 }
 
 // failure returns the failure that concerns a barrier. mu is held.

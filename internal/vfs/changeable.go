@@ -145,7 +145,7 @@ func (f *changeable) commit() error {
 	}
 	unknown := eggs.KindOf(err) == eggs.Indeterminate
 	if err == nil && f.durable {
-		err = f.syncPublished()
+		err = f.syncPublished(f.writer)
 		unknown = true // an error may be another file's
 	}
 	switch {

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -33,6 +32,7 @@ type Backend interface {
 type Writer interface {
 	spool.Writer
 	client.Archiver
+	client.Deferrer
 	client.Mover
 	client.Pinner
 	client.Reserver
@@ -139,7 +139,7 @@ func (fs *FS) Context() context.Context { return fs.ctx }
 func (fs *FS) Close() { fs.cancel() }
 
 // Sync waits until all changes that write-behind has acknowledged are durable.
-func (fs *FS) Sync() error { return cmp.Or(fs.client.Sync(fs.ctx), fs.locks.takeLoss()) }
+func (fs *FS) Sync() error { return fs.client.Sync(fs.ctx) }
 
 // Stats are the counters of an FS.
 type Stats struct {

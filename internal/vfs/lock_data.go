@@ -156,12 +156,11 @@ func publishFiles(files []*file) (lost, err error) {
 }
 
 // sendWriteBehind waits until the changes that write-behind has acknowledged are durable. lost: one never will be. The
-// client reports that only once, so it is kept for the next fsync(2) as well. Only that lets files be removed again.
+// next fsync(2) reports that as well, and only that lets files be removed again.
 func (t *locks) sendWriteBehind() (lost, err error) {
 	if err = Flush(t.fs.ctx, t.fs.client); eggs.KindOf(err) != eggs.IO {
 		return nil, err
 	}
-	t.loss.Store(new(err))
 	return err, nil
 }
 
@@ -171,14 +170,6 @@ func Flush(ctx context.Context, b Backend) error {
 		return c.Flush(ctx)
 	}
 	return b.Sync(ctx)
-}
-
-// takeLoss returns the loss that sendWriteBehind has met, once.
-func (t *locks) takeLoss() error {
-	if err := t.loss.Swap(nil); err != nil {
-		return *err
-	}
-	return nil
 }
 
 // hasWriters reports whether the file is open for writing.

@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -37,7 +36,6 @@ type locks struct {
 	waiting []*lockWait            // requests that have met a lock of this mount
 	shared  map[*openName]struct{} // files that have a share
 	cluster clusterLocks
-	loss    atomic.Pointer[error] // of write-behind, which an unlock has met and no fsync(2) has reported
 }
 
 func (t *locks) init(fs *FS) {

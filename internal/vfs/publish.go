@@ -89,10 +89,13 @@ func (f *file) closeWriter(next *client.Succession) (replaced eggs.InodeID, err 
 	return replaced, err
 }
 
-// syncPublished waits for write-behind after a publish. The file is queued by then, so a timeout does not mean that it
-// stays unpublished. io is held.
-func (f *file) syncPublished() error {
+// syncPublished waits for write-behind after w was closed. The file is queued by then, so a timeout does not mean that
+// it stays unpublished. io is held.
+func (f *file) syncPublished(w Writer) error {
 	err := f.fs.Sync()
+	if err == nil && w != nil {
+		return w.LinkErr() // another program's fsync(2) may have reported it since the close
+	}
 	if !isOutage(err) {
 		return err
 	}

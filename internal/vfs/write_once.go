@@ -89,9 +89,10 @@ func (f writeOnce) commit() error {
 	if !linked {
 		return nil
 	}
+	w := f.writer
 	f.committed(0, start)
 	if f.durable {
-		return f.syncPublished()
+		return f.syncPublished(w)
 	}
 	return nil
 }

@@ -94,6 +94,9 @@ func (w *writer) WriteZeros(n int64) error {
 // Pin does nothing: a Memory never reuses an id.
 func (w *writer) Pin() {}
 
+// LinkErr returns nil: a Memory defers nothing.
+func (w *writer) LinkErr() error { return nil }
+
 func (w *writer) Size() int64 {
 	w.m.s.mu.Lock()
 	defer w.m.s.mu.Unlock()
