@@ -44,6 +44,9 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 	case w.by.snapshot:
 		return nil, nil
 	case len(s.names) == 0 && !t.cluster.inUse():
+		if at, _ := t.fs.inodes.nameOf(file); at == (dentry{}) {
+			_, _ = t.namesOf(ctx, w.by) // so that later versions share its locks; a local lock needs no name
+		}
 		return nil, t.catchUp(ctx, w)
 	}
 	// Catching up may show that the file has another name, or is a database in WAL mode.
@@ -52,6 +55,10 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 		names, err := t.namesOf(ctx, w.by)
 		if err != nil {
 			return nil, err
+		}
+		if len(names) == 0 {
+			t.fs.log.Warn("a file with an unknown name cannot be locked: reopen it by its name", "inode", w.by.node)
+			return nil, syscall.ENOLCK
 		}
 		wanted := w.bytes()
 		whole := s.whole[w.kind] || wanted != wholeFile && w.needsWholeFile()
@@ -73,7 +80,8 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 	}
 }
 
-// namesOf returns the names at which a handle's file has to be locked: those of its share first.
+// namesOf returns the names at which a handle's file has to be locked: those of its share first. There are none if
+// the file's name is unknown.
 func (t *locks) namesOf(ctx context.Context, h *Handle) ([]dentry, error) {
 	t.mu.Lock()
 	names := slices.Clone(h.name.share.names)
@@ -90,10 +98,6 @@ func (t *locks) namesOf(ctx context.Context, h *Handle) ([]dentry, error) {
 		if a != nil && t.fs.inodes.ensureName(h.name, at) {
 			names = append(names, at)
 		}
-	}
-	if len(names) == 0 {
-		t.fs.log.Warn("a file with an unknown name cannot be locked: reopen it by its name", "inode", h.node)
-		return nil, syscall.ENOLCK
 	}
 	return names, nil
 }

@@ -458,17 +458,20 @@ func TestLockOfVersionWithUnknownName(t *testing.T) {
 			a.tryLock(a.open("L", unix.O_RDONLY), flock(2, true), syscall.ENOLCK)
 		})
 	})
-	t.Run("the named one last", func(t *testing.T) {
-		runMounts(t, false, func(a, b *lockMount) {
-			old, err := a.Open(a.ctx, Caller{}, memcluster.Put(t, b.api, eggs.Root, "L", 1), unix.O_RDONLY)
-			a.ok(err)
-			_, err = a.Lookup(a.ctx, Caller{}, eggs.Root, "L")
-			a.ok(err)
-			a.tryLock(old, flock(1, true), nil)
-			memcluster.Put(t, b.api, eggs.Root, "L", 2)
-			a.tryLock(a.open("L", unix.O_RDONLY), flock(2, true), syscall.EAGAIN)
+	for _, local := range []bool{false, true} {
+		t.Run(fmt.Sprint("the named one last, local locks ", local), func(t *testing.T) {
+			runMounts(t, false, func(a, b *lockMount) {
+				a.config.LocalLocks = local
+				old, err := a.Open(a.ctx, Caller{}, memcluster.Put(t, b.api, eggs.Root, "L", 1), unix.O_RDONLY)
+				a.ok(err)
+				_, err = a.Lookup(a.ctx, Caller{}, eggs.Root, "L")
+				a.ok(err)
+				a.tryLock(old, flock(1, true), nil)
+				memcluster.Put(t, b.api, eggs.Root, "L", 2)
+				a.tryLock(a.open("L", unix.O_RDONLY), flock(2, true), syscall.EAGAIN)
+			})
 		})
-	})
+	}
 }
 
 // TestRemovedFileBesideLock: SQLite locks its database and commits to its log, which the next holder of the lock
