@@ -45,7 +45,7 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 		return nil, nil
 	case len(s.names) == 0 && !t.cluster.inUse():
 		if at, _ := t.fs.inodes.nameOf(file); at == (dentry{}) {
-			_, _ = t.namesOf(ctx, w.by) // so that later versions share its locks; a local lock needs no name
+			_, _ = t.findNames(ctx, w.by) // so that later versions share its locks; a local lock needs no name
 		}
 		return nil, t.catchUp(ctx, w)
 	}
@@ -55,10 +55,6 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 		names, err := t.namesOf(ctx, w.by)
 		if err != nil {
 			return nil, err
-		}
-		if len(names) == 0 {
-			t.fs.log.Warn("a file with an unknown name cannot be locked: reopen it by its name", "inode", w.by.node)
-			return nil, syscall.ENOLCK
 		}
 		wanted := w.bytes()
 		whole := s.whole[w.kind] || wanted != wholeFile && w.needsWholeFile()
@@ -80,9 +76,18 @@ func (t *locks) acquire(ctx context.Context, w *lockWait) (*obstacle, error) {
 	}
 }
 
-// namesOf returns the names at which a handle's file has to be locked: those of its share first. There are none if
-// the file's name is unknown.
+// namesOf returns the names at which a handle's file has to be locked: those of its share first.
 func (t *locks) namesOf(ctx context.Context, h *Handle) ([]dentry, error) {
+	names, err := t.findNames(ctx, h)
+	if err == nil && len(names) == 0 {
+		t.fs.log.Warn("a file with an unknown name cannot be locked: reopen it by its name", "inode", h.node)
+		return nil, syscall.ENOLCK
+	}
+	return names, err
+}
+
+// findNames is namesOf, but an unknown name is no error.
+func (t *locks) findNames(ctx context.Context, h *Handle) ([]dentry, error) {
 	t.mu.Lock()
 	names := slices.Clone(h.name.share.names)
 	t.mu.Unlock()

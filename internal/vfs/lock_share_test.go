@@ -401,6 +401,9 @@ func TestLockOfUnknownName(t *testing.T) {
 		if err := h.Lock(nil, flock(1, true), true); !errors.Is(err, syscall.ENOLCK) {
 			t.Errorf("got %v, want ENOLCK", err)
 		}
+		if _, _, err := h.TestLock(nil, Lock{End: 1, Write: true, Owner: 1}); !errors.Is(err, syscall.ENOLCK) {
+			t.Errorf("F_GETLK: got %v, want ENOLCK", err)
+		}
 	})
 }
 
