@@ -9,72 +9,107 @@ import (
 )
 
 const (
+	millionPart  = "Many files"
 	millionLimit = 10 * time.Minute // to make the files: then those that there are count
 	enoughFiles  = 300_000          // with fewer, a server's own memory hides that of the files
+	trialFiles   = 10_000
 )
 
-// million does the measurements of `make bench-large`: the create rate in an empty and in a full cluster, and how much
-// memory of the servers a file takes.
+// million does the measurements of `make bench-large`: the create and stat rates in an empty cluster, with a tenth of
+// the files and with all, and how much memory of the servers a file takes.
 func (e *env) million(ctx context.Context) {
-	const part = "Many files"
 	files := pick(e, 1_000_000, 50_000)
 	if n, err := strconv.Atoi(os.Getenv("BENCH_FILES")); err == nil && n > 0 {
 		files = n
 	}
 	c, err := e.cluster(ctx, 3)
 	if err != nil {
-		e.rep.fail(part, "start of the cluster", "", err)
+		e.rep.fail(millionPart, "start of the cluster", "", err)
 		return
 	}
 	defer c.close()
 	s := c.viaLibrary()
-	some := func(key, label string) {
-		row := Row{Key: key, Part: part, What: label, Unit: "/s"}
-		for range e.trials {
-			e.dirNames++
-			f, err := e.work(ctx, s, "--only", "create", "--keep", "t"+strconv.Itoa(e.dirNames), "--size", "0",
-				"--callers", "256", "--count", strconv.Itoa(10_000))
-			if err != nil {
-				e.rep.fail(part, label, key, err)
-				return
-			}
-			row.Values = append(row.Values, f[0].Rate)
-			row.Note = "CPU " + quantity(f[0].CPU, "ms") + " each in the last trial"
-		}
-		e.rep.add(row)
-	}
 	e.progressf("10,000 files in an empty cluster, %d times", e.trials)
-	some("large.before", "creates of 10,000 empty files, 256 callers, in an empty cluster")
-	before := memory(c.pids(), "VmRSS")
-	e.progressf("%d files", files)
-	limit := millionLimit.String()
-	f, err := e.workFor(ctx, millionLimit+time.Minute, s, "--only", "create", "--keep", "million", "--size", "0",
-		"--callers", "256", "--count", strconv.Itoa(files), "--limit", limit)
-	if err != nil {
-		e.rep.fail(part, thousands(int64(files))+" files", "large.fill", err)
+	stats := e.createTrials(ctx, s, "large.before", "creates of 10,000 empty files, 256 callers, in an empty cluster")
+	if stats == nil {
 		return
 	}
-	note := ""
-	if f[0].Count < files {
-		note = "asked for " + thousands(int64(files)) + ", but the time of " + limit + " was up"
+	e.rep.add(Row{Key: "large.before.stat", Part: millionPart, What: "stats of these files", Unit: "/s", Values: stats})
+	before, added := memory(c.pids(), "VmRSS"), 0
+	for _, step := range []struct {
+		key, fillKey string
+		files        int
+	}{{"large.tenth", "large.tenth.fill", max(files/10, 1)}, {"large.after", "large.fill", files}} {
+		n := e.addFiles(ctx, s, step.fillKey, step.key+".stat", max(step.files-added, 1))
+		if added += n; n == 0 {
+			return
+		}
+		if step.files == files {
+			e.memoryPerFile(before, memory(c.pids(), "VmRSS"), added)
+		}
+		e.createTrials(ctx, s, step.key, "creates of 10,000 more, beside "+thousands(int64(added))+" files")
 	}
+}
+
+// createAndStat are the arguments of eggs bench that create so many empty files in a new directory, and stat each.
+func (e *env) createAndStat(files int) []string {
+	e.dirNames++
+	return []string{
+		"--only", "create,stat", "--keep", "t" + strconv.Itoa(e.dirNames), "--size", "0", "--callers", "256",
+		"--count", strconv.Itoa(files), "--limit", millionLimit.String(),
+	}
+}
+
+// createTrials adds a row for the create rate. It returns the stat rate of each trial, or nil after a failure.
+func (e *env) createTrials(ctx context.Context, s system, key, label string) (stats []float64) {
+	row := Row{Key: key, Part: millionPart, What: label, Unit: "/s"}
+	for range e.trials {
+		f, err := e.work(ctx, s, e.createAndStat(trialFiles)...)
+		if err != nil {
+			e.rep.fail(millionPart, label, key, err)
+			return nil
+		}
+		row.Values, stats = append(row.Values, f[0].Rate), append(stats, f[1].Rate)
+		row.Note = "CPU " + quantity(f[0].CPU, "ms") + " each in the last trial"
+	}
+	e.rep.add(row)
+	return stats
+}
+
+// addFiles creates files and then stats all of them, so that most are no longer in a memtable. It adds a row for each
+// rate, and returns the number of files, or 0 after a failure.
+func (e *env) addFiles(ctx context.Context, s system, createKey, statKey string, files int) int {
+	e.progressf("%d more files", files)
+	f, err := e.workFor(ctx, 2*millionLimit+time.Minute, s, e.createAndStat(files)...)
+	if err != nil {
+		e.rep.fail(millionPart, thousands(int64(files))+" more files", createKey, err)
+		return 0
+	}
+	row := Row{
+		Key: createKey, Part: millionPart, What: "creates of " + thousands(int64(f[0].Count)) + " more files", Unit: "/s",
+		Values: []float64{f[0].Rate},
+	}
+	if f[0].Count < files {
+		row.Note = fmt.Sprintf("asked for %s, but the time of %v was up", thousands(int64(files)), millionLimit)
+	}
+	e.rep.add(row)
+	e.rep.add(Row{Key: statKey, Part: millionPart, What: "stats of these files", Unit: "/s", Values: []float64{f[1].Rate}})
+	return f[0].Count
+}
+
+// memoryPerFile adds the rows for the servers' memory, in MiB before and after so many files were added.
+func (e *env) memoryPerFile(before, after float64, files int) {
 	e.rep.add(Row{
-		Key: "large.fill", Part: part, What: "creates up to " + thousands(int64(f[0].Count)) + " files", Unit: "/s",
-		Values: []float64{f[0].Rate}, Note: note,
-	})
-	after := memory(c.pids(), "VmRSS")
-	some("large.after", "creates of 10,000 more, in the full cluster")
-	e.rep.add(Row{
-		Part: part, What: "memory of all three servers, before and after", Unit: "MiB", Values: []float64{after},
+		Part: millionPart, What: "memory of all three servers, before and after", Unit: "MiB", Values: []float64{after},
 		Note: "before " + quantity(before, "MiB"),
 	})
 	const more = "memory of all three servers, more per million files"
-	if f[0].Count < enoughFiles {
-		e.rep.fail(part, more, "large.memory", fmt.Errorf("%d files are too few to tell", f[0].Count))
+	if files < enoughFiles {
+		e.rep.fail(millionPart, more, "large.memory", fmt.Errorf("%d files are too few to tell", files))
 		return
 	}
 	e.rep.add(Row{
-		Key: "large.memory", Part: part, What: more, Unit: "MiB",
-		Values: []float64{max(0, after-before) * 1e6 / float64(f[0].Count)},
+		Key: "large.memory", Part: millionPart, What: more, Unit: "MiB",
+		Values: []float64{max(0, after-before) * 1e6 / float64(files)},
 	})
 }

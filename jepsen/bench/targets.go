@@ -103,7 +103,10 @@ var targets = []Target{
 	{Key: "failover.mount", Op: "≤", Limit: 0.6},
 	{Key: "failover.mounts", Op: "≤", Limit: 0.6},
 
+	{Key: "large.tenth", Op: "≥", Times: 0.8, Of: "large.before", Label: "at first"},
 	{Key: "large.after", Op: "≥", Times: 0.8, Of: "large.before", Label: "at first"},
+	{Key: "large.tenth.stat", Op: "≥", Times: 0.8, Of: "large.before.stat", Label: "at first"},
+	{Key: "large.after.stat", Op: "≥", Times: 0.8, Of: "large.before.stat", Label: "at first"},
 	{Key: "large.memory", Op: "<", Limit: 300},
 }
 
