@@ -86,14 +86,16 @@ func (e *env) addFiles(ctx context.Context, s system, createKey, statKey string,
 		return 0
 	}
 	row := Row{
-		Key: createKey, Part: millionPart, What: "creates of " + thousands(int64(f[0].Count)) + " more files", Unit: "/s",
-		Values: []float64{f[0].Rate},
+		Key: createKey, Part: millionPart, What: "creates of " + thousands(int64(f[0].Count)) + " more files",
+		Unit: "/s", Values: []float64{f[0].Rate},
 	}
 	if f[0].Count < files {
 		row.Note = fmt.Sprintf("asked for %s, but the time of %v was up", thousands(int64(files)), millionLimit)
 	}
 	e.rep.add(row)
-	e.rep.add(Row{Key: statKey, Part: millionPart, What: "stats of these files", Unit: "/s", Values: []float64{f[1].Rate}})
+	e.rep.add(Row{
+		Key: statKey, Part: millionPart, What: "stats of these files", Unit: "/s", Values: []float64{f[1].Rate},
+	})
 	return f[0].Count
 }
 
