@@ -130,7 +130,7 @@ func TestJoinNobody(t *testing.T) {
 // and new ones' fields are told apart.
 func TestRecords(t *testing.T) {
 	m := meta{cluster: 5, leaving: true, info: NodeInfo{
-		ID: 6, Addr: "a:1", HTTP: "h", Domain: "d", Roles: 7, Version: "v", Short: true,
+		ID: 6, Addr: "a:1", HTTP: "h", Domain: "d", Roles: 7, Version: "v", Short: true, Full: true,
 	}}
 	got, err := decodeMeta(appendText(m.encode(), 99, "from the future"))
 	if err != nil || !reflect.DeepEqual(got, m) {

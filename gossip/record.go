@@ -95,7 +95,8 @@ func (m *meta) encode() []byte {
 	b = appendUint(b, 8, boolInt(m.leaving))
 	b = appendUint(b, 9, boolInt(m.info.Short))
 	b = appendUint(b, 10, uint64(m.info.Start))
-	return appendUint(b, 11, uint64(m.info.Epoch))
+	b = appendUint(b, 11, uint64(m.info.Epoch))
+	return appendUint(b, 12, boolInt(m.info.Full))
 }
 
 func decodeMeta(b []byte) (meta, error) {
@@ -124,6 +125,8 @@ func decodeMeta(b []byte) (meta, error) {
 			m.info.Start = int64(v)
 		case 11:
 			m.info.Epoch = int64(v)
+		case 12:
+			m.info.Full = v != 0
 		}
 		return nil
 	})

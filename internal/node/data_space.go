@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"eggsfs/eggs"
+	"eggsfs/gossip"
 	"eggsfs/wire"
 )
 
@@ -27,11 +28,16 @@ const noDataSpace = "node.Room"
 type dataSpace struct {
 	free, capacity uint64
 	own            bool // no disk for blocks is on it
+
+	oversized []eggs.GroupID // their snapshots did not fit lately
 }
+
+// minFree returns the bytes that are kept for removals.
+func (r dataSpace) minFree(reserve uint64) uint64 { return min(reserve/2, r.capacity/shortPart) }
 
 // short reports whether the log takes only removals from now on. Removals need the log too, and so does a start.
 func (r dataSpace) short(reserve uint64) bool {
-	return r.capacity > 0 && r.free < min(reserve/2, r.capacity/shortPart)
+	return r.capacity > 0 && r.free < r.minFree(reserve)
 }
 
 // problem reports that the space for log and state runs out. It is nil while there is enough.
@@ -44,6 +50,12 @@ func (r dataSpace) problem(me, data string, reserve uint64) *wire.Problem {
 			What: "only " + left,
 			Doing: "free up space there, or enlarge the file system; when most replicas of a group are low on " +
 				"space, it accepts only removals",
+		}
+	case len(r.oversized) > 0:
+		return &wire.Problem{
+			What: fmt.Sprintf("a replica of group %s did not fit: %s", r.oversized[0], left),
+			Doing: "free up space there, or enlarge the file system; for an hour, or until the node restarts, " +
+				"it gets only replicas that no other node can take",
 		}
 	case r.own && r.free*100 < r.capacity*warnPart:
 		return &wire.Problem{
@@ -128,6 +140,17 @@ func (n *Node) shortNodes() map[uint64]bool {
 	return short
 }
 
+// fullNodes returns the members that report by gossip that they have no space for another replica.
+func fullNodes(members []gossip.NodeView) map[uint64]bool {
+	full := map[uint64]bool{}
+	for _, nv := range members {
+		if nv.Short || nv.Full {
+			full[uint64(nv.ID)] = true
+		}
+	}
+	return full
+}
+
 // shardGrows reports whether a request makes names, small files or spans. Requests that complete a file are not among
 // them.
 func shardGrows(r *wire.ShardRequest) bool {
@@ -155,6 +178,7 @@ func (n *Node) reportDisks(ctx context.Context) {
 		case <-tick.C:
 		}
 		r := n.readDataSpace()
+		r.oversized = n.host.Oversized()
 		n.dataSpace.Store(&r)
 		n.gossip.Update()
 	}

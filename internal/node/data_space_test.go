@@ -3,6 +3,7 @@ package node
 import (
 	"testing"
 
+	"eggsfs/eggs"
 	"eggsfs/wire"
 )
 
@@ -25,6 +26,11 @@ func TestDataSpace(t *testing.T) {
 		{"a tiny file system with a tenth left", dataSpace{free: 20 * mib, capacity: 200 * mib}, gib, false, false},
 		{"a tiny file system with less than a twentieth", dataSpace{free: 9 * mib, capacity: 200 * mib}, gib, true, true},
 		{"a test with a small reserve", dataSpace{free: 9 * mib, capacity: 200 * mib}, mib, false, false},
+		{
+			"a snapshot did not fit",
+			dataSpace{free: 9 * gib, capacity: 20 * gib, oversized: []eggs.GroupID{7}},
+			gib, false, true,
+		},
 		{"unknown space", dataSpace{}, gib, false, false},
 	} {
 		if got := x.dataSpace.short(x.reserve); got != x.short {

@@ -191,7 +191,7 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 		Version: eggs.BuildVersion, Clock: n.clock(), Start: n.start, Epoch: n.identity.Epoch,
 	}
 	if r := n.dataSpace.Load(); r != nil {
-		info.Short = r.short(n.cfg.Reserve)
+		info.Short, info.Full = r.short(n.cfg.Reserve), len(r.oversized) > 0
 	}
 	n.mu.Unlock()
 	info.HTTP = n.WebAddr()

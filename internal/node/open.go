@@ -30,7 +30,7 @@ func (n *Node) openGroups() error {
 			return n.dial(ctx, addr, wire.ALPNRaft)
 		},
 		Fatal: n.cfg.Fatal, Event: n.events.add, Proposed: n.countCommit,
-		Version: n.writes, Reserve: int64(n.cfg.Reserve),
+		Version: n.writes, Reserve: int64(n.cfg.Reserve), MinFree: n.readDataSpace().minFree(n.cfg.Reserve),
 	})
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 const (
 	placeEvery    = time.Second     // between rounds, when nothing changes
 	placeAtOnce   = 32              // groups that change at the same time: each costs a few commits
-	placeMoves    = 8               // groups that move for balance or a drain: each costs a snapshot
+	placeMoves    = 8               // see placement.Input.MaxMoves; each move costs a snapshot
 	placeStep     = 5 * time.Minute // to make one learner a voter, snapshot included
 	placeAsk      = 4 * time.Second // for one request; it is repeated until placeStep is over
 	placePause    = 100 * time.Millisecond
@@ -52,6 +52,7 @@ type placer struct {
 
 	convergedFacts *wire.Facts     // of which a round left nothing to do
 	convergedAlive map[uint64]bool // and who was alive then
+	convergedFull  map[uint64]bool // and who was full
 }
 
 type hostedReplica struct {
@@ -101,13 +102,13 @@ func (p *placer) round() error {
 	if facts.Cluster == 0 {
 		return nil // the first node has not recorded the cluster yet
 	}
-	alive := n.aliveNodes()
-	if facts == p.convergedFacts && maps.Equal(alive, p.convergedAlive) { // the planner would find nothing again
-		return p.auditNow(facts, alive)
+	alive, full := n.aliveNodes(), fullNodes(n.gossip.View().Nodes)
+	if facts == p.convergedFacts && maps.Equal(alive, p.convergedAlive) && maps.Equal(full, p.convergedFull) {
+		return p.auditNow(facts, alive) // the planner would find nothing again
 	}
 	planned, busy := facts, p.busyGroups()
 	plan := placement.PlanReplicas(placement.Input{
-		Facts: facts, Alive: alive, Busy: busy, MaxMoves: placeMoves,
+		Facts: facts, Alive: alive, Full: full, Busy: busy, MaxMoves: placeMoves,
 		Voters: func(g uint32) []uint64 {
 			if here := n.host.Group(eggs.GroupID(g)); here != nil {
 				return here.Status().Voters
@@ -127,7 +128,7 @@ func (p *placer) round() error {
 		return err
 	}
 	if len(plan)+len(busy) == 0 && converged(planned) && planned == n.cdcState.Facts() {
-		p.convergedFacts, p.convergedAlive = planned, alive
+		p.convergedFacts, p.convergedAlive, p.convergedFull = planned, alive, full
 	}
 	return p.auditNow(facts, alive)
 }
@@ -269,7 +270,7 @@ func (p *placer) move(g *wire.PutReplicas) {
 	for _, l := range g.Learners {
 		delete(p.hosts, hostedReplica{l, g.Group})
 	}
-	if p.moved += len(g.Learners); p.since.IsZero() {
+	if p.since.IsZero() {
 		p.since = time.Now()
 	}
 	if err != nil && p.ctx.Err() == nil {
@@ -297,6 +298,9 @@ func (p *placer) execute(ctx context.Context, g *wire.PutReplicas) error {
 		if err := p.record(next); err != nil {
 			return err
 		}
+		p.mu.Lock()
+		p.moved += len(g.Learners)
+		p.mu.Unlock()
 		if g = p.recorded(next); g == nil {
 			return nil // another decision replaced the record
 		}

@@ -15,9 +15,10 @@ const RoleMeta uint32 = 1
 type Input struct {
 	Facts    *wire.Facts
 	Alive    map[uint64]bool         // by node, according to gossip
+	Full     map[uint64]bool         // nodes that have no space for another replica
 	Voters   func(g uint32) []uint64 // current voters of a group that is not recorded yet
 	Busy     map[uint32]bool         // groups whose record is being executed
-	MaxMoves int                     // groups that may move concurrently for draining and balancing
+	MaxMoves int                     // concurrent moves; those off lost nodes wait only for each other
 }
 
 // PlanReplicas returns the group records that should replace those in the facts, each with the version that it
@@ -30,15 +31,16 @@ type Input struct {
 //  4. replica imbalance: the sum over all nodes of the squared number of replicas
 //  5. leader imbalance, measured likewise
 //
-// Every group is counted as it will be after its move. A moving group is left alone unless its destination is down.
-// Nodes that are down neither lose nor gain replicas: they either return or are declared lost. A group never loses
-// voters unless the configured number of replicas was lowered.
+// Every group is counted as it will be after its move. A moving group is left alone unless its destination is down or
+// full. Nodes that are down neither lose nor gain replicas: they either return or are declared lost. A full node gains
+// only replicas that must have a new place and that no other node can take. A group never loses voters unless the
+// configured number of replicas was lowered.
 func PlanReplicas(in Input) []*wire.PutReplicas {
 	p := newPlanner(in)
 	p.cancelUnreachable()
 	p.resize()
-	p.replace(func(n *planNode) bool { return n.lost })
-	p.replace(func(n *planNode) bool { return !n.eligible })
+	p.replace(func(n *planNode) bool { return n.lost }, &p.lostBudget)
+	p.replace(func(n *planNode) bool { return !n.eligible }, &p.budget)
 	p.spread()
 	p.balance()
 	p.leaders()
@@ -51,6 +53,7 @@ type planNode struct {
 	eligible bool // may hold replicas
 	lost     bool
 	alive    bool
+	full     bool
 	load     int // replicas after all moves
 	leads    int // groups that it should lead
 }
@@ -72,14 +75,16 @@ type planner struct {
 	byID   map[uint64]*planNode
 	groups []*planGroup
 	budget int // moves that may still start
+
+	lostBudget int // the same for moves off lost nodes, which must not wait for transfers that restore nothing
 }
 
 func newPlanner(in Input) *planner {
-	p := &planner{in: in, byID: map[uint64]*planNode{}, budget: in.MaxMoves}
+	p := &planner{in: in, byID: map[uint64]*planNode{}, budget: in.MaxMoves, lostBudget: in.MaxMoves}
 	eligible := 0
 	for _, x := range in.Facts.Nodes {
 		n := &planNode{
-			id: x.Id, domain: x.Domain, lost: x.Lost || x.Removed, alive: in.Alive[x.Id],
+			id: x.Id, domain: x.Domain, lost: x.Lost || x.Removed, alive: in.Alive[x.Id], full: in.Full[x.Id],
 			eligible: x.Roles&RoleMeta != 0 && !x.Draining && !x.Lost && !x.Removed,
 		}
 		if n.domain == "" {
@@ -117,6 +122,9 @@ func newPlanner(in Input) *planner {
 		}
 		if g.moving() && g.voters >= g.target { // the budget does not limit the growth of groups
 			p.budget--
+			if slices.ContainsFunc(g.next.Leaving, func(id uint64) bool { return p.node(id).lost }) {
+				p.lostBudget--
+			}
 		}
 		p.groups = append(p.groups, g)
 	}
@@ -169,18 +177,27 @@ func without(ids []uint64, id uint64) []uint64 {
 	return slices.DeleteFunc(ids, func(x uint64) bool { return x == id })
 }
 
-// cancelUnreachable cancels moves to nodes that are down or must not hold replicas.
+// cancelUnreachable cancels moves to nodes that are down or must not hold replicas, and to full nodes if there is an
+// alternative.
 func (p *planner) cancelUnreachable() {
 	for _, g := range p.groups {
 		if g.busy {
 			continue
 		}
 		for _, l := range slices.Clone(g.next.Learners) {
-			if n := p.node(l); !n.alive || !n.eligible {
+			if n := p.node(l); !n.alive || !n.eligible || n.full && p.hasAlternative(g) {
 				p.removeMember(g, l)
 			}
 		}
 	}
+}
+
+// hasAlternative reports whether a group can do without a learner: a leaving voter may stay, or another node has space.
+func (p *planner) hasAlternative(g *planGroup) bool {
+	other := p.candidate(g, 0)
+	return other != nil && !other.full || slices.ContainsFunc(g.next.Leaving, func(id uint64) bool {
+		return p.node(id).eligible && slices.Contains(g.next.Voters, id)
+	})
 }
 
 // resize brings every group to its target size. It prefers keeping a leaving voter to adding a new member.
@@ -211,13 +228,20 @@ func (p *planner) resize() {
 	}
 }
 
-// candidate chooses a node for an additional replica: in the failure domain with the fewest members of the group, then
-// with the fewest replicas. It ignores the member from, which is being replaced. It returns nil if no node qualifies.
+// candidate chooses a node for an additional replica: one that is not full, then in the failure domain with the fewest
+// members of the group, then with the fewest replicas. It ignores the member from, which is being replaced. It returns
+// nil if no node qualifies.
 func (p *planner) candidate(g *planGroup, from uint64) *planNode {
 	var best *planNode
 	for _, n := range p.nodes {
 		if !n.eligible || !n.alive || slices.Contains(g.members, n.id) || slices.Contains(g.next.Voters, n.id) ||
 			slices.Contains(g.next.Leaving, n.id) {
+			continue
+		}
+		if best != nil && n.full != best.full {
+			if best.full {
+				best = n
+			}
 			continue
 		}
 		if best == nil || cmp.Or(cmp.Compare(p.sameDomain(n, g.members, from), p.sameDomain(best, g.members, from)),
@@ -264,19 +288,21 @@ func (p *planner) sameDomain(n *planNode, ids []uint64, from uint64) (count int)
 	return count
 }
 
-// mayMove reports whether a group's move may begin.
-func (p *planner) mayMove(g *planGroup) bool { return p.budget > 0 && !g.busy && !g.moving() }
+// mayMove reports whether a group's move may begin within a budget.
+func (g *planGroup) mayMove(budget int) bool { return budget > 0 && !g.busy && !g.moving() }
 
 func (p *planner) move(g *planGroup, from, to *planNode) {
-	p.budget--
+	if p.budget--; from.lost {
+		p.lostBudget--
+	}
 	p.addLearner(g, to.id)
 	p.removeMember(g, from.id)
 }
 
 // replace starts moving replicas off the nodes that must selects, one replica per group at a time.
-func (p *planner) replace(must func(*planNode) bool) {
+func (p *planner) replace(must func(*planNode) bool, budget *int) {
 	for _, g := range p.groups {
-		if !p.mayMove(g) {
+		if !g.mayMove(*budget) {
 			continue
 		}
 		for _, id := range g.members {
@@ -295,13 +321,13 @@ func (p *planner) replace(must func(*planNode) bool) {
 // spread moves replicas out of failure domains that hold several replicas of one group.
 func (p *planner) spread() {
 	for _, g := range p.groups {
-		if !p.mayMove(g) {
+		if !g.mayMove(p.budget) {
 			continue
 		}
 		for _, id := range g.members {
 			from := p.node(id)
 			to := p.candidate(g, id)
-			if to != nil && from.eligible && from.alive &&
+			if to != nil && !to.full && from.eligible && from.alive &&
 				p.sameDomain(to, g.members, id) < p.sameDomain(from, g.members, id) {
 				p.move(g, from, to)
 				break
@@ -331,9 +357,12 @@ func (p *planner) balanceOne() bool {
 	for _, from := range usable {
 		for i := len(usable) - 1; i >= 0 && from.load-usable[i].load >= 2; i-- {
 			to := usable[i]
+			if to.full {
+				continue
+			}
 			var best *planGroup
 			for _, g := range p.groups {
-				if !p.mayMove(g) || !slices.Contains(g.members, from.id) || slices.Contains(g.members, to.id) {
+				if !g.mayMove(p.budget) || !slices.Contains(g.members, from.id) || slices.Contains(g.members, to.id) {
 					continue
 				}
 				if p.sameDomain(to, g.members, from.id) > p.sameDomain(from, g.members, from.id) {

@@ -17,6 +17,7 @@ type planWorld struct {
 	rand  *rand.Rand
 	facts *wire.Facts
 	alive map[uint64]bool
+	full  map[uint64]bool // a learner on such a node never becomes a voter
 	moves int
 	calm  bool // nodes come and go only at rest, so that the number of moves is bounded
 	steps int  // records decided
@@ -25,7 +26,7 @@ type planWorld struct {
 func newPlanWorld(t *testing.T, seed uint64, replicas uint32) *planWorld {
 	return &planWorld{
 		t: t, rand: rand.New(rand.NewPCG(seed, 1)), facts: &wire.Facts{Replicas: replicas},
-		alive: map[uint64]bool{}, moves: 8, calm: true,
+		alive: map[uint64]bool{}, full: map[uint64]bool{}, moves: 8, calm: true,
 	}
 }
 
@@ -42,7 +43,7 @@ func (w *planWorld) node(id uint64) *wire.NodeFact { return w.facts.Nodes[id-1] 
 func (w *planWorld) plan() int {
 	w.t.Helper()
 	plan := PlanReplicas(Input{
-		Facts: w.facts, Alive: w.alive, MaxMoves: w.moves,
+		Facts: w.facts, Alive: w.alive, Full: w.full, MaxMoves: w.moves,
 		Voters: func(uint32) []uint64 { return []uint64{1} },
 	})
 	moving := 0
@@ -95,7 +96,7 @@ func (w *planWorld) execute(all bool) {
 		if len(g.Learners)+len(g.Leaving) == 0 || !all && w.rand.IntN(3) == 0 {
 			continue
 		}
-		if slices.ContainsFunc(g.Learners, func(l uint64) bool { return !w.alive[l] }) {
+		if slices.ContainsFunc(g.Learners, func(l uint64) bool { return !w.alive[l] || w.full[l] }) {
 			continue
 		}
 		next := &wire.PutReplicas{Group: g.Group, Leader: g.Leader}
@@ -274,6 +275,72 @@ func TestPlanReplacement(t *testing.T) {
 		}
 		w.balance("after the replacement", 3)
 	}
+}
+
+// TestPlanLostFirst: moves that take long, or never end, do not delay the replacement of lost replicas.
+func TestPlanLostFirst(t *testing.T) {
+	w := newPlanWorld(t, 1, 3)
+	for range 4 {
+		w.join("")
+	}
+	w.converge()
+	w.join("")
+	w.plan() // all moves that may run at once, for balance
+	const lost = 3
+	w.calm, w.alive[lost], w.node(lost).Lost = false, false, true
+	for range 2 {
+		w.plan()
+		replacing := 0
+		for _, g := range w.facts.Groups {
+			if slices.Contains(g.Leaving, lost) {
+				replacing++
+			}
+		}
+		if replacing != w.moves {
+			t.Fatalf("%d lost replicas are being replaced, want %d", replacing, w.moves)
+		}
+	}
+}
+
+// TestPlanFull: moves to a node without space are cancelled, and replicas that must move go elsewhere. If there is no
+// other node, the move stays, so that it completes when space is freed.
+func TestPlanFull(t *testing.T) {
+	w := newPlanWorld(t, 1, 3)
+	w.calm = false
+	for range 5 {
+		w.join("")
+	}
+	w.converge()
+	small := w.join("")
+	holds := func(g *wire.PutReplicas) bool { return slices.Contains(g.Voters, small) }
+	for _, step := range []func(){
+		func() {}, // balance
+		func() { w.node(1).Draining = true },
+		func() { w.alive[2], w.node(2).Lost = false, true },
+	} {
+		step()
+		clear(w.full)
+		w.plan()
+		w.full[small] = true
+		w.converge()
+		if slices.ContainsFunc(w.facts.Groups, holds) {
+			t.Fatal("the full node has a replica")
+		}
+	}
+	if load, _ := w.counts(); load[1] != eggs.Groups {
+		t.Fatalf("the three remaining nodes have up to %d replicas", load[1])
+	}
+
+	w.alive[3], w.node(3).Lost = false, true
+	if w.plan() == 0 {
+		t.Fatal("no replacement is tried on the only node that is left")
+	}
+	if n := w.plan(); n != 0 {
+		t.Fatalf("%d records were changed again", n)
+	}
+	clear(w.full)
+	w.converge()
+	w.balance("space was freed", 3)
 }
 
 // TestPlanSpread: the replicas of a group are in as many failure domains as possible. That is more important than

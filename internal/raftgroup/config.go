@@ -42,6 +42,7 @@ type Config struct {
 
 	Truncate TruncateLimits // when the log is truncated; zero fields take the defaults
 	Reserve  int64          // bytes of Dir's file system that archived log entries must leave free
+	MinFree  uint64         // bytes of it that a received snapshot must leave free
 
 	// Version returns the cluster's protocol version. nil: one before wire.LargeClusterVersion.
 	Version func() uint32
@@ -145,7 +146,7 @@ const (
 	maxInbox        = 256      // requests of one group and connection waiting for raft
 	maxPipelined    = 64       // appends of one group and follower in flight
 	maxConsumer     = 64       // requests in the channel to one group's raft
-	maxSnapshots    = 4        // snapshots in flight, each direction: their disk is one
+	maxSnapshots    = 4        // snapshots in flight, each kind and direction: their disk is one
 	maxRounds       = 4        // read rounds in flight: more means smaller rounds
 	maxMoves        = 32       // leaderships moved at one time, so that most groups serve
 	maxConfigBytes  = 64 << 10 // bytes of a group's configuration: 1,000 members

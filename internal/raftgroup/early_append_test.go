@@ -144,6 +144,22 @@ func TestEarlyAppendOfLostConnection(test *testing.T) {
 	t.sent(2)
 }
 
+// TestUnreadResponseIsNoProgress: after a failed append raft sends its entries again, though a later one succeeded. If
+// that counted, the archive would drop them, and the member be sent a snapshot.
+func TestUnreadResponseIsNoProgress(test *testing.T) {
+	t := newEarlyTest(test)
+	read, failed := t.ask(1, 1), t.ask(2, 2)
+	t.ask(3, 3)
+	t.answer(1, true)
+	t.link.finish(2, nil, errNoAnswer)
+	t.answer(3, true)
+	read.Response()
+	failed.Response()
+	if got := t.g.matched(2, 3); got != 1 {
+		t.Errorf("the member is taken to have the log up to %d, and raft continues after 1", got)
+	}
+}
+
 // TestNotSentEarly: entries that change the group itself, or are large, go when the leader has them.
 func TestNotSentEarly(test *testing.T) {
 	t := newEarlyTest(test)

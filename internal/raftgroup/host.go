@@ -37,8 +37,8 @@ type Host struct {
 	monitor  *monitor
 	events   chan *Group // groups whose raft changed its state, each at most once
 
-	sending   chan struct{} // holds a token for each outgoing snapshot
-	receiving chan struct{} // and in
+	sending, receiving snapshotSlots
+	oversized          oversized
 
 	draining         atomic.Bool                // this node gives its leaderships away, and takes none
 	preferredLeaders [eggs.Groups]atomic.Uint64 // see Prefer
@@ -89,8 +89,8 @@ func Open(cfg Config) (*Host, error) {
 		incarnation: binary.LittleEndian.Uint64(random[:]),
 		leaders:     newLeaderTable(),
 		events:      make(chan *Group, eggs.Groups),
-		sending:     make(chan struct{}, maxSnapshots),
-		receiving:   make(chan struct{}, maxSnapshots),
+		sending:     newSnapshotSlots(),
+		receiving:   newSnapshotSlots(),
 		peers:       map[eggs.NodeID]*peer{}, wanted: map[eggs.NodeID]bool{},
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())

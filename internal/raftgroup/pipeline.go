@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"eggsfs/eggs"
 )
 
 // maxPipelineLag is how many entries a member may lack when its pipeline starts. Over a pipeline raft sends one append
@@ -49,8 +51,7 @@ func (l *pipeline) AppendEntries(
 	a *raft.AppendEntriesRequest, x *raft.AppendEntriesResponse,
 ) (raft.AppendFuture, error) {
 	f := &pipelinedAppend{
-		start: time.Now(), args: a, resp: x,
-		done: make(chan struct{}), closed: l.t.group.done,
+		group: l.t.group, to: l.p.id, start: time.Now(), args: a, resp: x, done: make(chan struct{}),
 	}
 	if err := l.reserve(f); err != nil {
 		return nil, err
@@ -58,9 +59,6 @@ func (l *pipeline) AppendEntries(
 	done := func(b []byte, err error) {
 		if err == nil {
 			err = parseAppended(b, &l.p.name, x)
-		}
-		if err == nil {
-			l.t.group.noteAppended(l.p.id, a, x)
 		}
 		f.finish(err)
 	}
@@ -109,13 +107,13 @@ func (l *pipeline) Close() error {
 
 // pipelinedAppend is one append in flight.
 type pipelinedAppend struct {
+	group *Group
+	to    eggs.NodeID
 	start time.Time
 	args  *raft.AppendEntriesRequest
 	resp  *raft.AppendEntriesResponse
 	err   error
-
-	done   chan struct{}
-	closed <-chan struct{} // closed with the replica
+	done  chan struct{}
 }
 
 func (f *pipelinedAppend) finish(err error) {
@@ -139,7 +137,7 @@ func (f *pipelinedAppend) ended() bool {
 	select {
 	case <-f.done:
 		return true
-	case <-f.closed:
+	case <-f.group.done:
 		return false
 	}
 }
@@ -151,9 +149,13 @@ func (f *pipelinedAppend) Start() time.Time { return f.start }
 func (f *pipelinedAppend) Request() *raft.AppendEntriesRequest { return f.args }
 
 // Response waits for the append to end: raft reads it without asking for the error.
+//
+// Only a response that raft reads counts as progress. After a failure raft reads no more, and continues from the last
+// one that it read. The archive must still have those entries.
 func (f *pipelinedAppend) Response() *raft.AppendEntriesResponse {
 	if !f.ended() {
 		return &raft.AppendEntriesResponse{}
 	}
+	f.group.noteAppended(f.to, f.args, f.resp)
 	return f.resp
 }

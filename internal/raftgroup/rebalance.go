@@ -68,7 +68,7 @@ func (mon *monitor) moveToPreferred(g *Group, l *leadership, m *members, now int
 	}
 	to := m.voters[first]
 	if to == h.cfg.Node || now < g.moveAfter || h.givesLeadershipsAway() ||
-		!mon.mayLead(to, now) || g.lag(to, l) > closeEnough || g.sendsLargeSnapshot() || g.moving.Swap(true) {
+		!mon.mayLead(to, now) || g.lag(to, l) > closeEnough || g.hasLargeReceiver(now) || g.moving.Swap(true) {
 		return false
 	}
 	g.moveAfter = now + int64(moveAgain)

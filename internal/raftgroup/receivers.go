@@ -42,11 +42,14 @@ func (g *Group) markLarge(n eggs.NodeID) {
 	}
 }
 
-// sendsLargeSnapshot reports whether a large snapshot is in transit. Another leader would have to send it again.
-func (g *Group) sendsLargeSnapshot() bool {
+// hasLargeReceiver reports whether a member receives a large snapshot, or catches up after one. Another leader would
+// lack the entries since the snapshot, and send it again.
+func (g *Group) hasLargeReceiver(now int64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.ContainsFunc(g.receivers, func(k *snapshotReceiver) bool { return k.sending && k.large })
+	return slices.ContainsFunc(g.receivers, func(k *snapshotReceiver) bool {
+		return k.large && (k.sending || now <= k.until)
+	})
 }
 
 // noteReceiver records how far a member has stored the log. One that has nearly all of it needs nothing kept.

@@ -46,3 +46,31 @@ func TestNeededLog(t *testing.T) {
 		is(0)
 	})
 }
+
+// The leadership stays until the receiver of a large snapshot has caught up, or is given up.
+func TestLargeReceiverHoldsLeadership(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTestCluster(t, 1, 1, nil)
+		h := c.nodes[0].host
+		g := h.Group(0)
+		for range promoteLag + 20 {
+			require.NoError(t, c.put(0, "k=v", time.Minute))
+		}
+		term := g.raft.CurrentTerm()
+		holds := func(when string, after time.Duration, want bool) {
+			t.Helper()
+			if got := g.hasLargeReceiver(h.now() + int64(after)); got != want {
+				t.Errorf("%s: %v, want %v", when, got, want)
+			}
+		}
+		sent := g.keepLogFor(2, term, 5)
+		holds("a small snapshot", 0, false)
+		g.markLarge(2)
+		holds("in transit", time.Hour, true)
+		sent(true)
+		holds("catching up", 0, true)
+		holds("without progress", 2*reconnect, false)
+		g.noteMatch(2, term, g.raft.LastIndex())
+		holds("caught up", 0, false)
+	})
+}

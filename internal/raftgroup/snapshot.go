@@ -29,6 +29,16 @@ const (
 	largeState = 4 << 20
 )
 
+// snapshotSlots hold a token for each snapshot in transit, by kind of frame. A large one can take hours, and a voter
+// that needs a small one must not wait for it.
+type snapshotSlots map[byte]chan struct{}
+
+func newSnapshotSlots() snapshotSlots {
+	return snapshotSlots{
+		frameSnapshot: make(chan struct{}, maxSnapshots), frameLargeSnapshot: make(chan struct{}, maxSnapshots),
+	}
+}
+
 // snapshotStall returns how long a snapshot of this kind of frame may move no byte.
 func snapshotStall(kind byte) time.Duration {
 	if kind == frameLargeSnapshot {
@@ -52,15 +62,20 @@ func (h *Host) sendSnapshot(
 	g *Group, p *peer,
 	a *raft.InstallSnapshotRequest, x *raft.InstallSnapshotResponse, data io.Reader,
 ) (err error) {
+	kind := frameSnapshot
+	s, deferred := data.(*statestore.DeferredSnapshot)
+	if deferred {
+		kind = h.snapshotKind(g)
+	}
 	select {
-	case h.sending <- struct{}{}:
-		defer func() { <-h.sending }()
+	case h.sending[kind] <- struct{}{}:
+		defer func() { <-h.sending[kind] }()
 	case <-g.done:
 		return errNoReplica
 	}
-	kind, l := frameSnapshot, g.leadership.Load()
-	if s, ok := data.(*statestore.DeferredSnapshot); ok {
-		if kind = h.snapshotKind(g); kind == frameLargeSnapshot && (l == nil || l.term != a.Term) {
+	l := g.leadership.Load()
+	if deferred {
+		if kind == frameLargeSnapshot && (l == nil || l.term != a.Term) {
 			return errDeposed // if the leadership is only about to begin, raft tries again
 		}
 		if err := beginSnapshot(s, a, kind); err != nil {
@@ -195,8 +210,8 @@ func (h *Host) installSnapshot(
 	}
 	stall := snapshotStall(f.kind)
 	select {
-	case h.receiving <- struct{}{}:
-		defer func() { <-h.receiving }()
+	case h.receiving[f.kind] <- struct{}{}:
+		defer func() { <-h.receiving[f.kind] }()
 	case <-time.After(stall / 2): // the sender's clock is running
 		return nil, errors.New("too many snapshots arrive")
 	case <-g.done:
@@ -208,6 +223,7 @@ func (h *Host) installSnapshot(
 		return g.deliverSnapshot(a, &steadyReader{conn, io.LimitReader(r, a.Size), stall}, stall)
 	}
 	staged, err := g.replica.state.Stage(&steadyReader{conn, r, stall})
+	h.oversized.note(g.id, err)
 	if err != nil {
 		return nil, err
 	}

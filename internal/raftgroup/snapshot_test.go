@@ -3,14 +3,19 @@ package raftgroup
 import (
 	"bufio"
 	"bytes"
+	"math/rand/v2"
 	"net"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/statestore"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -87,6 +92,64 @@ func TestLargeSnapshotNeedsLeadership(t *testing.T) {
 		a := &raft.InstallSnapshotRequest{Term: g.raft.CurrentTerm() + 100, SnapshotVersion: raft.SnapshotVersionMax}
 		if err := h.sendSnapshot(g, h.peer(to), a, &raft.InstallSnapshotResponse{}, state); err != errDeposed {
 			t.Errorf("in a term that this node does not lead: %v", err)
+		}
+	})
+}
+
+// Large snapshots may occupy their slots for hours. A voter that needs a small one gets it meanwhile.
+func TestSmallSnapshotPassesLargeOnes(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startArchiveCluster(t)
+		c.free.Store(0) // no archive
+		away := c.leader(0)
+		away.stop()
+		c.write(40, 1)
+		occupy := func(slots snapshotSlots) {
+			for range maxSnapshots {
+				slots[frameLargeSnapshot] <- struct{}{}
+			}
+		}
+		for _, x := range c.up() {
+			occupy(x.host.sending)
+		}
+		away.start(nil)
+		occupy(away.host.receiving)
+		g, err := away.host.Add(0, kvMachine{&away.held})
+		require.NoError(t, err)
+		sameState(t, c.leader(0).host.Group(0), g)
+		if away.host.Stats().SnapshotsIn == 0 {
+			t.Error("it caught up without a snapshot")
+		}
+	})
+}
+
+// A host remembers for an hour that a snapshot did not fit, so that the replica can be placed elsewhere.
+func TestOversizedSnapshot(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startTestCluster(t, 3, 1, func(cfg *Config) {
+			cfg.Version, cfg.largeState = func() uint32 { return wire.LargeClusterVersion }, -1
+			cfg.MinFree, cfg.freeSpace = 1<<60, func() int64 { return 0 }
+			cfg.Truncate = TruncateLimits{Limit: 4 << 20, Tail: 1 << 20}
+		})
+		away := c.leader(0)
+		away.stop()
+		value, random := make([]byte, 32<<10), rand.NewChaCha8([32]byte{})
+		for i := range 1150 { // more than one table
+			random.Read(value)
+			require.NoError(t, c.put(0, strconv.Itoa(i)+"="+string(value), time.Minute))
+		}
+		for _, x := range c.up() {
+			wait.Until(t, "the log is truncated", func() bool { return x.host.Stats().LogBytes <= 4<<20 })
+		}
+		away.start(c.groups)
+		h := away.host
+		wait.Until(t, "it is refused", func() bool { return slices.Equal(h.Oversized(), []eggs.GroupID{0}) })
+		for _, x := range c.up() {
+			x.stop()
+		}
+		time.Sleep(oversizedMemory + time.Second)
+		if got := h.Oversized(); len(got) > 0 {
+			t.Errorf("after an hour: %v", got)
 		}
 	})
 }

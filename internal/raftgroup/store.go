@@ -27,6 +27,7 @@ func openStore(c *Config) (*store, error) {
 	both.Go(func() (err error) {
 		o := c.state
 		o.InMemory, o.MustExist, o.Logger, o.Fatal = c.InMemory, c.MustExist, c.Logger, c.Fatal
+		o.MinFree = c.MinFree
 		s.state, err = statestore.Open(filepath.Join(c.Dir, "state"), o)
 		return err
 	})

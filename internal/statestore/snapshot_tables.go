@@ -31,7 +31,8 @@ const (
 	// compaction that touches one key rewrites all of it.
 	tableBytes = 32 << 20
 
-	// stagingFree is the free space below which no further table is begun: the log and the store must not run out.
+	// stagingFree is the free space beyond Options.MinFree below which no further table is begun. The log, the store
+	// and the tables of concurrent snapshots grow meanwhile.
 	stagingFree = 8 * tableBytes
 
 	// stagingSync is after how many bytes writeback of a table starts, so that its fsync does not delay the log's.
@@ -122,7 +123,7 @@ func (t *Staged) add(key, value []byte) error {
 		if err := t.finishTable(key); err != nil {
 			return err
 		}
-		if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < stagingFree {
+		if usage, err := s.fs.GetDiskUsage(s.dir); err == nil && usage.AvailBytes < s.minFree+stagingFree {
 			return fmt.Errorf("%w: %d bytes are free, too few for the rest of the snapshot", eggs.NoSpace,
 				usage.AvailBytes)
 		}

@@ -142,21 +142,27 @@ func TestTablesOfDamagedStream(t *testing.T) {
 	try(to, *meta, whole)
 }
 
-type fullFS struct{ vfs.FS }
-
-func (fullFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	return vfs.DiskUsage{AvailBytes: stagingFree - 1}, nil
+type fullFS struct {
+	vfs.FS
+	free uint64
 }
 
-// A snapshot that does not fit is refused before the log runs out of space, which would end the node.
+func (f fullFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: f.free}, nil
+}
+
+// A snapshot that does not fit is refused before the log runs out of space, which would end the node, and before
+// the node accepts only removals.
 func TestTablesLeaveFreeSpace(t *testing.T) {
 	meta, stream, _ := unsizedStream(t, 2000)
-	s := openTestStore(t, Options{FS: fullFS{vfs.NewMem()}})
-	defer s.Close()
-	if err := installTables(openTestGroup(t, s, 5), meta, stream); !errors.Is(err, eggs.NoSpace) {
-		t.Error(err)
+	for _, minFree := range []uint64{0, 512 << 20} {
+		s := openTestStore(t, Options{FS: fullFS{vfs.NewMem(), minFree + stagingFree - 1}, MinFree: minFree})
+		defer s.Close()
+		if err := installTables(openTestGroup(t, s, 5), meta, stream); !errors.Is(err, eggs.NoSpace) {
+			t.Errorf("MinFree %d: %v", minFree, err)
+		}
+		checkNoneStaged(t, s)
 	}
-	checkNoneStaged(t, s)
 }
 
 // The power fails before each operation that changes the file system. The group then has its old state or the new one,

@@ -48,6 +48,9 @@ type Options struct {
 	// and its log alone does not bring the state back.
 	MustExist bool
 
+	// MinFree is how many bytes of the file system Group.Stage leaves free, besides a margin of its own.
+	MinFree uint64
+
 	Logger *slog.Logger
 
 	// Fatal is called for faults that no caller can handle: a wrong checksum or a failed write. It ends the
@@ -74,6 +77,7 @@ type Store struct {
 	openViews [eggs.Groups]atomic.Int32
 
 	tableOptions sstable.WriterOptions // of staged tables
+	minFree      uint64                // Options.MinFree
 	tableBytes   uint64                // the constant, but in tests
 	stagings     atomic.Uint64         // how many have begun
 
@@ -98,7 +102,7 @@ type flushWaiter struct {
 func Open(dir string, o Options) (*Store, error) {
 	s := &Store{
 		dir: dir, fs: o.FS, log: o.Logger, fatal: o.Fatal, step: o.Step, tableBytes: tableBytes,
-		groups: map[eggs.GroupID]*Group{},
+		minFree: o.MinFree, groups: map[eggs.GroupID]*Group{},
 	}
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
