@@ -109,6 +109,7 @@ func (n *Node) hashGroups(ctx context.Context, body []byte, _ *wire.Hello, send 
 	defer cancel()
 	var all sync.WaitGroup
 	sums := make(chan *wire.GroupHash)
+	turns := make(chan struct{}, maxReaders) // so that a backup does not queue behind all groups
 	for i, id := range q.Groups[:min(len(q.Groups), len(q.Indexes), eggs.Groups)] {
 		g := n.host.Group(eggs.GroupID(id))
 		if g == nil {
@@ -122,6 +123,8 @@ func (n *Node) hashGroups(ctx context.Context, body []byte, _ *wire.Hello, send 
 					return
 				}
 				defer v.Close()
+				turns <- struct{}{}
+				defer func() { <-turns }()
 				select {
 				case n.readers <- struct{}{}:
 					sum.Index, sum.Hash = g.HashOf(v)
