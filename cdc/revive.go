@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 	"slices"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/wire"
@@ -34,6 +35,10 @@ func (r *Records) Add(k, v []byte) {
 	}
 }
 
+// restoreHold is long enough to bring all disks back and to search for a newer backup. It ends so that space is
+// reclaimed even if nobody confirms the restore.
+const restoreHold = 7 * 24 * time.Hour
+
 // Generation describes the cluster that a restore makes.
 type Generation struct {
 	Cluster eggs.ClusterID
@@ -47,6 +52,10 @@ type Generation struct {
 // The cluster gets a new id and the protocol of its first node, which holds all groups. The other nodes are marked as
 // removed. Their disks stay in the facts, and are in use again as soon as a node serves them. Silent disks are not
 // retired until an operator turns that on again, as it may take days until all disks are back.
+//
+// The same setting holds garbage collection and optional block moves, for at most restoreHold: the operator may yet
+// find a newer backup, which names blocks that these would erase. Any negative RetireAfterNs means "never", so its
+// magnitude can be the end of the hold.
 //
 // Ids of new directories continue from the present time, for the reasons that raftshard.Revive gives. So do those of
 // sessions.
@@ -76,7 +85,7 @@ func Revive(gen Generation, now eggs.Time, next func() (k, v []byte, err error))
 		case prefixCluster:
 			c := &wire.PutCluster{}
 			decode(v, c)
-			c.Id, c.Lineage, c.RetireAfterNs = uint64(gen.Cluster), gen.Lineage, -1
+			c.Id, c.Lineage, c.RetireAfterNs = uint64(gen.Cluster), gen.Lineage, -int64(now)-int64(restoreHold)
 			m = c
 		case prefixNode:
 			n := &wire.NodeFact{}

@@ -130,7 +130,7 @@ func (c *Client) collectStatus(ctx context.Context) (*health.Input, error) {
 			return nil, rpc.TimeoutError(ctx, false, nil)
 		}
 	}
-	s := &health.Input{Map: r}
+	s := &health.Input{Now: eggs.TimeOf(time.Now()), Map: r}
 	s.Nodes, s.Errors = delta.CollectStatuses(ctx, r, c.askStatus)
 	if len(s.Nodes) == 0 {
 		return nil, eggs.E("client.ClusterStatus", eggs.Unavailable, "no node answers")

@@ -34,7 +34,8 @@ the backup in FILE. It refuses while a node listed in the backup responds: repla
   3  eggs fsck                                    reports what was lost since the backup
 
 Files with blocks on missing disks become readable once those disks are attached. Offline disks are not retired
-automatically until you enable that again: eggs cluster set retire-after=1h.
+automatically until you enable that again: eggs cluster set retire-after=1h. Until then, or for 7 days, garbage
+collection and rebalancing are paused too, so that a newer backup can still be restored.
 
 The restored cluster has a new id. Nodes and clients of the old one can't connect to it, so restart all mounts. It
 adopts the old disks, which the old cluster can't use afterwards.

@@ -11,8 +11,10 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
+	"eggsfs/internal/clusterfacts"
 	"eggsfs/internal/node"
 	"eggsfs/internal/repair"
+	"eggsfs/internal/safety"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
@@ -128,5 +130,27 @@ func TestRestoreAfterDrain(t *testing.T) {
 	r = w.check(false)
 	if last := r.Faults[len(r.Faults)-1]; last.What != "content lost" || !strings.Contains(fmt.Sprint(last.Examples), ": /d/x") {
 		t.Errorf("three disks were drained: %v %q", faults(r), last.Examples)
+	}
+}
+
+// TestRestoreIsHeld: a restored cluster pauses what erases blocks, until the operator confirms the restore.
+func TestRestoreIsHeld(t *testing.T) {
+	w := start(t)
+	w.restored(w.backup())
+	heldFor := func() time.Duration {
+		facts, err := clusterfacts.Fetch(w.ctx, w.c)
+		w.must(err)
+		now := eggs.TimeOf(time.Now())
+		return time.Duration(max(safety.HeldUntil(facts, now), now) - now).Round(24 * time.Hour)
+	}
+	if got := heldFor(); got != 7*24*time.Hour {
+		t.Errorf("held for %v after the restore", got)
+	}
+	_, err := w.c.CDC(w.ctx, &wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{
+		PutCluster: &wire.PutCluster{RetireAfterNs: -1},
+	}})
+	w.must(err)
+	if got := heldFor(); got != 0 {
+		t.Errorf("held for %v after retire-after=never", got)
 	}
 }

@@ -28,6 +28,7 @@ type Input struct {
 	Silent    []eggs.NodeID      // the nodes that did not respond
 	Errors    map[uint64]error   // by silent node: the error of the request
 	RootSpans eggs.SpanPolicy    // the root's span policy; nil: the default for the cluster's disks
+	Now       eggs.Time          // by the caller's clock
 }
 
 // Result is the diagnosis of a cluster.
@@ -36,7 +37,7 @@ type Result struct {
 	Problems   []*wire.Problem // those that make data unavailable come first
 	Routes     *wire.Routes    // Input.Map with the leaders that the nodes report
 	Safety     *wire.Safety    // counts of unsafe files; nil below protocol 7
-	Notes      []string        // failures that the cluster is too small for, and uneven fill; no part of State
+	Notes      []string        // failures that the cluster is too small for, uneven fill, a restore; no part of State
 	NoMajority int             // number of groups without a majority of their replicas
 }
 
@@ -78,6 +79,7 @@ func (e *diagnosis) run() {
 	e.nodeProblems()
 	e.fileSafety()
 	e.rebalancing()
+	e.restoreHold()
 	slices.SortStableFunc(e.Problems, func(a, b *wire.Problem) int {
 		switch {
 		case a.Unavailable == b.Unavailable:

@@ -28,7 +28,8 @@ func (e *diagnosis) rebalancing() {
 	if r == nil {
 		return
 	}
-	doing := fmt.Sprintf("the nodes move blocks to the emptiest (%s so far)", humanize.IBytes(moved))
+	doing := fmt.Sprintf("the nodes move blocks to the emptiest (%s so far); "+
+		"earlier backups don't know their new places", humanize.IBytes(moved))
 	switch r.State {
 	case wire.RebalanceStatus_OFF:
 		doing = "rebalancing is off; 'eggs cluster set rebalance=on' starts it"

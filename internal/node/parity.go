@@ -11,6 +11,6 @@ import (
 func (n *Node) upgradeParity(ctx context.Context) {
 	n.migrator.UpgradeParity(ctx, n.client, func() bool {
 		g := n.host.Group(eggs.CDCGroup)
-		return g != nil && g.Leads()
+		return g != nil && g.Leads() && !isHeld(n)
 	})
 }

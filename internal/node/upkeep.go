@@ -20,11 +20,18 @@ func (n *Node) leads(s eggs.ShardID) bool {
 	return g != nil && g.Leads()
 }
 
+// isHeld reports whether the cluster was restored and the operator has not confirmed that yet. A node of a restored
+// cluster assumes so until it has the facts.
+func isHeld(n *Node) bool {
+	f := n.router.Facts()
+	return n.identity.Lineage != nil && f.GetCluster() == 0 || safety.HeldUntil(f, n.clock()) != 0
+}
+
 // collect runs the collector on the shards that this node leads.
 func (n *Node) collect(ctx context.Context) {
 	gc.NewCollector(gc.Config{
 		Client: n.client, Interval: n.cfg.GCInterval, Logger: n.log, Event: n.events.add,
-		Leads: func(s eggs.ShardID) bool { return n.leads(s) && !n.clockVerdict().pauses() },
+		Leads: func(s eggs.ShardID) bool { return n.leads(s) && !n.clockVerdict().pauses() && !isHeld(n) },
 		Facts: n.router.Facts, Clock: n.clock,
 	}).Run(ctx)
 }
@@ -48,6 +55,7 @@ func (n *Node) openMigrator() error {
 	n.migrator = repair.NewMigrator(repair.MigratorConfig{
 		Client: n.client, Rate: n.cfg.RepairRate, Logger: n.log, Event: n.events.add,
 		Leads: n.leads, Facts: n.router.Facts, Risks: n.risks, Disks: len(n.identity.Disks),
+		Held: func() bool { return isHeld(n) },
 		Send: func(ctx context.Context, to eggs.NodeID, r *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error) {
 			if to == n.id {
 				return n.migrator.Serve(ctx, r)

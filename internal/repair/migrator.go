@@ -40,6 +40,8 @@ type MigratorConfig struct {
 	Rate int64
 	// Shapes answers ListColocated for shape 0 cheaply, with nil for a shard without blocks. nil: the shard is asked.
 	Shapes func(eggs.ShardID) *wire.ColocatedSpans
+	// Held reports whether Run must move blocks only to repair or drain. nil: never.
+	Held func() bool
 	// Disks is how many disks this node has. The memory for blocks grows with it.
 	Disks int
 	// Seed determines its choices of workers, sources and destinations. Default: a random one, so that nodes differ.
@@ -172,10 +174,19 @@ func (m *Migrator) Run(ctx context.Context) {
 	defer wg.Wait()
 	// A round can take hours, and the status must learn of damage meanwhile.
 	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, m.verify) })
-	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newBalancer(m).poll) })
-	wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, m.rebalancer.poll) })
+	optional := func(poll func(context.Context)) {
+		wg.Go(func() {
+			backoff.Every(ctx, m.cfg.Interval, func(ctx context.Context) {
+				if m.cfg.Held == nil || !m.cfg.Held() {
+					poll(ctx)
+				}
+			})
+		})
+	}
+	optional(newBalancer(m).poll)
+	optional(m.rebalancer.poll)
 	if _, ok := m.c.(widening); ok {
-		wg.Go(func() { backoff.Every(ctx, m.cfg.Interval, newWidener(m).poll) })
+		optional(newWidener(m).poll)
 	}
 	m.runRounds(ctx)
 }

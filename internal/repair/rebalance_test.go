@@ -37,6 +37,7 @@ type fillWorld struct {
 	routes    atomic.Pointer[wire.Routes]
 	facts     atomic.Pointer[wire.Facts]
 	queries   atomic.Int64
+	held      atomic.Bool
 	leaders   []*repair.Migrator // one for each shard with files
 }
 
@@ -115,6 +116,7 @@ func (f *fillWorld) start(shards []eggs.ShardID) {
 	for _, shard := range shards {
 		m := repair.NewMigrator(repair.MigratorConfig{
 			Client: f, Rate: -1, Facts: f.facts.Load, Interval: 10 * time.Second, Seed: seed.Get(f.t)<<32 + uint64(shard),
+			Held:   f.held.Load,
 			Leads:  func(id eggs.ShardID) bool { return id == shard },
 			Shapes: func(id eggs.ShardID) *wire.ColocatedSpans { return f.w.Shard(id).Shapes() },
 		})
@@ -225,6 +227,19 @@ func TestRebalanceSharedFileSystem(t *testing.T) {
 		f.wantEven(0)
 		if f.moved() > fillFiles {
 			f.t.Errorf("%d blocks were moved", f.moved())
+		}
+	})
+}
+
+// TestRebalanceIsHeld: a restored cluster moves no block until the operator has confirmed that there is no newer backup.
+func TestRebalanceIsHeld(t *testing.T) {
+	withFill(t, func(f *fillWorld) { f.held.Store(true) }, func(f *fillWorld) {
+		for _, held := range []bool{true, false} {
+			f.held.Store(held)
+			time.Sleep(3 * time.Minute)
+			if n := f.moved(); (n == 0) != held {
+				t.Errorf("held: %v; %d blocks have moved", held, n)
+			}
 		}
 	})
 }
