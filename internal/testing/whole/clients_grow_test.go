@@ -27,7 +27,7 @@ func TestScaleClients(t *testing.T) {
 	}
 	runScenario(t, func(s *scenario) {
 		debug.SetGCPercent(100) // the clients keep gigabytes
-		c := crowd{nodes: 3, clients: clients, readers: clients / 5, maxConns: wire.DefaultMaxConns, fileSize: 1 << 20}
+		c := crowd{nodes: 3, clients: clients, readers: clients / 5, maxConns: wire.DefaultMaxConns, fileSize: 16 << 20}
 		checkMemory(s, c.run(s))
 	})
 }

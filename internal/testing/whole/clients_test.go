@@ -1,8 +1,8 @@
 package whole
 
 import (
-	"bytes"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"sync"
 	"testing"
@@ -76,15 +76,17 @@ func (c crowd) run(s *scenario) []*client.Client {
 		_, err := all[i].Lookup(ctx, eggs.Root, "popular")
 		return err
 	})
+	want := crc32.ChecksumIEEE(data)
 	together("read it", c.readers, func(i int) error {
 		r, err := all[i].Open(ctx, w.ID())
 		if err != nil {
 			return err
 		}
 		defer r.Close()
-		got, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-		if err == nil && !bytes.Equal(got, data) {
-			err = fmt.Errorf("%d bytes that differ from the file", len(got))
+		got := crc32.NewIEEE() // a copy for each reader would take gigabytes
+		n, err := io.Copy(got, io.NewSectionReader(r, 0, r.Size()))
+		if err == nil && (int(n) != len(data) || got.Sum32() != want) {
+			err = fmt.Errorf("%d bytes that differ from the file", n)
 		}
 		return err
 	})

@@ -156,7 +156,8 @@ func (s *scenario) checkIdleTraffic(window time.Duration, sizes ...int) {
 		if i == 0 {
 			first = got
 		}
-		if got.Conns > maxConns || got.Writes > first.Writes*5/4 || got.PacketBytes+got.StreamBytes > maxBytes {
+		if got.Conns > maxConns || got.Writes > first.Writes*5/4 || got.Packets > first.Packets*3/2 ||
+			got.PacketBytes+got.StreamBytes > maxBytes {
 			s.t.Errorf("%+v with %d nodes, %+v with %d", got, size, first, sizes[0])
 		}
 	}
