@@ -27,7 +27,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 .DEFAULT_GOAL := help
 .PHONY: help build cluster test test-full test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
 .PHONY: small-blocks scale
-.PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing jepsen-datasets programs-sharing soak
+.PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing jepsen-datasets jepsen-growth programs-sharing soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
 .PHONY: bench bench-large bench-peers bench-s3 mutants proto needs clean
@@ -166,7 +166,7 @@ bench: build ## run the benchmarks against their targets; prints a table, writes
 	@tools/needs.sh fusermount3 ip git tar
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench
 
-bench-large: build ## 1,000,000 files against 10,000: create rate, memory of the servers (15 minutes)
+bench-large: build ## 100,000 and 1,000,000 files against 10,000: create and stat rates, memory of the servers (15 minutes)
 	@$(GO) build -o $(BIN)/bench ./jepsen/bench && $(BIN)/bench --million
 
 bench-peers: build ## compare a mount with go-fuse loopback, SeaweedFS and JuiceFS (25 minutes; needs weed, juicefs, redis-server)
@@ -221,6 +221,12 @@ jepsen-datasets: build ## files of 16 KiB to 4 MiB under power loss, rot and ful
 	@tools/needs.sh fusermount3 ip nft
 	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --pace 600ms --workload datasets --nemesis datasets --one-write-behind \
 	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/datasets $(JEPSEN)
+
+jepsen-growth: build ## five nodes that grow, shrink, lose a node and repair blocks; SEEDS (20), JOBS (2) at once (half an hour, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@$(BIN)/eggsjepsen run --nodes 5 --time 40s --pace 400ms --workload files,ledger,blocks,undelete,replicas \
+	  --nemesis grow,replace,rot-blocks,unreadable-blocks,kill-one \
+	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),20)) --jobs $(or $(JOBS),2) --out run/growth $(JEPSEN)
 
 alerts: build ## inject the fault behind each alert, and check which alerts fire (4 minutes, as root)
 	@tools/needs.sh fusermount3 ip promtool
