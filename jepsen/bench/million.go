@@ -13,6 +13,8 @@ const (
 	millionLimit = 10 * time.Minute // to make the files: then those that there are count
 	enoughFiles  = 300_000          // with fewer, a server's own memory hides that of the files
 	trialFiles   = 10_000
+	settleCores  = 0.2         // CPU use of the three nodes below which they count as idle
+	settleLimit  = time.Minute // to wait for that
 )
 
 // million does the measurements of `make bench-large`: the create and stat rates in an empty cluster, with a tenth of
@@ -30,7 +32,7 @@ func (e *env) million(ctx context.Context) {
 	defer c.close()
 	s := c.viaLibrary()
 	e.progressf("10,000 files in an empty cluster, %d times", e.trials)
-	stats := e.createTrials(ctx, s, "large.before", "creates of 10,000 empty files, 256 callers, in an empty cluster")
+	stats := e.createTrials(ctx, c, "large.before", "creates of 10,000 empty files, 256 callers, in an empty cluster")
 	if stats == nil {
 		return
 	}
@@ -47,7 +49,7 @@ func (e *env) million(ctx context.Context) {
 		if step.files == files {
 			e.memoryPerFile(before, memory(c.pids(), "VmRSS"), added)
 		}
-		e.createTrials(ctx, s, step.key, "creates of 10,000 more, beside "+thousands(int64(added))+" files")
+		e.createTrials(ctx, c, step.key, "creates of 10,000 more, beside "+thousands(int64(added))+" files")
 	}
 }
 
@@ -61,10 +63,11 @@ func (e *env) createAndStat(files int) []string {
 }
 
 // createTrials adds a row for the create rate. It returns the stat rate of each trial, or nil after a failure.
-func (e *env) createTrials(ctx context.Context, s system, key, label string) (stats []float64) {
+func (e *env) createTrials(ctx context.Context, c *rig, key, label string) (stats []float64) {
 	row := Row{Key: key, Part: millionPart, What: label, Unit: "/s"}
 	for range e.trials {
-		f, err := e.work(ctx, s, e.createAndStat(trialFiles)...)
+		settle(ctx, c.pids())
+		f, err := e.work(ctx, c.viaLibrary(), e.createAndStat(trialFiles)...)
 		if err != nil {
 			e.rep.fail(millionPart, label, key, err)
 			return nil
@@ -74,6 +77,17 @@ func (e *env) createTrials(ctx context.Context, s system, key, label string) (st
 	}
 	e.rep.add(row)
 	return stats
+}
+
+// settle waits until the nodes are idle. A trial takes half a second, and would otherwise measure how many compactions
+// the previous step has left. The rows of addFiles include compactions.
+func settle(ctx context.Context, pids []int) {
+	for end := time.Now().Add(settleLimit); time.Now().Before(end); {
+		before := ticks(pids)
+		if !sleep(ctx, time.Second) || ticks(pids)-before < settleCores {
+			return
+		}
+	}
 }
 
 // addFiles creates files and then stats all of them, so that most are no longer in a memtable. It adds a row for each

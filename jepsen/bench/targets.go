@@ -105,6 +105,7 @@ var targets = []Target{
 
 	{Key: "large.tenth", Op: "≥", Times: 0.8, Of: "large.before", Label: "at first"},
 	{Key: "large.after", Op: "≥", Times: 0.8, Of: "large.before", Label: "at first"},
+	{Key: "large.fill", Op: "≥", Times: 0.8, Of: "large.tenth.fill", Label: "the first tenth"},
 	{Key: "large.tenth.stat", Op: "≥", Times: 0.8, Of: "large.before.stat", Label: "at first"},
 	{Key: "large.after.stat", Op: "≥", Times: 0.8, Of: "large.before.stat", Label: "at first"},
 	{Key: "large.memory", Op: "<", Limit: 300},
