@@ -222,7 +222,7 @@ jepsen-datasets: build ## files of 16 KiB to 4 MiB under power loss, rot and ful
 	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --pace 600ms --workload datasets --nemesis datasets --one-write-behind \
 	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/datasets $(JEPSEN)
 
-jepsen-growth: build ## five nodes that grow, shrink, lose a node and repair blocks; SEEDS (20), JOBS (2) at once (half an hour, as root)
+jepsen-growth: build ## five nodes that grow, shrink, lose a node and repair blocks; SEEDS (20), JOBS (2) at once (15 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft
 	@$(BIN)/eggsjepsen run --nodes 5 --time 40s --pace 400ms --workload files,ledger,blocks,undelete,replicas \
 	  --nemesis grow,replace,rot-blocks,unreadable-blocks,kill-one \
