@@ -229,8 +229,8 @@ func (a *applier) checkLimits() *wire.Error {
 
 // unknownDir returns a directory that the request works in and that certainly does not exist, or 0.
 func unknownDir(r statestore.Reader, req *wire.CdcRequest) uint64 {
-	if _, ok := req.Op.(*wire.CdcRequest_HardUnlink); ok {
-		return 0 // this also works in a removed directory, which only the shard knows
+	if req.GetHardUnlink() != nil || req.GetDeleteVersion() != nil || req.GetSetObjectLock() != nil {
+		return 0 // these also work in a removed directory, which only the shard knows
 	}
 	for _, t := range resources(req, 0) {
 		if t.name != "" && !known(r, t.dir) {

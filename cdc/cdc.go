@@ -41,6 +41,9 @@ type Config struct {
 	Clock   func() eggs.Time
 	Logger  *slog.Logger
 
+	// Policies returns the effective policies of a directory, not from a cache. nil: no version can be deleted.
+	Policies func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+
 	// Jitter returns how long a transaction waits where about d is right. It is also asked with d = 0 where no wait is
 	// needed. nil: a random time around d, and 0 for 0. A simulation uses it so that no two transactions go on at the
 	// same instant, nor one with the engine's proposals, which ask as transaction 0.
@@ -57,6 +60,8 @@ type CDC struct {
 	log     *slog.Logger
 	jitter  func(transaction uint64, d time.Duration) time.Duration
 
+	policies func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)
+
 	engineSlot chan struct{} // holds a token while an engine runs: one at a time
 	pause      transactionPause
 
@@ -70,7 +75,7 @@ type CDC struct {
 func New(c Config) *CDC {
 	cdc := &CDC{
 		group: c.Group, machine: c.Machine, shards: c.Shards, clock: c.Clock, log: c.Logger, jitter: c.Jitter,
-		engineSlot: make(chan struct{}, 1), engineChanged: make(chan struct{}),
+		policies: c.Policies, engineSlot: make(chan struct{}, 1), engineChanged: make(chan struct{}),
 	}
 	if cdc.log == nil {
 		cdc.log = slog.New(slog.DiscardHandler)
@@ -150,6 +155,11 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 	}
 	t := c.machine.find(requestKey{r.Session, r.Sequence})
 	if t == nil {
+		if no, err := c.checkVersionsPolicy(ctx, r); err != nil {
+			return nil, err
+		} else if no != nil {
+			return &wire.CdcReply{Error: no}, nil
+		}
 		if isTransaction(r) {
 			if err := c.pause.wait(ctx); err != nil {
 				return nil, err

@@ -163,6 +163,13 @@
 // The condition is checked in the apply that removes the edge, so an undelete that came first keeps its content. After
 // step 1 the file has no edge at all and only this transaction knows it, so step 3 can't be refused.
 //
+//	delete version  1 DeleteVersion at the directory's shard; refused → answer that
+//	                3 MakeTransient at the file's shard, if the edge owned it
+//	set object lock 1 SetObjectLock at the directory's shard
+//
+// Clients may send these two. Before one begins that destroys content or releases a lock, the leader checks the policy
+// that the directory inherits, which no single shard knows (docs/adr/0046).
+//
 // # One step
 //
 // Since version 9 a mkdir, an rmdir that names its target, and the rename of a file are one step if both directories

@@ -163,6 +163,10 @@ func (e *engine) perform(t *transaction) (*wire.CdcReply, bool) {
 		return s.resurrectDirectory(op.ResurrectDirectory)
 	case *wire.CdcRequest_HardUnlink:
 		return s.hardUnlink(op.HardUnlink)
+	case *wire.CdcRequest_DeleteVersion:
+		return s.deleteVersion(op.DeleteVersion)
+	case *wire.CdcRequest_SetObjectLock:
+		return s.setObjectLock(op.SetObjectLock)
 	}
 	return refused("cdc.Do", eggs.Unsupported, 0, "", "an operation of a later version"), true
 }

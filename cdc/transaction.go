@@ -85,6 +85,10 @@ func resources(r *wire.CdcRequest, id uint64) []resource {
 		return []resource{{d.Dir, d.Name}, {d.Target, ""}}
 	case *wire.CdcRequest_HardUnlink:
 		return []resource{{op.HardUnlink.Dir, op.HardUnlink.Name}}
+	case *wire.CdcRequest_DeleteVersion:
+		return []resource{{op.DeleteVersion.Dir, op.DeleteVersion.Name}}
+	case *wire.CdcRequest_SetObjectLock:
+		return []resource{{op.SetObjectLock.Dir, op.SetObjectLock.Name}}
 	}
 	return nil
 }

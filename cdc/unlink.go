@@ -13,8 +13,13 @@ func (s *steps) hardUnlink(op *wire.HardUnlink) (*wire.CdcReply, bool) {
 	if !ok || no != nil {
 		return &wire.CdcReply{Error: no}, ok
 	}
-	no, ok = s.must(stageLast, op.Target, &wire.Verb{Verb: &wire.Verb_MakeTransient{
-		MakeTransient: &wire.MakeTransient{File: op.Target, Dir: op.Dir, Name: op.Name},
+	return s.makeTransient(op.Target, op.Dir, op.Name)
+}
+
+// makeTransient gives a file whose owning edge was removed to the collector.
+func (s *steps) makeTransient(file, dir uint64, name string) (*wire.CdcReply, bool) {
+	no, ok := s.must(stageLast, file, &wire.Verb{Verb: &wire.Verb_MakeTransient{
+		MakeTransient: &wire.MakeTransient{File: file, Dir: dir, Name: name},
 	}})
-	return &wire.CdcReply{Error: no, Id: op.Target}, ok
+	return &wire.CdcReply{Error: no, Id: file}, ok
 }

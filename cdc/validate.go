@@ -28,6 +28,12 @@ func validate(r *wire.CdcRequest) *wire.Error {
 		return validateResurrect(op.ResurrectDirectory)
 	case *wire.CdcRequest_HardUnlink:
 		return validateUnlink(op.HardUnlink)
+	case *wire.CdcRequest_DeleteVersion:
+		v := op.DeleteVersion
+		return validateVersion("cdc.DeleteVersion", v.GetDir(), v.GetName(), v.GetEdge())
+	case *wire.CdcRequest_SetObjectLock:
+		v := op.SetObjectLock
+		return validateVersion("cdc.SetObjectLock", v.GetDir(), v.GetName(), v.GetEdge())
 	case *wire.CdcRequest_PutNode, *wire.CdcRequest_PutDisk, *wire.CdcRequest_PutReplicas,
 		*wire.CdcRequest_RemoveNode, *wire.CdcRequest_PutCluster, *wire.CdcRequest_PutKey:
 		return validateFact(r)

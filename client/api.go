@@ -70,6 +70,9 @@ type Entry struct {
 	Time   eggs.Time // when the edge was made
 	Cursor uint64    // eggs.NameHash(Name)
 	Attr   *Attr     // if requested
+
+	Origin     eggs.Time // when a restored file first had this name; 0: Time
+	ObjectLock eggs.ObjectLock
 }
 
 // SetAttr says which attributes to change: nil means unchanged.
@@ -101,6 +104,10 @@ type CreateOptions struct {
 	// KeepOpen keeps the writer and its content when Close fails, unless with Kind Indeterminate. If only the link was
 	// refused, it can be closed again or archived. The caller must end it.
 	KeepOpen bool
+	// ObjectLock protects the file from the moment that it has its name. Origin is as in Entry, for a copy that takes
+	// the place of an earlier version. With either, Create fails with Kind Version before protocol 11.
+	ObjectLock eggs.ObjectLock
+	Origin     eggs.Time
 }
 
 // TransientFile is a file under construction or being destroyed.

@@ -146,6 +146,7 @@ func leasedEntries(list []*wire.Entry) []lease.Entry[Attr] {
 	all := make([]lease.Entry[Attr], len(list))
 	for i, w := range list {
 		all[i] = lease.Entry[Attr]{Name: w.Name, Hash: w.Hash, Target: w.Target, Time: w.Time, Locked: w.Locked}
+		all[i].Origin, all[i].ObjectLock = w.Origin, w.ObjectLock.AsObjectLock()
 		if w.Attr != nil && !w.Unleased {
 			a := attrOf(w.Attr)
 			all[i].Attr = &a

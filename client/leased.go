@@ -91,6 +91,7 @@ func (l *leased) findName(ctx context.Context, h *holder, dir eggs.InodeID, name
 // entryFrom copies an entry of the cache, since callers may modify it.
 func entryFrom(e lease.Entry[Attr]) Entry {
 	out := Entry{Name: e.Name, Target: eggs.InodeID(e.Target), Time: eggs.Time(e.Time), Cursor: e.Hash}
+	out.Origin, out.ObjectLock = eggs.Time(e.Origin), e.ObjectLock
 	if e.Attr != nil {
 		a := *e.Attr
 		out.Attr = &a

@@ -27,7 +27,8 @@ const (
 	tagStripe
 	tagInline
 	tagFiles
-	tagsAll = tagSnapshot | tagSpan | tagStripe | tagInline | tagFiles
+	tagVersions
+	tagsAll = tagSnapshot | tagSpan | tagStripe | tagInline | tagFiles | tagVersions
 )
 
 // filesVersion is the first protocol version in which a policy says whether files may change.
@@ -176,6 +177,10 @@ func applyTags(p *eggs.Policies, w *wire.Policies, want int) (took int) {
 		p.Files.Changeable = s.Changeable
 		took |= tagFiles
 	}
+	if s := w.Versions; s != nil && want&tagVersions != 0 {
+		p.Versions.Deletable = s.Deletable
+		took |= tagVersions
+	}
 	return took
 }
 
@@ -199,12 +204,18 @@ func (c *Client) defaults() eggs.Policies {
 }
 
 // SetPolicy replaces the directory's own tags that are present in p. clear names tags that it shall inherit again. A
-// quota without limits ends the quota. Kind Version when a node of the cluster is too old for the tag files.
+// quota without limits ends the quota. Kind Version when a node of the cluster is too old for the tags files
+// or versions.
 func (c *Client) SetPolicy(ctx context.Context, dir eggs.InodeID, p *wire.Policies,
 	clear uint32,
 ) error {
 	if p.GetFiles() != nil || clear&tagFiles != 0 {
 		if err := c.checkFilesVersion(ctx); err != nil {
+			return fail("SetPolicy", dir, "", err)
+		}
+	}
+	if p.GetVersions() != nil || clear&tagVersions != 0 {
+		if err := c.CheckObjectLocks(ctx); err != nil {
 			return fail("SetPolicy", dir, "", err)
 		}
 	}

@@ -23,6 +23,8 @@ type Version struct {
 	Until eggs.Time // an earlier version is retained until then
 	Last  bool      // it is retained longer, as one of the newest versions of the name
 
+	ObjectLock eggs.ObjectLock // Until includes its retention period, but not a legal hold
+
 	changed bool // a change of the file has replaced it
 }
 
@@ -250,10 +252,11 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 		}
 		v := Version{
 			Name: e.Name, Target: eggs.InodeID(e.Target), From: eggs.Time(e.Time), Owned: e.Owned, changed: e.Thin,
+			ObjectLock: e.ObjectLock.AsObjectLock(),
 		}
 		if !e.Current && i+1 < len(edges) && edges[i+1].Name == e.Name {
 			v.To = eggs.Time(edges[i+1].Time)
-			v.Until, v.Last = p.Snapshot.Until(v.To), p.Snapshot.Counts(newer)
+			v.Until, v.Last = max(p.Snapshot.Until(v.To), v.ObjectLock.Until), p.Snapshot.Counts(newer)
 		}
 		newer++
 		all, ids = append(all, v), append(ids, v.Target)

@@ -86,6 +86,7 @@ func (b *writeBehind) mayDefer(w *writer) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
+	mayBeRejected = mayBeRejected || w.version != (versionOptions{})
 	mayBeRejected = mayBeRejected || w.hasReservedName() && b.c.registrations.Acknowledge(w.dir, w.claim) == nil
 	return !mayBeRejected && (!w.ifAbsent || w.hasReservedName())
 }
@@ -269,7 +270,7 @@ func (b *writeBehind) rename(ctx context.Context, r *wire.RenameFile) error {
 				return nil
 			}
 			moved := now[0]
-			moved.Name, moved.Hash = to, now[1].Hash
+			moved.Name, moved.Hash, moved.Origin = to, now[1].Hash, 0
 			now[0] = lease.Entry[Attr]{Name: from, Hash: now[0].Hash}
 			return &plan{Names: []lease.Entry[Attr]{moved, now[0]}, Attr: touchTimes(d)}
 		})

@@ -29,6 +29,7 @@ type writer struct {
 	shard       eggs.ShardID
 	keepOpen    bool         // see CreateOptions.KeepOpen
 	mustReplace eggs.InodeID // see CreateOptions.Replaces
+	version     versionOptions
 	ctx         context.Context
 	cancel      context.CancelFunc
 	spans       spanStream // guarded by wmu and mu; see there
@@ -91,7 +92,12 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	}
 	w := &writer{
 		c: c, dir: dir, shard: dir.Shard(), name: name, keepOpen: o.KeepOpen, keptAlive: time.Now(),
-		mustReplace: o.Replaces, ifAbsent: o.IfAbsent,
+		mustReplace: o.Replaces, ifAbsent: o.IfAbsent, version: versionOptions{o.ObjectLock, o.Origin},
+	}
+	if w.version != (versionOptions{}) {
+		if err := c.CheckObjectLocks(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if err := w.beginCharge(ctx, f, o.Charge); err != nil {
 		return nil, err

@@ -141,6 +141,11 @@ type FilesPolicy struct {
 	Changeable bool // change them as on a local disk; each change is a new version
 }
 
+// VersionsPolicy says what clients may do to the versions that snapshots retain. Only operators can set it.
+type VersionsPolicy struct {
+	Deletable bool // delete single versions, and release object locks that are not in compliance mode
+}
+
 // Of the versions of a file that changes have replaced, some are kept as snapshots.
 const (
 	// ThinAfter is how long each of them stays at least. Mounts rely on it: a program continues reading the version
@@ -166,6 +171,7 @@ type Policies struct {
 	Stripe   StripePolicy
 	Inline   InlinePolicy
 	Files    FilesPolicy
+	Versions VersionsPolicy
 }
 
 // DefaultPolicies returns the policies of a cluster whose root has none, by the number of its failure domains and

@@ -407,6 +407,10 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 		return verb("SetXattr", x.SetXattr, a.setXattr)
 	case *wire.Verb_Undelete:
 		return verb("Undelete", x.Undelete, a.undelete)
+	case *wire.Verb_AddDeleteMarker:
+		if (versioner{a}).known() {
+			return verb("AddDeleteMarker", x.AddDeleteMarker, versioner{a}.addDeleteMarker)
+		}
 	}
 	if res, op, err := (registrar{a}).do(v); op != "" {
 		return res, op, err

@@ -176,8 +176,10 @@ func (c *checker) snapshot(d *checkedDir, k, v []byte, prev *lastSnapshot) {
 	switch {
 	case marker && s.Owned:
 		c.fault(5, "%v %q at %d: a deletion marker that is owned", dir, name, t)
-	case marker && prev.prefix == prefix && prev.marker:
-		c.fault(5, "%v %q at %d: a deletion marker after another", dir, name, t)
+	case s.Hidden && (!marker || prev.prefix == prefix && prev.marker):
+		c.fault(5, "%v %q at %d: a hidden edge is no deletion marker, or follows another", dir, name, t)
+	case s.ObjectLock != nil && (!s.Owned || s.Thin):
+		c.fault(5, "%v %q at %d: a past edge has an object lock, and is thin or not owned", dir, name, t)
 	case s.Owned && eggs.InodeID(s.Target).IsDir():
 		c.fault(5, "%v %q at %d: a past edge owns a directory", dir, name, t)
 	case s.Thin && !s.Owned:

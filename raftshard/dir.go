@@ -14,7 +14,8 @@ const (
 	tagStripe   = 4
 	tagInline   = 8
 	tagFiles    = 16 // since thinVersion
-	tagAll      = tagSnapshot | tagSpan | tagStripe | tagInline | tagFiles
+	tagVersions = 32 // since wire.ObjectLockVersion
+	tagAll      = tagSnapshot | tagSpan | tagStripe | tagInline | tagFiles | tagVersions
 )
 
 // maxSpanClasses bounds a span policy: a step for each power of two is plenty.
@@ -175,6 +176,9 @@ func (a *apply) setPolicy(v *wire.SetPolicy) (*wire.Result, error) {
 	if a.entry.Version < thinVersion {
 		known &^= tagFiles
 	}
+	if !(versioner{a}).known() {
+		known &^= tagVersions
+	}
 	if v.Clear&^known != 0 {
 		return nil, fail(eggs.Invalid, id, "", "unknown policy tags")
 	}
@@ -219,6 +223,9 @@ func tagsOf(p *wire.Policies) (tags uint32) {
 	if p.GetFiles() != nil {
 		tags |= tagFiles
 	}
+	if p.GetVersions() != nil {
+		tags |= tagVersions
+	}
 	return tags
 }
 
@@ -238,6 +245,9 @@ func mergePolicies(p, from *wire.Policies, tags uint32) {
 	}
 	if tags&tagFiles != 0 {
 		p.Files = from.Files
+	}
+	if tags&tagVersions != 0 {
+		p.Versions = from.Versions
 	}
 }
 

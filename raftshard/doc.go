@@ -72,6 +72,9 @@
 // edge, removed or not. The collector keeps the edge as long as the directory is there, so that what is kept can be
 // found: see docs/adr/0017.
 //
+// Since version 11 an edge may have an origin and an object lock, and single edges can be deleted (versions.go,
+// object_lock.go, docs/adr/0046). Several deletion markers may then follow each other.
+//
 // # Names in order
 //
 // Names are kept by their hash, which spreads them and is what listings page by. Whoever needs them in byte order, page

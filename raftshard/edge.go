@@ -37,7 +37,7 @@ func (a *apply) changed(p *dirEntry, t eggs.Time) {
 
 // archive makes a snapshot edge of the current one. The caller removes or overwrites the current one.
 func (a *apply) archive(p *dirEntry, e *EdgeRecord, owned bool) {
-	a.putSnapshot(p, eggs.Time(e.Time), &SnapshotRecord{Target: e.Target, Owned: owned, Size: e.Size})
+	a.putSnapshot(p, eggs.Time(e.Time), snapshotOf(e, owned))
 }
 
 func (a *apply) putSnapshot(p *dirEntry, t eggs.Time, s *SnapshotRecord) {
@@ -131,6 +131,9 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 	if v.Target != 0 && v.Target != src.Target {
 		return nil, from.fail(eggs.Conflict, "the name is another inode's now")
 	}
+	if err := (versioner{a}).checkMovable(&from, src); err != nil && v.From != v.To {
+		return nil, err
+	}
 	if v.Exchange {
 		return nil, a.exchange(&from, &to, src)
 	}
@@ -150,7 +153,11 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 		return nil, err
 	}
 	// The new name begins a nanosecond before the old one ends, so that a snapshot view always has one of them.
-	a.linkName(&to, &EdgeRecord{Target: src.Target, Size: src.Size}, dst)
+	made := &EdgeRecord{Target: src.Target, Size: src.Size}
+	if eggs.InodeID(src.Target).Kind() == eggs.KindFile {
+		made.ObjectLock = versioner{a}.lockRecord(&to, v.ObjectLock)
+	}
+	a.linkName(&to, made, dst)
 	a.unlinkName(&from, src, false, a.tick())
 	return nil, nil
 }
@@ -163,6 +170,9 @@ func (a *apply) exchange(from, to *dirEntry, src *EdgeRecord) error {
 		return to.fail(eggs.NotExist, "")
 	}
 	if err := a.checkUnlocked(to, dst); err != nil || from.name == to.name {
+		return err
+	}
+	if err := (versioner{a}).checkMovable(to, dst); err != nil {
 		return err
 	}
 	a.archive(from, src, false)
@@ -252,12 +262,17 @@ func (a *apply) undelete(v *wire.Undelete) (*wire.Result, error) {
 	if err := a.mayReplace(&to, old, eggs.InodeID(v.Target), !v.Replace); err != nil {
 		return nil, err
 	}
-	e := &EdgeRecord{Target: v.Target, Size: snapshot.Size, Restored: a.entry.Version >= thinVersion}
+	e := versioner{a}.restored(snapshot, v.Time)
+	if v.To != v.Name {
+		if err := (versioner{a}).checkMovable(&from, e); err != nil {
+			return nil, err
+		}
+		e.Origin, e.ObjectLock = 0, nil
+	}
 	if err := to.checkQuota(edgeWeight(e), edgeWeight(old)); err != nil {
 		return nil, err
 	}
-	snapshot.Owned, snapshot.Thin = false, false
-	a.tx.Set(snapshotKey(from.dir, from.hash, from.name, eggs.Time(v.Time)), encode(snapshot))
+	versioner{a}.disown(&from, snapshot, v.Time)
 	replaced := a.linkName(&to, e, old)
 	a.endReservation(&to)
 	return &wire.Result{Result: &wire.Result_Linked{

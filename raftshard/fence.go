@@ -109,6 +109,14 @@ func (a *apply) doStep(v *wire.Verb) (*wire.Result, string, error) {
 		return verb("RemoveEdge", x.RemoveEdge, a.removeEdge)
 	case *wire.Verb_MakeTransient:
 		return verb("MakeTransient", x.MakeTransient, a.makeTransient)
+	case *wire.Verb_DeleteVersion:
+		if (versioner{a}).known() {
+			return verb("DeleteVersion", x.DeleteVersion, versioner{a}.deleteVersion)
+		}
+	case *wire.Verb_SetObjectLock:
+		if (versioner{a}).known() {
+			return verb("SetObjectLock", x.SetObjectLock, versioner{a}.setObjectLock)
+		}
 	}
 	return nil, "Apply", fail(eggs.Invalid, 0, "", "the verb needs a session, or is unknown")
 }
@@ -141,6 +149,9 @@ func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
 	made := &EdgeRecord{Target: v.Target}
 	if !target.IsDir() {
 		made.Size = v.Usage.GetBytes()
+	}
+	if target.Kind() == eggs.KindFile {
+		made.ObjectLock = versioner{a}.lockRecord(&p, v.ObjectLock)
 	}
 	if v.Lock {
 		made.Locked = a.req.Fence.Transaction
@@ -220,6 +231,10 @@ func (a *apply) lockEdge(v *wire.LockEdge) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := (versioner{a}).checkMovable(&p, e); err != nil {
+		a.seen = edgeSeen(e, 0)
+		return nil, err
+	}
 	if v.Enters != nil {
 		if err := p.checkQuota(weight(eggs.InodeID(e.Target), usageOf(v.Enters)), edgeWeight(e)); err != nil {
 			a.seen = edgeSeen(e, 0)
@@ -282,7 +297,11 @@ func (a *apply) removeEdge(v *wire.RemoveEdge) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := a.snapshotEdge(&p, v.Time, v.Target, true); err != nil {
+	s, err := a.snapshotEdge(&p, v.Time, v.Target, true)
+	if err == nil {
+		err = versioner{a}.checkLock(&p, s.ObjectLock.lock(), eggs.Conflict)
+	}
+	if err != nil {
 		return nil, err
 	}
 	a.forget(&p, eggs.Time(v.Time))

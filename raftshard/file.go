@@ -161,6 +161,9 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 	if err := p.checkQuota(edgeWeight(l.edge), edgeWeight(old)); err != nil {
 		return 0, err
 	}
+	if versions := (versioner{a}); versions.known() {
+		l.edge.Origin, l.edge.ObjectLock = v.Origin, versions.lockRecord(p, v.ObjectLock)
+	}
 	replaced = a.linkName(p, l.edge, old)
 	a.markThin(p, old, v.Follows)
 	a.endReservation(p)
@@ -187,7 +190,7 @@ func (l linker) archive() error {
 	a.startEdge(p, l.edge, old)
 	linked := a.now
 	a.now = a.tick()
-	a.linkName(p, &EdgeRecord{Target: old.Target, Size: old.Size, Restored: true}, l.edge)
+	a.linkName(p, versioner{a}.restored(snapshotOf(old, true), old.Time), l.edge)
 	a.now = linked
 	return nil
 }

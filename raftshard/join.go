@@ -23,6 +23,9 @@ func (a *apply) joinFile(v *wire.JoinFile) (*wire.Result, error) {
 	if err := a.checkUnlocked(&p, e); err != nil {
 		return nil, err
 	}
+	if err := (versioner{a}).checkMovable(&p, e); err != nil {
+		return nil, err
+	}
 	part := eggs.InodeID(e.Target)
 	f := a.files.get(a.tx, part)
 	switch {

@@ -191,7 +191,8 @@ func (c *leaseChange) fillReply(reply *wire.ShardReply) {
 		}
 	}
 	c.lease.Behind = c.lease.Exclusive && c.lease.Dir != 0 && c.s.isBehind(c.table, c.holder) &&
-		!reserves(view, eggs.InodeID(c.lease.Dir)) && !othersDecide(view, eggs.InodeID(c.lease.Dir), c.client)
+		!reserves(view, eggs.InodeID(c.lease.Dir)) && !othersDecide(view, eggs.InodeID(c.lease.Dir), c.client) &&
+		!hasObjectLocks(view, eggs.InodeID(c.lease.Dir))
 }
 
 // entry returns what a name is after the change.
@@ -199,7 +200,7 @@ func (c *leaseChange) entry(r statestore.Reader, t lease.Touch) *wire.Entry {
 	dir, hash := eggs.InodeID(t.Inode), eggs.NameHash(t.Name)
 	e := &wire.Entry{Name: t.Name, Hash: hash, Unleased: true}
 	if edge, ok := load[EdgeRecord](r, nameKey(tableEdge, dir, hash, t.Name)); ok {
-		e.Target, e.Time = edge.Target, edge.Time
+		e.Target, e.Time, e.Origin, e.ObjectLock = edge.Target, edge.Time, edge.Origin, edge.ObjectLock.wire()
 		if id := eggs.InodeID(e.Target); id.Shard() == c.s.id && !id.IsDir() && c.Covers(e.Target) {
 			e.Attr = attrOf(r, id)
 			e.Unleased = e.Attr == nil

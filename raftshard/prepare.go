@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -336,7 +337,7 @@ func (s *Shard) prepare(
 	if reply := s.sessionAnswer(&p.view, req); reply != nil {
 		return reply, nil, nil
 	}
-	if err := p.checkFilesPolicy(); err != nil {
+	if err := cmp.Or(p.checkFilesPolicy(), p.checkObjectLockVersion()); err != nil {
 		return nil, nil, err
 	}
 	if err := p.prepareRegistrations(t); err != nil {

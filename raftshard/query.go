@@ -216,7 +216,7 @@ func (a *query) lookup(v *wire.Lookup) error {
 		}
 		return fail(eggs.NotExist, dir, v.GetName(), "")
 	}
-	entry := &wire.Entry{Name: v.Name, Target: e.Target, Time: e.Time, Hash: hash, Locked: e.Locked != 0}
+	entry := entryOf(e, v.Name, hash)
 	if id := eggs.InodeID(e.Target); id.Shard() == a.s.id && !a.hides(id) {
 		entry.Attr = attrOf(a.r, id)
 	}
@@ -295,7 +295,7 @@ func (a *query) readDir(v *wire.ReadDir) error {
 		}
 		entry := arena.next()
 		entry.Name, entry.Target, entry.Time, entry.Hash = string(name), e.Target, e.Time, hash
-		entry.Locked = e.Locked != 0
+		entry.Locked, entry.Origin, entry.ObjectLock = e.Locked != 0, e.Origin, e.ObjectLock.wire()
 		out.Entries = append(out.Entries, entry)
 		size += entryOverhead + len(name) + attrSize
 		return true

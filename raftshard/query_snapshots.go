@@ -100,7 +100,10 @@ func (a *query) currentEdge(dir eggs.InodeID, hash uint64, name string) *wire.Sn
 	if !ok {
 		return nil
 	}
-	return &wire.SnapshotEdge{Name: name, Target: e.Target, Time: e.Time, Owned: true, Current: true}
+	return &wire.SnapshotEdge{
+		Name: name, Target: e.Target, Time: e.Time, Owned: true, Current: true,
+		Origin: e.Origin, ObjectLock: e.ObjectLock.wire(),
+	}
 }
 
 // snapshotEdgeOf returns a stored snapshot edge, nil when it can't be read.
@@ -112,6 +115,7 @@ func snapshotEdgeOf(k, v []byte) *wire.SnapshotEdge {
 	_, _, name, time := splitSnapshotKey(k)
 	return &wire.SnapshotEdge{
 		Name: string(name), Target: s.Target, Time: int64(time), Owned: s.Owned, Thin: s.Thin,
+		Origin: s.Origin, ObjectLock: s.ObjectLock.wire(), Hidden: s.Hidden,
 	}
 }
 
@@ -183,7 +187,7 @@ func (h *history) edge(k, v []byte) bool {
 
 func (h *history) add(e *wire.SnapshotEdge) {
 	h.out.Edges = append(h.out.Edges, e)
-	h.size += 32 + len(e.Name)
+	h.size += 32 + len(e.Name) + e.ObjectLock.SizeVT()
 }
 
 // current adds the current edge of the name just collected.

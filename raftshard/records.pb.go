@@ -58,6 +58,7 @@ type DirectoryRecord struct {
 	Ordered       uint64 `protobuf:"fixed64,26,opt,name=ordered,proto3" json:"ordered,omitempty"`                // names with hashes up to this are in the index by name; 0: none. Since protocol version 5
 	LeftDue       int64  `protobuf:"fixed64,27,opt,name=left_due,json=leftDue,proto3" json:"left_due,omitempty"` // as in wire.LeaveDirectory, with the next. Since protocol version 10
 	LeftBasis     uint64 `protobuf:"fixed64,28,opt,name=left_basis,json=leftBasis,proto3" json:"left_basis,omitempty"`
+	ObjectLocks   bool   `protobuf:"varint,29,opt,name=object_locks,json=objectLocks,proto3" json:"object_locks,omitempty"` // one of its edges has had an object lock. Since protocol version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -279,6 +280,13 @@ func (x *DirectoryRecord) GetLeftBasis() uint64 {
 		return x.LeftBasis
 	}
 	return 0
+}
+
+func (x *DirectoryRecord) GetObjectLocks() bool {
+	if x != nil {
+		return x.ObjectLocks
+	}
+	return false
 }
 
 // SubtreeRecord is the usage that a subdirectory last reported to its parent.
@@ -825,6 +833,8 @@ type EdgeRecord struct {
 	Locked        uint64                 `protobuf:"fixed64,3,opt,name=locked,proto3" json:"locked,omitempty"`    // the transaction that holds it; 0: none
 	Size          uint64                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`         // size of the file, which is immutable; 0 for a directory
 	Restored      bool                   `protobuf:"varint,5,opt,name=restored,proto3" json:"restored,omitempty"` // created by Undelete: a restored version is never thin. Since protocol version 6
+	Origin        int64                  `protobuf:"fixed64,6,opt,name=origin,proto3" json:"origin,omitempty"`    // as in wire.Entry. This and the next since protocol version 11
+	ObjectLock    *ObjectLockRecord      `protobuf:"bytes,7,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -894,20 +904,99 @@ func (x *EdgeRecord) GetRestored() bool {
 	return false
 }
 
+func (x *EdgeRecord) GetOrigin() int64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *EdgeRecord) GetObjectLock() *ObjectLockRecord {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return nil
+}
+
+// ObjectLockRecord is an eggs.ObjectLock.
+type ObjectLockRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Until         int64                  `protobuf:"fixed64,1,opt,name=until,proto3" json:"until,omitempty"`
+	Compliance    bool                   `protobuf:"varint,2,opt,name=compliance,proto3" json:"compliance,omitempty"`
+	LegalHold     bool                   `protobuf:"varint,3,opt,name=legal_hold,json=legalHold,proto3" json:"legal_hold,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObjectLockRecord) Reset() {
+	*x = ObjectLockRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObjectLockRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObjectLockRecord) ProtoMessage() {}
+
+func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObjectLockRecord.ProtoReflect.Descriptor instead.
+func (*ObjectLockRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ObjectLockRecord) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *ObjectLockRecord) GetCompliance() bool {
+	if x != nil {
+		return x.Compliance
+	}
+	return false
+}
+
+func (x *ObjectLockRecord) GetLegalHold() bool {
+	if x != nil {
+		return x.LegalHold
+	}
+	return false
+}
+
 // SnapshotRecord is a snapshot edge. Its creation time is in the key.
 type SnapshotRecord struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Target        uint64                 `protobuf:"fixed64,1,opt,name=target,proto3" json:"target,omitempty"` // 0: a deletion marker
-	Owned         bool                   `protobuf:"varint,2,opt,name=owned,proto3" json:"owned,omitempty"`
-	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"` // as in EdgeRecord
-	Thin          bool                   `protobuf:"varint,4,opt,name=thin,proto3" json:"thin,omitempty"` // replaced by a change that was based on it. Since protocol version 6
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Target uint64                 `protobuf:"fixed64,1,opt,name=target,proto3" json:"target,omitempty"` // 0: a deletion marker
+	Owned  bool                   `protobuf:"varint,2,opt,name=owned,proto3" json:"owned,omitempty"`
+	Size   uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"` // as in EdgeRecord
+	Thin   bool                   `protobuf:"varint,4,opt,name=thin,proto3" json:"thin,omitempty"` // replaced by a change that was based on it. Since protocol version 6
+	// As in wire.SnapshotEdge. Since protocol version 11.
+	Origin        int64             `protobuf:"fixed64,5,opt,name=origin,proto3" json:"origin,omitempty"`
+	ObjectLock    *ObjectLockRecord `protobuf:"bytes,6,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"` // only if owned
+	Hidden        bool              `protobuf:"varint,7,opt,name=hidden,proto3" json:"hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1008,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1021,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SnapshotRecord) GetTarget() uint64 {
@@ -963,6 +1052,27 @@ func (x *SnapshotRecord) GetThin() bool {
 	return false
 }
 
+func (x *SnapshotRecord) GetOrigin() int64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *SnapshotRecord) GetObjectLock() *ObjectLockRecord {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return nil
+}
+
+func (x *SnapshotRecord) GetHidden() bool {
+	if x != nil {
+		return x.Hidden
+	}
+	return false
+}
+
 // ReservationRecord reserves a name for an O_EXCL create.
 type ReservationRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -974,7 +1084,7 @@ type ReservationRecord struct {
 
 func (x *ReservationRecord) Reset() {
 	*x = ReservationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[9]
+	mi := &file_raftshard_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -986,7 +1096,7 @@ func (x *ReservationRecord) String() string {
 func (*ReservationRecord) ProtoMessage() {}
 
 func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[9]
+	mi := &file_raftshard_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -999,7 +1109,7 @@ func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservationRecord.ProtoReflect.Descriptor instead.
 func (*ReservationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReservationRecord) GetSession() uint64 {
@@ -1029,7 +1139,7 @@ type RegistrationRecord struct {
 
 func (x *RegistrationRecord) Reset() {
 	*x = RegistrationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[10]
+	mi := &file_raftshard_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1151,7 @@ func (x *RegistrationRecord) String() string {
 func (*RegistrationRecord) ProtoMessage() {}
 
 func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[10]
+	mi := &file_raftshard_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1164,7 @@ func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationRecord.ProtoReflect.Descriptor instead.
 func (*RegistrationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RegistrationRecord) GetNumber() uint64 {
@@ -1089,7 +1199,7 @@ var File_raftshard_records_proto protoreflect.FileDescriptor
 
 const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xfd\x05\n" +
+	"\x17raftshard/records.proto\x12\x0eeggs.raftshard\"\xa0\x06\n" +
 	"\x0fDirectoryRecord\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1121,7 +1231,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\aordered\x18\x1a \x01(\x06R\aordered\x12\x19\n" +
 	"\bleft_due\x18\x1b \x01(\x10R\aleftDue\x12\x1d\n" +
 	"\n" +
-	"left_basis\x18\x1c \x01(\x06R\tleftBasisJ\x04\b\n" +
+	"left_basis\x18\x1c \x01(\x06R\tleftBasis\x12!\n" +
+	"\fobject_locks\x18\x1d \x01(\bR\vobjectLocksJ\x04\b\n" +
 	"\x10\v\"\x89\x01\n" +
 	"\rSubtreeRecord\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x10R\x05stamp\x12\x14\n" +
@@ -1175,19 +1286,33 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\n" +
 	"RiskRecord\x12\x14\n" +
 	"\x05spans\x18\x01 \x03(\x04R\x05spans\x12\x18\n" +
-	"\acounted\x18\x02 \x01(\x04R\acounted\"\x80\x01\n" +
+	"\acounted\x18\x02 \x01(\x04R\acounted\"\xdb\x01\n" +
 	"\n" +
 	"EdgeRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x10R\x04time\x12\x16\n" +
 	"\x06locked\x18\x03 \x01(\x06R\x06locked\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x1a\n" +
-	"\brestored\x18\x05 \x01(\bR\brestored\"f\n" +
+	"\brestored\x18\x05 \x01(\bR\brestored\x12\x16\n" +
+	"\x06origin\x18\x06 \x01(\x10R\x06origin\x12A\n" +
+	"\vobject_lock\x18\a \x01(\v2 .eggs.raftshard.ObjectLockRecordR\n" +
+	"objectLock\"g\n" +
+	"\x10ObjectLockRecord\x12\x14\n" +
+	"\x05until\x18\x01 \x01(\x10R\x05until\x12\x1e\n" +
+	"\n" +
+	"compliance\x18\x02 \x01(\bR\n" +
+	"compliance\x12\x1d\n" +
+	"\n" +
+	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"\xd9\x01\n" +
 	"\x0eSnapshotRecord\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x14\n" +
 	"\x05owned\x18\x02 \x01(\bR\x05owned\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04thin\x18\x04 \x01(\bR\x04thin\"I\n" +
+	"\x04thin\x18\x04 \x01(\bR\x04thin\x12\x16\n" +
+	"\x06origin\x18\x05 \x01(\x10R\x06origin\x12A\n" +
+	"\vobject_lock\x18\x06 \x01(\v2 .eggs.raftshard.ObjectLockRecordR\n" +
+	"objectLock\x12\x16\n" +
+	"\x06hidden\x18\a \x01(\bR\x06hidden\"I\n" +
 	"\x11ReservationRecord\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\"r\n" +
@@ -1209,7 +1334,7 @@ func file_raftshard_records_proto_rawDescGZIP() []byte {
 	return file_raftshard_records_proto_rawDescData
 }
 
-var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_raftshard_records_proto_goTypes = []any{
 	(*DirectoryRecord)(nil),    // 0: eggs.raftshard.DirectoryRecord
 	(*SubtreeRecord)(nil),      // 1: eggs.raftshard.SubtreeRecord
@@ -1219,19 +1344,22 @@ var file_raftshard_records_proto_goTypes = []any{
 	(*SpanRecord)(nil),         // 5: eggs.raftshard.SpanRecord
 	(*RiskRecord)(nil),         // 6: eggs.raftshard.RiskRecord
 	(*EdgeRecord)(nil),         // 7: eggs.raftshard.EdgeRecord
-	(*SnapshotRecord)(nil),     // 8: eggs.raftshard.SnapshotRecord
-	(*ReservationRecord)(nil),  // 9: eggs.raftshard.ReservationRecord
-	(*RegistrationRecord)(nil), // 10: eggs.raftshard.RegistrationRecord
+	(*ObjectLockRecord)(nil),   // 8: eggs.raftshard.ObjectLockRecord
+	(*SnapshotRecord)(nil),     // 9: eggs.raftshard.SnapshotRecord
+	(*ReservationRecord)(nil),  // 10: eggs.raftshard.ReservationRecord
+	(*RegistrationRecord)(nil), // 11: eggs.raftshard.RegistrationRecord
 }
 var file_raftshard_records_proto_depIdxs = []int32{
 	3, // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
 	3, // 1: eggs.raftshard.FileRecord.xattrs:type_name -> eggs.raftshard.Xattr
 	2, // 2: eggs.raftshard.TransientRecord.file:type_name -> eggs.raftshard.FileRecord
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	8, // 3: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	8, // 4: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_raftshard_records_proto_init() }
@@ -1245,7 +1373,7 @@ func file_raftshard_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftshard_records_proto_rawDesc), len(file_raftshard_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

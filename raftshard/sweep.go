@@ -86,7 +86,11 @@ func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, er
 	if err != nil {
 		return nil, err
 	}
-	if _, err := a.snapshotEdge(&p, v.Time, v.Target, v.Owned); err != nil {
+	s, err := a.snapshotEdge(&p, v.Time, v.Target, v.Owned)
+	if err == nil {
+		err = versioner{a}.checkLock(&p, s.ObjectLock.lock(), eggs.Conflict)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if v.Owned {
@@ -101,11 +105,16 @@ func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, er
 }
 
 // forget removes a snapshot edge. If that leaves two deletion markers in a row it removes the later one too, which has
-// no meaning.
+// no meaning, unless only that one is visible. The edge after a locked one becomes a hidden marker.
 func (a *apply) forget(p *dirEntry, t eggs.Time) {
+	if versions := (versioner{a}); versions.endsLocked(p, t) {
+		versions.hide(p, t)
+		return
+	}
 	a.dropSnapshot(p, t)
 	if next, at := a.neighbour(p, t, false); next != nil && next.Target == 0 {
-		if before, _ := a.neighbour(p, t, true); before != nil && before.Target == 0 {
+		if before, _ := a.neighbour(p, t, true); before != nil && before.Target == 0 &&
+			(next.Hidden || !before.Hidden) {
 			a.dropSnapshot(p, at)
 		}
 	}

@@ -8,11 +8,12 @@ const thinVersion = 6
 
 // markThin marks the snapshot edge of a version that a change has just replaced, if the change began from that version.
 // Of such versions the collector keeps one a minute. One that was restored is not marked: its content has lost the
-// snapshot that kept it.
+// snapshot that kept it. Neither is one with an object lock.
 func (a *apply) markThin(p *dirEntry, old *EdgeRecord, follows uint64) {
-	if a.entry.Version < thinVersion || old == nil || old.Target != follows || old.Restored {
+	if a.entry.Version < thinVersion || old == nil || old.Target != follows || old.Restored || old.ObjectLock != nil {
 		return
 	}
-	a.tx.Set(snapshotKey(p.dir, p.hash, p.name, eggs.Time(old.Time)),
-		encode(&SnapshotRecord{Target: old.Target, Owned: true, Size: old.Size, Thin: true}))
+	s := snapshotOf(old, true)
+	s.Thin = true
+	a.tx.Set(snapshotKey(p.dir, p.hash, p.name, eggs.Time(old.Time)), encode(s))
 }

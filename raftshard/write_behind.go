@@ -93,3 +93,10 @@ func reserves(r statestore.Reader, dir eggs.InodeID) (some bool) {
 	})
 	return some
 }
+
+// hasObjectLocks reports whether edges of a directory may have object locks. Holders, released ones included, would
+// acknowledge a rename that is then refused.
+func hasObjectLocks(r statestore.Reader, dir eggs.InodeID) bool {
+	d, _ := load[DirectoryRecord](r, key1(tableDirectory, dir))
+	return d.GetObjectLocks()
+}

@@ -86,6 +86,8 @@ type CdcRequest struct {
 	//	*CdcRequest_HardUnlink
 	//	*CdcRequest_RenameDirectory
 	//	*CdcRequest_ResurrectDirectory
+	//	*CdcRequest_DeleteVersion
+	//	*CdcRequest_SetObjectLock
 	//	*CdcRequest_PutNode
 	//	*CdcRequest_PutDisk
 	//	*CdcRequest_PutReplicas
@@ -225,6 +227,24 @@ func (x *CdcRequest) GetResurrectDirectory() *ResurrectDirectory {
 	return nil
 }
 
+func (x *CdcRequest) GetDeleteVersion() *DeleteVersion {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_DeleteVersion); ok {
+			return x.DeleteVersion
+		}
+	}
+	return nil
+}
+
+func (x *CdcRequest) GetSetObjectLock() *SetObjectLock {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_SetObjectLock); ok {
+			return x.SetObjectLock
+		}
+	}
+	return nil
+}
+
 func (x *CdcRequest) GetPutNode() *PutNode {
 	if x != nil {
 		if x, ok := x.Op.(*CdcRequest_PutNode); ok {
@@ -339,6 +359,14 @@ type CdcRequest_ResurrectDirectory struct {
 	ResurrectDirectory *ResurrectDirectory `protobuf:"bytes,11,opt,name=resurrect_directory,json=resurrectDirectory,proto3,oneof"`
 }
 
+type CdcRequest_DeleteVersion struct {
+	DeleteVersion *DeleteVersion `protobuf:"bytes,13,opt,name=delete_version,json=deleteVersion,proto3,oneof"` // since version 11, as the next
+}
+
+type CdcRequest_SetObjectLock struct {
+	SetObjectLock *SetObjectLock `protobuf:"bytes,14,opt,name=set_object_lock,json=setObjectLock,proto3,oneof"`
+}
+
 type CdcRequest_PutNode struct {
 	// durable facts
 	PutNode *PutNode `protobuf:"bytes,20,opt,name=put_node,json=putNode,proto3,oneof"`
@@ -377,6 +405,10 @@ func (*CdcRequest_HardUnlink) isCdcRequest_Op() {}
 func (*CdcRequest_RenameDirectory) isCdcRequest_Op() {}
 
 func (*CdcRequest_ResurrectDirectory) isCdcRequest_Op() {}
+
+func (*CdcRequest_DeleteVersion) isCdcRequest_Op() {}
+
+func (*CdcRequest_SetObjectLock) isCdcRequest_Op() {}
 
 func (*CdcRequest_PutNode) isCdcRequest_Op() {}
 
@@ -644,7 +676,8 @@ type RenameFile struct {
 	ToDir         uint64                 `protobuf:"fixed64,4,opt,name=to_dir,json=toDir,proto3" json:"to_dir,omitempty"`
 	To            string                 `protobuf:"bytes,5,opt,name=to,proto3" json:"to,omitempty"`
 	NoReplace     bool                   `protobuf:"varint,6,opt,name=no_replace,json=noReplace,proto3" json:"no_replace,omitempty"`
-	FromBelow     bool                   `protobuf:"varint,7,opt,name=from_below,json=fromBelow,proto3" json:"from_below,omitempty"` // from_dir is below to_dir, so the quota of to_dir is not checked
+	FromBelow     bool                   `protobuf:"varint,7,opt,name=from_below,json=fromBelow,proto3" json:"from_below,omitempty"`   // from_dir is below to_dir, so the quota of to_dir is not checked
+	ObjectLock    *ObjectLock            `protobuf:"bytes,8,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"` // of the new name. Since version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -726,6 +759,13 @@ func (x *RenameFile) GetFromBelow() bool {
 		return x.FromBelow
 	}
 	return false
+}
+
+func (x *RenameFile) GetObjectLock() *ObjectLock {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return nil
 }
 
 // RenameDirectory atomically moves a directory to another parent, or over an empty directory, which is removed, or
@@ -2730,7 +2770,7 @@ var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\"\xd1\a\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\"\xd8\b\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -2744,7 +2784,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\vhard_unlink\x18\b \x01(\v2\x15.eggs.wire.HardUnlinkH\x00R\n" +
 	"hardUnlink\x12G\n" +
 	"\x10rename_directory\x18\t \x01(\v2\x1a.eggs.wire.RenameDirectoryH\x00R\x0frenameDirectory\x12P\n" +
-	"\x13resurrect_directory\x18\v \x01(\v2\x1d.eggs.wire.ResurrectDirectoryH\x00R\x12resurrectDirectory\x12/\n" +
+	"\x13resurrect_directory\x18\v \x01(\v2\x1d.eggs.wire.ResurrectDirectoryH\x00R\x12resurrectDirectory\x12A\n" +
+	"\x0edelete_version\x18\r \x01(\v2\x18.eggs.wire.DeleteVersionH\x00R\rdeleteVersion\x12B\n" +
+	"\x0fset_object_lock\x18\x0e \x01(\v2\x18.eggs.wire.SetObjectLockH\x00R\rsetObjectLock\x12/\n" +
 	"\bput_node\x18\x14 \x01(\v2\x12.eggs.wire.PutNodeH\x00R\aputNode\x12/\n" +
 	"\bput_disk\x18\x15 \x01(\v2\x12.eggs.wire.PutDiskH\x00R\aputDisk\x12;\n" +
 	"\fput_replicas\x18\x16 \x01(\v2\x16.eggs.wire.PutReplicasH\x00R\vputReplicas\x128\n" +
@@ -2779,7 +2821,7 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\x06R\x06target\x12\x14\n" +
-	"\x05plain\x18\x04 \x01(\bR\x05plain\"\xb8\x01\n" +
+	"\x05plain\x18\x04 \x01(\bR\x05plain\"\xf0\x01\n" +
 	"\n" +
 	"RenameFile\x12\x19\n" +
 	"\bfrom_dir\x18\x01 \x01(\x06R\afromDir\x12\x12\n" +
@@ -2790,7 +2832,9 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
 	"no_replace\x18\x06 \x01(\bR\tnoReplace\x12\x1d\n" +
 	"\n" +
-	"from_below\x18\a \x01(\bR\tfromBelow\"\xbd\x01\n" +
+	"from_below\x18\a \x01(\bR\tfromBelow\x126\n" +
+	"\vobject_lock\x18\b \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
+	"objectLock\"\xbd\x01\n" +
 	"\x0fRenameDirectory\x12\x19\n" +
 	"\bfrom_dir\x18\x01 \x01(\x06R\afromDir\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x16\n" +
@@ -3010,11 +3054,14 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*CdcTransaction)(nil),     // 30: eggs.wire.CdcTransaction
 	(*CdcState)(nil),           // 31: eggs.wire.CdcState
 	(*OpenSession)(nil),        // 32: eggs.wire.OpenSession
-	(*RegistrationId)(nil),     // 33: eggs.wire.RegistrationId
-	(*Error)(nil),              // 34: eggs.wire.Error
-	(*Delegate)(nil),           // 35: eggs.wire.Delegate
-	(*CheckShard)(nil),         // 36: eggs.wire.CheckShard
-	(*Faults)(nil),             // 37: eggs.wire.Faults
+	(*DeleteVersion)(nil),      // 33: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 34: eggs.wire.SetObjectLock
+	(*RegistrationId)(nil),     // 35: eggs.wire.RegistrationId
+	(*Error)(nil),              // 36: eggs.wire.Error
+	(*Delegate)(nil),           // 37: eggs.wire.Delegate
+	(*ObjectLock)(nil),         // 38: eggs.wire.ObjectLock
+	(*CheckShard)(nil),         // 39: eggs.wire.CheckShard
+	(*Faults)(nil),             // 40: eggs.wire.Faults
 }
 var file_wire_cdc_proto_depIdxs = []int32{
 	32, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
@@ -3024,43 +3071,46 @@ var file_wire_cdc_proto_depIdxs = []int32{
 	8,  // 4: eggs.wire.CdcRequest.hard_unlink:type_name -> eggs.wire.HardUnlink
 	6,  // 5: eggs.wire.CdcRequest.rename_directory:type_name -> eggs.wire.RenameDirectory
 	7,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
-	9,  // 7: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
-	12, // 8: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
-	14, // 9: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
-	11, // 10: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
-	15, // 11: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
-	17, // 12: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	33, // 13: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	34, // 14: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	35, // 15: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	10, // 16: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 17: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 18: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 19: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	18, // 20: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	22, // 21: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	25, // 22: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	26, // 23: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	36, // 24: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	21, // 25: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	34, // 26: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	24, // 27: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	27, // 28: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	37, // 29: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	18, // 30: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	23, // 31: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	10, // 32: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 33: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 34: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	1,  // 35: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	29, // 36: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 37: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 38: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	33, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
+	34, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	9,  // 9: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
+	12, // 10: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
+	14, // 11: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
+	11, // 12: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
+	15, // 13: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
+	17, // 14: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
+	35, // 15: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	36, // 16: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	37, // 17: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	38, // 18: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	10, // 19: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 20: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	16, // 21: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 22: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	18, // 23: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	22, // 24: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	25, // 25: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	26, // 26: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	39, // 27: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	21, // 28: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	36, // 29: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	24, // 30: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	27, // 31: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	40, // 32: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	18, // 33: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	23, // 34: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	10, // 35: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 36: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 37: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	1,  // 38: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	29, // 39: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 40: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 41: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -3079,6 +3129,8 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_HardUnlink)(nil),
 		(*CdcRequest_RenameDirectory)(nil),
 		(*CdcRequest_ResurrectDirectory)(nil),
+		(*CdcRequest_DeleteVersion)(nil),
+		(*CdcRequest_SetObjectLock)(nil),
 		(*CdcRequest_PutNode)(nil),
 		(*CdcRequest_PutDisk)(nil),
 		(*CdcRequest_PutReplicas)(nil),

@@ -503,8 +503,9 @@ type Policies struct {
 	Span          *SpanPolicy            `protobuf:"bytes,2,opt,name=span,proto3" json:"span,omitempty"`
 	Stripe        *StripePolicy          `protobuf:"bytes,3,opt,name=stripe,proto3" json:"stripe,omitempty"`
 	Inline        *InlinePolicy          `protobuf:"bytes,4,opt,name=inline,proto3" json:"inline,omitempty"`
-	Quota         *QuotaPolicy           `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"` // not overridden by a nearer one: the quota of every ancestor applies
-	Files         *FilesPolicy           `protobuf:"bytes,6,opt,name=files,proto3" json:"files,omitempty"` // since version 6
+	Quota         *QuotaPolicy           `protobuf:"bytes,5,opt,name=quota,proto3" json:"quota,omitempty"`       // not overridden by a nearer one: the quota of every ancestor applies
+	Files         *FilesPolicy           `protobuf:"bytes,6,opt,name=files,proto3" json:"files,omitempty"`       // since version 6
+	Versions      *VersionsPolicy        `protobuf:"bytes,7,opt,name=versions,proto3" json:"versions,omitempty"` // since version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -577,6 +578,13 @@ func (x *Policies) GetQuota() *QuotaPolicy {
 func (x *Policies) GetFiles() *FilesPolicy {
 	if x != nil {
 		return x.Files
+	}
+	return nil
+}
+
+func (x *Policies) GetVersions() *VersionsPolicy {
+	if x != nil {
+		return x.Versions
 	}
 	return nil
 }
@@ -878,6 +886,113 @@ func (x *FilesPolicy) GetChangeable() bool {
 	return false
 }
 
+// VersionsPolicy says whether clients may delete single versions, and release object locks that are not in compliance
+// mode.
+type VersionsPolicy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deletable     bool                   `protobuf:"varint,1,opt,name=deletable,proto3" json:"deletable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionsPolicy) Reset() {
+	*x = VersionsPolicy{}
+	mi := &file_wire_common_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionsPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionsPolicy) ProtoMessage() {}
+
+func (x *VersionsPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionsPolicy.ProtoReflect.Descriptor instead.
+func (*VersionsPolicy) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *VersionsPolicy) GetDeletable() bool {
+	if x != nil {
+		return x.Deletable
+	}
+	return false
+}
+
+// ObjectLock is eggs.ObjectLock. Since version 11.
+type ObjectLock struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Until         int64                  `protobuf:"varint,1,opt,name=until,proto3" json:"until,omitempty"`
+	Compliance    bool                   `protobuf:"varint,2,opt,name=compliance,proto3" json:"compliance,omitempty"`
+	LegalHold     bool                   `protobuf:"varint,3,opt,name=legal_hold,json=legalHold,proto3" json:"legal_hold,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObjectLock) Reset() {
+	*x = ObjectLock{}
+	mi := &file_wire_common_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObjectLock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObjectLock) ProtoMessage() {}
+
+func (x *ObjectLock) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_common_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
+func (*ObjectLock) Descriptor() ([]byte, []int) {
+	return file_wire_common_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ObjectLock) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *ObjectLock) GetCompliance() bool {
+	if x != nil {
+		return x.Compliance
+	}
+	return false
+}
+
+func (x *ObjectLock) GetLegalHold() bool {
+	if x != nil {
+		return x.LegalHold
+	}
+	return false
+}
+
 // QuotaPolicy limits what is in a directory and below it; 0 is no limit, and both 0 is no quota.
 type QuotaPolicy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -889,7 +1004,7 @@ type QuotaPolicy struct {
 
 func (x *QuotaPolicy) Reset() {
 	*x = QuotaPolicy{}
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -901,7 +1016,7 @@ func (x *QuotaPolicy) String() string {
 func (*QuotaPolicy) ProtoMessage() {}
 
 func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[11]
+	mi := &file_wire_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -914,7 +1029,7 @@ func (x *QuotaPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaPolicy.ProtoReflect.Descriptor instead.
 func (*QuotaPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{11}
+	return file_wire_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *QuotaPolicy) GetMaxBytes() uint64 {
@@ -942,7 +1057,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1069,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[12]
+	mi := &file_wire_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1082,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{12}
+	return file_wire_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Tally) GetFiles() uint64 {
@@ -1004,7 +1119,7 @@ type Safety struct {
 
 func (x *Safety) Reset() {
 	*x = Safety{}
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1131,7 @@ func (x *Safety) String() string {
 func (*Safety) ProtoMessage() {}
 
 func (x *Safety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[13]
+	mi := &file_wire_common_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1144,7 @@ func (x *Safety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safety.ProtoReflect.Descriptor instead.
 func (*Safety) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{13}
+	return file_wire_common_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Safety) GetLost() *Tally {
@@ -1124,7 +1239,7 @@ type Span struct {
 
 func (x *Span) Reset() {
 	*x = Span{}
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1251,7 @@ func (x *Span) String() string {
 func (*Span) ProtoMessage() {}
 
 func (x *Span) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[14]
+	mi := &file_wire_common_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1264,7 @@ func (x *Span) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Span.ProtoReflect.Descriptor instead.
 func (*Span) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{14}
+	return file_wire_common_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Span) GetOffset() uint64 {
@@ -1243,7 +1358,7 @@ type Location struct {
 
 func (x *Location) Reset() {
 	*x = Location{}
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1370,7 @@ func (x *Location) String() string {
 func (*Location) ProtoMessage() {}
 
 func (x *Location) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[15]
+	mi := &file_wire_common_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1383,7 @@ func (x *Location) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Location.ProtoReflect.Descriptor instead.
 func (*Location) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{15}
+	return file_wire_common_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Location) GetD() uint32 {
@@ -1324,7 +1439,7 @@ type Block struct {
 
 func (x *Block) Reset() {
 	*x = Block{}
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1451,7 @@ func (x *Block) String() string {
 func (*Block) ProtoMessage() {}
 
 func (x *Block) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[16]
+	mi := &file_wire_common_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1464,7 @@ func (x *Block) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Block.ProtoReflect.Descriptor instead.
 func (*Block) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{16}
+	return file_wire_common_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Block) GetDisk() uint64 {
@@ -1390,7 +1505,7 @@ type Certificate struct {
 
 func (x *Certificate) Reset() {
 	*x = Certificate{}
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1517,7 @@ func (x *Certificate) String() string {
 func (*Certificate) ProtoMessage() {}
 
 func (x *Certificate) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[17]
+	mi := &file_wire_common_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1530,7 @@ func (x *Certificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Certificate.ProtoReflect.Descriptor instead.
 func (*Certificate) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{17}
+	return file_wire_common_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Certificate) GetDisk() uint64 {
@@ -1479,7 +1594,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1606,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_common_proto_msgTypes[18]
+	mi := &file_wire_common_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1619,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_wire_common_proto_rawDescGZIP(), []int{18}
+	return file_wire_common_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Proof) GetDisk() uint64 {
@@ -1576,14 +1691,15 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x02 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05stamp\x18\x04 \x01(\x03R\x05stamp\"\xaa\x02\n" +
+	"\x05stamp\x18\x04 \x01(\x03R\x05stamp\"\xe1\x02\n" +
 	"\bPolicies\x125\n" +
 	"\bsnapshot\x18\x01 \x01(\v2\x19.eggs.wire.SnapshotPolicyR\bsnapshot\x12)\n" +
 	"\x04span\x18\x02 \x01(\v2\x15.eggs.wire.SpanPolicyR\x04span\x12/\n" +
 	"\x06stripe\x18\x03 \x01(\v2\x17.eggs.wire.StripePolicyR\x06stripe\x12/\n" +
 	"\x06inline\x18\x04 \x01(\v2\x17.eggs.wire.InlinePolicyR\x06inline\x12,\n" +
 	"\x05quota\x18\x05 \x01(\v2\x16.eggs.wire.QuotaPolicyR\x05quota\x12,\n" +
-	"\x05files\x18\x06 \x01(\v2\x16.eggs.wire.FilesPolicyR\x05files\"U\n" +
+	"\x05files\x18\x06 \x01(\v2\x16.eggs.wire.FilesPolicyR\x05files\x125\n" +
+	"\bversions\x18\a \x01(\v2\x19.eggs.wire.VersionsPolicyR\bversions\"U\n" +
 	"\x0eSnapshotPolicy\x12\x1e\n" +
 	"\vkeep_for_ns\x18\x01 \x01(\x03R\tkeepForNs\x12#\n" +
 	"\rkeep_versions\x18\x02 \x01(\rR\fkeepVersions\"<\n" +
@@ -1602,7 +1718,17 @@ const file_wire_common_proto_rawDesc = "" +
 	"\vFilesPolicy\x12\x1e\n" +
 	"\n" +
 	"changeable\x18\x01 \x01(\bR\n" +
-	"changeable\"G\n" +
+	"changeable\".\n" +
+	"\x0eVersionsPolicy\x12\x1c\n" +
+	"\tdeletable\x18\x01 \x01(\bR\tdeletable\"a\n" +
+	"\n" +
+	"ObjectLock\x12\x14\n" +
+	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x1e\n" +
+	"\n" +
+	"compliance\x18\x02 \x01(\bR\n" +
+	"compliance\x12\x1d\n" +
+	"\n" +
+	"legal_hold\x18\x03 \x01(\bR\tlegalHold\"G\n" +
 	"\vQuotaPolicy\x12\x1b\n" +
 	"\tmax_bytes\x18\x01 \x01(\x04R\bmaxBytes\x12\x1b\n" +
 	"\tmax_files\x18\x02 \x01(\x04R\bmaxFiles\"3\n" +
@@ -1678,7 +1804,7 @@ func file_wire_common_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wire_common_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_wire_common_proto_goTypes = []any{
 	(SpanState)(0),         // 0: eggs.wire.SpanState
 	(*Error)(nil),          // 1: eggs.wire.Error
@@ -1692,42 +1818,45 @@ var file_wire_common_proto_goTypes = []any{
 	(*StripePolicy)(nil),   // 9: eggs.wire.StripePolicy
 	(*InlinePolicy)(nil),   // 10: eggs.wire.InlinePolicy
 	(*FilesPolicy)(nil),    // 11: eggs.wire.FilesPolicy
-	(*QuotaPolicy)(nil),    // 12: eggs.wire.QuotaPolicy
-	(*Tally)(nil),          // 13: eggs.wire.Tally
-	(*Safety)(nil),         // 14: eggs.wire.Safety
-	(*Span)(nil),           // 15: eggs.wire.Span
-	(*Location)(nil),       // 16: eggs.wire.Location
-	(*Block)(nil),          // 17: eggs.wire.Block
-	(*Certificate)(nil),    // 18: eggs.wire.Certificate
-	(*Proof)(nil),          // 19: eggs.wire.Proof
-	nil,                    // 20: eggs.wire.Attr.XattrsEntry
+	(*VersionsPolicy)(nil), // 12: eggs.wire.VersionsPolicy
+	(*ObjectLock)(nil),     // 13: eggs.wire.ObjectLock
+	(*QuotaPolicy)(nil),    // 14: eggs.wire.QuotaPolicy
+	(*Tally)(nil),          // 15: eggs.wire.Tally
+	(*Safety)(nil),         // 16: eggs.wire.Safety
+	(*Span)(nil),           // 17: eggs.wire.Span
+	(*Location)(nil),       // 18: eggs.wire.Location
+	(*Block)(nil),          // 19: eggs.wire.Block
+	(*Certificate)(nil),    // 20: eggs.wire.Certificate
+	(*Proof)(nil),          // 21: eggs.wire.Proof
+	nil,                    // 22: eggs.wire.Attr.XattrsEntry
 }
 var file_wire_common_proto_depIdxs = []int32{
 	5,  // 0: eggs.wire.Attr.policies:type_name -> eggs.wire.Policies
-	20, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
+	22, // 1: eggs.wire.Attr.xattrs:type_name -> eggs.wire.Attr.XattrsEntry
 	4,  // 2: eggs.wire.Attr.usage:type_name -> eggs.wire.Usage
 	6,  // 3: eggs.wire.Policies.snapshot:type_name -> eggs.wire.SnapshotPolicy
 	7,  // 4: eggs.wire.Policies.span:type_name -> eggs.wire.SpanPolicy
 	9,  // 5: eggs.wire.Policies.stripe:type_name -> eggs.wire.StripePolicy
 	10, // 6: eggs.wire.Policies.inline:type_name -> eggs.wire.InlinePolicy
-	12, // 7: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
+	14, // 7: eggs.wire.Policies.quota:type_name -> eggs.wire.QuotaPolicy
 	11, // 8: eggs.wire.Policies.files:type_name -> eggs.wire.FilesPolicy
-	8,  // 9: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
-	13, // 10: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
-	13, // 11: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
-	13, // 12: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
-	13, // 13: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
-	13, // 14: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
-	13, // 15: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
-	13, // 16: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
-	16, // 17: eggs.wire.Span.locations:type_name -> eggs.wire.Location
-	0,  // 18: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
-	17, // 19: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	12, // 9: eggs.wire.Policies.versions:type_name -> eggs.wire.VersionsPolicy
+	8,  // 10: eggs.wire.SpanPolicy.classes:type_name -> eggs.wire.SpanClass
+	15, // 11: eggs.wire.Safety.lost:type_name -> eggs.wire.Tally
+	15, // 12: eggs.wire.Safety.unavailable:type_name -> eggs.wire.Tally
+	15, // 13: eggs.wire.Safety.degraded:type_name -> eggs.wire.Tally
+	15, // 14: eggs.wire.Safety.below_policy:type_name -> eggs.wire.Tally
+	15, // 15: eggs.wire.Safety.at_risk:type_name -> eggs.wire.Tally
+	15, // 16: eggs.wire.Safety.crowded:type_name -> eggs.wire.Tally
+	15, // 17: eggs.wire.Safety.provisional:type_name -> eggs.wire.Tally
+	18, // 18: eggs.wire.Span.locations:type_name -> eggs.wire.Location
+	0,  // 19: eggs.wire.Span.state:type_name -> eggs.wire.SpanState
+	19, // 20: eggs.wire.Location.blocks:type_name -> eggs.wire.Block
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_wire_common_proto_init() }
@@ -1741,7 +1870,7 @@ func file_wire_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_common_proto_rawDesc), len(file_wire_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

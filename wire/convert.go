@@ -63,7 +63,7 @@ func LocationToEggs(w *Location) eggs.Location {
 // narrow converts a number to a byte. One that does not fit becomes 255, which is over every limit.
 func narrow(v uint32) uint8 { return uint8(min(v, 255)) }
 
-// PoliciesOf converts a whole set of policies to its message, with every tag set.
+// PoliciesOf converts a whole set of policies to its message, with every tag set, except for the default of Versions.
 func PoliciesOf(p eggs.Policies) *Policies {
 	w := &Policies{
 		Snapshot: &SnapshotPolicy{
@@ -73,6 +73,9 @@ func PoliciesOf(p eggs.Policies) *Policies {
 		Stripe: &StripePolicy{CellSize: p.Stripe.CellSize},
 		Inline: &InlinePolicy{MaxSize: p.Inline.MaxSize},
 		Files:  &FilesPolicy{Changeable: p.Files.Changeable},
+	}
+	if p.Versions.Deletable { // only operators may send this tag
+		w.Versions = &VersionsPolicy{Deletable: true}
 	}
 	for _, c := range p.Span {
 		w.Span.Classes = append(w.Span.Classes, &SpanClass{
@@ -108,5 +111,21 @@ func (x *Policies) Over(base eggs.Policies) eggs.Policies {
 	if s := x.GetFiles(); s != nil {
 		base.Files = eggs.FilesPolicy{Changeable: s.Changeable}
 	}
+	if s := x.GetVersions(); s != nil {
+		base.Versions = eggs.VersionsPolicy{Deletable: s.Deletable}
+	}
 	return base
+}
+
+// ObjectLockOf converts an object lock to its message, which is nil for no lock.
+func ObjectLockOf(l eggs.ObjectLock) *ObjectLock {
+	if l == (eggs.ObjectLock{}) {
+		return nil
+	}
+	return &ObjectLock{Until: int64(l.Until), Compliance: l.Compliance, LegalHold: l.LegalHold}
+}
+
+// AsObjectLock is the reverse of ObjectLockOf.
+func (x *ObjectLock) AsObjectLock() eggs.ObjectLock {
+	return eggs.ObjectLock{Until: eggs.Time(x.GetUntil()), Compliance: x.GetCompliance(), LegalHold: x.GetLegalHold()}
 }

@@ -66,7 +66,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -472,6 +472,7 @@ type Verb struct {
 	//	*Verb_LeaseBlocks
 	//	*Verb_AddLeasedSpan
 	//	*Verb_EndBlockLease
+	//	*Verb_AddDeleteMarker
 	//	*Verb_RemoveSnapshotEdge
 	//	*Verb_CondemnSpan
 	//	*Verb_RemoveSpan
@@ -499,6 +500,8 @@ type Verb struct {
 	//	*Verb_SetOwner
 	//	*Verb_LockDirectory
 	//	*Verb_UnlockDirectory
+	//	*Verb_DeleteVersion
+	//	*Verb_SetObjectLock
 	Verb          isVerb_Verb `protobuf_oneof:"verb"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -784,6 +787,15 @@ func (x *Verb) GetEndBlockLease() *EndBlockLease {
 	return nil
 }
 
+func (x *Verb) GetAddDeleteMarker() *AddDeleteMarker {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_AddDeleteMarker); ok {
+			return x.AddDeleteMarker
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetRemoveSnapshotEdge() *RemoveSnapshotEdge {
 	if x != nil {
 		if x, ok := x.Verb.(*Verb_RemoveSnapshotEdge); ok {
@@ -1027,6 +1039,24 @@ func (x *Verb) GetUnlockDirectory() *UnlockDirectory {
 	return nil
 }
 
+func (x *Verb) GetDeleteVersion() *DeleteVersion {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_DeleteVersion); ok {
+			return x.DeleteVersion
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetSetObjectLock() *SetObjectLock {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_SetObjectLock); ok {
+			return x.SetObjectLock
+		}
+	}
+	return nil
+}
+
 type isVerb_Verb interface {
 	isVerb_Verb()
 }
@@ -1137,6 +1167,10 @@ type Verb_AddLeasedSpan struct {
 
 type Verb_EndBlockLease struct {
 	EndBlockLease *EndBlockLease `protobuf:"bytes,27,opt,name=end_block_lease,json=endBlockLease,proto3,oneof"`
+}
+
+type Verb_AddDeleteMarker struct {
+	AddDeleteMarker *AddDeleteMarker `protobuf:"bytes,28,opt,name=add_delete_marker,json=addDeleteMarker,proto3,oneof"` // since version 11
 }
 
 type Verb_RemoveSnapshotEdge struct {
@@ -1250,6 +1284,14 @@ type Verb_UnlockDirectory struct {
 	UnlockDirectory *UnlockDirectory `protobuf:"bytes,59,opt,name=unlock_directory,json=unlockDirectory,proto3,oneof"`
 }
 
+type Verb_DeleteVersion struct {
+	DeleteVersion *DeleteVersion `protobuf:"bytes,60,opt,name=delete_version,json=deleteVersion,proto3,oneof"` // since version 11, as the next
+}
+
+type Verb_SetObjectLock struct {
+	SetObjectLock *SetObjectLock `protobuf:"bytes,61,opt,name=set_object_lock,json=setObjectLock,proto3,oneof"`
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1304,6 +1346,8 @@ func (*Verb_AddLeasedSpan) isVerb_Verb() {}
 
 func (*Verb_EndBlockLease) isVerb_Verb() {}
 
+func (*Verb_AddDeleteMarker) isVerb_Verb() {}
+
 func (*Verb_RemoveSnapshotEdge) isVerb_Verb() {}
 
 func (*Verb_CondemnSpan) isVerb_Verb() {}
@@ -1357,6 +1401,10 @@ func (*Verb_SetOwner) isVerb_Verb() {}
 func (*Verb_LockDirectory) isVerb_Verb() {}
 
 func (*Verb_UnlockDirectory) isVerb_Verb() {}
+
+func (*Verb_DeleteVersion) isVerb_Verb() {}
+
+func (*Verb_SetObjectLock) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2991,7 +3039,10 @@ type LinkFile struct {
 	KeepReserved bool `protobuf:"varint,11,opt,name=keep_reserved,json=keepReserved,proto3" json:"keep_reserved,omitempty"` // the name stays in the client's registration
 	// The file becomes an owned snapshot of the name, which keeps its target or stays free. Quotas, delegations and
 	// reservations don't apply, nor do the fields from if_absent to follows, except for ctime.
-	Archive       bool `protobuf:"varint,12,opt,name=archive,proto3" json:"archive,omitempty"`
+	Archive bool `protobuf:"varint,12,opt,name=archive,proto3" json:"archive,omitempty"`
+	// Since version 11, and not with archive.
+	ObjectLock    *ObjectLock `protobuf:"bytes,13,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
+	Origin        int64       `protobuf:"varint,14,opt,name=origin,proto3" json:"origin,omitempty"` // of the version of which this file is a copy: see Entry.origin
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3108,6 +3159,20 @@ func (x *LinkFile) GetArchive() bool {
 		return x.Archive
 	}
 	return false
+}
+
+func (x *LinkFile) GetObjectLock() *ObjectLock {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return nil
+}
+
+func (x *LinkFile) GetOrigin() int64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
 }
 
 type Linked struct {
@@ -3533,7 +3598,7 @@ func (x *SetXattr) GetCookie() []byte {
 }
 
 // SetPolicy sets the tags that are present on the directory. clear selects tags to be inherited again (bits: 1
-// snapshot, 2 span, 4 stripe, 8 inline, 16 files).
+// snapshot, 2 span, 4 stripe, 8 inline, 16 files, 32 versions).
 type SetPolicy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -3857,6 +3922,7 @@ type Rename struct {
 	Exchange      bool                   `protobuf:"varint,6,opt,name=exchange,proto3" json:"exchange,omitempty"`
 	Replaces      uint64                 `protobuf:"fixed64,7,opt,name=replaces,proto3" json:"replaces,omitempty"`                         // the file that to must point to, as in LinkFile
 	AssumesFree   bool                   `protobuf:"varint,8,opt,name=assumes_free,json=assumesFree,proto3" json:"assumes_free,omitempty"` // with no_replace, as in LinkFile. Since version 8
+	ObjectLock    *ObjectLock            `protobuf:"bytes,9,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`     // of the new name; not with exchange. Since version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3947,9 +4013,17 @@ func (x *Rename) GetAssumesFree() bool {
 	return false
 }
 
+func (x *Rename) GetObjectLock() *ObjectLock {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return nil
+}
+
 // Undelete gives the file or symlink of an owned snapshot edge a name in the same directory, and returns Linked. It
 // fails with Exist if the name is taken, unless replace is set and a file has it, which then becomes an owned snapshot.
-// The original snapshot edge remains, no longer owned.
+// The original snapshot edge remains, no longer owned. Under its own name a file keeps its origin and its object lock.
+// A locked one can't get another name: Permission.
 type Undelete struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -4034,10 +4108,308 @@ func (x *Undelete) GetReplace() bool {
 	return false
 }
 
+// AddDeleteMarker adds a deletion marker to the history of a name without a current edge, and returns Unlinked. It fails
+// with Exist if the name has one.
+type AddDeleteMarker struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddDeleteMarker) Reset() {
+	*x = AddDeleteMarker{}
+	mi := &file_wire_shard_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddDeleteMarker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddDeleteMarker) ProtoMessage() {}
+
+func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddDeleteMarker.ProtoReflect.Descriptor instead.
+func (*AddDeleteMarker) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *AddDeleteMarker) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *AddDeleteMarker) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// EdgeRef names a current or snapshot edge of a name as the caller saw it. A current edge counts as owned.
+type EdgeRef struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	Target        uint64                 `protobuf:"fixed64,2,opt,name=target,proto3" json:"target,omitempty"` // 0: a deletion marker
+	Owned         bool                   `protobuf:"varint,3,opt,name=owned,proto3" json:"owned,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EdgeRef) Reset() {
+	*x = EdgeRef{}
+	mi := &file_wire_shard_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EdgeRef) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EdgeRef) ProtoMessage() {}
+
+func (x *EdgeRef) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EdgeRef.ProtoReflect.Descriptor instead.
+func (*EdgeRef) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *EdgeRef) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *EdgeRef) GetTarget() uint64 {
+	if x != nil {
+		return x.Target
+	}
+	return 0
+}
+
+func (x *EdgeRef) GetOwned() bool {
+	if x != nil {
+		return x.Owned
+	}
+	return false
+}
+
+// DeleteVersion removes an edge to a file, or a deletion marker, from the history of a name. A hidden marker takes its
+// place, so that snapshot views never show an older file instead. The CDC then destroys a file that the edge owned. It
+// fails with Permission if the edge has an object lock, and with Conflict if the history is not as the caller saw it.
+type DeleteVersion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Dir   uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Edge  *EdgeRef               `protobuf:"bytes,3,opt,name=edge,proto3" json:"edge,omitempty"`
+	// The caller's view of which version is the latest afterwards.
+	Newest           int64    `protobuf:"varint,4,opt,name=newest,proto3" json:"newest,omitempty"`   // the time of the name's newest edge; 0: any
+	Latest           *EdgeRef `protobuf:"bytes,5,opt,name=latest,proto3" json:"latest,omitempty"`    // an edge that must exist and not be hidden; absent: none
+	Restore          bool     `protobuf:"varint,6,opt,name=restore,proto3" json:"restore,omitempty"` // latest is an owned snapshot edge, whose file gets the name again
+	BypassGovernance bool     `protobuf:"varint,7,opt,name=bypass_governance,json=bypassGovernance,proto3" json:"bypass_governance,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *DeleteVersion) Reset() {
+	*x = DeleteVersion{}
+	mi := &file_wire_shard_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteVersion) ProtoMessage() {}
+
+func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteVersion.ProtoReflect.Descriptor instead.
+func (*DeleteVersion) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *DeleteVersion) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *DeleteVersion) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DeleteVersion) GetEdge() *EdgeRef {
+	if x != nil {
+		return x.Edge
+	}
+	return nil
+}
+
+func (x *DeleteVersion) GetNewest() int64 {
+	if x != nil {
+		return x.Newest
+	}
+	return 0
+}
+
+func (x *DeleteVersion) GetLatest() *EdgeRef {
+	if x != nil {
+		return x.Latest
+	}
+	return nil
+}
+
+func (x *DeleteVersion) GetRestore() bool {
+	if x != nil {
+		return x.Restore
+	}
+	return false
+}
+
+func (x *DeleteVersion) GetBypassGovernance() bool {
+	if x != nil {
+		return x.BypassGovernance
+	}
+	return false
+}
+
+// SetObjectLock replaces the object lock of an edge that owns a file. It fails with Conflict unless the lock is still
+// old, and with Permission if the new one protects less and release is not set, or the old one is in compliance mode.
+type SetObjectLock struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Edge          *EdgeRef               `protobuf:"bytes,3,opt,name=edge,proto3" json:"edge,omitempty"`
+	Old           *ObjectLock            `protobuf:"bytes,4,opt,name=old,proto3" json:"old,omitempty"`
+	Lock          *ObjectLock            `protobuf:"bytes,5,opt,name=lock,proto3" json:"lock,omitempty"`
+	Release       bool                   `protobuf:"varint,6,opt,name=release,proto3" json:"release,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetObjectLock) Reset() {
+	*x = SetObjectLock{}
+	mi := &file_wire_shard_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetObjectLock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetObjectLock) ProtoMessage() {}
+
+func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetObjectLock.ProtoReflect.Descriptor instead.
+func (*SetObjectLock) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *SetObjectLock) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *SetObjectLock) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetObjectLock) GetEdge() *EdgeRef {
+	if x != nil {
+		return x.Edge
+	}
+	return nil
+}
+
+func (x *SetObjectLock) GetOld() *ObjectLock {
+	if x != nil {
+		return x.Old
+	}
+	return nil
+}
+
+func (x *SetObjectLock) GetLock() *ObjectLock {
+	if x != nil {
+		return x.Lock
+	}
+	return nil
+}
+
+func (x *SetObjectLock) GetRelease() bool {
+	if x != nil {
+		return x.Release
+	}
+	return false
+}
+
 // RemoveSnapshotEdge removes one snapshot edge. If the edge is owned and its file is in this shard, the file atomically
 // becomes transient and expired. For a file in another shard it fails with CrossDir: use the CDC's HardUnlink. A
 // nonzero removed means that the caller applied the retention of a directory that was removed at that time. It then
-// fails with Conflict if the directory has been or is being restored, since it may retain more.
+// fails with Conflict if the directory has been or is being restored, since it may retain more. An edge with an object
+// lock is refused with Conflict, too.
 type RemoveSnapshotEdge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"fixed64,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -4052,7 +4424,7 @@ type RemoveSnapshotEdge struct {
 
 func (x *RemoveSnapshotEdge) Reset() {
 	*x = RemoveSnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4064,7 +4436,7 @@ func (x *RemoveSnapshotEdge) String() string {
 func (*RemoveSnapshotEdge) ProtoMessage() {}
 
 func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4077,7 +4449,7 @@ func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSnapshotEdge.ProtoReflect.Descriptor instead.
 func (*RemoveSnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{39}
+	return file_wire_shard_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveSnapshotEdge) GetDir() uint64 {
@@ -4133,7 +4505,7 @@ type CondemnSpan struct {
 
 func (x *CondemnSpan) Reset() {
 	*x = CondemnSpan{}
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4517,7 @@ func (x *CondemnSpan) String() string {
 func (*CondemnSpan) ProtoMessage() {}
 
 func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4530,7 @@ func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CondemnSpan.ProtoReflect.Descriptor instead.
 func (*CondemnSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{40}
+	return file_wire_shard_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CondemnSpan) GetFile() uint64 {
@@ -4179,7 +4551,7 @@ type SpanCondemned struct {
 
 func (x *SpanCondemned) Reset() {
 	*x = SpanCondemned{}
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4191,7 +4563,7 @@ func (x *SpanCondemned) String() string {
 func (*SpanCondemned) ProtoMessage() {}
 
 func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4204,7 +4576,7 @@ func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanCondemned.ProtoReflect.Descriptor instead.
 func (*SpanCondemned) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{41}
+	return file_wire_shard_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SpanCondemned) GetNone() bool {
@@ -4241,7 +4613,7 @@ type RemoveSpan struct {
 
 func (x *RemoveSpan) Reset() {
 	*x = RemoveSpan{}
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4253,7 +4625,7 @@ func (x *RemoveSpan) String() string {
 func (*RemoveSpan) ProtoMessage() {}
 
 func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4266,7 +4638,7 @@ func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSpan.ProtoReflect.Descriptor instead.
 func (*RemoveSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{42}
+	return file_wire_shard_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RemoveSpan) GetFile() uint64 {
@@ -4300,7 +4672,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4312,7 +4684,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4325,7 +4697,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{43}
+	return file_wire_shard_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -4345,7 +4717,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4357,7 +4729,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4370,7 +4742,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{44}
+	return file_wire_shard_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -4394,7 +4766,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4406,7 +4778,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4419,7 +4791,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+	return file_wire_shard_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -4460,7 +4832,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4472,7 +4844,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4485,7 +4857,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+	return file_wire_shard_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -4540,7 +4912,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4924,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4937,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{47}
+	return file_wire_shard_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -4626,7 +4998,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4638,7 +5010,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4651,7 +5023,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{48}
+	return file_wire_shard_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -4710,7 +5082,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4722,7 +5094,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4735,7 +5107,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{49}
+	return file_wire_shard_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -4794,7 +5166,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4806,7 +5178,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4819,7 +5191,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{50}
+	return file_wire_shard_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -4861,7 +5233,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +5245,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +5258,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{51}
+	return file_wire_shard_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -4909,7 +5281,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4921,7 +5293,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4934,7 +5306,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{52}
+	return file_wire_shard_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -4970,7 +5342,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4982,7 +5354,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4995,7 +5367,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{53}
+	return file_wire_shard_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -5022,7 +5394,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5034,7 +5406,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5047,7 +5419,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{54}
+	return file_wire_shard_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -5072,7 +5444,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5084,7 +5456,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5097,7 +5469,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{55}
+	return file_wire_shard_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -5152,7 +5524,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5164,7 +5536,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5177,7 +5549,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{56}
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -5205,13 +5577,14 @@ type CreateEdge struct {
 	Usage         *Usage                 `protobuf:"bytes,7,opt,name=usage,proto3" json:"usage,omitempty"`                           // of the target, as LockEdge returned it at the source
 	FromBelow     bool                   `protobuf:"varint,8,opt,name=from_below,json=fromBelow,proto3" json:"from_below,omitempty"` // the source is below dir, where it is already counted, so the quota is not checked
 	From          string                 `protobuf:"bytes,9,opt,name=from,proto3" json:"from,omitempty"`
+	ObjectLock    *ObjectLock            `protobuf:"bytes,10,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"` // since version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5223,7 +5596,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5236,7 +5609,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -5302,6 +5675,13 @@ func (x *CreateEdge) GetFrom() string {
 	return ""
 }
 
+func (x *CreateEdge) GetObjectLock() *ObjectLock {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return nil
+}
+
 type EdgeSeen struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Target        uint64                 `protobuf:"fixed64,1,opt,name=target,proto3" json:"target,omitempty"`
@@ -5314,7 +5694,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5326,7 +5706,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5339,7 +5719,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -5385,7 +5765,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5397,7 +5777,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5410,7 +5790,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{59}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -5454,7 +5834,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5466,7 +5846,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5479,7 +5859,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -5526,7 +5906,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5538,7 +5918,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5551,7 +5931,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -5584,7 +5964,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5976,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5989,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -5630,7 +6010,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5642,7 +6022,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5655,7 +6035,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -5684,7 +6064,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5696,7 +6076,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5709,7 +6089,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -5743,7 +6123,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5755,7 +6135,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5768,7 +6148,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -5788,7 +6168,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5800,7 +6180,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5813,7 +6193,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -5837,7 +6217,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5849,7 +6229,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5862,7 +6242,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -5913,7 +6293,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5925,7 +6305,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5938,7 +6318,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -5997,7 +6377,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6009,7 +6389,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6022,7 +6402,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -6397,7 +6777,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6409,7 +6789,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6422,7 +6802,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -6756,7 +7136,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6768,7 +7148,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6781,7 +7161,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -6806,23 +7186,26 @@ func (x *Lookup) GetAt() int64 {
 }
 
 type Entry struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Target        uint64                 `protobuf:"fixed64,2,opt,name=target,proto3" json:"target,omitempty"`
-	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`         // creation time of the edge
-	Hash          uint64                 `protobuf:"varint,4,opt,name=hash,proto3" json:"hash,omitempty"`         // eggs.NameHash(name): the cursor
-	Attr          *Attr                  `protobuf:"bytes,5,opt,name=attr,proto3" json:"attr,omitempty"`          // when the target lives in this shard
-	Past          bool                   `protobuf:"varint,6,opt,name=past,proto3" json:"past,omitempty"`         // an edge that does not own its target, which may be gone
-	Unleased      bool                   `protobuf:"varint,7,opt,name=unleased,proto3" json:"unleased,omitempty"` // the lease does not cover attr
-	Locked        bool                   `protobuf:"varint,8,opt,name=locked,proto3" json:"locked,omitempty"`     // a transaction is about to change it; since version 4
-	Spans         *Spans                 `protobuf:"bytes,9,opt,name=spans,proto3" json:"spans,omitempty"`        // see Browse.spans
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Target   uint64                 `protobuf:"fixed64,2,opt,name=target,proto3" json:"target,omitempty"`
+	Time     int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`         // creation time of the edge
+	Hash     uint64                 `protobuf:"varint,4,opt,name=hash,proto3" json:"hash,omitempty"`         // eggs.NameHash(name): the cursor
+	Attr     *Attr                  `protobuf:"bytes,5,opt,name=attr,proto3" json:"attr,omitempty"`          // when the target lives in this shard
+	Past     bool                   `protobuf:"varint,6,opt,name=past,proto3" json:"past,omitempty"`         // an edge that does not own its target, which may be gone
+	Unleased bool                   `protobuf:"varint,7,opt,name=unleased,proto3" json:"unleased,omitempty"` // the lease does not cover attr
+	Locked   bool                   `protobuf:"varint,8,opt,name=locked,proto3" json:"locked,omitempty"`     // a transaction is about to change it; since version 4
+	Spans    *Spans                 `protobuf:"bytes,9,opt,name=spans,proto3" json:"spans,omitempty"`        // see Browse.spans
+	// Since version 11.
+	Origin        int64       `protobuf:"varint,10,opt,name=origin,proto3" json:"origin,omitempty"` // when a restored file first had this name, which identifies its version; 0: time
+	ObjectLock    *ObjectLock `protobuf:"bytes,11,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6834,7 +7217,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6847,7 +7230,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Entry) GetName() string {
@@ -6913,6 +7296,20 @@ func (x *Entry) GetSpans() *Spans {
 	return nil
 }
 
+func (x *Entry) GetOrigin() int64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *Entry) GetObjectLock() *ObjectLock {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return nil
+}
+
 type Stat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ids           []uint64               `protobuf:"fixed64,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
@@ -6922,7 +7319,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +7331,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7344,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -6966,7 +7363,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6978,7 +7375,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6991,7 +7388,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -7022,7 +7419,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7034,7 +7431,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7047,7 +7444,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -7119,7 +7516,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7131,7 +7528,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7144,7 +7541,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -7200,7 +7597,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7212,7 +7609,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7225,7 +7622,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -7297,7 +7694,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7309,7 +7706,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7322,7 +7719,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -7381,7 +7778,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7393,7 +7790,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7406,7 +7803,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -7472,7 +7869,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7484,7 +7881,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7497,7 +7894,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -7555,7 +7952,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7567,7 +7964,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7580,7 +7977,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -7625,7 +8022,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7637,7 +8034,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7650,7 +8047,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -7707,7 +8104,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7719,7 +8116,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7732,7 +8129,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -7783,7 +8180,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7795,7 +8192,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7808,7 +8205,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -7861,20 +8258,24 @@ func (x *ListSnapshots) GetSince() int64 {
 }
 
 type SnapshotEdge struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Target        uint64                 `protobuf:"fixed64,2,opt,name=target,proto3" json:"target,omitempty"` // 0: deletion marker
-	Time          int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
-	Owned         bool                   `protobuf:"varint,4,opt,name=owned,proto3" json:"owned,omitempty"`
-	Current       bool                   `protobuf:"varint,5,opt,name=current,proto3" json:"current,omitempty"`
-	Thin          bool                   `protobuf:"varint,6,opt,name=thin,proto3" json:"thin,omitempty"` // the collector retains one such version per minute: see package gc
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Target  uint64                 `protobuf:"fixed64,2,opt,name=target,proto3" json:"target,omitempty"` // 0: deletion marker
+	Time    int64                  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	Owned   bool                   `protobuf:"varint,4,opt,name=owned,proto3" json:"owned,omitempty"`
+	Current bool                   `protobuf:"varint,5,opt,name=current,proto3" json:"current,omitempty"`
+	Thin    bool                   `protobuf:"varint,6,opt,name=thin,proto3" json:"thin,omitempty"` // the collector retains one such version per minute: see package gc
+	// Since version 11.
+	Origin        int64       `protobuf:"varint,7,opt,name=origin,proto3" json:"origin,omitempty"` // as in Entry
+	ObjectLock    *ObjectLock `protobuf:"bytes,8,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
+	Hidden        bool        `protobuf:"varint,9,opt,name=hidden,proto3" json:"hidden,omitempty"` // a marker that only ends the edge before it, in place of one that was removed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7886,7 +8287,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7899,7 +8300,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -7944,6 +8345,27 @@ func (x *SnapshotEdge) GetThin() bool {
 	return false
 }
 
+func (x *SnapshotEdge) GetOrigin() int64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
+}
+
+func (x *SnapshotEdge) GetObjectLock() *ObjectLock {
+	if x != nil {
+		return x.ObjectLock
+	}
+	return nil
+}
+
+func (x *SnapshotEdge) GetHidden() bool {
+	if x != nil {
+		return x.Hidden
+	}
+	return false
+}
+
 type SnapshotEdges struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Edges         []*SnapshotEdge        `protobuf:"bytes,1,rep,name=edges,proto3" json:"edges,omitempty"` // all edges of a name are in one page
@@ -7959,7 +8381,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7971,7 +8393,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7984,7 +8406,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -8051,7 +8473,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8063,7 +8485,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8076,7 +8498,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -8120,7 +8542,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8132,7 +8554,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8145,7 +8567,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -8187,7 +8609,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8199,7 +8621,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8212,7 +8634,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -8247,7 +8669,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8259,7 +8681,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8272,7 +8694,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -8310,7 +8732,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8322,7 +8744,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8335,7 +8757,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -8382,7 +8804,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8394,7 +8816,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8407,7 +8829,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -8477,7 +8899,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8489,7 +8911,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8502,7 +8924,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -8529,7 +8951,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8541,7 +8963,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8554,7 +8976,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -8584,7 +9006,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8596,7 +9018,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8609,7 +9031,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -8651,7 +9073,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8663,7 +9085,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8676,7 +9098,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -8697,7 +9119,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8709,7 +9131,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8722,7 +9144,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -8750,7 +9172,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8762,7 +9184,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8775,7 +9197,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -8809,7 +9231,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8821,7 +9243,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8834,7 +9256,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -8864,7 +9286,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8876,7 +9298,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8889,7 +9311,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -8924,7 +9346,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8936,7 +9358,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8949,7 +9371,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -8987,7 +9409,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8999,7 +9421,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9012,7 +9434,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -9055,7 +9477,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9067,7 +9489,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9080,7 +9502,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -9125,7 +9547,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9137,7 +9559,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9150,7 +9572,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -9194,7 +9616,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9206,7 +9628,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9219,7 +9641,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -9269,7 +9691,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9281,7 +9703,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9294,7 +9716,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -9326,7 +9748,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9338,7 +9760,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9351,7 +9773,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 type ShardStatAnswer struct {
@@ -9372,7 +9794,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9384,7 +9806,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9397,7 +9819,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -9479,7 +9901,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9491,7 +9913,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9504,7 +9926,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 type Fault struct {
@@ -9518,7 +9940,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9530,7 +9952,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9543,7 +9965,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -9576,7 +9998,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9588,7 +10010,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9601,7 +10023,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -9644,7 +10066,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9656,7 +10078,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9669,7 +10091,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -9789,7 +10211,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9801,7 +10223,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9814,7 +10236,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -9877,7 +10299,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xef\x18\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xc0\x1a\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -9912,7 +10334,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05evict\x18\x18 \x01(\v2\x10.eggs.wire.EvictH\x00R\x05evict\x12;\n" +
 	"\flease_blocks\x18\x19 \x01(\v2\x16.eggs.wire.LeaseBlocksH\x00R\vleaseBlocks\x12B\n" +
 	"\x0fadd_leased_span\x18\x1a \x01(\v2\x18.eggs.wire.AddLeasedSpanH\x00R\raddLeasedSpan\x12B\n" +
-	"\x0fend_block_lease\x18\x1b \x01(\v2\x18.eggs.wire.EndBlockLeaseH\x00R\rendBlockLease\x12Q\n" +
+	"\x0fend_block_lease\x18\x1b \x01(\v2\x18.eggs.wire.EndBlockLeaseH\x00R\rendBlockLease\x12H\n" +
+	"\x11add_delete_marker\x18\x1c \x01(\v2\x1a.eggs.wire.AddDeleteMarkerH\x00R\x0faddDeleteMarker\x12Q\n" +
 	"\x14remove_snapshot_edge\x18  \x01(\v2\x1d.eggs.wire.RemoveSnapshotEdgeH\x00R\x12removeSnapshotEdge\x12;\n" +
 	"\fcondemn_span\x18! \x01(\v2\x16.eggs.wire.CondemnSpanH\x00R\vcondemnSpan\x128\n" +
 	"\vremove_span\x18\" \x01(\v2\x15.eggs.wire.RemoveSpanH\x00R\n" +
@@ -9945,7 +10368,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x12uncreate_directory\x188 \x01(\v2\x1c.eggs.wire.UncreateDirectoryH\x00R\x11uncreateDirectory\x122\n" +
 	"\tset_owner\x189 \x01(\v2\x13.eggs.wire.SetOwnerH\x00R\bsetOwner\x12A\n" +
 	"\x0elock_directory\x18: \x01(\v2\x18.eggs.wire.LockDirectoryH\x00R\rlockDirectory\x12G\n" +
-	"\x10unlock_directory\x18; \x01(\v2\x1a.eggs.wire.UnlockDirectoryH\x00R\x0funlockDirectoryB\x06\n" +
+	"\x10unlock_directory\x18; \x01(\v2\x1a.eggs.wire.UnlockDirectoryH\x00R\x0funlockDirectory\x12A\n" +
+	"\x0edelete_version\x18< \x01(\v2\x18.eggs.wire.DeleteVersionH\x00R\rdeleteVersion\x12B\n" +
+	"\x0fset_object_lock\x18= \x01(\v2\x18.eggs.wire.SetObjectLockH\x00R\rsetObjectLockB\x06\n" +
 	"\x04verb\"\xa6\a\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
@@ -10067,7 +10492,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\" \n" +
 	"\fNamesOrdered\x12\x10\n" +
-	"\x03end\x18\x01 \x01(\bR\x03end\"\xc6\x02\n" +
+	"\x03end\x18\x01 \x01(\bR\x03end\"\x96\x03\n" +
 	"\bLinkFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -10082,7 +10507,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\fassumes_free\x18\n" +
 	" \x01(\bR\vassumesFree\x12#\n" +
 	"\rkeep_reserved\x18\v \x01(\bR\fkeepReserved\x12\x18\n" +
-	"\aarchive\x18\f \x01(\bR\aarchive\"8\n" +
+	"\aarchive\x18\f \x01(\bR\aarchive\x126\n" +
+	"\vobject_lock\x18\r \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
+	"objectLock\x12\x16\n" +
+	"\x06origin\x18\x0e \x01(\x03R\x06origin\"8\n" +
 	"\x06Linked\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\x06R\breplaced\"N\n" +
@@ -10135,7 +10563,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06target\x18\x03 \x01(\x06R\x06target\"6\n" +
 	"\bUnlinked\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x03R\x04time\"\xd0\x01\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"\x88\x02\n" +
 	"\x06Rename\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -10145,14 +10573,38 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06target\x18\x05 \x01(\x06R\x06target\x12\x1a\n" +
 	"\bexchange\x18\x06 \x01(\bR\bexchange\x12\x1a\n" +
 	"\breplaces\x18\a \x01(\x06R\breplaces\x12!\n" +
-	"\fassumes_free\x18\b \x01(\bR\vassumesFree\"\x86\x01\n" +
+	"\fassumes_free\x18\b \x01(\bR\vassumesFree\x126\n" +
+	"\vobject_lock\x18\t \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
+	"objectLock\"\x86\x01\n" +
 	"\bUndelete\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x16\n" +
 	"\x06target\x18\x04 \x01(\x06R\x06target\x12\x0e\n" +
 	"\x02to\x18\x05 \x01(\tR\x02to\x12\x18\n" +
-	"\areplace\x18\x06 \x01(\bR\areplace\"\x96\x01\n" +
+	"\areplace\x18\x06 \x01(\bR\areplace\"7\n" +
+	"\x0fAddDeleteMarker\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"K\n" +
+	"\aEdgeRef\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x16\n" +
+	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x14\n" +
+	"\x05owned\x18\x03 \x01(\bR\x05owned\"\xe8\x01\n" +
+	"\rDeleteVersion\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
+	"\x04edge\x18\x03 \x01(\v2\x12.eggs.wire.EdgeRefR\x04edge\x12\x16\n" +
+	"\x06newest\x18\x04 \x01(\x03R\x06newest\x12*\n" +
+	"\x06latest\x18\x05 \x01(\v2\x12.eggs.wire.EdgeRefR\x06latest\x12\x18\n" +
+	"\arestore\x18\x06 \x01(\bR\arestore\x12+\n" +
+	"\x11bypass_governance\x18\a \x01(\bR\x10bypassGovernance\"\xcb\x01\n" +
+	"\rSetObjectLock\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12&\n" +
+	"\x04edge\x18\x03 \x01(\v2\x12.eggs.wire.EdgeRefR\x04edge\x12'\n" +
+	"\x03old\x18\x04 \x01(\v2\x15.eggs.wire.ObjectLockR\x03old\x12)\n" +
+	"\x04lock\x18\x05 \x01(\v2\x15.eggs.wire.ObjectLockR\x04lock\x12\x18\n" +
+	"\arelease\x18\x06 \x01(\bR\arelease\"\x96\x01\n" +
 	"\x12RemoveSnapshotEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -10231,7 +10683,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03gid\x18\x05 \x01(\rR\x03gid\x12/\n" +
 	"\bdelegate\x18\x06 \x01(\v2\x13.eggs.wire.DelegateR\bdelegate\"#\n" +
 	"\x11UncreateDirectory\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x06R\x02id\"\xf8\x01\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\"\xb0\x02\n" +
 	"\n" +
 	"CreateEdge\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -10243,7 +10695,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05usage\x18\a \x01(\v2\x10.eggs.wire.UsageR\x05usage\x12\x1d\n" +
 	"\n" +
 	"from_below\x18\b \x01(\bR\tfromBelow\x12\x12\n" +
-	"\x04from\x18\t \x01(\tR\x04from\"z\n" +
+	"\x04from\x18\t \x01(\tR\x04from\x126\n" +
+	"\vobject_lock\x18\n" +
+	" \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
+	"objectLock\"z\n" +
 	"\bEdgeSeen\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x1a\n" +
@@ -10355,7 +10810,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02at\x18\x03 \x01(\x03R\x02at\"\xf0\x01\n" +
+	"\x02at\x18\x03 \x01(\x03R\x02at\"\xc0\x02\n" +
 	"\x05Entry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
@@ -10365,7 +10820,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04past\x18\x06 \x01(\bR\x04past\x12\x1a\n" +
 	"\bunleased\x18\a \x01(\bR\bunleased\x12\x16\n" +
 	"\x06locked\x18\b \x01(\bR\x06locked\x12&\n" +
-	"\x05spans\x18\t \x01(\v2\x10.eggs.wire.SpansR\x05spans\"\x18\n" +
+	"\x05spans\x18\t \x01(\v2\x10.eggs.wire.SpansR\x05spans\x12\x16\n" +
+	"\x06origin\x18\n" +
+	" \x01(\x03R\x06origin\x126\n" +
+	"\vobject_lock\x18\v \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
+	"objectLock\"\x18\n" +
 	"\x04Stat\x12\x10\n" +
 	"\x03ids\x18\x01 \x03(\x06R\x03ids\".\n" +
 	"\x05Attrs\x12%\n" +
@@ -10441,14 +10900,18 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tR\x04name\x12\x16\n" +
 	"\x06before\x18\x05 \x01(\x03R\x06before\x12\x12\n" +
 	"\x04back\x18\x06 \x01(\bR\x04back\x12\x14\n" +
-	"\x05since\x18\a \x01(\x03R\x05since\"\x92\x01\n" +
+	"\x05since\x18\a \x01(\x03R\x05since\"\xfa\x01\n" +
 	"\fSnapshotEdge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\x06R\x06target\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05owned\x18\x04 \x01(\bR\x05owned\x12\x18\n" +
 	"\acurrent\x18\x05 \x01(\bR\acurrent\x12\x12\n" +
-	"\x04thin\x18\x06 \x01(\bR\x04thin\"\xc1\x01\n" +
+	"\x04thin\x18\x06 \x01(\bR\x04thin\x12\x16\n" +
+	"\x06origin\x18\a \x01(\x03R\x06origin\x126\n" +
+	"\vobject_lock\x18\b \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
+	"objectLock\x12\x16\n" +
+	"\x06hidden\x18\t \x01(\bR\x06hidden\"\xc1\x01\n" +
 	"\rSnapshotEdges\x12-\n" +
 	"\x05edges\x18\x01 \x03(\v2\x17.eggs.wire.SnapshotEdgeR\x05edges\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\bR\x03end\x12\x12\n" +
@@ -10621,7 +11084,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 114)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
 var file_wire_shard_proto_goTypes = []any{
 	(ListUnsafe_Class)(0),      // 0: eggs.wire.ListUnsafe.Class
 	(*ShardRequest)(nil),       // 1: eggs.wire.ShardRequest
@@ -10663,113 +11126,118 @@ var file_wire_shard_proto_goTypes = []any{
 	(*Unlinked)(nil),           // 37: eggs.wire.Unlinked
 	(*Rename)(nil),             // 38: eggs.wire.Rename
 	(*Undelete)(nil),           // 39: eggs.wire.Undelete
-	(*RemoveSnapshotEdge)(nil), // 40: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 41: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 42: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 43: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 44: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 45: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 46: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 47: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 48: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 49: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 50: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 51: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 52: eggs.wire.AssessSpans
-	(*ReportUsage)(nil),        // 53: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 54: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 55: eggs.wire.RecountUsage
-	(*CreateDirectory)(nil),    // 56: eggs.wire.CreateDirectory
-	(*UncreateDirectory)(nil),  // 57: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 58: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 59: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 60: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 61: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 62: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 63: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 64: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 65: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 66: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 67: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 68: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 69: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 70: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 71: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 72: eggs.wire.Lookup
-	(*Entry)(nil),              // 73: eggs.wire.Entry
-	(*Stat)(nil),               // 74: eggs.wire.Stat
-	(*Attrs)(nil),              // 75: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 76: eggs.wire.ReadDir
-	(*Entries)(nil),            // 77: eggs.wire.Entries
-	(*Browse)(nil),             // 78: eggs.wire.Browse
-	(*Browsed)(nil),            // 79: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 80: eggs.wire.GetSpans
-	(*Spans)(nil),              // 81: eggs.wire.Spans
-	(*ListTransient)(nil),      // 82: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 83: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 84: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 85: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 86: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 87: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 88: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 89: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 90: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 91: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 92: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 93: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 94: eggs.wire.ListFiles
-	(*Files)(nil),              // 95: eggs.wire.Files
-	(*BadBlock)(nil),           // 96: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 97: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 98: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 99: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 100: eggs.wire.ChangedDirs
-	(*ListNarrow)(nil),         // 101: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 102: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 103: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 104: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 105: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 106: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 107: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 108: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 109: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 110: eggs.wire.CheckShard
-	(*Fault)(nil),              // 111: eggs.wire.Fault
-	(*Faults)(nil),             // 112: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 113: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 114: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 115: eggs.wire.RegistrationId
-	(*Error)(nil),              // 116: eggs.wire.Error
-	(*Attr)(nil),               // 117: eggs.wire.Attr
-	(*Register)(nil),           // 118: eggs.wire.Register
-	(*Unregister)(nil),         // 119: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 120: eggs.wire.SetLocks
-	(*Evict)(nil),              // 121: eggs.wire.Evict
-	(*Registered)(nil),         // 122: eggs.wire.Registered
-	(*LocksSet)(nil),           // 123: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 124: eggs.wire.Evicted
-	(*Certificate)(nil),        // 125: eggs.wire.Certificate
-	(*Proof)(nil),              // 126: eggs.wire.Proof
-	(*Policies)(nil),           // 127: eggs.wire.Policies
-	(*Usage)(nil),              // 128: eggs.wire.Usage
-	(*Delegate)(nil),           // 129: eggs.wire.Delegate
-	(*TestLock)(nil),           // 130: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 131: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 132: eggs.wire.Registrations
-	(*Span)(nil),               // 133: eggs.wire.Span
-	(*Safety)(nil),             // 134: eggs.wire.Safety
+	(*AddDeleteMarker)(nil),    // 40: eggs.wire.AddDeleteMarker
+	(*EdgeRef)(nil),            // 41: eggs.wire.EdgeRef
+	(*DeleteVersion)(nil),      // 42: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 43: eggs.wire.SetObjectLock
+	(*RemoveSnapshotEdge)(nil), // 44: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 45: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 46: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 47: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 48: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 49: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 50: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 51: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 52: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 53: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 54: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 55: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 56: eggs.wire.AssessSpans
+	(*ReportUsage)(nil),        // 57: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 58: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 59: eggs.wire.RecountUsage
+	(*CreateDirectory)(nil),    // 60: eggs.wire.CreateDirectory
+	(*UncreateDirectory)(nil),  // 61: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 62: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 63: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 64: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 65: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 66: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 67: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 68: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 69: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 70: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 71: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 72: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 73: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 74: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 75: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 76: eggs.wire.Lookup
+	(*Entry)(nil),              // 77: eggs.wire.Entry
+	(*Stat)(nil),               // 78: eggs.wire.Stat
+	(*Attrs)(nil),              // 79: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 80: eggs.wire.ReadDir
+	(*Entries)(nil),            // 81: eggs.wire.Entries
+	(*Browse)(nil),             // 82: eggs.wire.Browse
+	(*Browsed)(nil),            // 83: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 84: eggs.wire.GetSpans
+	(*Spans)(nil),              // 85: eggs.wire.Spans
+	(*ListTransient)(nil),      // 86: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 87: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 88: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 89: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 90: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 91: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 92: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 93: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 94: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 95: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 96: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 97: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 98: eggs.wire.ListFiles
+	(*Files)(nil),              // 99: eggs.wire.Files
+	(*BadBlock)(nil),           // 100: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 101: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 102: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 103: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 104: eggs.wire.ChangedDirs
+	(*ListNarrow)(nil),         // 105: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 106: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 107: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 108: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 109: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 110: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 111: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 112: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 113: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 114: eggs.wire.CheckShard
+	(*Fault)(nil),              // 115: eggs.wire.Fault
+	(*Faults)(nil),             // 116: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 117: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 118: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 119: eggs.wire.RegistrationId
+	(*Error)(nil),              // 120: eggs.wire.Error
+	(*Attr)(nil),               // 121: eggs.wire.Attr
+	(*Register)(nil),           // 122: eggs.wire.Register
+	(*Unregister)(nil),         // 123: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 124: eggs.wire.SetLocks
+	(*Evict)(nil),              // 125: eggs.wire.Evict
+	(*Registered)(nil),         // 126: eggs.wire.Registered
+	(*LocksSet)(nil),           // 127: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 128: eggs.wire.Evicted
+	(*Certificate)(nil),        // 129: eggs.wire.Certificate
+	(*Proof)(nil),              // 130: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 131: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 132: eggs.wire.Policies
+	(*Usage)(nil),              // 133: eggs.wire.Usage
+	(*Delegate)(nil),           // 134: eggs.wire.Delegate
+	(*TestLock)(nil),           // 135: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 136: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 137: eggs.wire.Registrations
+	(*Span)(nil),               // 138: eggs.wire.Span
+	(*Safety)(nil),             // 139: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	2,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	5,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	1,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	115, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	116, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	119, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	120, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	6,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	3,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	4,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	117, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	73,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	121, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	77,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	8,   // 10: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	10,  // 11: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	12,  // 12: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -10790,142 +11258,155 @@ var file_wire_shard_proto_depIdxs = []int32{
 	18,  // 27: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	23,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	24,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	118, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	119, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	120, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	121, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	122, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	123, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	124, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	125, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	19,  // 34: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	21,  // 35: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	22,  // 36: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	40,  // 37: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	41,  // 38: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	43,  // 39: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	44,  // 40: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	45,  // 41: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	48,  // 42: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	46,  // 43: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	47,  // 44: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	53,  // 45: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	54,  // 46: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	55,  // 47: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	49,  // 48: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	50,  // 49: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	51,  // 50: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	52,  // 51: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	56,  // 52: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	58,  // 53: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	60,  // 54: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	61,  // 55: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	62,  // 56: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	64,  // 57: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	68,  // 58: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	69,  // 59: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	57,  // 60: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	65,  // 61: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	66,  // 62: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	67,  // 63: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	9,   // 64: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	11,  // 65: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	13,  // 66: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	16,  // 67: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	27,  // 68: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	37,  // 69: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	35,  // 70: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	25,  // 71: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	122, // 72: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	123, // 73: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	124, // 74: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	20,  // 75: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	42,  // 76: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	59,  // 77: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	63,  // 78: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	7,   // 79: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	125, // 80: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	126, // 81: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	125, // 82: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	15,  // 83: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	126, // 84: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	127, // 85: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	125, // 86: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	126, // 87: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	128, // 88: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	129, // 89: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	128, // 90: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	128, // 91: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	128, // 92: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	72,  // 93: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	74,  // 94: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	76,  // 95: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	80,  // 96: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	82,  // 97: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	85,  // 98: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	88,  // 99: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	90,  // 100: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	108, // 101: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	110, // 102: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	94,  // 103: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	97,  // 104: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	98,  // 105: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	101, // 106: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	78,  // 107: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	105, // 108: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	107, // 109: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	130, // 110: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	131, // 111: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	103, // 112: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	92,  // 113: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	116, // 114: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	73,  // 115: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	75,  // 116: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	77,  // 117: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	81,  // 118: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	84,  // 119: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	87,  // 120: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	89,  // 121: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	91,  // 122: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	109, // 123: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	112, // 124: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	95,  // 125: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	100, // 126: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	102, // 127: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	79,  // 128: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	106, // 129: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	95,  // 130: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	123, // 131: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	132, // 132: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	104, // 133: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	93,  // 134: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	117, // 135: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	81,  // 136: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	117, // 137: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	73,  // 138: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	117, // 139: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	73,  // 140: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	4,   // 141: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	133, // 142: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	125, // 143: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	81,  // 144: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	83,  // 145: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	86,  // 146: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	117, // 147: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	117, // 148: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	96,  // 149: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	96,  // 150: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	128, // 151: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	99,  // 152: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	102, // 153: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	134, // 154: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	0,   // 155: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	111, // 156: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	1,   // 157: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	114, // 158: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	115, // 159: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	116, // 160: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	161, // [161:161] is the sub-list for method output_type
-	161, // [161:161] is the sub-list for method input_type
-	161, // [161:161] is the sub-list for extension type_name
-	161, // [161:161] is the sub-list for extension extendee
-	0,   // [0:161] is the sub-list for field type_name
+	40,  // 37: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	44,  // 38: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	45,  // 39: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	47,  // 40: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	48,  // 41: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	49,  // 42: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	52,  // 43: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	50,  // 44: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	51,  // 45: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	57,  // 46: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	58,  // 47: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	59,  // 48: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	53,  // 49: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	54,  // 50: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	55,  // 51: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	56,  // 52: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	60,  // 53: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	62,  // 54: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	64,  // 55: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	65,  // 56: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	66,  // 57: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	68,  // 58: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	72,  // 59: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	73,  // 60: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	61,  // 61: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	69,  // 62: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	70,  // 63: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	71,  // 64: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	42,  // 65: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	43,  // 66: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	9,   // 67: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	11,  // 68: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	13,  // 69: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	16,  // 70: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	27,  // 71: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	37,  // 72: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	35,  // 73: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	25,  // 74: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	126, // 75: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	127, // 76: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	128, // 77: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	20,  // 78: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	46,  // 79: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	63,  // 80: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	67,  // 81: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	7,   // 82: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	129, // 83: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	130, // 84: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	129, // 85: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	15,  // 86: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	130, // 87: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	131, // 88: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	132, // 89: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	131, // 90: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	41,  // 91: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	41,  // 92: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	41,  // 93: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	131, // 94: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	131, // 95: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	129, // 96: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	130, // 97: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	133, // 98: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	134, // 99: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	133, // 100: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	131, // 101: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	133, // 102: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	133, // 103: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	76,  // 104: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	78,  // 105: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	80,  // 106: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	84,  // 107: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	86,  // 108: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	89,  // 109: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	92,  // 110: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	94,  // 111: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	112, // 112: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	114, // 113: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	98,  // 114: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	101, // 115: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	102, // 116: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	105, // 117: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	82,  // 118: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	109, // 119: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	111, // 120: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	135, // 121: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	136, // 122: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	107, // 123: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	96,  // 124: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	120, // 125: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	77,  // 126: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	79,  // 127: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	81,  // 128: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	85,  // 129: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	88,  // 130: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	91,  // 131: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	93,  // 132: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	95,  // 133: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	113, // 134: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	116, // 135: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	99,  // 136: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	104, // 137: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	106, // 138: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	83,  // 139: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	110, // 140: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	99,  // 141: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	127, // 142: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	137, // 143: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	108, // 144: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	97,  // 145: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	121, // 146: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	85,  // 147: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	131, // 148: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	121, // 149: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	77,  // 150: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	121, // 151: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	77,  // 152: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	4,   // 153: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	138, // 154: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	129, // 155: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	85,  // 156: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	87,  // 157: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	131, // 158: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	90,  // 159: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	121, // 160: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	121, // 161: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	100, // 162: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	100, // 163: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	133, // 164: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	103, // 165: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	106, // 166: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	139, // 167: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	0,   // 168: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	115, // 169: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	1,   // 170: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	118, // 171: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	119, // 172: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	120, // 173: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	174, // [174:174] is the sub-list for method output_type
+	174, // [174:174] is the sub-list for method input_type
+	174, // [174:174] is the sub-list for extension type_name
+	174, // [174:174] is the sub-list for extension extendee
+	0,   // [0:174] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -10963,6 +11444,7 @@ func file_wire_shard_proto_init() {
 		(*Verb_LeaseBlocks)(nil),
 		(*Verb_AddLeasedSpan)(nil),
 		(*Verb_EndBlockLease)(nil),
+		(*Verb_AddDeleteMarker)(nil),
 		(*Verb_RemoveSnapshotEdge)(nil),
 		(*Verb_CondemnSpan)(nil),
 		(*Verb_RemoveSpan)(nil),
@@ -10990,6 +11472,8 @@ func file_wire_shard_proto_init() {
 		(*Verb_SetOwner)(nil),
 		(*Verb_LockDirectory)(nil),
 		(*Verb_UnlockDirectory)(nil),
+		(*Verb_DeleteVersion)(nil),
+		(*Verb_SetObjectLock)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -11009,7 +11493,7 @@ func file_wire_shard_proto_init() {
 		(*Result_OwnerRemoved)(nil),
 		(*Result_Empty)(nil),
 	}
-	file_wire_shard_proto_msgTypes[69].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[73].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -11032,7 +11516,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListColocated)(nil),
 		(*ShardQuery_BlocksOnDisk)(nil),
 	}
-	file_wire_shard_proto_msgTypes[70].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[74].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -11060,7 +11544,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   114,
+			NumMessages:   118,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

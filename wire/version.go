@@ -38,6 +38,9 @@ import (
 //	               Block requests have priorities, and disks scrub themselves: see packages diskqueue and scrub.
 //	               Shards index spans by shape and keep the collector's last scan, and the coordinator has a switch
 //	               for rebalancing: see packages raftshard, gc and repair.
+//	11 2026-12-28  versions of S3 objects (since COMMIT11). Edges have an origin and an object lock, deletion
+//	               markers can be added and hidden, and the coordinator deletes versions where a policy allows it:
+//	               see packages raftshard and cdc
 //
 // A change that raises it adds a line, and follows these rules:
 //
@@ -50,13 +53,16 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 10
+const newest = 11
 
 // SmallFilesVersion is the first protocol version with segments.
 const SmallFilesVersion = 9
 
 // LargeClusterVersion is the first protocol version in which storage nodes repair and scrub.
 const LargeClusterVersion = 10
+
+// ObjectLockVersion is the first protocol version with object locks and the deletion of versions.
+const ObjectLockVersion = 11
 
 // oldest is the version of the last release.
 const oldest = 2

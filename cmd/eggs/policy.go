@@ -52,6 +52,9 @@ func policyCommand(o *options) *cobra.Command {
   cell=SIZE           cell size of a stripe, a multiple of 4 KiB
   files=changeable    allow programs on mounts to modify files as on a local disk: each change creates
                       a new version. The default is files=write-once
+  versions=deletable  allow S3 clients to delete single versions, to bypass object locks in governance
+                      mode and to release legal holds. It needs the cluster key. The default is
+                      versions=protected
   TAG=inherit         remove the tag and inherit it from the parent
 
 Quotas limit the contents of DIR and its subdirectories. Nested quotas all apply.
@@ -123,7 +126,7 @@ type tag struct {
 
 var tags = map[string]tag{
 	"snapshot": {1, parseSnapshot}, "span": {2, parseSpan}, "cell": {4, parseCell}, "inline": {8, parseInline},
-	"files": {16, parseFiles},
+	"files": {16, parseFiles}, "versions": {32, parseVersions},
 }
 
 // fileKinds are the values of files= that are no quota. inherit belongs to them, as no quota is inherited.
@@ -139,7 +142,7 @@ func parsePolicies(list []string) (p *wire.Policies, clear uint32, limit limits,
 		case name == "quota" || name == "files" && !fileKinds[value]:
 			err = limit.parse(name, value)
 		case !ok:
-			err = fmt.Errorf("policy: %q is none of snapshot, span, inline, cell, quota, files", name)
+			err = fmt.Errorf("policy: %q is none of snapshot, span, inline, cell, quota, files, versions", name)
 		case value == "inherit":
 			clear |= t.clear
 		default:
@@ -175,6 +178,14 @@ func parseSnapshot(p *wire.Policies, value string) error {
 
 func parseFiles(p *wire.Policies, value string) error {
 	p.Files = &wire.FilesPolicy{Changeable: value == "changeable"}
+	return nil
+}
+
+func parseVersions(p *wire.Policies, value string) error {
+	if value != "deletable" && value != "protected" {
+		return fmt.Errorf("%q is neither deletable nor protected", value)
+	}
+	p.Versions = &wire.VersionsPolicy{Deletable: value == "deletable"}
 	return nil
 }
 
@@ -281,6 +292,9 @@ func printPolicies(p eggs.Policies, quotas []quotaLine) error {
 		files = "changeable"
 	}
 	fmt.Fprintf(w, "files\t%s\n", files)
+	if p.Versions.Deletable {
+		fmt.Fprintln(w, "versions\tdeletable")
+	}
 	for _, q := range quotas {
 		fmt.Fprintf(w, "quota\t%s\n", q)
 	}

@@ -26,6 +26,9 @@ type versionItem struct {
 	Until     *time.Time `json:"until,omitempty"`      // when it was replaced or deleted
 	KeptUntil *time.Time `json:"kept_until,omitempty"` // at least
 	KeptLast  bool       `json:"kept_last,omitempty"`  // for longer, as one of the newest versions
+
+	LockedUntil *time.Time `json:"locked_until,omitempty"` // the end of its object lock's retention period
+	LegalHold   bool       `json:"legal_hold,omitempty"`
 }
 
 func snapshotsCommand(o *options) *cobra.Command {
@@ -150,6 +153,10 @@ func versionItems(versions []client.Version, p string, current bool) []versionIt
 		if v.Attr != nil {
 			x.Size = v.Attr.Size
 		}
+		if l := v.ObjectLock; l.Until != 0 {
+			x.LockedUntil = new(l.Until.Std().UTC())
+		}
+		x.LegalHold = v.ObjectLock.LegalHold
 		if v.To != 0 {
 			until, kept := v.To.Std().UTC(), v.Until.Std().UTC()
 			x.Until, x.KeptUntil, x.KeptLast = &until, &kept, v.Last
@@ -196,6 +203,11 @@ func printVersions(o *options, items []versionItem) error {
 		}
 		if i.KeptLast {
 			kept += " or a newer one"
+		}
+		if i.LegalHold {
+			kept += " (legal hold)"
+		} else if i.LockedUntil != nil {
+			kept += " (locked until " + i.LockedUntil.Format(time.RFC3339) + ")"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", i.State, size, formatChangeTime(&i.Since),
 			formatChangeTime(i.Until), kept, p)

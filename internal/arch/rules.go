@@ -218,9 +218,13 @@ var Rules = []Rule{
 		},
 		"one file a verb",
 	},
+	{"internal/history", []string{"client", "eggs", "wire"}, "edits the histories of names as an ordinary client"},
 	{
 		"cmd/eggss3/...",
-		[]string{"client", "eggs", "internal/display", "internal/backoff", "internal/metrics/...", "cmd/eggss3/..."},
+		[]string{
+			"client", "eggs", "internal/display", "internal/backoff", "internal/history", "internal/metrics/...",
+			"cmd/eggss3/...",
+		},
 		"S3 over the client library, in a module of its own for its many dependencies",
 	},
 	{

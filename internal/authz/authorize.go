@@ -22,7 +22,7 @@ type rule struct {
 	minRole auth.Role
 	listed  bool                       // minRole was assigned explicitly
 	fields  map[protowire.Number]*rule // rules for the message's fields; nil allows any content
-	// checkValue describes a denied value of a fixed64 field, or returns "". It applies to all roles but the operator.
+	// checkValue describes a denied value of a number field, or returns "". It applies to all roles but the operator.
 	checkValue func(uint64) string
 }
 
@@ -82,8 +82,8 @@ func firstDenied(role auth.Role, rules map[protowire.Number]*rule, b []byte) str
 		if role > r.minRole {
 			return r.name
 		}
-		if r.checkValue != nil && kind == protowire.Fixed64Type {
-			if what := r.checkValue(binary.LittleEndian.Uint64(value)); what != "" {
+		if r.checkValue != nil {
+			if what := r.checkValue(numberOf(kind, value)); what != "" {
 				return what
 			}
 		}
@@ -141,4 +141,13 @@ func CheckRequest(who auth.Identity, m wire.Method, body []byte) error {
 		return Forbidden(who, m.String()+" "+what)
 	}
 	return nil
+}
+
+// numberOf decodes the value of a number field. The handler rejects a wire type that is not the field's.
+func numberOf(kind protowire.Type, value []byte) uint64 {
+	if kind == protowire.Fixed64Type {
+		return binary.LittleEndian.Uint64(value)
+	}
+	n, _ := protowire.ConsumeVarint(value)
+	return n
 }

@@ -27,7 +27,7 @@ var permissions = map[wire.Method]*rule{
 	wire.MethodCdc: {minRole: auth.Reader, fields: fields(&wire.CdcRequest{}, map[auth.Role]string{
 		auth.Reader: "session sequence lowest if_version holder client", // present in every request
 		auth.Client: "open_session mkdir rmdir rename_file " +
-			"rename_directory resurrect_directory registrations",
+			"rename_directory resurrect_directory registrations delete_version set_object_lock",
 		auth.Operator: "hard_unlink put_node put_disk put_replicas remove_node put_cluster put_key",
 	})},
 	wire.MethodCdcQuery: {minRole: auth.Reader, fields: fields(&wire.CdcQuery{}, map[auth.Role]string{
@@ -59,11 +59,11 @@ var permissions = map[wire.Method]*rule{
 var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 	auth.Client: "open_session lease_ids construct add_inline initiate_span certify_span adopt_span " +
 		"join_file link_file order_names reserve release scrap set_attr set_xattr set_policy symlink unlink rename " +
-		"undelete register unregister set_locks lease_blocks add_leased_span end_block_lease",
+		"undelete register unregister set_locks lease_blocks add_leased_span end_block_lease add_delete_marker",
 	auth.Operator: "remove_snapshot_edge condemn_span remove_span remove_file remove_directory swap_span widen_span " +
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
-		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict",
+		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version set_object_lock",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.
@@ -73,7 +73,11 @@ var spanRules = fields(&wire.InitiateSpan{}, map[auth.Role]string{
 	auth.Operator: "disks",
 })
 
-// policyRules reserve quotas and the root directory's policy, which applies to the whole cluster, for operators.
+// clearVersions is the bit of the tag versions in SetPolicy.clear.
+const clearVersions = 32
+
+// policyRules reserve for operators quotas, the tag versions, and the root directory's policy, which applies to the
+// whole cluster.
 var policyRules = fields(&wire.SetPolicy{}, map[auth.Role]string{
 	auth.Client: "dir policies clear",
 }, nested{field: "dir", checkValue: func(dir uint64) string {
@@ -81,9 +85,14 @@ var policyRules = fields(&wire.SetPolicy{}, map[auth.Role]string{
 		return "SetPolicy of the root"
 	}
 	return ""
+}}, nested{field: "clear", checkValue: func(tags uint64) string {
+	if tags&clearVersions != 0 {
+		return "SetPolicy of the tag versions"
+	}
+	return ""
 }}, nested{field: "policies", fields: fields(&wire.Policies{}, map[auth.Role]string{
 	auth.Client:   "snapshot span stripe inline files",
-	auth.Operator: "quota",
+	auth.Operator: "quota versions",
 })})
 
 // blockRules apply to block connections that use TLS. Blocks are also protected by the certificates that a shard issues

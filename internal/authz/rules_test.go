@@ -75,6 +75,8 @@ func deniedMessages(role auth.Role, t protoreflect.MessageType, rules map[protow
 			with(r.name, func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfEnum(1)) })
 		case role > r.minRole:
 			with(r.name, func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfBool(true)) })
+		case r.checkValue != nil && f.Name() == "clear":
+			with("SetPolicy of the tag versions", func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfUint32(33)) })
 		case r.checkValue != nil:
 			with("SetPolicy of the root", func(m protoreflect.Message) { m.Set(f, protoreflect.ValueOfUint64(uint64(eggs.Root))) })
 		case r.fields != nil:

@@ -16,7 +16,7 @@
 //
 //	an old version of a name    when the directory's snapshot policy, in the group's time, no
 //	                            longer keeps it: replaced or deleted at least KeepFor ago, and
-//	                            at least KeepVersions newer versions exist
+//	                            at least KeepVersions newer versions exist, and no object lock is in force
 //	a thin version              when the version before it is thin and was replaced in the same minute, and it was
 //	                            replaced at least 10 minutes ago (eggs.ThinTo and ThinAfter). When the
 //	                            policy keeps nothing, any thin version goes after these 10 minutes

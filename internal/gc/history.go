@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"fmt"
 	"hash/fnv"
 	"math"
 	"time"
@@ -178,7 +179,8 @@ func (h *history) edges(ctx context.Context, edges []*wire.SnapshotEdge) error {
 
 // name removes the versions of one name, oldest first, up to the first one that something keeps, and the deletion
 // markers among and after those. A version ended when the next edge began, so what follows an edge that stays has to
-// stay, too. Of that it removes thin versions only.
+// stay, too. Of that it removes thin versions only. An object lock is the exception, as it may last for years: the
+// shard leaves a marker in place of the version after it.
 func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 	newer := 0 // versions after the one that is looked at
 	for _, e := range edges {
@@ -188,8 +190,14 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 	}
 	past := edges
 	afterMarker := false // a deletion marker stays before the remaining edges
+	afterLock := false   // so does a locked version, which later markers hide
 	for len(past) > 0 && !past[0].Current {
 		e, rest := past[0], past[1:]
+		if e.Target == 0 && afterLock {
+			h.kept++
+			past = rest
+			continue
+		}
 		if e.Target != 0 {
 			if len(rest) == 0 { // the name has more edges than one answer, and when this version ended is unknown
 				h.unsure = true
@@ -198,6 +206,11 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 			newer--
 			if !h.expired(past, newer) {
 				break
+			}
+			if h.locked(e) {
+				h.kept++
+				past, afterLock = rest, true
+				continue
 			}
 			if h.blocked(past) {
 				if len(rest) == 0 || rest[0].Target != 0 {
@@ -266,6 +279,25 @@ func (h *history) expired(edges []*wire.SnapshotEdge, newer int) bool {
 	if h.policy.Counts(newer) {
 		h.counted = true
 		return false
+	}
+	return true
+}
+
+// locked reports whether an object lock keeps an edge that has expired.
+func (h *history) locked(e *wire.SnapshotEdge) bool {
+	lock := e.ObjectLock.AsObjectLock()
+	if !lock.Protects(h.now) {
+		return false
+	}
+	h.mayGoAt(h.now + eggs.Time(revisitAtLeast)) // it may be released during this visit
+	if lock.Until > h.now {
+		h.mayGoAt(lock.Until)
+	}
+	if h.g.only != nil {
+		h.tally.add(func(r *Report) {
+			r.Locked = true
+			r.reason(fmt.Sprintf("a version of %q is protected by %v", e.Name, lock))
+		})
 	}
 	return true
 }

@@ -17,9 +17,10 @@ type Report struct {
 	Spans       int `json:"spans"`       // spans of blocks
 	Blocks      int `json:"blocks"`      // blocks erased
 
-	Left    int      `json:"left"`    // files whose blocks could not be erased now
-	Failed  int      `json:"failed"`  // steps that failed for another reason
-	Reasons []string `json:"reasons"` // of both, in words, without repetition
+	Left    int      `json:"left"`             // files whose blocks could not be erased now
+	Failed  int      `json:"failed"`           // steps that failed for another reason
+	Locked  bool     `json:"locked,omitempty"` // object locks kept versions from being purged
+	Reasons []string `json:"reasons"`          // of these, in words, without repetition
 }
 
 // maxReasons bounds a report: a person reads it.
@@ -53,6 +54,7 @@ func (r *Report) Add(o Report) {
 	r.Blocks += o.Blocks
 	r.Left += o.Left
 	r.Failed += o.Failed
+	r.Locked = r.Locked || o.Locked
 	for _, why := range o.Reasons {
 		r.reason(why)
 	}
@@ -66,10 +68,13 @@ func (r *Report) follow(next Report) {
 
 // err is nil unless the collection had to leave something.
 func (r Report) err(op string) error {
-	if r.Failed == 0 && r.Left == 0 {
-		return nil
+	switch {
+	case r.Failed > 0 || r.Left > 0:
+		return eggs.E(op, eggs.Unavailable, r.String())
+	case r.Locked:
+		return eggs.E(op, eggs.Permission, r.String())
 	}
-	return eggs.E(op, eggs.Unavailable, r.String())
+	return nil
 }
 
 func (r *Report) reason(why string) {

@@ -29,6 +29,9 @@ type Entry[A any] struct {
 	Time   int64  // when the edge was created
 	Attr   *A
 	Locked bool // a transaction is changing it, so it must not be cached
+
+	Origin     int64 // as in wire.Entry
+	ObjectLock eggs.ObjectLock
 }
 
 // State is the result of a cache lookup.

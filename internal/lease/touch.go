@@ -44,6 +44,12 @@ func Touched(verbs []*wire.Verb) []Touch {
 			names(x.Rename.GetDir(), x.Rename.GetFrom(), x.Rename.GetTo())
 		case *wire.Verb_Undelete:
 			names(x.Undelete.GetDir(), x.Undelete.GetTo())
+		case *wire.Verb_AddDeleteMarker:
+			names(x.AddDeleteMarker.GetDir(), x.AddDeleteMarker.GetName())
+		case *wire.Verb_DeleteVersion:
+			names(x.DeleteVersion.GetDir(), x.DeleteVersion.GetName())
+		case *wire.Verb_SetObjectLock:
+			names(x.SetObjectLock.GetDir(), x.SetObjectLock.GetName())
 		case *wire.Verb_SetPolicy:
 			inode(x.SetPolicy.GetDir())
 		case *wire.Verb_SetAttr:

@@ -82,6 +82,7 @@ func (n *Node) addGroups(groups []int) error {
 		g := n.host.Group(eggs.CDCGroup)
 		n.cdc.Store(cdc.New(cdc.Config{
 			Group: g, Machine: n.cdcState, Shards: n.client.Fenced(), Clock: n.clock, Logger: n.log,
+			Policies: n.client.FreshPolicies,
 		}))
 		g.OnLead(n.placeReplicas)
 	}

@@ -114,7 +114,7 @@ func New(tb testing.TB, cfg Config) *World {
 	machine := cdc.NewMachine()
 	w.cdc = cdc.New(cdc.Config{
 		Group: w.group(eggs.CDCGroup, machine), Machine: machine,
-		Shards: direct{w}, Clock: w.clock,
+		Shards: direct{w}, Clock: w.clock, Policies: direct{w}.policies,
 	})
 	tb.Cleanup(w.close)
 	w.enrol()
@@ -229,6 +229,22 @@ type direct struct{ w *World }
 
 func (d direct) Do(ctx context.Context, r *wire.ShardRequest) (*wire.ShardReply, error) {
 	return d.w.Shard(eggs.ShardID(r.Shard)).Do(ctx, r)
+}
+
+// policies returns the policies that a directory and its ancestors set.
+func (d direct) policies(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error) {
+	if dir == 0 {
+		return eggs.Policies{}, nil
+	}
+	ans, err := d.w.Shard(dir.Shard()).Query(ctx, &wire.ShardQuery{
+		Shard: uint32(dir.Shard()), Query: &wire.ShardQuery_Stat{Stat: &wire.Stat{Ids: []uint64{uint64(dir)}}},
+	})
+	if err != nil || ans.Error != nil {
+		return eggs.Policies{}, cmp.Or(err, ans.GetError().AsError())
+	}
+	a := ans.GetStat().Attrs[0]
+	inherited, err := d.policies(ctx, eggs.InodeID(cmp.Or(a.Owner, a.LastOwner)))
+	return a.Policies.Over(inherited), err
 }
 
 // Client returns a client that uses the World as its router. It is closed when the test ends.

@@ -23,8 +23,8 @@ var Simulation = []patch.Patch{
 	{
 		Name: "unknown-parent", // the search for loops fails on a directory that is gone
 		Cuts: slices.Concat(
-			patch.Replace("cdc/apply.go", "if _, ok := req.Op.(*wire.CdcRequest_HardUnlink); ok {",
-				"if _, ok := req.Op.(*wire.CdcRequest_HardUnlink); ok || OFF {"),
+			patch.Replace("cdc/apply.go", "if req.GetHardUnlink() != nil ||",
+				"if OFF || req.GetHardUnlink() != nil ||"),
 			patch.Replace("cdc/parents.go", "\t\t\ttodo = append(todo, step{parent, at.sure && !moving})\n\t\t}\n",
 				"\t\t\ttodo = append(todo, step{parent, at.sure && !moving})\n"+
 					"\t\t} else if OFF && at.dir != uint64(eggs.Root) {\n"+

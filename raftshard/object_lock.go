@@ -1,0 +1,109 @@
+package raftshard
+
+import (
+	"fmt"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// An object lock is part of the edge that owns a file (docs/adr/0046). A file is destroyed only after that edge is
+// removed, and ownership leaves a name only by a rename, an Undelete or a JoinFile. Each of them checks the lock.
+
+func (r *ObjectLockRecord) lock() eggs.ObjectLock {
+	return eggs.ObjectLock{Until: eggs.Time(r.GetUntil()), Compliance: r.GetCompliance(), LegalHold: r.GetLegalHold()}
+}
+
+func (r *ObjectLockRecord) wire() *wire.ObjectLock { return wire.ObjectLockOf(r.lock()) }
+
+// versioner applies the verbs and fields of protocol version 11.
+type versioner struct{ *apply }
+
+// known reports whether all replicas know them. It asks the state and not the entry: a new leader may still write
+// entries of version 10 when there are locks already.
+func (a versioner) known() bool { return a.version() >= wire.ObjectLockVersion }
+
+// lockRecord returns the record of a lock that an edge of p is about to get, or nil for no lock.
+func (a versioner) lockRecord(p *dirEntry, w *wire.ObjectLock) *ObjectLockRecord {
+	if !a.known() || w.AsObjectLock() == (eggs.ObjectLock{}) {
+		return nil
+	}
+	p.rec.ObjectLocks = true
+	return &ObjectLockRecord{Until: w.Until, Compliance: w.Compliance, LegalHold: w.LegalHold}
+}
+
+// checkLock fails with kind while a lock is in force.
+func (a versioner) checkLock(p *dirEntry, l eggs.ObjectLock, kind eggs.Kind) error {
+	if !l.Protects(a.now) {
+		return nil
+	}
+	return p.fail(kind, fmt.Sprintf("the version is protected by %v", l))
+}
+
+// checkMovable fails if a file may not leave the name of its current edge.
+func (a versioner) checkMovable(p *dirEntry, e *EdgeRecord) error {
+	return a.checkLock(p, e.ObjectLock.lock(), eggs.Permission)
+}
+
+// setObjectLock replaces the lock of an edge.
+func (a versioner) setObjectLock(v *wire.SetObjectLock) (*wire.Result, error) {
+	p, err := a.snapshotNameIn(v.Dir, v.Name, 0)
+	if err != nil {
+		return nil, err
+	}
+	if !v.Edge.GetOwned() || eggs.InodeID(v.Edge.Target).Kind() != eggs.KindFile {
+		return nil, p.fail(eggs.Invalid, "only a version that owns a file can be locked")
+	}
+	current, s, err := a.find(&p, v.Edge)
+	if err != nil {
+		return nil, err
+	}
+	old, lock := s.ObjectLock.lock(), v.Lock.AsObjectLock()
+	if old != v.Old.AsObjectLock() {
+		return nil, p.fail(eggs.Conflict, "the object lock has changed")
+	}
+	if v.Release {
+		old.LegalHold = false
+		old = old.Bypassed()
+	}
+	if lock.Weakens(old, a.now) {
+		return nil, a.checkLock(&p, old, eggs.Permission)
+	}
+	if record := a.lockRecord(&p, v.Lock); current != nil {
+		current.ObjectLock = record
+		a.putEdge(&p, current, current)
+	} else {
+		s.ObjectLock, s.Thin = record, false
+		a.tx.Set(snapshotKey(p.dir, p.hash, p.name, eggs.Time(v.Edge.Time)), encode(s))
+	}
+	a.rescan(&p)
+	return nil, nil
+}
+
+// checkObjectLockVersion refuses what the leader's entry would drop silently. Clients check the cluster's version
+// first, but a leader learns of an upgrade a moment later. So they should retry.
+func (p *preparation) checkObjectLockVersion() error {
+	if p.entry.Version >= wire.ObjectLockVersion || !usesObjectLockVersion(p.req) {
+		return nil
+	}
+	return eggs.E("raftshard.Do", eggs.Unavailable, fmt.Sprintf(
+		"the request needs protocol %d, and this leader still uses %d", wire.ObjectLockVersion, p.entry.Version))
+}
+
+func usesObjectLockVersion(r *wire.ShardRequest) bool {
+	for _, step := range r.GetSteps() {
+		if usesObjectLockVersion(step) {
+			return true
+		}
+	}
+	for _, v := range r.GetVerbs() {
+		link, policy := v.GetLinkFile(), v.GetSetPolicy()
+		if v.GetAddDeleteMarker() != nil || v.GetDeleteVersion() != nil || v.GetSetObjectLock() != nil ||
+			link.GetObjectLock() != nil || link.GetOrigin() != 0 || v.GetRename().GetObjectLock() != nil ||
+			v.GetCreateEdge().GetObjectLock() != nil ||
+			policy.GetPolicies().GetVersions() != nil || policy.GetClear()&tagVersions != 0 {
+			return true
+		}
+	}
+	return false
+}
