@@ -38,7 +38,7 @@ import (
 //	               Block requests have priorities, and disks scrub themselves: see packages diskqueue and scrub.
 //	               Shards index spans by shape and keep the collector's last scan, and the coordinator has a switch
 //	               for rebalancing: see packages raftshard, gc and repair.
-//	11 2026-12-28  versions of S3 objects (since COMMIT11). Edges have an origin and an object lock, deletion
+//	11 2026-12-28  versions of S3 objects (since 2d305ba5). Edges have an origin and an object lock, deletion
 //	               markers can be added and hidden, and the coordinator deletes versions where a policy allows it:
 //	               see packages raftshard and cdc
 //
