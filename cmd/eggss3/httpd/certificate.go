@@ -1,0 +1,31 @@
+package httpd
+
+import (
+	"crypto/tls"
+	"fmt"
+	"sync/atomic"
+)
+
+// Certificate is a TLS certificate in PEM files, which may be renewed while the server runs.
+type Certificate struct {
+	File, KeyFile string
+
+	loaded atomic.Pointer[tls.Certificate]
+}
+
+// Load reads the files. After an error, the previous certificate stays in use.
+func (c *Certificate) Load() error {
+	pair, err := tls.LoadX509KeyPair(c.File, c.KeyFile)
+	if err != nil {
+		return fmt.Errorf("load the certificate %s: %w", c.File, err)
+	}
+	c.loaded.Store(&pair)
+	return nil
+}
+
+func (c *Certificate) config() *tls.Config {
+	return &tls.Config{
+		MinVersion:     tls.VersionTLS12,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return c.loaded.Load(), nil },
+	}
+}
