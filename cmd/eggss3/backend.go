@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/gofiber/fiber/v3"
-	"github.com/versity/versitygw/s3api/middlewares"
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3response"
 
@@ -40,13 +39,8 @@ func keepOmitted(ctx fiber.Ctx) error {
 	return ctx.Next()
 }
 
-// PutObject also serves POST uploads, whose form versitygw has parsed by now.
+// PutObject adds the metadata in the query.
 func (b backend) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3response.PutObjectOutput, error) {
-	if form, ok := ctx.Value(string(utils.ContextKeyObjectPostResult)).(middlewares.PostObjectResult); ok {
-		if err := checkForm(form.Fields); err != nil {
-			return s3response.PutObjectOutput{}, err
-		}
-	}
 	o, _ := ctx.Value(omittedKey{}).(omitted)
 	maps.Copy(in.Metadata, o.metadata)
 	return b.Gateway.PutObject(ctx, in)

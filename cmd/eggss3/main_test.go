@@ -50,15 +50,15 @@ const testAccess, testSecret = "ann", "a secret of ann"
 type server struct {
 	w      *memcluster.World
 	listen string
+	access string // the account that signs requests
 }
 
 // startServer starts a gateway on a cluster in memory, and then adds its account. The gateway must stop without an
 // error when the test ends.
 func startServer(t *testing.T, args ...string) *server {
-	s := &server{w: memcluster.New(t, memcluster.Config{}), listen: freeAddress(t)}
-	key, secret := filepath.Join(t.TempDir(), "cluster.key"), filepath.Join(t.TempDir(), "secret")
+	s := &server{w: memcluster.New(t, memcluster.Config{}), listen: freeAddress(t), access: testAccess}
+	key := filepath.Join(t.TempDir(), "cluster.key")
 	require.NoError(t, os.WriteFile(key, s.w.Key.Text(), 0o600))
-	require.NoError(t, os.WriteFile(secret, []byte(testSecret+"\n"), 0o600))
 	t.Setenv("EGGS_CLUSTER", s.w.Nodes[0].Addr)
 	t.Setenv("EGGS_KEY_FILE", key)
 	ended := make(chan error, 1)
@@ -74,8 +74,15 @@ func startServer(t *testing.T, args ...string) *server {
 	if len(ended) > 0 {
 		t.Fatal("the gateway stopped")
 	}
-	require.NoError(t, called(t.Context(), "user", "add", testAccess, "--admin", "--secret-file", secret))
-	return s
+	return s.addUser(t, testAccess, "--admin")
+}
+
+// addUser adds an account with testSecret, and returns the gateway as that account uses it.
+func (s *server) addUser(t *testing.T, access string, flags ...string) *server {
+	secret := filepath.Join(t.TempDir(), "secret")
+	require.NoError(t, os.WriteFile(secret, []byte(testSecret+"\n"), 0o600))
+	require.NoError(t, called(t.Context(), append([]string{"user", "add", access, "--secret-file", secret}, flags...)...))
+	return &server{w: s.w, listen: s.listen, access: access}
 }
 
 // TestProgram: an account that was made while the gateway runs makes a bucket; the requests that manage accounts are

@@ -10,8 +10,6 @@ import (
 
 	"github.com/gofiber/fiber/v3"
 
-	"eggsfs/client"
-	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/metrics/expose"
 )
@@ -99,8 +97,8 @@ func (m *meter) measure(to metrics.Sink) {
 	}
 }
 
-// listen answers monitors at an address, until the listener is closed.
-func (m *meter) listen(addr string, c *client.Client) (net.Listener, error) {
+// listen answers monitors at an address, until the listener is closed. readiness says why requests are not served.
+func (m *meter) listen(addr string, readiness func(context.Context) error) (net.Listener, error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("--http %s: %w", addr, err)
@@ -111,8 +109,8 @@ func (m *meter) listen(addr string, c *client.Client) (net.Listener, error) {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), monitorTime/2)
 		defer cancel()
-		if _, err := c.Stat(ctx, eggs.Root); err != nil {
-			http.Error(w, "the cluster does not answer: "+err.Error(), http.StatusServiceUnavailable)
+		if err := readiness(ctx); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}
 		fmt.Fprintln(w, "ready")

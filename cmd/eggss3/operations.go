@@ -38,8 +38,7 @@ var (
 	putConditions    = []string{"if-match", "if-none-match"}
 	deleteConditions = []string{"if-match", "x-amz-if-match-last-modified-time", "x-amz-if-match-size"}
 	bucketACLHeaders = []string{"x-amz-acl", "x-amz-grant-*"}
-	// The backend refuses these with the error that S3 has for a bucket without object lock.
-	lockHeaders = []string{
+	lockHeaders      = []string{
 		"x-amz-object-lock-legal-hold", "x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date",
 	}
 )
@@ -68,17 +67,17 @@ var operations = []operation{
 }
 
 // subresources lists the query parameters with which S3 addresses something other than the content of a bucket or an
-// object, with the methods for which versitygw has a route that needs no further check. Without a route, it would run
+// object, with the methods that have a route and need no further check. Without a route, versitygw would run
 // the default operation: DELETE ?annotation would delete the object.
 var subresources = map[resource]map[string]string{
 	allBuckets: {"max-directory-buckets": ""},
 	oneBucket: {
-		"acl": "GET PUT", "cors": "GET PUT DELETE", "location": "GET", "object-lock": "GET PUT",
-		"ownershipControls": "GET PUT DELETE", "policy": "GET PUT DELETE", "policyStatus": "GET",
-		"tagging": "GET PUT DELETE", "versioning": "GET PUT", "website": "GET PUT DELETE",
+		"acl": "GET PUT", "cors": "GET PUT DELETE", "lifecycle": "GET PUT DELETE", "location": "GET",
+		"object-lock": "GET PUT", "ownershipControls": "GET PUT DELETE", "policy": "GET PUT DELETE",
+		"policyStatus": "GET", "tagging": "GET PUT DELETE", "versioning": "GET PUT", "website": "GET PUT DELETE",
 
 		"abac": "", "accelerate": "", "analytics": "", "encryption": "", "intelligent-tiering": "", "inventory": "",
-		"lifecycle": "", "logging": "", "metadataAnnotationTable": "", "metadataConfiguration": "",
+		"logging": "", "metadataAnnotationTable": "", "metadataConfiguration": "",
 		"metadataInventoryTable": "", "metadataJournalTable": "", "metadataTable": "", "metrics": "",
 		"notification": "", "publicAccessBlock": "", "replication": "", "requestPayment": "", "session": "",
 	},
@@ -143,11 +142,18 @@ func resourceOf(ctx fiber.Ctx, domain string) resource {
 func bucketAndKey(ctx fiber.Ctx, domain string) (bucket, key string) {
 	path, _ := url.PathUnescape(string(ctx.Request().URI().PathOriginal())) // versitygw refuses an invalid path
 	path = strings.TrimPrefix(path, "/")
-	if domain != "" {
-		if bucket, _, ok := strings.Cut(string(ctx.Request().Host()), "."+domain); ok && bucket != "" {
-			return bucket, path
-		}
+	if bucket := hostBucket(ctx, domain); bucket != "" {
+		return bucket, path
 	}
 	bucket, key, _ = strings.Cut(path, "/")
 	return bucket, key
+}
+
+// hostBucket returns the bucket in the host name of a virtual-hosted-style request, or "".
+func hostBucket(ctx fiber.Ctx, domain string) string {
+	bucket, _, ok := strings.Cut(string(ctx.Request().Host()), "."+domain)
+	if domain == "" || !ok {
+		return ""
+	}
+	return bucket
 }

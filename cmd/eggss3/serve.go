@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,11 +14,10 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
-	"github.com/versity/versitygw/embedgw"
-	"github.com/versity/versitygw/s3api"
 
 	"eggsfs/client"
 	"eggsfs/cmd/eggss3/gateway"
+	"eggsfs/cmd/eggss3/httpd"
 	"eggsfs/cmd/eggss3/users"
 	"eggsfs/eggs"
 )
@@ -29,8 +27,8 @@ const (
 	connectTime = 30 * time.Second
 	// connectionsEach is how many connections there may be for each request at once: clients keep idle ones.
 	connectionsEach = 4
-	// maxParts is the number of parts of one object, as in S3.
-	maxParts = 10000
+	// minConnections is how many there may be with a low --max-requests. Downloads need one but count as no request.
+	minConnections = 4096
 	// heapHeadroom is the heap size above which garbage is collected sooner. Spans in flight and read-ahead take up to
 	// 350 MB of them, and small objects the rest.
 	heapHeadroom = 512 << 20
@@ -75,38 +73,60 @@ func (s *settings) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	m := newMeter()
+	g, m := gateway.New(c, s.dir, s.log), newMeter()
+	api, err := s.newServer(backend{g}, users.New(c, s.dir).Service(s.log), m)
+	if err != nil {
+		return err
+	}
+	server := httpd.New(api, s.maxConnections())
 	if s.http != "" {
-		ln, err := m.listen(s.http, c)
+		ln, err := m.listen(s.http, func(ctx context.Context) error { return s.readiness(ctx, c, server, m) })
 		if err != nil {
 			return err
 		}
 		defer ln.Close()
 	}
-	renew, stop := hangups()
-	defer stop()
-	g := gateway.New(c, s.dir, s.log)
-	go g.RemoveAbandoned(ctx)
-	err = embedgw.RunVersityGW(ctx, backend{g}, &embedgw.Config{
-		// versitygw requires a root account. Its credentials are never disclosed.
-		RootUserAccess: rand.Text(), RootUserSecret: rand.Text(),
-		IAMService: users.New(c, s.dir).Service(s.log),
-		Region:     s.region, Ports: []string{s.listen}, VirtualDomain: s.domain,
-		CertFile: s.tlsCert, KeyFile: s.tlsKey, SigHup: renew,
-		MaxRequests: s.maxRequests, MaxConnections: connectionsEach * s.maxRequests, MultipartMaxParts: maxParts,
-		KeepAlive: true, Quiet: true,
-		S3Options: []s3api.Option{
-			// Without this option the requests that manage accounts are served on the S3 port.
-			func(server *s3api.S3ApiServer) { server.Router.WithAdmSrv = false },
-			s3api.WithMiddleware("/", identify(s.domain)), s3api.WithMiddleware("/", m.count),
-			s3api.WithMiddleware("/", linger), s3api.WithMiddleware("/", limitText),
-			s3api.WithMiddleware("/", refuseUnsupported(s.domain, s.region)),
-			s3api.WithMiddleware("/", keepOmitted), s3api.WithMiddleware("/", quietDeletes),
-			s3api.WithOnListen(s.ready),
-		},
-	})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	cert, err := s.certificate(ctx)
+	if err != nil {
+		return err
+	}
+	listeners, err := httpd.Listen(ctx, s.listen)
+	if err != nil {
+		return err
+	}
+	go g.Clean(ctx)
+	s.ready()
+	err = server.Serve(ctx, listeners, cert)
 	_, _ = daemon.SdNotify(false, daemon.SdNotifyStopping)
 	return err
+}
+
+// maxConnections returns how many connections of S3 clients may be open. Half of the process's file descriptors are
+// left for the cluster.
+func (s *settings) maxConnections() int {
+	limit := max(connectionsEach*s.maxRequests, minConnections)
+	var files syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil && files.Cur/2 < uint64(limit) {
+		limit = int(files.Cur / 2)
+		s.log.Warn("the limit on open files limits the connections", "files", files.Cur, "connections", limit)
+	}
+	return limit
+}
+
+// readiness returns why a request would not be served now, or nil.
+func (s *settings) readiness(ctx context.Context, c *client.Client, server *httpd.Server, m *meter) error {
+	switch {
+	case m.running.Load() >= int64(s.maxRequests):
+		return fmt.Errorf("%d requests are running, which is the limit of --max-requests", s.maxRequests)
+	case server.Full():
+		return errors.New("all connections are busy")
+	}
+	if _, err := c.Stat(ctx, eggs.Root); err != nil {
+		return fmt.Errorf("the cluster does not answer: %w", err)
+	}
+	return nil
 }
 
 // ready says that requests are answered.
@@ -119,24 +139,30 @@ func (s *settings) ready() {
 	_, _ = daemon.SdNotify(false, daemon.SdNotifyReady)
 }
 
-// hangups returns a channel that gets each SIGHUP.
-func hangups() (got <-chan struct{}, stop func()) {
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGHUP)
-	all, done := make(chan struct{}), make(chan struct{})
+// certificate returns the certificate for HTTPS, or nil. Each SIGHUP reloads it, until ctx ends.
+func (s *settings) certificate(ctx context.Context) (cert *httpd.Certificate, err error) {
+	if s.tlsCert != "" {
+		cert = &httpd.Certificate{File: s.tlsCert, KeyFile: s.tlsKey}
+		if err := cert.Load(); err != nil {
+			return nil, err
+		}
+	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // also without a certificate: the signal would end the process
 	go func() {
 		for {
 			select {
-			case <-signals:
-				select {
-				case all <- struct{}{}:
-				case <-done:
-					return
-				}
-			case <-done:
+			case <-ctx.Done():
 				return
+			case <-hangups:
+			}
+			if cert == nil {
+				continue
+			}
+			if err := cert.Load(); err != nil {
+				s.log.Error("the previous certificate stays in use", "err", err)
 			}
 		}
 	}()
-	return all, func() { signal.Stop(signals); close(done) }
+	return cert, nil
 }

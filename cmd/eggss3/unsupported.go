@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"net/http"
@@ -42,10 +43,11 @@ var (
 	// neutralFields ask for nothing that the gateway would have to do, whatever their value.
 	neutralFields = []string{
 		"x-amz-api-version", "x-amz-user-agent", "x-amz-te", "x-amz-cf-id", "x-amz-sdk-checksum-algorithm",
-		"x-amz-request-payer",                     // there is no billing
-		"x-amz-bypass-governance-retention",       // no object is locked
-		"x-amz-object-annotation-directive",       // no object has annotations
-		"x-amz-confirm-remove-self-bucket-access", // a policy needs no confirmation
+		"x-amz-request-payer",                          // there is no billing
+		bypassHeader,                                   // only a permission: the requests that need it read it
+		"x-amz-object-annotation-directive",            // no object has annotations
+		"x-amz-confirm-remove-self-bucket-access",      // a policy needs no confirmation
+		"x-amz-transition-default-minimum-object-size", // no lifecycle rule has transitions
 		// s3cmd sends these response headers back when it modifies an object.
 		"x-amz-tagging-count", "x-amz-mp-parts-count",
 	}
@@ -56,8 +58,8 @@ var (
 		"x-amz-bucket-namespace": {"global"},
 		"x-amz-server-side-encryption-bucket-key-enabled": {"false"},
 	}
-	// neutralParams have no effect in S3 either, or belong to version 2 signatures, which versitygw refuses.
-	neutralParams = []string{"content-type", "awsaccesskeyid", "expires", "signature"}
+	// neutralParams have no effect in S3 either.
+	neutralParams = []string{"content-type"}
 	// listParams may be empty in a list request.
 	listParams = []string{
 		"continuation-token", "delimiter", "encoding-type", "fetch-owner", "key-marker", "list-type", "marker",
@@ -118,7 +120,7 @@ func refuseUnsupported(domain, region string) fiber.Handler {
 		if err := checkWriteHeaders(ctx, o); err != nil {
 			return err
 		}
-		return checkBucketConfiguration(ctx, o)
+		return cmp.Or(checkBucketConfiguration(ctx, o), checkDeletes(ctx, o))
 	}, nil, nil)
 }
 
@@ -228,9 +230,6 @@ func checkBucketConfiguration(ctx fiber.Ctx, o *operation) error {
 
 // checkForm refuses the fields of a POST upload that versitygw would ignore. Their names are in lower case.
 func checkForm(fields map[string]string) error {
-	if strings.Contains(fields["key"], "${filename}") {
-		return notImplemented("${filename} in the key of a form")
-	}
 	for name, value := range fields {
 		switch {
 		case value == "", isNeutral(name, value), name == "acl" && isNeutral("x-amz-acl", value):

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"crypto/md5"
 	"encoding/base64"
 	"io"
-	"mime/multipart"
 	"net/http"
 	"regexp"
 	"strings"
@@ -25,8 +23,8 @@ type reply struct {
 	body   string
 }
 
-// send signs and sends "METHOD /path", followed by lines with a header each.
-func (s *server) send(t *testing.T, request, body string) reply {
+// newRequest parses "METHOD /path", followed by lines with a header each.
+func (s *server) newRequest(t *testing.T, request, body string) *http.Request {
 	t.Helper()
 	lines := strings.Split(request, "\n")
 	method, path, _ := strings.Cut(lines[0], " ")
@@ -40,11 +38,17 @@ func (s *server) send(t *testing.T, request, body string) reply {
 			r.Header.Set(name, value)
 		}
 	}
-	sum := md5.Sum([]byte(body))
+	return r
+}
+
+// send signs and sends a request.
+func (s *server) send(t *testing.T, request, body string) reply {
+	t.Helper()
+	r, sum := s.newRequest(t, request, body), md5.Sum([]byte(body))
 	r.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
 	r.Header.Set("X-Amz-Content-Sha256", "UNSIGNED-PAYLOAD")
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
-	key := aws.Credentials{AccessKeyID: testAccess, SecretAccessKey: testSecret}
+	key := aws.Credentials{AccessKeyID: s.access, SecretAccessKey: testSecret}
 	require.NoError(t, signer.SignHTTP(t.Context(), key, r, "UNSIGNED-PAYLOAD", "s3", "us-east-1", time.Now()))
 	return roundTrip(t, r)
 }
@@ -79,6 +83,20 @@ func TestRequests(t *testing.T) {
 	t.Run("copy conditions", s.testCopyConditions)
 	t.Run("forms", s.testForms)
 	t.Run("quiet", s.testQuiet)
+	t.Run("URLs v2", s.testURLsV2)
+	t.Run("forms v2", s.testFormsV2)
+	t.Run("owner", s.testOwner)
+	t.Run("encoding", s.testEncoding)
+	t.Run("error headers", s.testErrorHeaders)
+	t.Run("parts", s.testParts)
+	t.Run("lifecycle", s.testLifecycle)
+	t.Run("headers v2", s.testHeadersV2)
+	t.Run("fields with file names", s.testFieldsWithFilenames)
+	t.Run("ETag conditions", s.testETagConditions)
+	t.Run("object details", s.testObjectDetails)
+	t.Run("object lock", s.testObjectLock)
+	t.Run("public bucket", s.testPublicBucket)
+	t.Run("error codes", s.testErrorCodes)
 }
 
 // testRefused: these requests succeeded without their effect, and most of them replaced or deleted something.
@@ -177,28 +195,16 @@ func (s *server) testCopyConditions(t *testing.T) {
 	}
 }
 
-// testForms: a POST upload ignored encryption and other fields, and stored every file as "${filename}".
+// testForms: a POST upload ignored encryption and other fields.
 func (s *server) testForms(t *testing.T) {
 	s.expect(t, 200, "PUT /forms\nx-amz-object-ownership: ObjectWriter\nx-amz-acl: public-read-write", "")
 	for fields, want := range map[string]int{
 		"key=a acl=private x-amz-storage-class=STANDARD x-amz-meta-a=b submit=Upload": 204,
 
 		"key=b X-Amz-Server-Side-Encryption=AES256": 501, "key=b x-amz-storage-class=GLACIER": 501,
-		"key=b acl=public-read": 501, "key=b x-amz-object-lock-legal-hold=ON": 501, "key=up/${filename}": 501,
+		"key=b acl=public-read": 501, "key=b x-amz-object-lock-legal-hold=ON": 501,
 	} {
-		var body bytes.Buffer
-		form := multipart.NewWriter(&body)
-		for field := range strings.FieldsSeq(fields) {
-			name, value, _ := strings.Cut(field, "=")
-			require.NoError(t, form.WriteField(name, value))
-		}
-		_, err := form.CreateFormFile("file", "photo")
-		require.NoError(t, err)
-		require.NoError(t, form.Close())
-		r, err := http.NewRequestWithContext(t.Context(), "POST", "http://"+s.listen+"/forms", &body)
-		require.NoError(t, err)
-		r.Header.Set("Content-Type", form.FormDataContentType())
-		if got := roundTrip(t, r); got.status != want {
+		if got := s.post(t, "forms", strings.Fields(fields)...); got.status != want {
 			t.Errorf("%s: status %d, want %d: %s", fields, got.status, want, got.body)
 		}
 	}

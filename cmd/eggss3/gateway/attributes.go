@@ -99,39 +99,49 @@ func (p *props) xattrs() (map[string][]byte, error) {
 func keptEncodings(header string) string {
 	var kept []string
 	for e := range strings.SplitSeq(header, ",") {
-		if e = strings.TrimSpace(e); e != "" && !strings.EqualFold(e, "aws-chunked") {
+		if name := strings.TrimSpace(e); name != "" && !strings.EqualFold(name, "aws-chunked") {
 			kept = append(kept, e)
 		}
 	}
-	return strings.Join(kept, ",")
+	return strings.TrimSpace(strings.Join(kept, ","))
 }
 
 // checkXattrSize refuses more attributes than an inode can have. It returns an S3 error.
 func checkXattrSize(x map[string][]byte) error {
-	size := 0
-	for name, v := range x {
-		size += len(name) + len(v)
-	}
-	if most := eggs.MaxXattrBytes - stampReserve; size > most {
+	if size, most := xattrSize(x), eggs.MaxXattrBytes-stampReserve; size > most {
 		return s3err.GetMetadataTooLargeErr(size, most)
 	}
 	return nil
 }
 
+func xattrSize(x map[string][]byte) (size int) {
+	for name, v := range x {
+		size += len(name) + len(v)
+	}
+	return size
+}
+
+// addIfFits sets an attribute that an object can do without, unless the inode would have too many bytes of them.
+func addIfFits(x map[string][]byte, name string, v []byte) {
+	if xattrSize(x)+len(name)+len(v) <= eggs.MaxXattrBytes {
+		x[name] = v
+	}
+}
+
 // propsOf returns the properties of a file, without its tags. Attributes that no header can have are left out.
 func propsOf(a *client.Attr) *props {
-	p := &props{Metadata: make(map[string]string)}
+	p, x := &props{Metadata: make(map[string]string)}, currentXattrs(a)
 	for _, h := range p.headers() {
-		if v := a.Xattrs[h.attr]; len(v) > 0 && inHeader(v) {
+		if v := x[h.attr]; len(v) > 0 && inHeader(v) {
 			*h.value = pointer(string(v))
 		}
 	}
-	for attr, v := range a.Xattrs {
+	for attr, v := range x {
 		if name := metaName(attr); name != "" && inHeader(v) {
 			p.Metadata[name] = string(v)
 		}
 	}
-	long, _ := url.ParseQuery(string(a.Xattrs[longAttr])) // a mount may write anything; what can be read counts
+	long, _ := url.ParseQuery(string(x[longAttr])) // a mount may write anything; what can be read counts
 	for name, v := range long {
 		if metaName(userAttrs+name) != "" && inHeader([]byte(v[0])) {
 			p.Metadata[name] = v[0]

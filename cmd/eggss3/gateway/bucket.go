@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
@@ -50,10 +51,17 @@ func (g *Gateway) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, ac
 	if !isBucketName(name) {
 		return s3err.GetBucketErr(s3err.ErrInvalidBucketName, name)
 	}
-	if in.ObjectLockEnabledForBucket != nil && *in.ObjectLockEnabledForBucket {
-		return s3err.GetAPIError(s3err.ErrNotImplemented)
-	}
 	s := settings{ACL: acl, Ownership: string(in.ObjectOwnership)}
+	if value(in.ObjectLockEnabledForBucket) {
+		top, err := g.topDir(ctx)
+		if err == nil {
+			err = cmp.Or(g.c.CheckObjectLocks(ctx), checkKeepsVersions(ctx, g.c, top))
+		}
+		if err != nil {
+			return g.fail(err)
+		}
+		s.Versioning = []versioning{{Status: types.BucketVersioningStatusEnabled, Since: 1}} // it has no earlier time
+	}
 	if in.CreateBucketConfiguration != nil {
 		tags, err := backend.ParseCreateBucketTags(in.CreateBucketConfiguration.Tags)
 		if err != nil {
@@ -91,7 +99,8 @@ func (g *Gateway) taken(ctx context.Context, name string, bucket eggs.InodeID, b
 	return s3err.GetBucketErr(s3err.ErrBucketAlreadyExists, name)
 }
 
-// createBucket creates a hidden directory, and renames it once it has its settings. Kind Exist.
+// createBucket creates a hidden directory, and renames it once it has its settings. Only object lock makes a bucket
+// begin with versioning. Kind Exist.
 func (g *Gateway) createBucket(ctx context.Context, name string, owner auth.Account, s *settings) error {
 	dir, err := g.makeSettingsDir(ctx)
 	if err != nil {
@@ -111,7 +120,10 @@ func (g *Gateway) createBucket(ctx context.Context, name string, owner auth.Acco
 	if err != nil {
 		return err
 	}
-	if err = g.writeSettings(ctx, dir, a.ID, s, 0); err == nil {
+	if err = g.writeSettings(ctx, dir, a.ID, s, 0); err == nil && s.versioningNow() != "" {
+		err = g.ObjectLocks().store(ctx, a.ID, lockConfiguration{})
+	}
+	if err == nil {
 		err = g.c.Rename(ctx, dir, made, top, name, true)
 	}
 	if err != nil && eggs.KindOf(err) != eggs.Indeterminate {
@@ -121,10 +133,13 @@ func (g *Gateway) createBucket(ctx context.Context, name string, owner auth.Acco
 }
 
 // DeleteBucket removes a bucket in which there is nothing but unfinished uploads and empty directories, and these with
-// it. Versions do not keep it, as S3 can't delete them: eggs undelete brings the directory back with them.
+// it. Versions keep it only if it has object lock: otherwise eggs undelete brings the directory back with them.
 func (g *Gateway) DeleteBucket(ctx context.Context, name string) error {
 	bucket, err := g.bucket(ctx, name)
 	if err != nil {
+		return err
+	}
+	if err := g.ObjectLocks().checkEmpty(ctx, name, bucket); err != nil {
 		return err
 	}
 	left, err := leftoversOf(ctx, g.c, bucket)

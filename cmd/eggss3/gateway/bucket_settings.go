@@ -158,11 +158,3 @@ func (g *Gateway) PutBucketTagging(ctx context.Context, name string, tags map[st
 func (g *Gateway) DeleteBucketTagging(ctx context.Context, name string) error {
 	return g.PutBucketTagging(ctx, name, nil)
 }
-
-// GetObjectLockConfiguration says that no object of a bucket is locked. versitygw asks before each delete.
-func (g *Gateway) GetObjectLockConfiguration(ctx context.Context, name string) ([]byte, error) {
-	if _, err := g.bucket(ctx, name); err != nil {
-		return nil, err
-	}
-	return nil, s3err.GetAPIError(s3err.ErrObjectLockConfigurationNotFound)
-}

@@ -30,7 +30,8 @@ func (g *Gateway) sweepSettings(ctx context.Context, dir eggs.InodeID) error {
 		}
 		buckets := make([]eggs.InodeID, len(entries))
 		for i, e := range entries {
-			if id, err := strconv.ParseUint(e.Name, 16, 64); err == nil && !e.Target.IsDir() {
+			name := strings.TrimSuffix(strings.TrimSuffix(e.Name, lifecycleSuffix), lockSuffix)
+			if id, err := strconv.ParseUint(name, 16, 64); err == nil && !e.Target.IsDir() {
 				buckets[i] = eggs.InodeID(id)
 			}
 		}

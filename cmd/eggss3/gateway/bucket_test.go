@@ -206,7 +206,7 @@ func TestSettings(t *testing.T) {
 	require.NoError(t, g.DeleteBucketOwnershipControls(bg, name))
 	_, err = other.GetBucketOwnershipControls(bg, name)
 	wantCode(t, err, s3err.ErrOwnershipControlsNotFound)
-	_, err = other.GetObjectLockConfiguration(bg, name)
+	_, err = other.ObjectLocks().Configuration(bg, name)
 	wantCode(t, err, s3err.ErrObjectLockConfigurationNotFound)
 	for _, status := range []types.BucketVersioningStatus{"", "Enabled", "Suspended", "Enabled", "Enabled"} {
 		if status != "" {

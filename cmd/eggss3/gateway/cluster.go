@@ -2,16 +2,21 @@ package gateway
 
 import (
 	"context"
+	"errors"
+	"io"
 	"slices"
 	"strings"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/history"
 )
 
 // cluster wraps the client library: the server reuses the memory of a request after the response, and the client
 // library keeps names for as long as their directory is leased. So each name is copied here.
 type cluster struct{ *client.Client }
+
+func (c cluster) History() history.History { return history.Of(c.Client) }
 
 func (c cluster) Lookup(ctx context.Context, dir eggs.InodeID, name string) (client.Entry, error) {
 	return c.Client.Lookup(ctx, dir, strings.Clone(name))
@@ -45,10 +50,6 @@ func (c cluster) Rename(
 	return c.Client.Rename(ctx, fromDir, strings.Clone(from), toDir, strings.Clone(to), noReplace)
 }
 
-func (c cluster) Replace(ctx context.Context, dir eggs.InodeID, from, to string, old eggs.InodeID) error {
-	return c.Client.Replace(ctx, dir, strings.Clone(from), strings.Clone(to), old)
-}
-
 func (c cluster) Create(
 	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions,
 ) (client.Writer, error) {
@@ -74,4 +75,36 @@ func (c cluster) SetXattr(
 	ctx context.Context, id eggs.InodeID, name string, value []byte, create, replace bool,
 ) error {
 	return c.Client.SetXattr(ctx, id, strings.Clone(name), slices.Clone(value), create, replace)
+}
+
+// readSmall returns the contents of a file with settings, up to settingsMax bytes.
+func (c cluster) readSmall(ctx context.Context, file eggs.InodeID) ([]byte, error) {
+	r, err := c.Open(ctx, file)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	b := make([]byte, min(r.Size(), settingsMax))
+	if _, err := r.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return b, nil
+}
+
+// writeSmall writes a file with the contents b and the attributes x.
+func (c cluster) writeSmall(
+	ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions, b []byte, x map[string][]byte,
+) error {
+	w, err := c.Create(ctx, dir, name, o)
+	if err != nil {
+		return err
+	}
+	w.SetXattrs(x)
+	if _, err = w.Write(b); err == nil {
+		_, err = w.Close(ctx)
+	}
+	if err != nil {
+		w.Abort()
+	}
+	return err
 }

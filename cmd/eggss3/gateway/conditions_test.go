@@ -98,7 +98,7 @@ func TestCompleteInterruptedWhileStaged(t *testing.T) {
 			})
 		}},
 		{"expiry", "old", func(*s3.CompleteMultipartUploadInput) error {
-			return u.removeAbandoned(u.ctx, eggs.TimeOf(time.Now().Add(abandonedAfter+time.Hour)))
+			return u.clean(u.ctx, eggs.TimeOf(time.Now().Add(abandonedAfter+time.Hour)))
 		}},
 	} {
 		in := u.small("a", "new")

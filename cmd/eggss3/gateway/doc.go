@@ -10,6 +10,8 @@
 //	TOP/BUCKET/.eggss3/UPLOAD/           a multipart upload, a file for each part: see multipart.go
 //	TOP/BUCKET/a/.eggss3-UPLOAD          an object that is about to replace another: see multipart_publish.go
 //	TOP/.eggss3/buckets/ID               the settings of the bucket whose directory has this inode
+//	TOP/.eggss3/buckets/ID.lifecycle     its lifecycle configuration, as XML
+//	TOP/.eggss3/buckets/ID.lock          its object lock configuration, as JSON
 //	TOP/.eggss3/users/ACCESSKEY          an account: see package users
 //
 // TOP is the directory that --dir names, the root by default. No part of a key may be ".eggss3" or ".eggss3-UPLOAD",
@@ -28,6 +30,8 @@
 //	user.s3.etag                         the ETag and, after a space, the inode for which it holds
 //	user.s3.checksum                     algorithm, type and value of x-amz-checksum, and the inode
 //	user.s3.parts                        the multipart upload that made the object, their sizes, and the inode
+//	user.s3.part-checksums               the checksums of those parts, and the inode
+//	user.s3.given                        digests of the metadata that the put gave, and the inode
 //
 // A file's content never changes, so an ETag holds as long as the inode is the same: a copy that took the attribute
 // along, or a file that was rewritten, has another inode. A file without a valid ETag has one made of its inode.
@@ -37,9 +41,11 @@
 //
 // Where versioning was switched on, a bucket shows what the cluster keeps of names that were replaced or deleted, be it
 // by S3 or a mount. How long that is, the directory's snapshot policy says, which versioning does not change. The id of
-// a version is the time at which the key got it. Of the time before versioning, and of pauses, a key has one version at
+// a version is the time at which the key first got it, which its edge keeps when it is restored.
+// Of the time before versioning, and of pauses, a key has one version at
 // most, "null", as in S3; a mount sees all. Attributes, such as tags, are those of now. A directory that is an object
 // has no old versions.
 //
-// No version can be deleted: only the cluster's own key may delete snapshots, so that a stolen key of S3 can't.
+// The cluster deletes a version only where the operator has set the policy versions=deletable, so that a stolen key of
+// S3 can't destroy snapshots. Object locks are stored with the edges, and the shards enforce them: see docs/adr/0046.
 package gateway

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"errors"
+	"net/http"
 
 	"github.com/versity/versitygw/s3err"
 
@@ -35,6 +36,12 @@ func (g *Gateway) fail(err error) error {
 	var known s3err.S3Error
 	if err == nil || errors.As(err, &known) {
 		return err
+	}
+	if errors.Is(err, eggs.Version) {
+		return s3err.APIError{
+			Code: "NotImplemented", HTTPStatusCode: http.StatusNotImplemented,
+			Description: "This request needs a newer version of EggsFS on all nodes of the cluster.",
+		}
 	}
 	code, ok := codes[eggs.KindOf(err)]
 	if !ok {

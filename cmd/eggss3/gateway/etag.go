@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"strings"
 
 	"eggsfs/client"
@@ -33,7 +34,7 @@ func valid(a *client.Attr, name string) string {
 	return value
 }
 
-// describes reports whether an attribute describes the contents of an inode, as its ETag does. A copy must not have it.
-func describes(a *client.Attr, name string) bool {
-	return strings.HasPrefix(name, ownAttrs) && valid(a, name) != ""
+// isStamp reports whether an attribute holds only for one inode, as the ETag does. A copy must not have it.
+func isStamp(name string) bool {
+	return slices.Contains([]string{etagAttr, checksumAttr, partsAttr, partSumsAttr, givenAttr}, name)
 }

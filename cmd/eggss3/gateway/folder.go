@@ -26,7 +26,8 @@ func (g *Gateway) putFolder(ctx context.Context, o *newObject) (*client.Attr, er
 	if err != nil {
 		return nil, err
 	}
-	if _, err := o.options(ctx, old); err != nil {
+	guard, err := o.conditions.check(old)
+	if err != nil {
 		return nil, err
 	}
 	path := place{dirs: append(slices.Clone(o.at.dirs), o.at.name)}
@@ -36,7 +37,7 @@ func (g *Gateway) putFolder(ctx context.Context, o *newObject) (*client.Attr, er
 	}
 	// The ETag comes first: it decides between two that put the directory if it is no object.
 	x := o.attributes(dir)
-	alone := o.ifNoneMatch != nil && (old.Attr == nil || old.Attr.Xattrs[etagAttr] == nil)
+	alone := guard.absent && (old.Attr == nil || old.Attr.Xattrs[etagAttr] == nil)
 	err = g.c.SetXattr(ctx, dir, etagAttr, x[etagAttr], alone, false)
 	if alone && errors.Is(err, eggs.Exist) {
 		return nil, s3err.GetPreconditionFailedErr(s3err.ConditionIfNoneMatch)
@@ -76,9 +77,8 @@ func (g *Gateway) replaceXattrs(ctx context.Context, a *client.Attr, x map[strin
 }
 
 // prune removes the last of some directories below a bucket, and those above it, as long as they are empty: S3 knows no
-// empty directories. It keeps one with another owner or mode than the next put of this account would give it.
-func (g *Gateway) prune(ctx context.Context, bucket eggs.InodeID, dirs []string) {
-	o := owned(ctx, dirMode)
+// empty directories. It keeps one with another owner or mode than o, with which the next put would create it.
+func (g *Gateway) prune(ctx context.Context, bucket eggs.InodeID, dirs []string, o client.CreateOptions) {
 	for n := len(dirs) - 1; n >= 0; n-- {
 		dir, e, err := g.at(ctx, bucket, place{dirs: dirs[:n], name: dirs[n]})
 		if a := e.Attr; err != nil || a == nil || a.Mode != o.Mode || a.UID != o.UID || a.GID != o.GID {

@@ -82,9 +82,7 @@ func (g *Gateway) makeParent(ctx context.Context, bucket eggs.InodeID, p place, 
 	for _, name := range p.dirs {
 		e, err := g.c.Lookup(ctx, dir, name)
 		if errors.Is(err, eggs.NotExist) {
-			var a client.Attr
-			a, err = g.c.Mkdir(ctx, dir, name, o)
-			e.Target = a.ID
+			e.Target, err = makeDir(ctx, g, bucket, dir, name, o)
 			if errors.Is(err, eggs.Exist) { // it was created concurrently
 				e, err = g.c.Lookup(ctx, dir, name)
 			}
@@ -98,4 +96,17 @@ func (g *Gateway) makeParent(ctx context.Context, bucket eggs.InodeID, p place, 
 		dir = e.Target
 	}
 	return dir, nil
+}
+
+// makeDir makes a directory below a bucket.
+func makeDir(ctx context.Context, g *Gateway, bucket, dir eggs.InodeID, name string, o client.CreateOptions) (
+	eggs.InodeID, error,
+) {
+	if s, _, err := g.settings(ctx, bucket); err == nil && s.versioningNow() != "" && !isReserved(name) {
+		if id, err := reuseDir(ctx, g.c, dir, name, o); id != 0 || err != nil {
+			return id, err
+		}
+	}
+	a, err := g.c.Mkdir(ctx, dir, name, o)
+	return a.ID, err
 }

@@ -98,7 +98,7 @@ func (g *Gateway) ownerOf(ctx context.Context, bucket eggs.InodeID) (*types.Owne
 	if err != nil {
 		return nil, err
 	}
-	return &types.Owner{ID: &s.owner}, nil
+	return &types.Owner{ID: &s.owner, DisplayName: &s.owner}, nil
 }
 
 // coded begins a marker that has a key in hexadecimal. No key begins so.
@@ -148,8 +148,8 @@ func (g *Gateway) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (
 	}
 	most, more := value(in.MaxKeys), l.next != ""
 	return s3response.ListObjectsResult{
-		Name: in.Bucket, Prefix: pointer(value(in.Prefix)), Delimiter: pointer(value(in.Delimiter)),
-		Marker: pointer(value(in.Marker)), NextMarker: pointer(markerOf(l.next)), MaxKeys: &most, IsTruncated: &more,
+		Name: in.Bucket, Prefix: new(value(in.Prefix)), Delimiter: pointer(value(in.Delimiter)),
+		Marker: new(value(in.Marker)), NextMarker: pointer(markerOf(l.next)), MaxKeys: &most, IsTruncated: &more,
 		Contents: l.contents(owner), CommonPrefixes: l.prefixes,
 	}, nil
 }
@@ -177,7 +177,7 @@ func (g *Gateway) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) 
 	}
 	most, count, more := value(in.MaxKeys), int32(l.count()), l.next != ""
 	return s3response.ListObjectsV2Result{
-		Name: in.Bucket, Prefix: pointer(value(in.Prefix)), Delimiter: pointer(value(in.Delimiter)),
+		Name: in.Bucket, Prefix: new(value(in.Prefix)), Delimiter: pointer(value(in.Delimiter)),
 		StartAfter: pointer(value(in.StartAfter)), ContinuationToken: pointer(value(in.ContinuationToken)),
 		NextContinuationToken: pointer(markerOf(l.next)), MaxKeys: &most, KeyCount: &count, IsTruncated: &more,
 		Contents: l.contents(owner), CommonPrefixes: l.prefixes,

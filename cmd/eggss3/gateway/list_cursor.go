@@ -32,6 +32,7 @@ type found struct {
 	name     string         // as nameOf returns it
 	object   bool           // S3 shows the key
 	dirs     []eggs.InodeID // what is below the name
+	removed  bool           // all of those are removed
 	attr     *client.Attr   // what has it now
 	below    *reading       // the first names in dirs, if they are being read
 	versions []version      // if the tree includes snapshots: its versions, newest first
@@ -179,6 +180,7 @@ func (c *cursor) next() (key string, f *found, err error) {
 
 // walk calls show with the keys and the common prefixes of a list, as long as it wants more. Where the delimiter is a
 // slash, each directory stands for the keys in it, also while it is empty, as a mount may have made it.
+// A removed one does so only if it has a version.
 func (c *cursor) walk(q query, show func(key string, group bool, f *found) (more bool)) error {
 	if len(c.open) == 0 {
 		return nil
@@ -195,7 +197,7 @@ func (c *cursor) walk(q query, show func(key string, group bool, f *found) (more
 		if f == nil || err != nil || !strings.HasPrefix(key, q.prefix) {
 			return err
 		}
-		if start := q.group(key); start != "" && (f.object || q.delimiter == "/") {
+		if start := q.group(key); start != "" && (f.object || q.delimiter == "/" && !f.removed) {
 			if !show(start, true, f) {
 				return nil
 			}

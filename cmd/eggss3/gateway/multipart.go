@@ -1,8 +1,10 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -30,6 +32,7 @@ const (
 	uploadInitiator = "initiator"
 	uploadAlgorithm = "algorithm" // of checksums, if the client asked for them; otherwise it is CRC64NVME
 	uploadSumType   = "type"
+	uploadLock      = "lock" // the fields of the eggs.ObjectLock that the client asked for, separated by spaces
 )
 
 // uploadTries is how often a step of an upload is tried when another request was faster.
@@ -44,6 +47,7 @@ type upload struct {
 	algorithm         types.ChecksumAlgorithm
 	sumType           types.ChecksumType
 	begun             eggs.Time
+	lock              eggs.ObjectLock
 }
 
 // isUploadID reports whether a name can be that of an upload. A bucket's .eggss3 may contain other things: if the
@@ -62,8 +66,14 @@ func uploadOf(bucket, base eggs.InodeID, e *client.Entry) *upload {
 	if err != nil {
 		return nil
 	}
+	var lock eggs.ObjectLock
+	if text := q.Get(uploadLock); text != "" {
+		if _, err := fmt.Sscan(text, (*int64)(&lock.Until), &lock.Compliance, &lock.LegalHold); err != nil {
+			return nil
+		}
+	}
 	return &upload{
-		id: e.Name, dir: e.Target, base: base, bucket: bucket,
+		id: e.Name, dir: e.Target, base: base, bucket: bucket, lock: lock,
 		key: q.Get(uploadKey), initiator: q.Get(uploadInitiator),
 		algorithm: types.ChecksumAlgorithm(q.Get(uploadAlgorithm)), sumType: types.ChecksumType(q.Get(uploadSumType)),
 		begun: e.Time,
@@ -103,13 +113,17 @@ func (g *Gateway) CreateMultipartUpload(ctx context.Context, in s3response.Creat
 		return out, err
 	}
 	key := value(in.Key)
-	switch p, err := placeOf(key); {
+	p, err := placeOf(key)
+	switch {
 	case err != nil:
 		return out, err
 	case p.folder:
 		return out, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
-	case in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn:
-		return out, s3err.GetAPIError(s3err.ErrMissingObjectLockConfigurationNoSpaces)
+	}
+	lock, err := g.ObjectLocks().requested(
+		ctx, *in.Bucket, p, in.ObjectLockMode, in.ObjectLockRetainUntilDate, in.ObjectLockLegalHoldStatus)
+	if err != nil {
+		return out, err
 	}
 	x, err := (&props{
 		ContentType: in.ContentType, CacheControl: in.CacheControl, ContentDisposition: in.ContentDisposition,
@@ -124,11 +138,14 @@ func (g *Gateway) CreateMultipartUpload(ctx context.Context, in s3response.Creat
 		return out, g.fail(err)
 	}
 	what := url.Values{uploadKey: {key}, uploadInitiator: {accountOf(ctx).Access}}
+	if lock != (eggs.ObjectLock{}) {
+		what.Set(uploadLock, fmt.Sprintln(int64(lock.Until), lock.Compliance, lock.LegalHold))
+	}
 	if in.ChecksumAlgorithm != "" {
 		what.Set(uploadAlgorithm, string(in.ChecksumAlgorithm))
 		what.Set(uploadSumType, string(in.ChecksumType))
 	}
-	if err := g.beginUpload(ctx, bucket, id.String(), x, []byte(what.Encode())); err != nil {
+	if err := g.beginUpload(ctx, bucket, p, id.String(), x, []byte(what.Encode())); err != nil {
 		return out, g.fail(err)
 	}
 	return s3response.InitiateMultipartUploadResult{Bucket: *in.Bucket, Key: key, UploadId: id.String()}, nil
@@ -136,7 +153,7 @@ func (g *Gateway) CreateMultipartUpload(ctx context.Context, in s3response.Creat
 
 // beginUpload makes the directory of an upload. Its attribute comes last: until then there is no upload.
 func (g *Gateway) beginUpload(
-	ctx context.Context, bucket eggs.InodeID, id string, x map[string][]byte, what []byte,
+	ctx context.Context, bucket eggs.InodeID, at place, id string, x map[string][]byte, what []byte,
 ) error {
 	var dir eggs.InodeID
 	var err error
@@ -149,9 +166,7 @@ func (g *Gateway) beginUpload(
 	if err != nil {
 		return err
 	}
-	p := like(client.Attr{}.Policies)
-	p.Snapshot = like(p.Snapshot) // it keeps nothing
-	if err = g.c.SetPolicy(ctx, dir, p, 0); err == nil {
+	if err = setUploadPolicy(ctx, g.c, bucket, at, dir); err == nil {
 		err = g.writeSmall(ctx, dir, uploadHead, nil, x)
 	}
 	if err == nil {
@@ -165,6 +180,27 @@ func (g *Gateway) beginUpload(
 	return err
 }
 
+// setUploadPolicy makes the directory of an upload retain nothing, and store parts as the directory of the key would.
+// Policies of the bucket and above are inherited anyway.
+func setUploadPolicy(ctx context.Context, c cluster, bucket eggs.InodeID, at place, upload eggs.InodeID) error {
+	p := like(client.Attr{}.Policies)
+	p.Snapshot = like(p.Snapshot)
+	dir := bucket
+	for _, name := range at.dirs {
+		e, err := c.Lookup(ctx, dir, name)
+		if unlessGone(err) != nil {
+			return err
+		}
+		if err != nil || !e.Target.IsDir() {
+			break
+		}
+		own := e.Attr.Policies
+		p.Span, p.Stripe = cmp.Or(own.GetSpan(), p.Span), cmp.Or(own.GetStripe(), p.Stripe)
+		p.Inline, dir = cmp.Or(own.GetInline(), p.Inline), e.Target
+	}
+	return c.SetPolicy(ctx, upload, p, 0)
+}
+
 // like returns an empty value of what a pointer leads to, which may be nil.
 func like[T any](*T) *T { return new(T) }
 
@@ -172,18 +208,7 @@ func like[T any](*T) *T { return new(T) }
 func (g *Gateway) writeSmall(ctx context.Context, dir eggs.InodeID, name string, b []byte, x map[string][]byte) error {
 	o := owned(ctx, 0o644)
 	o.IfAbsent, o.Unregistered = true, true
-	w, err := g.c.Create(ctx, dir, name, o)
-	if err != nil {
-		return err
-	}
-	w.SetXattrs(x)
-	if _, err = w.Write(b); err == nil {
-		_, err = w.Close(ctx)
-	}
-	if err != nil {
-		w.Abort()
-	}
-	return err
+	return g.c.writeSmall(ctx, dir, name, o, b, x)
 }
 
 // AbortMultipartUpload ends an upload and removes its parts.
@@ -195,14 +220,19 @@ func (g *Gateway) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipar
 	if t := in.IfMatchInitiatedTime; t != nil && t.Unix() != u.begun.Std().Unix() {
 		return s3err.GetPreconditionFailedErr(s3err.ConditionIfMatchInitiatedTime)
 	}
-	err = g.c.RemoveXattr(ctx, u.dir, uploadAttr)
-	if errors.Is(err, eggs.NotExist) { // another request has just ended it
+	err = g.abort(ctx, u)
+	if errors.Is(err, eggs.NotExist) {
 		return s3err.GetNoSuchUploadErr(u.id)
 	}
-	if err == nil {
-		err = g.removeUpload(ctx, u)
-	}
 	return g.fail(err)
+}
+
+// abort ends an upload and removes its parts. Kind NotExist if another request has just ended it.
+func (g *Gateway) abort(ctx context.Context, u *upload) error {
+	if err := g.c.RemoveXattr(ctx, u.dir, uploadAttr); err != nil {
+		return err
+	}
+	return g.removeUpload(ctx, u)
 }
 
 // removeUpload removes the directory of an upload and all in it, and the one above if that is empty then.

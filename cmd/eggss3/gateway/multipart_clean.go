@@ -18,18 +18,18 @@ const (
 	cleanEvery     = time.Hour          // a pass costs a few requests a bucket
 )
 
-// RemoveAbandoned removes the uploads of all buckets to which nothing has happened for a week, until ctx ends.
-func (g *Gateway) RemoveAbandoned(ctx context.Context) {
+// Clean removes abandoned uploads and applies lifecycle rules in all buckets, every hour until ctx ends.
+func (g *Gateway) Clean(ctx context.Context) {
 	for ctx.Err() == nil {
-		if err := g.removeAbandoned(ctx, eggs.TimeOf(time.Now())); err != nil && ctx.Err() == nil {
-			g.log.Warn("abandoned uploads stay for another hour", "err", err)
+		if err := g.clean(ctx, eggs.TimeOf(time.Now())); err != nil && ctx.Err() == nil {
+			g.log.Warn("abandoned uploads or expired objects stay for another hour", "err", err)
 		}
 		backoff.Sleep(ctx, cleanEvery)
 	}
 }
 
-// removeAbandoned removes what was abandoned by now.
-func (g *Gateway) removeAbandoned(ctx context.Context, now eggs.Time) error {
+// clean removes what was abandoned or has expired by now.
+func (g *Gateway) clean(ctx context.Context, now eggs.Time) error {
 	top, err := g.topDir(ctx)
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func (g *Gateway) removeAbandoned(ctx context.Context, now eggs.Time) error {
 	buckets, err := g.c.Subdirectories(ctx, top)
 	for _, b := range buckets {
 		if isBucketName(b.Name) {
-			err = errors.Join(err, g.cleanBucket(ctx, b.Target, now))
+			err = errors.Join(err, g.cleanBucket(ctx, b.Target, now), g.Lifecycles().apply(ctx, b, now.Std()))
 		}
 	}
 	return err

@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/versity/versitygw/backend"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
@@ -40,6 +42,7 @@ type planPart struct {
 	Number int32
 	ID     eggs.InodeID
 	Size   int64
+	Sum    string `json:",omitempty"` // its checksum, if the upload named an algorithm
 }
 
 // CompleteMultipartUpload makes an object of the parts of an upload.
@@ -74,10 +77,8 @@ func (g *Gateway) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMu
 			break
 		}
 	}
-	if e := g.madeBy(ctx, bucket, p, id); e != nil { // otherwise it was replaced already
-		if version, err = g.versionID(ctx, bucket, *e); err != nil {
-			return out, "", g.fail(err)
-		}
+	if version, err = versionOfFile(ctx, g, bucket, *in.Key, a.ID); err != nil {
+		return out, "", g.fail(err)
 	}
 	if err := g.endUpload(ctx, bucket, id); err != nil {
 		g.log.Warn("what is left of a completed upload stays for a week", "err", err)
@@ -87,6 +88,24 @@ func (g *Gateway) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMu
 	out = s3response.CompleteMultipartUploadResult{Bucket: in.Bucket, Key: in.Key, ETag: &etag, ChecksumType: &sum.Type}
 	sum.put(&out)
 	return out, version, nil
+}
+
+// versionOfFile returns the id of the version that a file is, as the response to a write names it.
+func versionOfFile(ctx context.Context, g *Gateway, bucket eggs.InodeID, key string, file eggs.InodeID) (
+	string, error,
+) {
+	s, _, err := g.settings(ctx, bucket)
+	if err != nil || s.versioningNow() != types.BucketVersioningStatusEnabled {
+		return "", err
+	}
+	if e, err := g.current(ctx, bucket, key); err == nil && e.Target == file {
+		return s.idOf(e), nil
+	}
+	all, err := g.versionsOf(ctx, bucket, key)
+	if i := slices.IndexFunc(all, func(v version) bool { return v.Target == file }); i >= 0 {
+		return all[i].id, nil
+	}
+	return "", err
 }
 
 // endUpload removes what is left of an upload.
@@ -153,37 +172,38 @@ func (g *Gateway) publish(ctx context.Context, u *upload, p place, in *s3.Comple
 	if err != nil {
 		return nil, err
 	}
-	old, err := g.mayReplace(ctx, u.bucket, p, in) // joining may have taken seconds
+	guard, err := g.mayReplace(ctx, u.bucket, p, in) // joining may have taken seconds
 	if err != nil {
 		return nil, err
 	}
-	dir, err := g.makeParent(ctx, u.bucket, p, owned(ctx, dirMode))
-	switch {
-	case err != nil:
+	m := client.Move{FromDir: o.dir, From: o.name, To: strings.Clone(p.name), NoReplace: guard.absent}
+	if m.ObjectLock, err = g.ObjectLocks().withDefault(ctx, *in.Bucket, u.lock); err != nil {
 		return nil, err
-	case in.IfMatch != nil:
-		return o.attr, g.replace(ctx, u, o, dir, p.name, old)
 	}
-	return o.attr, g.c.Rename(ctx, o.dir, o.name, dir, p.name, in.IfNoneMatch != nil)
+	if m.ToDir, err = g.makeParent(ctx, u.bucket, p, owned(ctx, dirMode)); err != nil {
+		return nil, err
+	}
+	if guard.replaces != 0 {
+		return o.attr, g.replace(ctx, u, m, guard.replaces)
+	}
+	if err = g.c.Move(ctx, m); errors.Is(err, eggs.Exist) && value(in.IfNoneMatch) != "*" {
+		err = eggs.Conflict // the condition may hold for the object that came between
+	}
+	return o.attr, err
 }
 
-// mayReplace checks the conditions of a request for what is at a place, and that an object can be there. It returns the
-// inode that it checked, or 0.
+// mayReplace checks the conditions of a request for what is at a place, and that an object can be there.
 func (g *Gateway) mayReplace(
 	ctx context.Context, bucket eggs.InodeID, p place, in *s3.CompleteMultipartUploadInput,
-) (eggs.InodeID, error) {
+) (guard, error) {
 	dir, old, err := g.at(ctx, bucket, p)
 	if err != nil {
-		return 0, err
+		return guard{}, err
 	}
 	if old.Target.IsDir() && !g.removeEmpty(ctx, dir, p.name) {
-		return 0, s3err.GetAPIError(s3err.ErrExistingObjectIsDirectory)
+		return guard{}, s3err.GetAPIError(s3err.ErrExistingObjectIsDirectory)
 	}
-	there, etag := old.Attr != nil && isObject(old.Attr), ""
-	if there {
-		etag = etagOf(old.Attr)
-	}
-	return old.Target, backend.EvaluateObjectPutPreconditions(etag, in.IfMatch, in.IfNoneMatch, there)
+	return Conditions{in.IfMatch, in.IfNoneMatch}.check(old)
 }
 
 // plan returns the plan of an upload, and makes it if there is none.

@@ -54,6 +54,9 @@ func planOf(u *upload, parts []part, in *s3.CompleteMultipartUploadInput) (*plan
 		}
 		size += p.attr.Size
 		what.Parts = append(what.Parts, planPart{Number: p.number, ID: p.attr.ID, Size: p.attr.Size})
+		if u.algorithm != "" {
+			what.Parts[i].Sum = sum.Value
+		}
 		sums = append(sums, partSum{sum.Value, p.attr.Size})
 	}
 	if want := in.MpuObjectSize; want != nil && *want != size {
@@ -168,12 +171,16 @@ func (w *plan) xattrs(id eggs.InodeID, upload string, head *client.Attr) map[str
 	x[checksumAttr] = validFor(id, w.Sum.String())
 	x[partsAttr] = validFor(id, upload)
 	sizes := upload + " " + w.sizes()
-	size := len(partsAttr) + len(validFor(id, sizes))
-	for name, v := range x {
-		size += len(name) + len(v)
+	if len(sizes) <= maxPartSizes {
+		addIfFits(x, partsAttr, validFor(id, sizes))
 	}
-	if len(sizes) <= maxPartSizes && size <= eggs.MaxXattrBytes {
-		x[partsAttr] = validFor(id, sizes)
+	recordGiven(x, id)
+	var sums []string
+	for _, p := range w.Parts {
+		sums = append(sums, p.Sum)
+	}
+	if list := strings.Join(sums, ","); sums[0] != "" && len(list) <= maxPartSums {
+		addIfFits(x, partSumsAttr, validFor(id, list))
 	}
 	return x
 }

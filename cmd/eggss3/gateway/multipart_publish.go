@@ -45,17 +45,17 @@ func (g *Gateway) assemble(ctx context.Context, u *upload, p place, what *plan) 
 	return &assembled{attr: a, dir: u.dir, name: uploadObject}, err
 }
 
-// replace gives an object the name of the file old. Kind Conflict if the name no longer refers to that file.
-func (g *Gateway) replace(
-	ctx context.Context, u *upload, o *assembled, dir eggs.InodeID, name string, old eggs.InodeID,
-) error {
+// replace makes a move that gives an object the name of the file old. Kind Conflict if the name no longer refers to
+// that file.
+func (g *Gateway) replace(ctx context.Context, u *upload, m client.Move, old eggs.InodeID) error {
 	temporary := stagedPrefix + u.id
-	if o.dir != dir {
-		if err := g.c.Rename(ctx, o.dir, o.name, dir, temporary, false); err != nil {
+	if m.FromDir != m.ToDir {
+		if err := g.c.Rename(ctx, m.FromDir, m.From, m.ToDir, temporary, false); err != nil {
 			return err
 		}
 	}
-	return g.c.Replace(ctx, dir, temporary, name, old)
+	m.FromDir, m.From, m.Replaces = m.ToDir, temporary, old
+	return g.c.Move(ctx, m)
 }
 
 // unstage moves an object that did not get its key back into its upload, which can be completed again or aborted.
@@ -65,7 +65,7 @@ func (g *Gateway) unstage(ctx context.Context, u *upload, p place) error {
 		return err
 	}
 	if err = g.c.Rename(ctx, o.dir, o.name, u.dir, uploadObject, false); err == nil {
-		g.prune(ctx, u.bucket, p.dirs)
+		g.prune(ctx, u.bucket, p.dirs, owned(ctx, dirMode))
 	}
 	return unlessGone(err)
 }
@@ -81,7 +81,7 @@ func (g *Gateway) removeStaged(ctx context.Context, u *upload) error {
 		return err
 	}
 	if err = g.c.Unlink(ctx, o.dir, o.name, o.attr.ID); err == nil {
-		g.prune(ctx, u.bucket, p.dirs)
+		g.prune(ctx, u.bucket, p.dirs, owned(ctx, dirMode))
 	}
 	return unlessGone(err)
 }

@@ -393,7 +393,7 @@ func TestAbort(t *testing.T) {
 		age  time.Duration
 		want string
 	}{{abandonedAfter - time.Hour, hidden}, {abandonedAfter + time.Hour, ""}} {
-		u.must(u.removeAbandoned(u.ctx, now+eggs.Time(c.age)))
+		u.must(u.clean(u.ctx, now+eggs.Time(c.age)))
 		if got := u.names(); got != c.want {
 			t.Errorf("after %v there is %q", c.age, got)
 		}

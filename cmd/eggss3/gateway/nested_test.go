@@ -32,7 +32,7 @@ func (s *store) innerGateway(top eggs.InodeID) (check func()) {
 func TestSweepKeepsAccounts(t *testing.T) {
 	s := newStore(t)
 	defer s.innerGateway(s.bucket)()
-	require.NoError(t, s.removeAbandoned(s.ctx, eggs.TimeOf(time.Now().Add(2*abandonedAfter))))
+	require.NoError(t, s.clean(s.ctx, eggs.TimeOf(time.Now().Add(2*abandonedAfter))))
 }
 
 // TestDeleteBucketKeepsAccounts: DeleteBucket removed them together with the uploads.

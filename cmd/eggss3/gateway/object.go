@@ -103,14 +103,14 @@ func (g *Gateway) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.H
 func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObjectOutput, span, error) {
 	e, version, err := g.find(ctx, value(in.Bucket), value(in.Key), value(in.VersionId))
 	if err != nil {
-		return nil, span{}, err
+		return nil, span{}, withDeleteMarker(ctx, g, in, err)
 	}
 	a := e.Attr
 	if err := mayRead(a, backend.PreConditions{
 		IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch,
 		IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
 	}); err != nil {
-		return nil, span{}, err
+		return nil, span{}, withValidators(a, version, err)
 	}
 	s, err := spanOf(a, value(in.Range), in.PartNumber)
 	if err != nil {
@@ -129,25 +129,38 @@ func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObj
 		TagCount: pointer(int32(len(tagsOf(a)))), ETag: &etag, LastModified: &when,
 		StorageClass: types.StorageClassStandard, VersionId: pointer(version),
 	}
-	if in.ChecksumMode == types.ChecksumModeEnabled && s.size == a.Size {
-		sum := checksumOf(a)
+	if lock := e.ObjectLock; lock.Until != 0 {
+		out.ObjectLockMode, out.ObjectLockRetainUntilDate = modeOf(lock), new(lock.Until.Std().UTC())
+	}
+	if e.ObjectLock.LegalHold {
+		out.ObjectLockLegalHoldStatus = types.ObjectLockLegalHoldStatusOn
+	}
+	if in.ChecksumMode == types.ChecksumModeEnabled {
+		var sum checksum
+		if in.PartNumber != nil {
+			sum = partChecksum(a, *in.PartNumber)
+		}
+		if sum.Value == "" && s.size == a.Size {
+			sum = checksumOf(a)
+		}
 		out.ChecksumType = sum.Type
 		sum.put(out)
 	}
 	return out, s, nil
 }
 
-// GetObjectAttributes describes an object in XML.
-func (g *Gateway) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttributesInput) (
-	out s3response.GetObjectAttributesResponse, err error,
+// ObjectAttributes serves GetObjectAttributes. It also returns the number of parts, for which the response has no
+// field.
+func (g *Gateway) ObjectAttributes(ctx context.Context, in *s3.GetObjectAttributesInput) (
+	out s3response.GetObjectAttributesResponse, parts int, err error,
 ) {
 	e, version, err := g.find(ctx, value(in.Bucket), value(in.Key), value(in.VersionId))
 	if errors.Is(err, s3err.GetAPIError(s3err.ErrMethodNotAllowed)) {
 		out.DeleteMarker, out.VersionId = pointer(true), in.VersionId
-		return out, s3err.GetAPIError(s3err.ErrNoSuchKey)
+		return out, 0, s3err.GetAPIError(s3err.ErrNoSuchKey)
 	}
 	if err != nil {
-		return out, err
+		return out, 0, err
 	}
 	when, sum := modified(e.Attr), checksumOf(e.Attr)
 	etag := etagOf(e.Attr)
@@ -156,5 +169,6 @@ func (g *Gateway) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttri
 		LastModified: &when, VersionId: pointer(version), Checksum: &types.Checksum{ChecksumType: sum.Type},
 	}
 	sum.put(out.Checksum)
-	return out, nil
+	out.ObjectParts, parts, err = objectParts(e.Attr, in)
+	return out, parts, err
 }

@@ -23,16 +23,10 @@ func (g *Gateway) CopyObject(ctx context.Context, in s3response.CopyObjectInput)
 	return g.CopyObjectIf(ctx, in, Conditions{})
 }
 
-// Conditions are the headers If-Match and If-None-Match of a request, without quotes; nil: not sent.
-type Conditions struct{ IfMatch, IfNoneMatch *string }
-
 // CopyObjectIf is CopyObject with conditions on the target, for which versitygw's request has no fields.
 func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInput, target Conditions) (
 	out s3response.CopyObjectOutput, err error,
 ) {
-	if in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn {
-		return out, s3err.GetAPIError(s3err.ErrMissingObjectLockConfigurationNoSpaces)
-	}
 	from, err := g.copySource(ctx, value(in.CopySource), value(in.ExpectedSourceBucketOwner))
 	if err != nil {
 		return out, err
@@ -43,8 +37,12 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 	}); err != nil {
 		return out, err
 	}
-	o := newObject{bucket: value(in.Bucket), ifMatch: target.IfMatch, ifNoneMatch: target.IfNoneMatch}
+	o := newObject{bucket: value(in.Bucket), conditions: target}
 	if o.at, err = placeOf(value(in.Key)); err != nil {
+		return out, err
+	}
+	err = o.setLock(ctx, g, in.ObjectLockMode, in.ObjectLockRetainUntilDate, in.ObjectLockLegalHoldStatus)
+	if err != nil {
 		return out, err
 	}
 	if o.xattrs, err = copiedXattrs(from, &in); err != nil {
@@ -99,8 +97,15 @@ func (g *Gateway) copySource(ctx context.Context, source, owner string) (*client
 	return e.Attr, err
 }
 
-// mayCopy checks the conditions for the original of a copy. S3 answers as if it were read. It returns an S3 error.
-func mayCopy(a *client.Attr, c backend.PreConditions) error { return mayRead(a, c) }
+// mayCopy checks the conditions for the source of a copy. It returns an S3 error, and never status 304: clients do not
+// take that for a failure.
+func mayCopy(a *client.Attr, c backend.PreConditions) error {
+	err := mayRead(a, c)
+	if isNotModified(err) {
+		return s3err.GetAPIError(s3err.ErrPreconditionFailed)
+	}
+	return err
+}
 
 // copiedXattrs returns the attributes of a copy: those of the original unless the client gives others. What describes
 // the contents names the inode of the original, and is not copied.
@@ -119,7 +124,7 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 	for _, source := range []struct {
 		xattrs map[string][]byte
 		given  bool
-	}{{from.Xattrs, false}, {given, true}} {
+	}{{currentXattrs(from), false}, {given, true}} {
 		for name, v := range source.xattrs {
 			replaced := newProps
 			switch name {
@@ -128,7 +133,7 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 			case redirectAttr:
 				replaced = true
 			}
-			if replaced == source.given && strings.HasPrefix(name, userAttrs) && !describes(from, name) {
+			if replaced == source.given && strings.HasPrefix(name, userAttrs) && !isStamp(name) {
 				x[name] = v
 			}
 		}
@@ -140,10 +145,11 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 func (g *Gateway) renew(ctx context.Context, a *client.Attr, x map[string][]byte) (*client.Attr, error) {
 	x = maps.Clone(x)
 	for name := range a.Xattrs {
-		if describes(a, name) {
+		if isStamp(name) && valid(a, name) != "" {
 			x[name] = a.Xattrs[name]
 		}
 	}
+	recordGiven(x, a.ID)
 	if err := g.replaceXattrs(ctx, a, x, true); err != nil {
 		return nil, g.fail(err)
 	}

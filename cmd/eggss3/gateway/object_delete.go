@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
 )
 
 // deletesAtOnce is how many objects of one request are deleted at a time: as many as share a commit or two.
@@ -30,18 +32,21 @@ var errConditionalVersion = s3err.APIError{
 // deleted is what a request has deleted.
 type deleted struct {
 	s3.DeleteObjectOutput
-	bucket eggs.InodeID
-	dirs   []string // the directories that led to it
+	dirs []string // the directories that led to it
 }
 
 // DeleteObject deletes an object, and the directories above it that are empty then. An object that is not there is
 // deleted already, unless the request has If-Match: only one of several such requests succeeds.
 func (g *Gateway) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
-	d, err := g.delete(ctx, in)
+	bucket, err := g.bucket(ctx, value(in.Bucket))
 	if err != nil {
 		return nil, err
 	}
-	g.prune(ctx, d.bucket, d.dirs)
+	k := versionsToDelete(ctx, g, value(in.Bucket), bucket, value(in.Key), value(in.BypassGovernanceRetention))
+	d, err := g.delete(ctx, k, in)
+	if g.prune(ctx, bucket, d.dirs, k.dirs); err != nil {
+		return nil, err
+	}
 	return &d.DeleteObjectOutput, nil
 }
 
@@ -57,18 +62,29 @@ func (g *Gateway) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) 
 	done, errs := make([]deleted, len(objects)), make([]error, len(objects))
 	var all errgroup.Group
 	all.SetLimit(deletesAtOnce)
+	byKey := make(map[string][]int)
 	for i, o := range objects {
+		byKey[value(o.Key)] = append(byKey[value(o.Key)], i)
+	}
+	for key, list := range byKey {
+		// Oldest first, so that no version is restored only to be deleted.
+		slices.SortStableFunc(list, func(a, b int) int { return cmp.Compare(ageRank(objects[a]), ageRank(objects[b])) })
 		all.Go(func() error {
-			done[i], errs[i] = g.delete(ctx, &s3.DeleteObjectInput{
-				Bucket: in.Bucket, Key: o.Key, VersionId: o.VersionId, IfMatch: o.ETag,
-				IfMatchLastModifiedTime: o.LastModifiedTime, IfMatchSize: o.Size,
-			})
+			k := versionsToDelete(ctx, g, value(in.Bucket), bucket, key, value(in.BypassGovernanceRetention))
+			for _, i := range list {
+				o := objects[i]
+				done[i], errs[i] = g.delete(ctx, k, &s3.DeleteObjectInput{
+					VersionId: o.VersionId, IfMatch: o.ETag, IfMatchLastModifiedTime: o.LastModifiedTime,
+					IfMatchSize: o.Size,
+				})
+			}
 			return nil
 		})
 	}
 	_ = all.Wait()
 	dirs := make(map[string][]string)
 	for i, o := range objects {
+		dirs[strings.Join(done[i].dirs, "/")] = done[i].dirs
 		if errs[i] != nil {
 			out.Error = append(out.Error, s3err.ObjectDeleteError(o.Key, o.VersionId, errs[i]))
 			continue
@@ -78,10 +94,9 @@ func (g *Gateway) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) 
 			d.DeleteMarkerVersionId = done[i].VersionId
 		}
 		out.Deleted = append(out.Deleted, d)
-		dirs[strings.Join(done[i].dirs, "/")] = done[i].dirs
 	}
 	for _, d := range deepestFirst(dirs) {
-		g.prune(ctx, bucket, d)
+		g.prune(ctx, bucket, d, owned(ctx, dirMode))
 	}
 	return out, nil
 }
@@ -96,47 +111,60 @@ func deepestFirst(dirs map[string][]string) [][]string {
 	return all
 }
 
-// delete deletes an object. It returns an S3 error.
-func (g *Gateway) delete(ctx context.Context, in *s3.DeleteObjectInput) (d deleted, err error) {
-	if d.bucket, err = g.bucket(ctx, value(in.Bucket)); err != nil {
-		return d, err
-	}
-	set, _, err := g.settings(ctx, d.bucket)
+// ageRank orders the versions of a key by their likely age.
+func ageRank(o types.ObjectIdentifier) eggs.Time {
+	t, _ := timeOf(value(o.VersionId))
+	return t
+}
+
+func versionsToDelete(
+	ctx context.Context, g *Gateway, name string, bucket eggs.InodeID, key string, bypass bool,
+) *keyVersions {
+	return &keyVersions{g: g, name: name, bucket: bucket, key: key, bypass: bypass, dirs: owned(ctx, dirMode)}
+}
+
+// delete deletes an object or a version. Of in it reads the version id and the conditions. It returns an S3 error.
+func (g *Gateway) delete(ctx context.Context, k *keyVersions, in *s3.DeleteObjectInput) (d deleted, err error) {
+	set, _, err := g.settings(ctx, k.bucket)
 	if err != nil {
 		return d, g.fail(err)
 	}
 	versioned := set.versioningNow() != ""
+	p, invalid := placeOf(k.key)
 	if id := value(in.VersionId); id != "" && (versioned || id != noVersion) {
 		if in.IfMatch != nil || in.IfMatchSize != nil || in.IfMatchLastModifiedTime != nil {
 			return d, errConditionalVersion
 		}
-		return g.deleteVersion(ctx, d, in)
+		marker, err := k.delete(ctx, id)
+		d.VersionId, d.DeleteMarker, d.dirs = &id, pointer(marker), p.dirs
+		return d, g.fail(err)
 	}
-	for range putTries {
-		e, err := g.current(ctx, d.bucket, value(in.Key))
-		if errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchKey)) && in.IfMatch == nil {
-			if err = nil; versioned {
-				err = g.addMarker(ctx, &d, value(in.Key))
+	marks := versioned && invalid == nil && !p.folder
+	for try := range putTries {
+		e, err := g.current(ctx, k.bucket, k.key)
+		switch {
+		case errors.Is(err, s3err.GetAPIError(s3err.ErrNoSuchKey)) && in.IfMatch == nil:
+			if !marks {
+				return d, nil
 			}
+		case err != nil:
+			return d, err
+		default:
+			if err := mayDelete(e.Attr, in); err != nil {
+				return d, err
+			}
+		}
+		id := ""
+		if d.dirs, k.all = p.dirs, nil; marks {
+			id, err = k.addMarker(ctx, set, p, e.Target)
+		} else {
+			err = g.remove(ctx, k.bucket, p, e)
+		}
+		if !again(err) { // otherwise it was replaced or deleted just now
+			d.VersionId, d.DeleteMarker = pointer(id), pointer(id != "")
 			return d, g.fail(err)
 		}
-		if err != nil {
-			return d, err
-		}
-		if err := mayDelete(e.Attr, in); err != nil {
-			return d, err
-		}
-		p, err := placeOf(*in.Key)
-		if err == nil {
-			err = g.remove(ctx, d.bucket, p, e)
-		}
-		if again(err) { // it was replaced or deleted just now
-			continue
-		}
-		if d.dirs = p.dirs; err == nil && versioned && !p.folder {
-			err = g.addMarker(ctx, &d, *in.Key)
-		}
-		return d, g.fail(err)
+		backoff.Sleep(ctx, putPause<<min(try, 3))
 	}
 	return d, g.fail(eggs.Conflict)
 }

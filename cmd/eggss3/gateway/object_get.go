@@ -33,7 +33,7 @@ func spanOf(a *client.Attr, ranged string, part *int32) (s span, err error) {
 		if s.from, s.size, count, ok = partRange(a, *part); !ok {
 			return s, s3err.GetInvalidPartNumberRangeErr(count, *part)
 		}
-		if s.partial = true; count > 1 {
+		if s.partial = true; valid(a, partsAttr) != "" {
 			s.parts = &count
 		}
 		return s, nil
@@ -70,7 +70,8 @@ func (g *Gateway) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.Get
 		ChecksumType: h.ChecksumType, ChecksumCRC32: h.ChecksumCRC32, ChecksumCRC32C: h.ChecksumCRC32C,
 		ChecksumCRC64NVME: h.ChecksumCRC64NVME, ChecksumSHA1: h.ChecksumSHA1, ChecksumSHA256: h.ChecksumSHA256,
 		ChecksumSHA512: h.ChecksumSHA512, ChecksumMD5: h.ChecksumMD5, ChecksumXXHASH64: h.ChecksumXXHASH64,
-		ChecksumXXHASH3: h.ChecksumXXHASH3, ChecksumXXHASH128: h.ChecksumXXHASH128,
+		ChecksumXXHASH3: h.ChecksumXXHASH3, ChecksumXXHASH128: h.ChecksumXXHASH128, ObjectLockMode: h.ObjectLockMode,
+		ObjectLockRetainUntilDate: h.ObjectLockRetainUntilDate, ObjectLockLegalHoldStatus: h.ObjectLockLegalHoldStatus,
 	}
 	out.Body, err = g.open(ctx, s)
 	if err != nil {

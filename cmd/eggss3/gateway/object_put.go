@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
@@ -41,23 +40,36 @@ var errPutting = s3err.APIError{
 
 // newObject is an object that is being put.
 type newObject struct {
-	bucket               string
-	at                   place
-	xattrs               map[string][]byte // without those that describe the contents
-	ifMatch, ifNoneMatch *string
-	body                 *body
-	read                 bool // the request's body was read from, and cannot be written again
+	bucket     string
+	at         place
+	xattrs     map[string][]byte // without those that describe the contents
+	conditions Conditions
+	lock       eggs.ObjectLock
+	origin     eggs.Time // of the version that it is a copy of; 0: it is a new one
+	body       *body
+	read       bool // the request's body was read from, and cannot be written again
+}
+
+// setLock gives the object the lock that its request asks for, or its bucket's default.
+func (o *newObject) setLock(
+	ctx context.Context, g *Gateway, mode types.ObjectLockMode, until *time.Time, hold types.ObjectLockLegalHoldStatus,
+) (err error) {
+	if o.lock, err = g.ObjectLocks().requested(ctx, o.bucket, o.at, mode, until, hold); err == nil {
+		o.lock, err = g.ObjectLocks().withDefault(ctx, o.bucket, o.lock)
+	}
+	return err
 }
 
 // PutObject stores an object. It appears whole, with all that belongs to it, or not at all.
 func (g *Gateway) PutObject(ctx context.Context, in s3response.PutObjectInput) (
 	out s3response.PutObjectOutput, err error,
 ) {
-	if in.ObjectLockMode != "" || in.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn {
-		return out, s3err.GetAPIError(s3err.ErrMissingObjectLockConfigurationNoSpaces)
-	}
-	o := newObject{bucket: value(in.Bucket), ifMatch: in.IfMatch, ifNoneMatch: in.IfNoneMatch}
+	o := newObject{bucket: value(in.Bucket), conditions: Conditions{in.IfMatch, in.IfNoneMatch}}
 	if o.at, err = placeOf(value(in.Key)); err != nil {
+		return out, err
+	}
+	err = o.setLock(ctx, g, in.ObjectLockMode, in.ObjectLockRetainUntilDate, in.ObjectLockLegalHoldStatus)
+	if err != nil {
 		return out, err
 	}
 	if o.xattrs, err = (&props{
@@ -168,7 +180,7 @@ func (g *Gateway) write(ctx context.Context, o *newObject, from io.Reader) (*cli
 		}
 	}
 	if dir == 0 { // it was made for this object
-		g.prune(ctx, bucket, o.at.dirs)
+		g.prune(ctx, bucket, o.at.dirs, owned(ctx, dirMode))
 	}
 	return nil, err
 }
@@ -176,17 +188,11 @@ func (g *Gateway) write(ctx context.Context, o *newObject, from io.Reader) (*cli
 // options checks the conditions of a put as far as they are known now, and returns how the file is made so that they
 // hold when it appears. It returns an S3 error.
 func (o *newObject) options(ctx context.Context, old client.Entry) (client.CreateOptions, error) {
-	there := old.Attr != nil && isObject(old.Attr)
-	etag := ""
-	if there {
-		etag = etagOf(old.Attr)
-	}
+	guard, err := o.conditions.check(old)
 	options := owned(ctx, 0o644)
-	options.IfAbsent, options.Unregistered = o.ifNoneMatch != nil, o.body.length <= heldBody
-	if o.ifMatch != nil {
-		options.Replaces = old.Target
-	}
-	return options, backend.EvaluateObjectPutPreconditions(etag, o.ifMatch, o.ifNoneMatch, there)
+	options.IfAbsent, options.Replaces, options.Unregistered = guard.absent, guard.replaces, o.body.length <= heldBody
+	options.ObjectLock, options.Origin = o.lock, o.origin
+	return options, err
 }
 
 // writeIn makes the file of an object in its directory.
@@ -208,7 +214,9 @@ func (g *Gateway) writeIn(
 	}
 	if err != nil {
 		w.Abort()
-		switch {
+		switch lost := errors.Is(err, eggs.Exist) || errors.Is(err, eggs.Conflict); {
+		case lost && o.conditions != (Conditions{}) && !o.conditions.decidedByGuard():
+			err = errPutting
 		case options.IfAbsent && errors.Is(err, eggs.Exist):
 			err = g.nameTaken(ctx, dir, o.at.name)
 		case options.Replaces != 0 && errors.Is(err, eggs.Conflict):
@@ -219,7 +227,10 @@ func (g *Gateway) writeIn(
 	a := w.Attr()
 	if a.ID != id { // the client's session had expired, and the attributes are for an inode that never was
 		a.Xattrs = o.attributes(a.ID)
-		for _, name := range []string{etagAttr, checksumAttr} {
+		for _, name := range []string{etagAttr, checksumAttr, givenAttr} {
+			if a.Xattrs[name] == nil {
+				continue
+			}
 			if err := g.c.SetXattr(ctx, a.ID, name, a.Xattrs[name], false, false); err != nil {
 				return nil, err
 			}
@@ -242,5 +253,6 @@ func (o *newObject) attributes(id eggs.InodeID) map[string][]byte {
 	x := maps.Clone(o.xattrs)
 	x[etagAttr] = validFor(id, hex.EncodeToString(o.body.md5.Sum(nil)))
 	x[checksumAttr] = validFor(id, o.body.sum().String())
+	recordGiven(x, id)
 	return x
 }

@@ -400,7 +400,6 @@ func TestCopy(t *testing.T) {
 	for code, how := range map[s3err.ErrorCode]s3response.CopyObjectInput{
 		s3err.ErrInvalidCopyDest:    {CopySource: pointer("bkt/a")},
 		s3err.ErrNoSuchKey:          {CopySource: pointer("bkt/none")},
-		s3err.ErrNotModified:        {CopySource: pointer("bkt/a"), CopySourceIfNoneMatch: &etag},
 		s3err.ErrPreconditionFailed: {CopySource: pointer("bkt/a"), CopySourceIfMatch: pointer("x")},
 		s3err.ErrAccessDenied:       {CopySource: pointer("bkt/a"), ExpectedSourceBucketOwner: pointer("bob")},
 	} {
@@ -408,6 +407,10 @@ func TestCopy(t *testing.T) {
 		_, err := s.CopyObject(s.ctx, how)
 		wantCode(t, err, code)
 	}
+	_, err = s.CopyObject(s.ctx, s3response.CopyObjectInput{
+		Bucket: pointer("bkt"), Key: pointer("b"), CopySource: pointer("bkt/a"), CopySourceIfNoneMatch: &etag,
+	})
+	wantCode(t, err, s3err.ErrPreconditionFailed) // not 304, which clients take for a success
 }
 
 // TestLentStrings: versitygw lends the strings of a request, and the next request writes over them. What is remembered

@@ -274,7 +274,7 @@ func TestTags(t *testing.T) {
 func TestAttributesAnswer(t *testing.T) {
 	s := newStore(t)
 	etag := s.put("a", "xyz")
-	out, err := s.GetObjectAttributes(s.ctx, &s3.GetObjectAttributesInput{Bucket: pointer("bkt"), Key: pointer("a")})
+	out, _, err := s.ObjectAttributes(s.ctx, &s3.GetObjectAttributesInput{Bucket: pointer("bkt"), Key: pointer("a")})
 	if err != nil || `"`+*out.ETag+`"` != etag || *out.ObjectSize != 3 || out.Checksum.ChecksumCRC64NVME == nil {
 		t.Errorf("%+v %v", out, err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"sync"
 
 	"github.com/versity/versitygw/auth"
@@ -77,24 +76,30 @@ func (g *Gateway) makeSettingsDir(ctx context.Context) (eggs.InodeID, error) {
 	return g.makeParent(ctx, top, place{dirs: []string{hidden, "buckets"}}, client.CreateOptions{Mode: 0o700})
 }
 
+// settingsFile looks up a file in the directory of the settings. Kind NotExist.
+func (g *Gateway) settingsFile(ctx context.Context, dir eggs.InodeID, name string) (client.Entry, error) {
+	e, err := g.c.Lookup(ctx, dir, name)
+	// Whoever owns the top directory can put files of others there, but none like this.
+	if err == nil && (e.Attr.UID != 0 || e.Attr.Mode&0o077 != 0) {
+		g.log.Warn("settings of a bucket must belong to root, with mode 0600", "file", name)
+		err = eggs.E("gateway.settings", eggs.Permission, "somebody else may have made the file")
+	}
+	return e, err
+}
+
 // settings returns what is set for a bucket, to be read only, and the file that says so; 0: there is none.
 func (g *Gateway) settings(ctx context.Context, bucket eggs.InodeID) (*settings, eggs.InodeID, error) {
 	dir, err := g.settingsDir(ctx)
 	for range settingsTries {
 		var e client.Entry
 		if err == nil {
-			e, err = g.c.Lookup(ctx, dir, bucket.String())
+			e, err = g.settingsFile(ctx, dir, bucket.String())
 		}
 		if errors.Is(err, eggs.NotExist) {
 			return &settings{}, 0, nil
 		}
 		if err != nil {
 			return nil, 0, err
-		}
-		// Whoever owns the top directory can put files of others there, but none like this.
-		if a := e.Attr; a.UID != 0 || a.Mode&0o077 != 0 {
-			g.log.Warn("settings of a bucket must belong to root, with mode 0600", "bucket", bucket)
-			return nil, 0, eggs.E("gateway.settings", eggs.Permission, "somebody else may have made the file")
 		}
 		s := g.parsed.get(e.Target)
 		if s != nil {
@@ -114,13 +119,8 @@ func (g *Gateway) settings(ctx context.Context, bucket eggs.InodeID) (*settings,
 }
 
 func (g *Gateway) readSettings(ctx context.Context, file eggs.InodeID) (*settings, error) {
-	r, err := g.c.Open(ctx, file)
+	b, err := g.c.readSmall(ctx, file)
 	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	b := make([]byte, min(r.Size(), settingsMax))
-	if _, err := r.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	s := &settings{}
@@ -171,26 +171,50 @@ func (g *Gateway) writeSettings(ctx context.Context, dir, bucket eggs.InodeID, s
 	if err != nil {
 		return &eggs.Error{Op: "gateway.settings", Inode: bucket, Kind: eggs.Invalid, Err: err}
 	}
-	w, err := g.c.Create(ctx, dir, bucket.String(), client.CreateOptions{
-		Mode: 0o600, IfAbsent: old == 0, Unregistered: true, Replaces: old,
-	})
-	if err != nil {
-		return err
-	}
-	if _, err = w.Write(b); err == nil {
-		_, err = w.Close(ctx)
-	}
-	if err != nil {
-		w.Abort()
-	}
-	return err
+	o := client.CreateOptions{Mode: 0o600, IfAbsent: old == 0, Unregistered: true, Replaces: old}
+	return g.c.writeSmall(ctx, dir, bucket.String(), o, b, nil)
 }
 
 // dropSettings removes the settings of a bucket that is gone.
 func (g *Gateway) dropSettings(ctx context.Context, bucket eggs.InodeID) error {
+	var err error
+	for _, suffix := range []string{"", lifecycleSuffix, lockSuffix} {
+		err = errors.Join(err, dropSettingsFile(ctx, g, bucket.String()+suffix))
+	}
+	return err
+}
+
+// readSettingsFile returns the contents of a file in the directory of the settings. Kind NotExist.
+func readSettingsFile(ctx context.Context, g *Gateway, name string) ([]byte, error) {
+	dir, err := g.settingsDir(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for range settingsTries {
+		e, err := g.settingsFile(ctx, dir, name)
+		if err != nil {
+			return nil, err
+		}
+		if text, err := g.c.readSmall(ctx, e.Target); !errors.Is(err, eggs.NotExist) { // otherwise it was replaced
+			return text, err
+		}
+	}
+	return nil, eggs.E("gateway.settings", eggs.Busy, "the bucket's settings change all the time")
+}
+
+// writeSettingsFile replaces a file in the directory of the settings.
+func writeSettingsFile(ctx context.Context, g *Gateway, name string, text []byte) error {
+	dir, err := g.makeSettingsDir(ctx)
+	if err != nil {
+		return err
+	}
+	return g.c.writeSmall(ctx, dir, name, client.CreateOptions{Mode: 0o600, Unregistered: true}, text, nil)
+}
+
+func dropSettingsFile(ctx context.Context, g *Gateway, name string) error {
 	dir, err := g.settingsDir(ctx)
 	if err == nil {
-		err = g.c.Unlink(ctx, dir, bucket.String(), 0)
+		err = g.c.Unlink(ctx, dir, name, 0)
 	}
 	if errors.Is(err, eggs.NotExist) {
 		return nil

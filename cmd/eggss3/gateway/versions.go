@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -11,9 +12,11 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/s3err"
+	"golang.org/x/sync/errgroup"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/history"
 )
 
 // version is the state of a key since some time: an object, or nothing after one was deleted.
@@ -21,17 +24,19 @@ type version struct {
 	id     string
 	at     eggs.Time
 	latest bool
-	nameHistory
+	// Edge is its newest edge. A delete marker has none if the name was given to something that is not an object, or if
+	// the collector has removed it.
+	history.Edge
+	older []history.Edge // what goes with it: its edges before it was restored, and the null versions that it replaced
+	// newest is, for the latest version, the time of the name's newest edge in its directory.
+	newest eggs.Time
 }
 
 // deleted reports whether the version is a delete marker.
 func (v *version) deleted() bool { return v.Attr == nil }
 
-// nameHistory is what a name was in one of its directories.
-type nameHistory struct {
-	dir eggs.InodeID
-	client.Version
-}
+// is returns a test for the version with an id.
+func is(id string) func(version) bool { return func(v version) bool { return v.id == id } }
 
 // noVersion is the id of the version that a key has without versioning. There is one at most.
 const noVersion = "null"
@@ -49,7 +54,7 @@ func (s *settings) idOf(e client.Entry) string {
 	if e.Target.IsDir() {
 		return noVersion
 	}
-	return s.idAt(e.Time)
+	return s.idAt(cmp.Or(e.Origin, e.Time))
 }
 
 // timeOf is the reverse of idAt. It returns 0 for an id that another store may have made: no version here has it. It
@@ -66,39 +71,53 @@ func timeOf(id string) (eggs.Time, error) {
 	return eggs.Time(t), nil
 }
 
-// history returns the versions of a key, newest first, given all that its name was, oldest first. Of the time in which
+// isForeign reports whether an edge is to something that S3 never showed: a directory, a symlink or an unfinished file.
+func isForeign(e *history.Edge) bool {
+	unfinished := e.Owned && !e.Current && e.Attr != nil && e.Attr.Unfinished
+	return unfinished || e.Target != 0 && e.Target.Kind() != eggs.KindFile
+}
+
+// history returns the versions of a key, newest first, given all edges of its name, oldest first. Of the time in which
 // the bucket kept no versions it has the last one only, as S3 does.
-func (s *settings) history(all []nameHistory) []version {
-	var out []version
-	there := false // the last one is an object
-	for i, p := range all {
-		// What is not owned was renamed or restored, and continues as another version.
-		object := p.Target.Kind() == eggs.KindFile && p.Attr != nil && (p.Owned || p.To == 0)
-		if object {
-			out = append(out, version{at: p.From, nameHistory: p})
-		} else if there {
-			out = append(out, version{at: p.From})
+func (s *settings) history(edges []history.Edge) []version {
+	var all []version
+	byID, byFile := make(map[string]int), make(map[eggs.InodeID]int)
+	for i, e := range slices.Backward(edges) {
+		marker := e.Target == 0 && !e.Hidden && (i == 0 || !isForeign(&edges[i-1]))
+		if !marker && (e.Attr == nil || isForeign(&e)) {
+			continue
 		}
-		there = object
-		if there && p.To != 0 && (i+1 == len(all) || all[i+1].From > p.To) {
-			out = append(out, version{at: p.To})
-			there = false
+		at := cmp.Or(e.Origin, e.Time)
+		id := s.idAt(at)
+		newer, seen := byFile[e.Target]
+		if !seen || marker {
+			newer, seen = byID[id]
 		}
-	}
-	slices.Reverse(out)
-	shown, before := out[:0], false
-	for i, v := range out {
-		v.id, v.latest = s.idAt(v.at), i == 0
-		if v.id == noVersion {
-			if before || v.deleted() && s.versioningAt(v.at) == "" {
-				before = true
+		if seen {
+			all[newer].older = append(all[newer].older, e)
+			continue
+		}
+		if len(all) == 0 && !marker && !e.Current {
+			ended := edges[len(edges)-1].Time
+			all = append(all, version{id: s.idAt(ended), at: ended})
+			if byID[all[0].id] = 0; all[0].id == id { // both are null
+				all[0].older = append(all[0].older, e)
 				continue
 			}
-			before = true
 		}
-		shown = append(shown, v)
+		byID[id], byFile[e.Target] = len(all), len(all)
+		all = append(all, version{id: id, at: at, Edge: e})
 	}
-	return shown
+	all = slices.DeleteFunc(all, func(v version) bool { return v.deleted() && s.versioningAt(v.at) == "" })
+	if len(all) > 0 {
+		all[0].latest = true
+		for _, e := range edges {
+			if e.Dir == all[0].Dir {
+				all[0].newest = e.Time
+			}
+		}
+	}
+	return all
 }
 
 // versionsOf returns the versions of a key, newest first.
@@ -133,9 +152,7 @@ func folderVersions(e client.Entry) []version {
 	if e.Attr == nil {
 		return nil
 	}
-	return []version{{id: noVersion, at: e.Time, latest: true, nameHistory: nameHistory{Version: client.Version{
-		Name: e.Name, Target: e.Target, From: e.Time, Attr: e.Attr,
-	}}}}
+	return []version{{id: noVersion, at: e.Time, latest: true, Edge: history.Edge{Entry: e, Current: true}}}
 }
 
 // version returns a version of an object by its id. It returns an S3 error: MethodNotAllowed for a delete marker.
@@ -156,15 +173,14 @@ func (g *Gateway) version(ctx context.Context, bucket eggs.InodeID, key, id stri
 	if err != nil {
 		return client.Entry{}, g.fail(err)
 	}
-	i := slices.IndexFunc(all, func(v version) bool { return v.id == id })
+	i := slices.IndexFunc(all, is(id))
 	switch {
 	case i < 0:
 		return client.Entry{}, s3err.GetNoSuchVersionErr(key, id)
 	case all[i].deleted():
 		return client.Entry{}, s3err.GetAPIError(s3err.ErrMethodNotAllowed)
 	}
-	v := &all[i]
-	return client.Entry{Name: v.Name, Target: v.Target, Time: v.at, Attr: v.Attr}, nil
+	return all[i].Entry, nil
 }
 
 // versionID returns the id of what a key leads to now, as answers name it. It is empty for a bucket in which versioning
@@ -183,47 +199,99 @@ type past struct {
 	set *settings
 }
 
-// incarnations bounds the removed directories of one name that are looked through: the newest. Deleting the last object
-// of a directory removes it, and the next object makes another one.
-const incarnations = 100
-
 func (t past) lookupDir(ctx context.Context, dirs []eggs.InodeID, name string) ([]eggs.InodeID, error) {
 	all, err := t.names(ctx, dirs, name)
 	return dirsOf(all), err
 }
 
 // dirsOf returns the directory that has a name, and those that were removed under it, newest first.
-func dirsOf(all []nameHistory) []eggs.InodeID {
+func dirsOf(all []history.Edge) []eggs.InodeID {
 	var dirs []eggs.InodeID
-	for _, p := range slices.Backward(all) {
-		if p.isDir() && len(dirs) < incarnations {
-			dirs = append(dirs, p.Target)
+	seen := make(map[eggs.InodeID]bool)
+	for _, e := range slices.Backward(all) {
+		if !seen[e.Target] && (e.Current && e.Target.IsDir() && e.Attr != nil || isRemovedDir(&e)) {
+			dirs, seen[e.Target] = append(dirs, e.Target), true
 		}
 	}
 	return dirs
 }
 
-// isDir reports whether the name leads to a directory, or did when that was removed.
-func (p *nameHistory) isDir() bool {
-	a := p.Attr
-	return p.Target.IsDir() && a != nil && (p.To == 0 || a.Removed && a.LastOwner == p.dir && a.LastTime == p.From)
+// isRemovedDir reports whether a directory was removed under an edge, and still is.
+func isRemovedDir(e *history.Edge) bool {
+	return e.Attr != nil && e.Attr.Removed && e.Attr.LastOwner == e.Dir && e.Attr.LastTime == e.Time
 }
 
-// names returns what a name was in some directories that count as one, oldest first.
-func (t past) names(ctx context.Context, dirs []eggs.InodeID, name string) ([]nameHistory, error) {
-	var all []nameHistory
-	for _, dir := range dirs {
-		versions, err := t.c.Versions(ctx, dir, name)
-		if eggs.KindOf(err) == eggs.NotExist { // the collector has the directory
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, v := range client.Finished(versions) {
-			all = append(all, nameHistory{dir, v})
+// names returns the edges of a name in some directories that count as one, oldest first.
+func (t past) names(ctx context.Context, dirs []eggs.InodeID, name string) ([]history.Edge, error) {
+	each := make([][]history.Edge, len(dirs))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(pastAtOnce)
+	for i, dir := range dirs {
+		group.Go(func() (err error) {
+			each[i], err = edgesOf(ctx, t.c, dir, strings.Clone(name))
+			return unlessGone(err) // the collector has the directory
+		})
+	}
+	err := group.Wait()
+	slices.Reverse(each) // directories are of different shards, whose clocks may differ
+	return slices.Concat(each...), err
+}
+
+// edgesOf returns the edges of a name. A directory that was reused between reading them and reading its attributes
+// looks as if it had moved away, so its new edge is added, as a current one.
+func edgesOf(ctx context.Context, c cluster, dir eggs.InodeID, name string) ([]history.Edge, error) {
+	all, err := c.History().Edges(ctx, dir, name, 0)
+	found := dirsOf(all)
+	slices.Sort(found)
+	moved := func(e history.Edge) bool {
+		_, ok := slices.BinarySearch(found, e.Target)
+		return e.Target.IsDir() && e.Attr != nil && !ok
+	}
+	if err != nil || !slices.ContainsFunc(all, moved) {
+		return all, err
+	}
+	newest := all[len(all)-1].Time
+	later, err := c.History().Edges(ctx, dir, name, 0)
+	for _, e := range later {
+		if e.Time > newest && moved(e) {
+			e.Current = true
+			all = append(all, e)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b nameHistory) int { return cmp.Compare(a.From, b.From) })
-	return all, nil
+	return all, err
+}
+
+// reuseDir gives a name back to the directory that was last removed under it, if that is as o would create it. So the
+// versions of a key stay in one directory, however often that was empty. It returns 0 if there is no such directory.
+// Kind Exist if another request was faster.
+func reuseDir(ctx context.Context, c cluster, dir eggs.InodeID, name string, o client.CreateOptions) (
+	eggs.InodeID, error,
+) {
+	name = strings.Clone(name)
+	last, err := c.History().Edges(ctx, dir, name, 2) // the directory, and its deletion marker
+	switch {
+	case err != nil || len(last) == 0:
+		return 0, err
+	case last[len(last)-1].Current:
+		return 0, eggs.Exist
+	case last[0].Attr == nil || !isPlainDir(last[0].Entry):
+		return 0, nil
+	case !isRemovedDir(&last[0]): // it has moved away, or was reused just now
+		newest, err := c.History().Edges(ctx, dir, name, 1)
+		if len(newest) > 0 && newest[0].Time > last[len(last)-1].Time {
+			err = eggs.Exist
+		}
+		return 0, err
+	}
+	a := last[0].Attr
+	if a.Mode != o.Mode || a.UID != o.UID || a.GID != o.GID {
+		return 0, nil
+	}
+	switch err := c.ResurrectDir(ctx, a.ID, dir, name); {
+	case errors.Is(err, eggs.Conflict):
+		return 0, eggs.Exist
+	case err != nil:
+		return 0, unlessGone(err) // the collector has it
+	}
+	return a.ID, nil
 }

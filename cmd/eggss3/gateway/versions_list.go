@@ -87,9 +87,24 @@ func (g *Gateway) listVersions(ctx context.Context, bucket eggs.InodeID, q query
 	return page, err
 }
 
+// walkVersions calls f with the versions of each key that has a prefix, until it returns false.
+func walkVersions(
+	ctx context.Context, g *Gateway, bucket eggs.InodeID, prefix string, f func(key string, all []version) bool,
+) error {
+	s, _, err := g.settings(ctx, bucket)
+	if err != nil || s.versioningNow() == "" {
+		return err
+	}
+	c, err := openAt(ctx, past{g, s}, bucket, prefix, "", listPage)
+	if err != nil {
+		return err
+	}
+	return c.walk(query{prefix: prefix}, func(key string, _ bool, found *found) bool { return f(key, found.versions) })
+}
+
 // olderThan returns the versions that follow the one with an id, which may be gone since.
 func olderThan(versions []version, id string) []version {
-	if i := slices.IndexFunc(versions, func(v version) bool { return v.id == id }); i >= 0 {
+	if i := slices.IndexFunc(versions, is(id)); i >= 0 {
 		return versions[i+1:]
 	}
 	t, err := timeOf(id)
@@ -121,7 +136,7 @@ func (g *Gateway) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersi
 	}
 	most := value(in.MaxKeys)
 	out = s3response.ListVersionsResult{
-		Name: in.Bucket, Prefix: pointer(value(in.Prefix)), Delimiter: pointer(value(in.Delimiter)),
+		Name: in.Bucket, Prefix: new(value(in.Prefix)), Delimiter: pointer(value(in.Delimiter)),
 		KeyMarker: pointer(value(in.KeyMarker)), VersionIdMarker: pointer(value(in.VersionIdMarker)),
 		MaxKeys: &most, IsTruncated: &page.more, CommonPrefixes: page.prefixes,
 	}

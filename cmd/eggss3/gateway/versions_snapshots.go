@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/history"
 )
 
 // Limits on reading a directory's snapshots.
@@ -87,13 +88,8 @@ func (g *Gateway) readSnapshotNames(ctx context.Context, dir eggs.InodeID, after
 			p.names, p.end = p.names[:pastWindow], false
 		}
 	}
-	err := g.c.Past(ctx, dir, func(versions []client.Version) error {
-		var file, sub bool
-		for _, v := range versions {
-			past := nameHistory{dir, v}
-			file, sub = file || v.Target.Kind() == eggs.KindFile, sub || past.isDir()
-		}
-		for name, is := range map[string]bool{versions[0].Name: file, versions[0].Name + "/": sub} {
+	err := g.c.History().Names(ctx, dir, func(name string, wasDir bool) {
+		for name, is := range map[string]bool{name: true, name + "/": wasDir} {
 			if is && name > after && (p.end || name < p.names[pastWindow-1]) {
 				p.names = append(p.names, name)
 			}
@@ -101,7 +97,6 @@ func (g *Gateway) readSnapshotNames(ctx context.Context, dir eggs.InodeID, after
 		if len(p.names) >= 2*pastWindow {
 			keep()
 		}
-		return nil
 	})
 	keep()
 	return p, err
@@ -147,8 +142,7 @@ func (t past) readDir(ctx context.Context, dirs []eggs.InodeID, after string, li
 	for i := range out {
 		f := &out[i]
 		if e := all[f.name]; !was[f.name] && len(dirs) == 1 {
-			v := client.Version{Name: e.Name, Target: e.Target, From: e.Time, Attr: e.Attr}
-			t.fill(f, []nameHistory{{dirs[0], v}})
+			t.fill(f, []history.Edge{{Entry: *e, Dir: dirs[0], Current: true, Owned: true}})
 			continue
 		}
 		group.Go(func() error {
@@ -161,12 +155,13 @@ func (t past) readDir(ctx context.Context, dirs []eggs.InodeID, after string, li
 }
 
 // fill enters what a name was.
-func (t past) fill(f *found, names []nameHistory) {
+func (t past) fill(f *found, names []history.Edge) {
 	if !strings.HasSuffix(f.name, "/") {
 		f.versions = t.set.history(names)
 	} else if f.dirs = dirsOf(names); len(f.dirs) > 0 {
-		if p := names[len(names)-1]; p.To == 0 && p.isDir() && isObject(p.Attr) {
-			f.versions = folderVersions(client.Entry{Name: p.Name, Target: p.Target, Time: p.From, Attr: p.Attr})
+		f.removed = !slices.ContainsFunc(names, func(e history.Edge) bool { return e.Current && e.Target.IsDir() })
+		if p := names[len(names)-1]; p.Current && p.Target.IsDir() && p.Attr != nil && isObject(p.Attr) {
+			f.versions = folderVersions(p.Entry)
 		}
 	}
 	f.object = len(f.versions) > 0

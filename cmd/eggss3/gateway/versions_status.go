@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -68,21 +69,34 @@ var errKeepsNothing = s3err.APIError{
 		"Whoever runs the cluster can change it: eggs policy set",
 }
 
+// checkKeepsVersions fails if a directory retains nothing.
+func checkKeepsVersions(ctx context.Context, c cluster, dir eggs.InodeID) error {
+	p, err := c.Policies(ctx, dir)
+	if err == nil && p.Snapshot == (eggs.SnapshotPolicy{}) {
+		return errKeepsNothing
+	}
+	return err
+}
+
 // PutBucketVersioning switches versions on, or pauses them. How long they are kept is the directory's policy, which
-// stays as it is: it says what the cluster has space for, and S3 has no request that would say how long.
+// stays as it is: it says what the cluster has space for.
 func (g *Gateway) PutBucketVersioning(ctx context.Context, name string, status types.BucketVersioningStatus) error {
-	if status == types.BucketVersioningStatusEnabled {
-		bucket, err := g.bucket(ctx, name)
-		if err != nil {
-			return err
-		}
-		p, err := g.c.Policies(ctx, bucket)
-		if err != nil {
-			return g.fail(err)
-		}
-		if p.Snapshot == (eggs.SnapshotPolicy{}) {
-			return errKeepsNothing
-		}
+	bucket, err := g.bucket(ctx, name)
+	if err != nil {
+		return err
+	}
+	locks, err := g.ObjectLocks().configuration(ctx, name)
+	switch {
+	case err != nil:
+	case status == types.BucketVersioningStatusEnabled && locks == nil:
+		err = cmp.Or(checkKeepsVersions(ctx, g.c, bucket), g.Lifecycles().checkVersioning(ctx, bucket))
+	case status != types.BucketVersioningStatusEnabled && locks != nil:
+		refusal := s3err.GetAPIError(s3err.ErrSuspendedVersioningNotAllowed)
+		refusal.HTTPStatusCode = http.StatusConflict // as for every InvalidBucketState
+		err = refusal
+	}
+	if err != nil {
+		return g.fail(err)
 	}
 	return g.change(ctx, name, func(s *settings) {
 		if s.versioningNow() == status {

@@ -6,8 +6,24 @@ import (
 	"net/http"
 
 	"github.com/gofiber/fiber/v3"
+	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 )
+
+// maxDeletes is the number of keys in one DeleteObjects, as in S3.
+const maxDeletes = 1000
+
+// checkDeletes refuses a DeleteObjects with too many keys.
+func checkDeletes(ctx fiber.Ctx, o *operation) error {
+	var request struct{ Object []struct{} }
+	if o.name == "DeleteObjects" && xml.Unmarshal(ctx.BodyRaw(), &request) == nil && len(request.Object) > maxDeletes {
+		return s3err.APIError{
+			Code: "MalformedXML", HTTPStatusCode: http.StatusBadRequest,
+			Description: fmt.Sprintf("One request can delete %d keys at most.", maxDeletes),
+		}
+	}
+	return nil
+}
 
 // quietDeletes is a middleware that implements Quiet, with which DeleteObjects reports only errors.
 func quietDeletes(ctx fiber.Ctx) error {

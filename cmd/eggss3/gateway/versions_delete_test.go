@@ -35,7 +35,7 @@ func TestVersionIDs(t *testing.T) {
 			}
 		}
 		in := &s3.DeleteObjectInput{Bucket: pointer("bkt"), Key: &key, VersionId: &ids[0]}
-		if _, err := s.DeleteObject(s.ctx, in); !errors.Is(err, errKept) {
+		if _, err := s.DeleteObject(s.ctx, in); !errors.Is(err, errProtected) {
 			t.Error(err)
 		}
 		in.VersionId = nil

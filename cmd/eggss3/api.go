@@ -1,0 +1,118 @@
+package main
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/gofiber/fiber/v3"
+	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/auth"
+	"github.com/versity/versitygw/s3api"
+	"github.com/versity/versitygw/s3api/controllers"
+	"github.com/versity/versitygw/s3api/middlewares"
+	"github.com/versity/versitygw/s3api/utils"
+	"github.com/versity/versitygw/s3err"
+)
+
+// maxParts is the number of parts of one object, as in S3.
+const maxParts = 10000
+
+// api is versitygw's S3 API, with the middlewares and routes that complete it.
+type api struct {
+	backend        backend
+	accounts       auth.IAMService
+	root           middlewares.RootUserConfig
+	region, domain string
+
+	controller *controllers.S3ApiController
+}
+
+// newServer returns the HTTP server of the S3 API. It has not started.
+func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fasthttp.Server, error) {
+	a := &api{
+		backend: b, accounts: accounts, region: s.region, domain: s.domain,
+		// versitygw requires a root account. Its credentials are never disclosed.
+		root: middlewares.RootUserConfig{Access: rand.Text(), Secret: rand.Text()},
+	}
+	options := []s3api.Option{
+		s3api.WithConcurrencyLimiter(0, s.maxRequests), s3api.WithMpMaxParts(maxParts), s3api.WithKeepAlive(),
+		s3api.WithQuiet(), s3api.WithHostStyle(s.domain),
+	}
+	for _, h := range []fiber.Handler{
+		identify(s.domain), m.count, limitText, controllers.WrapMiddleware(a.upgradeSignature, nil, nil),
+		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment,
+		specifyErrorCode,
+		middlewares.SetDefaultValues(a.root, s.region), a.route,
+	} {
+		options = append(options, s3api.WithMiddleware("/", h))
+	}
+	utils.SetBucketNameValidationStrict(true)
+	server, err := s3api.New(b, a.root, s.region, accounts, nil, nil, nil, nil, options...)
+	if err != nil {
+		return nil, fmt.Errorf("set up the S3 API: %w", err)
+	}
+	a.controller = &server.Router.Ctrl
+	// versitygw has no option for timeouts or listeners, and does not export its application.
+	field := reflect.ValueOf(server).Elem().FieldByName("app")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[*fiber.App]() {
+		return nil, errors.New("set up the S3 API: this version of versitygw has no field app")
+	}
+	app := (*fiber.App)(field.UnsafePointer())
+	http := app.Server()
+	http.Handler = app.Handler() // which builds the routes
+	return http, nil
+}
+
+// route is a middleware that serves the operations that versitygw lacks, or serves incompletely.
+func (a *api) route(ctx fiber.Ctx) error {
+	o := operationOf(ctx)
+	switch {
+	case o.of != oneBucket:
+	case o.name == "PostObject" && ctx.Get("X-Amz-Copy-Source") == "":
+		return a.postObject(a.routed(ctx))
+	case o.name == "CreateBucket" && needsACLs(ctx) && ctx.Get("X-Amz-Copy-Source") == "":
+		return a.createWithACL(a.routed(ctx))
+	case o.selector == "lifecycle" && o.method != fiber.MethodOptions:
+		return a.lifecycle(a.routed(ctx))
+	}
+	return ctx.Next()
+}
+
+// routedRequest is a request as versitygw's handlers expect it after routing.
+type routedRequest struct {
+	fiber.Ctx
+	bucket, key string
+	request     *fasthttp.Request
+}
+
+func (a *api) routed(ctx fiber.Ctx) *routedRequest {
+	bucket, _ := bucketAndKey(ctx, a.domain)
+	return &routedRequest{Ctx: ctx, bucket: bucket, request: ctx.Request()}
+}
+
+// Params returns the only parameter of versitygw's routes.
+func (r *routedRequest) Params(string, ...string) string { return r.bucket }
+
+func (r *routedRequest) Path(...string) string { return "/" + r.bucket + "/" + r.key }
+
+func (r *routedRequest) Request() *fasthttp.Request { return r.request }
+
+// authorize checks that the request's account may write or read, as the bucket's ACL or policy decides.
+func (a *api) authorize(r *routedRequest, action auth.Action, permission auth.Permission) error {
+	return auth.VerifyAccess(r, a.backend, auth.AccessOptions{
+		Acl: utils.ContextKeyParsedAcl.Get(r).(auth.ACL), AclPermission: permission,
+		Acc: utils.ContextKeyAccount.Get(r).(auth.Account), Bucket: r.bucket, Object: r.key,
+		Actions: []auth.Action{action}, IsPublicRequest: utils.ContextKeyPublicBucket.IsSet(r), Iam: a.accounts,
+	})
+}
+
+// account returns the account of an access key. It returns an S3 error.
+func (a *api) account(access string) (auth.Account, error) {
+	account, err := a.accounts.GetUserAccount(access)
+	if errors.Is(err, auth.ErrNoSuchUser) {
+		err = s3err.GetInvalidAccessKeyIdErr(access)
+	}
+	return account, err
+}

@@ -1,0 +1,296 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/versity/versitygw/s3err"
+	"github.com/versity/versitygw/s3response"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
+	"eggsfs/internal/history"
+)
+
+// versionTries is how often a change of a key's versions is tried while other requests change them. One of these
+// succeeds each time.
+const versionTries = 100
+
+// errProtected is the error of what needs the policy versions=deletable.
+var errProtected = s3err.APIError{
+	Code: "AccessDenied", HTTPStatusCode: http.StatusForbidden,
+	Description: "Versions cannot be deleted here, and object locks cannot be released. The operator of the cluster " +
+		"can allow it: eggs policy set DIR versions=deletable",
+}
+
+var errNameTaken = s3err.APIError{
+	Code: "ExistingObjectIsDirectory", HTTPStatusCode: http.StatusConflict,
+	Description: "The previous version cannot become the object, since a directory or a symlink has its name. " +
+		"Delete the previous version first.",
+}
+
+// keyVersions changes the versions of one key.
+type keyVersions struct {
+	g      *Gateway
+	name   string // of the bucket
+	bucket eggs.InodeID
+	key    string
+	bypass bool                 // governance mode
+	dirs   client.CreateOptions // of the directories that lead to the key
+
+	all []version // as last read, without those deleted since; nil: to be read
+}
+
+func (k *keyVersions) read(ctx context.Context) (err error) {
+	if k.all == nil {
+		k.all, err = k.g.versionsOf(ctx, k.bucket, k.key)
+	}
+	return err
+}
+
+// retry calls f with the versions until no other request gets in its way.
+func (k *keyVersions) retry(ctx context.Context, f func() error) error {
+	for try := 0; ; try++ {
+		err := k.read(ctx)
+		if err == nil {
+			err = f()
+		}
+		if err == nil || !again(err) || try == versionTries {
+			return err
+		}
+		k.all = nil
+		backoff.Sleep(ctx, putPause<<min(try, 3))
+	}
+}
+
+// refusal says which protection made the cluster refuse to change an edge.
+func (k *keyVersions) refusal(ctx context.Context, e *history.Edge, err error) error {
+	if !errors.Is(err, eggs.Permission) {
+		return err
+	}
+	lock := e.ObjectLock
+	if p, err := k.g.c.FreshPolicies(ctx, e.Dir); err != nil || p.Versions.Deletable ||
+		lock.Compliance && lock.Until > localTime() {
+		return s3err.GetAPIError(s3err.ErrObjectLocked)
+	}
+	return errProtected
+}
+
+// delete deletes a version, and reports whether it was a delete marker. One that is not there is deleted already.
+func (k *keyVersions) delete(ctx context.Context, id string) (marker bool, err error) {
+	if _, err := timeOf(id); err != nil && id != noVersion {
+		return false, err
+	}
+	p, err := placeOf(k.key)
+	if err != nil {
+		return false, nil // no object can have this key
+	}
+	unguarded := false // the cluster could not check which version is the latest afterwards
+	err = k.retry(ctx, func() error {
+		i := slices.IndexFunc(k.all, is(id))
+		if i < 0 {
+			return nil
+		}
+		marker = k.all[i].deleted()
+		unguarded = unguarded || k.all[0].Time != 0 && k.spansDirs()
+		if i > 0 {
+			return cmp.Or(k.deleteEarlier(ctx, i), k.checkNotCopied(ctx, id))
+		}
+		defer func() { k.all = nil }()
+		if p.folder {
+			return k.g.remove(ctx, k.bucket, p, k.all[0].Entry)
+		}
+		return k.deleteLatest(ctx, p)
+	})
+	if err != nil || !unguarded {
+		return marker, err
+	}
+	k.all = nil
+	return marker, k.retry(ctx, func() error { // concurrent deletions may each have left the restoring to the other
+		if len(k.all) < 2 || k.all[0].Time != 0 {
+			return nil
+		}
+		defer func() { k.all = nil }()
+		return k.deleteLatest(ctx, p)
+	})
+}
+
+// spansDirs reports whether the versions are in several directories, as after a mount has replaced one.
+func (k *keyVersions) spansDirs() bool {
+	elsewhere := func(e history.Edge) bool { return e.Dir != k.all[0].Dir }
+	return slices.ContainsFunc(k.all, func(v version) bool {
+		return elsewhere(v.Edge) || slices.ContainsFunc(v.older, elsewhere)
+	})
+}
+
+// checkNotCopied fails with Kind Conflict if copyLatest has made a version the object while it was being deleted.
+func (k *keyVersions) checkNotCopied(ctx context.Context, id string) error {
+	s, _, err := k.g.settings(ctx, k.bucket)
+	if err != nil {
+		return err
+	}
+	if e, err := k.g.current(ctx, k.bucket, k.key); err == nil && e.Origin != 0 && s.idOf(e) == id {
+		return eggs.Conflict
+	}
+	return nil
+}
+
+// deleteEdges removes the edges of a version. The conditions apply to the newest, which goes last.
+func (k *keyVersions) deleteEdges(ctx context.Context, v *version, o history.Conditions) error {
+	h := k.g.c.History()
+	if len(v.older) > 0 {
+		if err := k.mayDelete(ctx, v); err != nil {
+			return err
+		}
+	}
+	for _, e := range slices.Backward(v.older) {
+		if err := h.DeleteVersion(ctx, e, history.Conditions{BypassGovernance: k.bypass}); err != nil {
+			return k.refusal(ctx, &e, err)
+		}
+	}
+	if v.Time == 0 {
+		return nil
+	}
+	if o.Latest != nil && (o.Latest.Dir != v.Dir || o.Latest.Time == 0) {
+		o.Latest = nil
+	}
+	o.BypassGovernance = k.bypass
+	return k.refusal(ctx, &v.Edge, h.DeleteVersion(ctx, v.Edge, o))
+}
+
+// mayDelete fails before the first of several steps if the cluster would refuse the last.
+func (k *keyVersions) mayDelete(ctx context.Context, v *version) error {
+	if v.deleted() {
+		return nil
+	}
+	lock := v.ObjectLock
+	if k.bypass {
+		lock = lock.Bypassed()
+	}
+	if lock.Protects(localTime()) {
+		return s3err.GetAPIError(s3err.ErrObjectLocked)
+	}
+	p, err := k.g.c.FreshPolicies(ctx, v.Dir)
+	if err == nil && !p.Versions.Deletable {
+		return errProtected
+	}
+	return err
+}
+
+// deleteEarlier deletes a version that is not the latest, as long as it isn't.
+func (k *keyVersions) deleteEarlier(ctx context.Context, i int) error {
+	err := k.deleteEdges(ctx, &k.all[i], history.Conditions{Latest: &k.all[0].Edge})
+	if err == nil {
+		k.all = slices.Delete(k.all, i, i+1)
+	}
+	return err
+}
+
+// deleteLatest deletes the latest version. If the one before it is an object, that gets the key again.
+func (k *keyVersions) deleteLatest(ctx context.Context, p place) error {
+	v := &k.all[0]
+	o := history.Conditions{Newest: v.newest}
+	if len(k.all) == 1 {
+		return k.deleteEdges(ctx, v, o)
+	}
+	next := &k.all[1]
+	if o.Latest = &next.Edge; next.deleted() {
+		return k.deleteEdges(ctx, v, o)
+	}
+	dir, err := k.g.makeParent(ctx, k.bucket, p, k.dirs)
+	if err != nil {
+		return err
+	}
+	switch e, _ := k.g.c.Lookup(ctx, dir, p.name); {
+	case e.Target.IsDir() && !k.g.removeEmpty(ctx, dir, p.name), e.Target.Kind() == eggs.KindSymlink:
+		return errNameTaken
+	case dir != next.Dir || !next.Owned || !v.deleted() && v.Dir != dir:
+		return k.copyLatest(ctx, p)
+	case v.Dir == dir && k.g.c.CheckObjectLocks(ctx) == nil:
+		o.Restore = true
+		return k.deleteEdges(ctx, v, o)
+	case !v.deleted():
+		return k.g.c.CheckObjectLocks(ctx)
+	}
+	// The marker has no edge in this directory, or the cluster can't remove it yet.
+	err = k.g.c.Undelete(ctx, dir, client.Version{
+		Name: next.Name, Target: next.Target, From: next.Time, To: v.at, Owned: true, Attr: next.Attr,
+	}, p.name, false)
+	if errors.Is(err, eggs.Exist) || err == nil && v.Time != 0 && v.Dir != dir && k.g.c.CheckObjectLocks(ctx) == nil {
+		return eggs.Conflict // the version is an earlier one now
+	}
+	return err
+}
+
+// copyLatest makes the second version the latest by a copy with the same id, since a mount has renamed its file or
+// replaced its directory. It then fails with Kind Conflict, as the version to delete is an earlier one now.
+func (k *keyVersions) copyLatest(ctx context.Context, p place) error {
+	v, next := &k.all[0], &k.all[1]
+	if err := k.mayDelete(ctx, v); err != nil {
+		return err
+	}
+	x, err := copiedXattrs(next.Attr, &s3response.CopyObjectInput{})
+	if err != nil {
+		return err
+	}
+	o := newObject{bucket: k.name, at: p, xattrs: x, lock: next.ObjectLock}
+	o.conditions = Conditions{IfNoneMatch: pointer("*")}
+	if !v.deleted() {
+		o.conditions = Conditions{IfMatch: pointer(strings.Trim(etagOf(v.Attr), `"`))}
+	}
+	supported := k.g.c.CheckObjectLocks(ctx) == nil
+	if supported {
+		o.origin = next.at
+	}
+	copied, err := k.g.copy(ctx, next.Attr, &o, checksum{Algorithm: checksumOf(next.Attr).Algorithm})
+	if !supported {
+		return err
+	}
+	all, failed := k.g.versionsOf(ctx, k.bucket, k.key)
+	if failed != nil {
+		return failed
+	}
+	i := slices.IndexFunc(all, is(next.id))
+	refusal, _ := errors.AsType[s3err.S3Error](err)
+	switch {
+	case refusal != nil && refusal.StatusCode() == http.StatusPreconditionFailed:
+	case err != nil && i == 1 && all[0].Time == v.Time && all[1].Time == next.Time: // no other request was in its way
+		return err
+	case err == nil && i >= 0 && all[i].Target == copied.ID && len(all[i].older) == 0: // the original was deleted
+		k.all = all
+		if _, err := k.delete(ctx, next.id); err != nil {
+			return err
+		}
+	}
+	return eggs.Conflict
+}
+
+// addMarker deletes the object that has the key now, or nothing with file 0, and returns the id of the delete marker.
+// That is empty where a key can't have one.
+func (k *keyVersions) addMarker(ctx context.Context, s *settings, p place, file eggs.InodeID) (string, error) {
+	if file == 0 && k.g.c.CheckObjectLocks(ctx) != nil { // then the marker that is there has to do
+		if err := k.read(ctx); err != nil || len(k.all) == 0 || !k.all[0].deleted() {
+			return "", err
+		}
+		return k.all[0].id, nil
+	}
+	dir, err := k.g.makeParent(ctx, k.bucket, p, k.dirs)
+	if errors.Is(err, eggs.NotDir) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	at, err := k.g.c.History().AddDeleteMarker(ctx, dir, strings.Clone(p.name), file)
+	if errors.Is(err, eggs.Exist) {
+		if e, err := k.g.c.Lookup(ctx, dir, p.name); err == nil && e.Target.Kind() != eggs.KindFile {
+			return "", nil
+		}
+		err = eggs.Conflict
+	}
+	return s.idAt(at), err
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/s3err"
+	"github.com/versity/versitygw/s3response"
+)
+
+// The cluster enforces object locks. versitygw's own check before a delete is only needed to authorize a bypass.
+
+const bypassHeader = "x-amz-bypass-governance-retention"
+
+// bypasses reports whether a request asks to bypass governance mode.
+func bypasses(ctx context.Context) bool {
+	request, ok := ctx.(*fasthttp.RequestCtx)
+	return ok && strings.EqualFold(string(request.Request.Header.Peek(bypassHeader)), "true")
+}
+
+// asksFor reports whether a request is for a subresource.
+func asksFor(ctx context.Context, selector string) bool {
+	o, _ := ctx.Value(operationKey{}).(*operation)
+	return o != nil && o.selector == selector
+}
+
+// forCheck makes versitygw's check pass for a version that is already deleted.
+func forCheck(ctx context.Context, err error) error {
+	if _, absent := errors.AsType[s3err.NoSuchVersionError](err); absent &&
+		!asksFor(ctx, "retention") && !asksFor(ctx, "legal-hold") {
+		return s3err.GetAPIError(s3err.ErrNoSuchKey)
+	}
+	return err
+}
+
+func (b backend) GetObjectLockConfiguration(ctx context.Context, bucket string) ([]byte, error) {
+	if !asksFor(ctx, "object-lock") && !bypasses(ctx) {
+		return nil, s3err.GetAPIError(s3err.ErrObjectLockConfigurationNotFound)
+	}
+	return b.ObjectLocks().Configuration(ctx, bucket)
+}
+
+func (b backend) PutObjectLockConfiguration(ctx context.Context, bucket string, config []byte) error {
+	return b.ObjectLocks().Configure(ctx, bucket, config)
+}
+
+func (b backend) GetObjectRetention(ctx context.Context, bucket, key, version string) ([]byte, error) {
+	text, err := b.ObjectLocks().Retention(ctx, bucket, key, version)
+	return text, forCheck(ctx, err)
+}
+
+func (b backend) PutObjectRetention(ctx context.Context, bucket, key, version string, retention []byte) error {
+	return b.ObjectLocks().SetRetention(ctx, bucket, key, version, retention, bypasses(ctx))
+}
+
+func (b backend) GetObjectLegalHold(ctx context.Context, bucket, key, version string) (*bool, error) {
+	on, err := b.ObjectLocks().LegalHold(ctx, bucket, key, version)
+	return on, forCheck(ctx, err)
+}
+
+func (b backend) PutObjectLegalHold(ctx context.Context, bucket, key, version string, on bool) error {
+	return b.ObjectLocks().SetLegalHold(ctx, bucket, key, version, on)
+}
+
+// DeleteObject passes on the bypass, which versitygw has authorized.
+func (b backend) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
+	in.BypassGovernanceRetention = new(bypasses(ctx))
+	return b.Gateway.DeleteObject(ctx, in)
+}
+
+// DeleteObjects does the same.
+func (b backend) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (s3response.DeleteResult, error) {
+	in.BypassGovernanceRetention = new(bypasses(ctx))
+	return b.Gateway.DeleteObjects(ctx, in)
+}

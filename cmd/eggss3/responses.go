@@ -1,0 +1,101 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/gofiber/fiber/v3"
+	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/s3response"
+
+	"eggsfs/cmd/eggss3/gateway"
+)
+
+// This file adds to responses what versitygw's types have no fields for.
+
+// sendHeaders adds the headers of an error to the response.
+func sendHeaders(ctx context.Context, err error) error {
+	if e, ok := errors.AsType[*gateway.HeaderError](err); ok {
+		for name, value := range e.Headers {
+			ctx.(*fasthttp.RequestCtx).Response.Header.Set(name, value)
+		}
+		return e.S3Error
+	}
+	return err
+}
+
+// GetObject sends the headers of an error.
+func (b backend) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
+	out, err := b.Gateway.GetObject(ctx, in)
+	return out, sendHeaders(ctx, err)
+}
+
+// HeadObject sends the headers of an error.
+func (b backend) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObjectOutput, error) {
+	out, err := b.Gateway.HeadObject(ctx, in)
+	return out, sendHeaders(ctx, err)
+}
+
+// amendKey is the key under which a request keeps its amendment.
+type amendKey struct{}
+
+// amendment changes the XML of a successful response.
+type amendment func(body []byte) ([]byte, error)
+
+func amend(ctx context.Context, f amendment) { ctx.(*fasthttp.RequestCtx).SetUserValue(amendKey{}, f) }
+
+// applyAmendment is a middleware that applies what the backend has passed to amend.
+func applyAmendment(ctx fiber.Ctx) error {
+	err := ctx.Next()
+	f, ok := ctx.Locals(amendKey{}).(amendment)
+	if !ok || err != nil || ctx.Response().StatusCode() != http.StatusOK {
+		return err
+	}
+	body, err := f(ctx.Response().Body())
+	if err != nil {
+		return fmt.Errorf("amend the response: %w", err)
+	}
+	ctx.Response().Header.SetContentLength(len(body))
+	return ctx.Send(body)
+}
+
+// replaceWith returns the amendment that sends v instead.
+func replaceWith(v any) amendment {
+	return func([]byte) ([]byte, error) {
+		body, err := xml.Marshal(v)
+		return append([]byte(xml.Header), body...), err
+	}
+}
+
+// GetObjectAttributes adds the number of parts.
+func (b backend) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttributesInput) (
+	s3response.GetObjectAttributesResponse, error,
+) {
+	out, parts, err := b.ObjectAttributes(ctx, in)
+	amend(ctx, func(body []byte) ([]byte, error) {
+		const start = "<ObjectParts>"
+		counted := fmt.Appendf(nil, "%s<PartsCount>%d</PartsCount>", start, parts)
+		return bytes.Replace(body, []byte(start), counted, 1), nil
+	})
+	return out, err
+}
+
+// GetObjectTagging sorts the tags, which versitygw sends in random order.
+func (b backend) GetObjectTagging(ctx context.Context, bucket, key, version string) (map[string]string, error) {
+	tags, err := b.Gateway.GetObjectTagging(ctx, bucket, key, version)
+	var sorted s3response.Tagging
+	for _, k := range slices.Sorted(maps.Keys(tags)) {
+		sorted.TagSet.Tags = append(sorted.TagSet.Tags, s3response.Tag{Key: k, Value: tags[k]})
+	}
+	if asksFor(ctx, "tagging") {
+		amend(ctx, replaceWith(sorted))
+	}
+	return tags, err
+}

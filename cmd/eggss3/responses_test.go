@@ -1,0 +1,207 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
+)
+
+func (r reply) has(t *testing.T, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(r.body, text) {
+			t.Errorf("no %s in %s", text, r.body)
+		}
+	}
+}
+
+func (r reply) element(name string) string {
+	return regexp.MustCompile("<" + name + ">(.*?)</").FindStringSubmatch(r.body)[1]
+}
+
+// testOwner: any policy locked out the owner of its bucket.
+func (s *server) testOwner(t *testing.T) {
+	owner, guest := s.addUser(t, "owner"), s.addUser(t, "guest")
+	statement := func(effect, who, action, resource string) string {
+		return fmt.Sprintf(`{"Effect":%q,"Principal":%q,"Action":%q,"Resource":"arn:aws:s3:::owned%s"}`,
+			effect, who, action, resource)
+	}
+	policy := `{"Statement":[` + strings.Join([]string{
+		statement("Allow", "guest", "s3:GetObject", "/*"), statement("Allow", "guest", "s3:PutObject", "/up/guest"),
+		statement("Deny", "*", "s3:PutObject", "/up/denied"), statement("Deny", "*", "s3:DeleteBucketPolicy", ""),
+	}, ",") + "]}"
+	owner.expect(t, 200, "PUT /owned", "")
+	owner.expect(t, 204, "PUT /owned?policy", policy)
+	owner.expect(t, 200, "PUT /owned/a", "")
+	owner.expect(t, 200, "GET /owned", "")
+	owner.expect(t, 403, "PUT /owned/up/denied", "")
+	if got := owner.expect(t, 200, "GET /owned?policy", "").body; got != policy {
+		t.Errorf("the policy is %s", got)
+	}
+	guest.expect(t, 200, "GET /owned/a", "")
+	for _, request := range []string{"PUT /owned/a", "GET /owned", "DELETE /owned?policy", "DELETE /owned?lifecycle"} {
+		guest.expect(t, 403, request, "")
+	}
+	for _, x := range []struct {
+		by     *server
+		key    string
+		status int
+	}{{owner, "up/a", 204}, {owner, "up/denied", 403}, {guest, "up/guest", 204}, {guest, "up/a", 403}} {
+		if r := s.post(t, "owned", signedForm(x.by.access, testSecret, "owned", x.key, time.Hour)...); r.status != x.status {
+			t.Errorf("a form of %s for %s: status %d, want %d", x.by.access, x.key, r.status, x.status)
+		}
+	}
+	owner.expect(t, 204, "DELETE /owned?policy", "")
+	guest.expect(t, 403, "GET /owned/a", "")
+}
+
+// testEncoding: with encoding-type=url, clients decoded keys that were not encoded.
+func (s *server) testEncoding(t *testing.T) {
+	const odd = "a%2B%20%25%01%E4"
+	s.expect(t, 200, "PUT /odd", "")
+	for _, key := range []string{odd, odd + "2/b"} {
+		s.expect(t, 200, "PUT /odd/"+key, "")
+		s.expect(t, 200, "POST /odd/"+key+"?uploads", "")
+	}
+	for _, list := range []string{"", "list-type=2&", "versions&", "uploads&"} {
+		s.expect(t, 200, "GET /odd?"+list+"encoding-type=url&delimiter=/", "").has(t, "<Key>"+odd+"</Key>",
+			"<Prefix>"+odd+"2/</Prefix>", "<Prefix></Prefix>", "<EncodingType>url</EncodingType>")
+		s.expect(t, 200, "GET /odd?"+list, "").has(t, "<Key>a+ %")
+		s.expect(t, 400, "GET /odd?"+list+"encoding-type=base64", "")
+	}
+}
+
+// testErrorHeaders: status 304 had no ETag, a delete marker was not named, and a copy could end with status 304.
+func (s *server) testErrorHeaders(t *testing.T) {
+	s.expect(t, 200, "PUT /kept", "")
+	s.expect(t, 200, "PUT /kept?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	etag := s.expect(t, 200, "PUT /kept/a", "a").header.Get("ETag")
+	s.expect(t, 412, "PUT /kept/b\nx-amz-copy-source: kept/a\nx-amz-copy-source-if-none-match: "+etag, "")
+	if got := s.expect(t, 304, "GET /kept/a\nIf-None-Match: "+etag, "").header.Get("ETag"); got != etag {
+		t.Errorf("status 304 has the ETag %q", got)
+	}
+	marker := s.expect(t, 204, "DELETE /kept/a", "").header.Get("x-amz-version-id")
+	for request, status := range map[string]int{"GET /kept/a": 404, "HEAD /kept/a?versionId=" + marker: 405} {
+		if h := s.expect(t, status, request, "").header; h.Get("x-amz-delete-marker") != "true" ||
+			h.Get("x-amz-version-id") != marker {
+			t.Errorf("%s has the headers %v", request, h)
+		}
+	}
+	if got := s.expect(t, 404, "GET /kept/never", "").header.Get("x-amz-delete-marker"); got != "" {
+		t.Errorf("a key that never existed has x-amz-delete-marker: %s", got)
+	}
+}
+
+// testParts: GetObjectAttributes lists parts, and a read of one has its checksum.
+func (s *server) testParts(t *testing.T) {
+	id := s.expect(t, 200, "POST /bkt/parts?uploads\nx-amz-checksum-algorithm: CRC32\nx-amz-checksum-type: FULL_OBJECT",
+		"").element("UploadId")
+	var parts string
+	var sums []string
+	for i, body := range []string{strings.Repeat("a", 5<<20), "end"} {
+		h := s.expect(t, 200, fmt.Sprintf("PUT /bkt/parts?uploadId=%s&partNumber=%d", id, i+1), body).header
+		sums = append(sums, h.Get("x-amz-checksum-crc32"))
+		parts += fmt.Sprintf("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag><ChecksumCRC32>%s</ChecksumCRC32></Part>",
+			i+1, h.Get("ETag"), sums[i])
+	}
+	s.expect(t, 200, "POST /bkt/parts?uploadId="+id, "<CompleteMultipartUpload>"+parts+"</CompleteMultipartUpload>")
+	const attributes = "GET /bkt/parts?attributes\nx-amz-object-attributes: ObjectParts\n"
+	s.expect(t, 200, attributes+"x-amz-max-parts: 1", "").has(t, "<PartsCount>2<", "<IsTruncated>true<",
+		"<NextPartNumberMarker>1<", "<Size>5242880<", "<ChecksumCRC32>"+sums[0]+"<")
+	s.expect(t, 200, attributes+"x-amz-part-number-marker: 1", "").has(t, "<IsTruncated>false<", "<Size>3<")
+	r := s.expect(t, 206, "GET /bkt/parts?partNumber=2\nx-amz-checksum-mode: ENABLED", "")
+	if r.body != "end" || r.header.Get("x-amz-checksum-crc32") != sums[1] || r.header.Get("x-amz-mp-parts-count") != "2" {
+		t.Errorf("part 2 is %.10q with %v", r.body, r.header)
+	}
+}
+
+func (s *server) testLifecycle(t *testing.T) {
+	const rule = "<Rule><ID>a</ID><Prefix>b</Prefix><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>"
+	s.expect(t, 404, "GET /bkt?lifecycle", "").has(t, "NoSuchLifecycleConfiguration")
+	s.expect(t, 200, "PUT /?lifecycle\nHost: bkt.s3.test", "<LifecycleConfiguration>"+rule+"</LifecycleConfiguration>")
+	s.expect(t, 400, "PUT /bkt?lifecycle", "<LifecycleConfiguration/>")
+	if r := roundTrip(t, s.newRequest(t, "DELETE /bkt?lifecycle", "")); r.status != http.StatusForbidden {
+		t.Errorf("without a signature: status %d", r.status)
+	}
+	s.expect(t, 200, "GET /bkt?lifecycle", "").has(t, rule)
+	s.expect(t, 204, "DELETE /bkt?lifecycle", "")
+	s.expect(t, 404, "GET /bkt?lifecycle", "")
+	s.expect(t, 404, "GET /missing?lifecycle", "").has(t, "NoSuchBucket")
+}
+
+// TestReadiness: /readyz said "ready" while every request was refused.
+func TestReadiness(t *testing.T) {
+	monitor := freeAddress(t)
+	s := startServer(t, "--http", monitor, "--max-requests", "1")
+	isReady := func() bool { return get(t, "http://"+monitor+"/readyz") == "ready\n" }
+	c, err := net.Dial("tcp", s.listen)
+	require.NoError(t, err)
+	defer c.Close()
+	fmt.Fprint(c, "POST /bkt HTTP/1.1\r\nHost: h\r\nContent-Length: 99999\r\n",
+		"Content-Type: multipart/form-data; boundary=b\r\n\r\n--b\r\nA: ", strings.Repeat("a", 9000))
+	wait.Until(t, "the gateway is not ready", func() bool { return !isReady() })
+	s.expect(t, 503, "GET /", "")
+	c.Close()
+	wait.Until(t, "the gateway is ready", isReady)
+	s.expect(t, 200, "GET /", "")
+}
+
+// testETagConditions: If-Match: * failed for an object that exists, and If-None-Match took only *.
+func (s *server) testETagConditions(t *testing.T) {
+	s.expect(t, 404, "PUT /bkt/cond\nIf-Match: *", "")
+	etag := s.expect(t, 200, "PUT /bkt/cond\nIf-None-Match: other", "").header.Get("ETag")
+	s.expect(t, 412, "PUT /bkt/cond\nIf-None-Match: "+etag, "")
+	if r := s.complete(t, "/bkt/cond", "", "\nIf-None-Match: "+etag); r.status != 412 {
+		t.Errorf("status %d", r.status)
+	}
+	s.expect(t, 200, "PUT /bkt/cond\nIf-Match: *", "new")
+	s.expect(t, 200, "PUT /bkt/cond\nIf-None-Match: "+etag, "")
+}
+
+// testObjectDetails covers the ACL of an object, the order of its tags, and the limit of DeleteObjects.
+func (s *server) testObjectDetails(t *testing.T) {
+	s.expect(t, 200, "PUT /bkt/details\nx-amz-tagging: e=&d=&c=&b=&a=", "")
+	s.expect(t, 200, "GET /bkt/details?acl", "").has(t, "<Owner><ID>ann</ID>", "<Permission>FULL_CONTROL</Permission>")
+	s.expect(t, 404, "GET /bkt/none?acl", "")
+	s.expect(t, 200, "PUT /bkt/details?acl\nx-amz-acl: private", "")
+	s.expect(t, 501, "PUT /bkt/details?acl\nx-amz-acl: public-read", "")
+	s.expect(t, 501, "PUT /bkt/details?acl", "<AccessControlPolicy/>")
+	s.expect(t, 200, "GET /bkt/details?tagging", "").has(t, "<Tag><Key>"+
+		strings.Join([]string{"a", "b", "c", "d", "e"}, "</Key><Value></Value></Tag><Tag><Key>"))
+	s.expect(t, 400, "POST /bkt?delete", "<Delete>"+strings.Repeat("<Object><Key>details</Key></Object>", maxDeletes+1)+"</Delete>")
+	s.expect(t, 200, "HEAD /bkt/details", "")
+}
+
+// testPublicBucket: a bucket is public only if its creator asks for that.
+func (s *server) testPublicBucket(t *testing.T) {
+	s.expect(t, 400, "PUT /public\nx-amz-acl: public-read\nx-amz-object-ownership: BucketOwnerEnforced", "")
+	if r := roundTrip(t, s.newRequest(t, "PUT /public\nx-amz-acl: public-read", "")); r.status != http.StatusForbidden {
+		t.Errorf("a bucket without a signature: status %d", r.status)
+	}
+	s.expect(t, 200, "PUT /public\nx-amz-acl: public-read", "")
+	for request, want := range map[string]int{"GET /public": 200, "PUT /public/a": 403, "GET /bkt": 403} {
+		if r := roundTrip(t, s.newRequest(t, request, "")); r.status != want {
+			t.Errorf("%s without a signature: status %d, want %d", request, r.status, want)
+		}
+	}
+}
+
+func (s *server) testErrorCodes(t *testing.T) {
+	s.expect(t, 400, "PUT /bkt/codes\nx-amz-checksum-sha256: x", "").has(t, "<Code>BadDigest<")
+	s.expect(t, 200, "PUT /bkt/codes", "x")
+	s.expect(t, 400, "PUT /bkt/codes?tagging", "<Tagging><TagSet>"+strings.Repeat("<Tag><Key>k</Key><Value/></Tag>", 11)+
+		"</TagSet></Tagging>").has(t, "<Code>InvalidTag<")
+	s.expect(t, 400, "PUT /bkt?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"+
+		"<DefaultRetention><Mode>GOVERNANCE</Mode><Days>0</Days></DefaultRetention></Rule></ObjectLockConfiguration>").
+		has(t, "<Code>InvalidRetentionPeriod<")
+	id := s.expect(t, 200, "POST /bkt/codes?uploads", "").element("UploadId")
+	s.expect(t, 400, "PUT /bkt/codes?partNumber=1&uploadId="+id+"\nx-amz-copy-source: bkt/codes\n"+
+		"x-amz-copy-source-range: bytes=0-9", "").has(t, "<Code>InvalidRange<")
+}
