@@ -10,6 +10,7 @@ import (
 	"hash/fnv"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
@@ -120,6 +121,20 @@ func (s *system) abortAll(t *testing.T, bucket string) {
 	}
 }
 
+// restartOne kills a node or a gateway, and starts it again.
+func (s *system) restartOne(t *testing.T, random *rand.Rand, node bool) {
+	if node {
+		n := s.Node(random.IntN(3))
+		n.Kill()
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
+		return
+	}
+	g := s.gates[random.IntN(2)]
+	g.kill()
+	require.NoError(t, g.start())
+}
+
 // TestKilled: nodes and gateways are killed while clients put objects. What was acknowledged is there, and nothing is
 // half there.
 func TestKilled(t *testing.T) {
@@ -162,16 +177,7 @@ func TestKilled(t *testing.T) {
 	for ; ctx.Err() == nil; kills++ {
 		next := finished() + 1 + random.IntN(20)
 		wait.Until(t, "more uploads finish", func() bool { return finished() >= next || ctx.Err() != nil })
-		if kills%3 == 0 {
-			n := s.Node(random.IntN(3))
-			n.Kill()
-			require.NoError(t, n.Start())
-			require.NoError(t, n.WaitReady(t.Context()))
-			continue
-		}
-		g := s.gates[random.IntN(2)]
-		g.kill()
-		require.NoError(t, g.start())
+		s.restartOne(t, random, kills%3 == 0)
 	}
 	wg.Wait()
 	found := 0
