@@ -33,3 +33,6 @@ func (l ObjectLock) String() string {
 	}
 	return "an object lock until " + l.Until.Std().UTC().Format(time.RFC3339)
 }
+
+// RetentionEnded is part of the message of the error, of Kind Invalid, for a new lock that would protect nothing.
+const RetentionEnded = "the retention period has ended"

@@ -152,6 +152,9 @@ func (a *apply) rename(v *wire.Rename) (*wire.Result, error) {
 	if err := a.checkReplaced(&to, dst, v.Replaces); err != nil {
 		return nil, err
 	}
+	if err := (versioner{a}).checkRetention(&to, v.ObjectLock); err != nil {
+		return nil, err
+	}
 	// The new name begins a nanosecond before the old one ends, so that a snapshot view always has one of them.
 	made := &EdgeRecord{Target: src.Target, Size: src.Size}
 	if eggs.InodeID(src.Target).Kind() == eggs.KindFile {

@@ -146,6 +146,9 @@ func (a *apply) createEdge(v *wire.CreateEdge) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := (versioner{a}).checkRetention(&p, v.ObjectLock); err != nil {
+		return nil, err
+	}
 	made := &EdgeRecord{Target: v.Target}
 	if !target.IsDir() {
 		made.Size = v.Usage.GetBytes()

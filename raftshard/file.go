@@ -162,6 +162,9 @@ func (l linker) current(v *wire.LinkFile) (replaced uint64, err error) {
 		return 0, err
 	}
 	if versions := (versioner{a}); versions.known() {
+		if err := versions.checkRetention(p, v.ObjectLock); err != nil && v.Origin == 0 { // a copy keeps its lock
+			return 0, err
+		}
 		l.edge.Origin, l.edge.ObjectLock = v.Origin, versions.lockRecord(p, v.ObjectLock)
 	}
 	replaced = a.linkName(p, l.edge, old)

@@ -32,6 +32,14 @@ func (a versioner) lockRecord(p *dirEntry, w *wire.ObjectLock) *ObjectLockRecord
 	return &ObjectLockRecord{Until: w.Until, Compliance: w.Compliance, LegalHold: w.LegalHold}
 }
 
+// checkRetention refuses a new retention period that has ended, as it has when the shard's time is ahead.
+func (a versioner) checkRetention(p *dirEntry, w *wire.ObjectLock) error {
+	if until := eggs.Time(w.GetUntil()); a.known() && until != 0 && until <= a.now {
+		return p.fail(eggs.Invalid, fmt.Sprintf("%s: the shard's time is %v", eggs.RetentionEnded, a.now))
+	}
+	return nil
+}
+
 // checkLock fails with kind while a lock is in force.
 func (a versioner) checkLock(p *dirEntry, l eggs.ObjectLock, kind eggs.Kind) error {
 	if !l.Protects(a.now) {
@@ -61,6 +69,9 @@ func (a versioner) setObjectLock(v *wire.SetObjectLock) (*wire.Result, error) {
 	old, lock := s.ObjectLock.lock(), v.Lock.AsObjectLock()
 	if old != v.Old.AsObjectLock() {
 		return nil, p.fail(eggs.Conflict, "the object lock has changed")
+	}
+	if err := a.checkRetention(&p, v.Lock); err != nil && lock.Until > old.Until {
+		return nil, err
 	}
 	if v.Release {
 		old.LegalHold = false

@@ -105,7 +105,8 @@ func (a *apply) removeSnapshotEdge(v *wire.RemoveSnapshotEdge) (*wire.Result, er
 }
 
 // forget removes a snapshot edge. If that leaves two deletion markers in a row it removes the later one too, which has
-// no meaning, unless only that one is visible. The edge after a locked one becomes a hidden marker.
+// no meaning, unless it may be the latest delete marker of a locked version. The edge after a locked one becomes a
+// hidden marker.
 func (a *apply) forget(p *dirEntry, t eggs.Time) {
 	if versions := (versioner{a}); versions.endsLocked(p, t) {
 		versions.hide(p, t)
@@ -114,7 +115,7 @@ func (a *apply) forget(p *dirEntry, t eggs.Time) {
 	a.dropSnapshot(p, t)
 	if next, at := a.neighbour(p, t, false); next != nil && next.Target == 0 {
 		if before, _ := a.neighbour(p, t, true); before != nil && before.Target == 0 &&
-			(next.Hidden || !before.Hidden) {
+			(next.Hidden || !before.Hidden && !p.rec.ObjectLocks) {
 			a.dropSnapshot(p, at)
 		}
 	}

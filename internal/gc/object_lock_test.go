@@ -215,3 +215,41 @@ func TestDeleteVersionConditions(t *testing.T) {
 		memcluster.Check(t, c)
 	})
 }
+
+// TestEndedRetentionIsRefused: a shard whose time was ahead acknowledged locks that protected nothing.
+func TestEndedRetentionIsRefused(t *testing.T) {
+	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, _ *memcluster.World, c *client.Client) {
+		dir := memcluster.Mkdir(t, c, eggs.Root, "dir")
+		file, lock := memcluster.Put(t, c, dir, "f", 1), eggs.ObjectLock{Until: in(-time.Hour)}
+		w, err := c.Create(bg, dir, "g", client.CreateOptions{ObjectLock: lock})
+		require.NoError(t, err)
+		_, err = w.Close(bg)
+		wantKind(t, "put", err, eggs.Invalid)
+		for _, to := range []eggs.InodeID{dir, eggs.Root} {
+			err := c.Move(bg, client.Move{FromDir: dir, From: "f", ToDir: to, To: "g", ObjectLock: lock})
+			wantKind(t, "move", err, eggs.Invalid)
+		}
+		wantKind(t, "set", history.Of(c).SetObjectLock(bg, edgeOf(t, c, dir, "f", file), lock, false), eggs.Invalid)
+		memcluster.Check(t, c)
+	})
+}
+
+// TestCollectorKeepsLatestMarker: the marker got the id of an earlier one when the version between them expired.
+func TestCollectorKeepsLatestMarker(t *testing.T) {
+	inBubble(t, memcluster.Policy(0, 0), func(t *testing.T, _ *memcluster.World, c *client.Client) {
+		putLocked(t, c, eggs.Root, "f", eggs.ObjectLock{Until: in(time.Hour)})
+		require.NoError(t, c.Unlink(bg, eggs.Root, "f", 0))
+		file := memcluster.Put(t, c, eggs.Root, "f", 1)
+		latest, err := history.Of(c).AddDeleteMarker(bg, eggs.Root, "f", file)
+		require.NoError(t, err)
+		remove := &wire.RemoveSnapshotEdge{
+			Dir: uint64(eggs.Root), Name: "f", Time: int64(edgeOf(t, c, eggs.Root, "f", file).Time),
+			Target: uint64(file), Owned: true,
+		}
+		_, err = c.Shard(bg, eggs.Root.Shard(), &wire.Verb{Verb: &wire.Verb_RemoveSnapshotEdge{RemoveSnapshotEdge: remove}})
+		require.NoError(t, err)
+		if last, err := history.Of(c).Edges(bg, eggs.Root, "f", 1); err != nil || last[0].Time != latest {
+			t.Errorf("the last edge is %+v, %v; want the marker of %v", last, err, latest)
+		}
+	})
+}
