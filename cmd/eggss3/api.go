@@ -36,6 +36,7 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 		// versitygw requires a root account. Its credentials are never disclosed.
 		root: middlewares.RootUserConfig{Access: rand.Text(), Secret: rand.Text()},
 	}
+	b.Authorize = a.authorizeAction
 	options := []s3api.Option{
 		s3api.WithConcurrencyLimiter(0, s.maxRequests), s3api.WithMpMaxParts(maxParts), s3api.WithKeepAlive(),
 		s3api.WithQuiet(), s3api.WithHostStyle(s.domain),
@@ -67,6 +68,7 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 
 // route is a middleware that serves the operations that versitygw lacks, or serves incompletely.
 func (a *api) route(ctx fiber.Ctx) error {
+	ctx.Locals(callerKey{}, &caller{Ctx: ctx})
 	o := operationOf(ctx)
 	switch {
 	case o.of != oneBucket:
@@ -98,15 +100,6 @@ func (r *routedRequest) Params(string, ...string) string { return r.bucket }
 func (r *routedRequest) Path(...string) string { return "/" + r.bucket + "/" + r.key }
 
 func (r *routedRequest) Request() *fasthttp.Request { return r.request }
-
-// authorize checks that the request's account may write or read, as the bucket's ACL or policy decides.
-func (a *api) authorize(r *routedRequest, action auth.Action, permission auth.Permission) error {
-	return auth.VerifyAccess(r, a.backend, auth.AccessOptions{
-		Acl: utils.ContextKeyParsedAcl.Get(r).(auth.ACL), AclPermission: permission,
-		Acc: utils.ContextKeyAccount.Get(r).(auth.Account), Bucket: r.bucket, Object: r.key,
-		Actions: []auth.Action{action}, IsPublicRequest: utils.ContextKeyPublicBucket.IsSet(r), Iam: a.accounts,
-	})
-}
 
 // account returns the account of an access key. It returns an S3 error.
 func (a *api) account(access string) (auth.Account, error) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"net/http"
 	"strings"
 
 	"github.com/gofiber/fiber/v3"
@@ -31,7 +30,8 @@ func isObject(ctx fiber.Ctx) bool {
 	switch operationOf(ctx).name {
 	case "PutObject", "UploadPart":
 		return true
+	case "PostObject":
+		return strings.HasPrefix(string(ctx.Request().Header.ContentType()), fiber.MIMEMultipartForm)
 	}
-	form := string(ctx.Request().Header.ContentType())
-	return ctx.Method() == http.MethodPost && strings.HasPrefix(form, fiber.MIMEMultipartForm)
+	return false
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -10,8 +9,6 @@ import (
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 )
-
-// The cluster enforces object locks. versitygw's own check before a delete is only needed to authorize a bypass.
 
 const bypassHeader = "x-amz-bypass-governance-retention"
 
@@ -27,17 +24,9 @@ func asksFor(ctx context.Context, selector string) bool {
 	return o != nil && o.selector == selector
 }
 
-// forCheck makes versitygw's check pass for a version that is already deleted.
-func forCheck(ctx context.Context, err error) error {
-	if _, absent := errors.AsType[s3err.NoSuchVersionError](err); absent &&
-		!asksFor(ctx, "retention") && !asksFor(ctx, "legal-hold") {
-		return s3err.GetAPIError(s3err.ErrNoSuchKey)
-	}
-	return err
-}
-
+// GetObjectLockConfiguration hides the configuration from versitygw's own check of locks. The cluster enforces them.
 func (b backend) GetObjectLockConfiguration(ctx context.Context, bucket string) ([]byte, error) {
-	if !asksFor(ctx, "object-lock") && !bypasses(ctx) {
+	if !asksFor(ctx, "object-lock") {
 		return nil, s3err.GetAPIError(s3err.ErrObjectLockConfigurationNotFound)
 	}
 	return b.ObjectLocks().Configuration(ctx, bucket)
@@ -48,8 +37,7 @@ func (b backend) PutObjectLockConfiguration(ctx context.Context, bucket string, 
 }
 
 func (b backend) GetObjectRetention(ctx context.Context, bucket, key, version string) ([]byte, error) {
-	text, err := b.ObjectLocks().Retention(ctx, bucket, key, version)
-	return text, forCheck(ctx, err)
+	return b.ObjectLocks().Retention(ctx, bucket, key, version)
 }
 
 func (b backend) PutObjectRetention(ctx context.Context, bucket, key, version string, retention []byte) error {
@@ -57,15 +45,14 @@ func (b backend) PutObjectRetention(ctx context.Context, bucket, key, version st
 }
 
 func (b backend) GetObjectLegalHold(ctx context.Context, bucket, key, version string) (*bool, error) {
-	on, err := b.ObjectLocks().LegalHold(ctx, bucket, key, version)
-	return on, forCheck(ctx, err)
+	return b.ObjectLocks().LegalHold(ctx, bucket, key, version)
 }
 
 func (b backend) PutObjectLegalHold(ctx context.Context, bucket, key, version string, on bool) error {
 	return b.ObjectLocks().SetLegalHold(ctx, bucket, key, version, on)
 }
 
-// DeleteObject passes on the bypass, which versitygw has authorized.
+// DeleteObject passes on the request for a bypass.
 func (b backend) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
 	in.BypassGovernanceRetention = new(bypasses(ctx))
 	return b.Gateway.DeleteObject(ctx, in)

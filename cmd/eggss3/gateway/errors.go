@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/versity/versitygw/s3err"
 
@@ -42,6 +43,9 @@ func (g *Gateway) fail(err error) error {
 			Code: "NotImplemented", HTTPStatusCode: http.StatusNotImplemented,
 			Description: "This request needs a newer version of EggsFS on all nodes of the cluster.",
 		}
+	}
+	if errors.Is(err, eggs.Invalid) && strings.Contains(err.Error(), eggs.RetentionEnded) {
+		return invalidRequest("The retention period has already ended by the clock of the cluster.")
 	}
 	code, ok := codes[eggs.KindOf(err)]
 	if !ok {

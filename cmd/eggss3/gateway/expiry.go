@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -146,12 +147,27 @@ func (x *expiry) isDue(key string, a *client.Attr, named eggs.Time) bool {
 	return x.rules.Expires(o, x.now) != nil
 }
 
+// lookup returns what is at a place, and since when: a mount may have moved a directory above it.
+func (x *expiry) lookup(ctx context.Context, p place) (e client.Entry, named eggs.Time, err error) {
+	e.Target = x.bucket
+	for _, name := range append(slices.Clip(p.dirs), p.name) {
+		if !e.Target.IsDir() {
+			return e, 0, eggs.NotExist
+		}
+		if e, err = x.g.c.Lookup(ctx, e.Target, name); err != nil {
+			return e, 0, err
+		}
+		named = max(named, e.Time)
+	}
+	return e, named, nil
+}
+
 // expire deletes the object that a key has now, if it has expired.
 func (x *expiry) expire(ctx context.Context, key string, p place) error {
-	_, e, err := x.g.at(ctx, x.bucket, p)
+	e, named, err := x.lookup(ctx, p)
 	there := err == nil && e.Attr != nil && e.Target.IsDir() == p.folder && isObject(e.Attr)
-	if !there || !x.isDue(key, e.Attr, e.Time) {
-		return err
+	if !there || !x.isDue(key, e.Attr, named) {
+		return unlessGone(err)
 	}
 	if err = x.inForce(ctx); err == nil {
 		err = x.g.remove(ctx, x.bucket, p, e)

@@ -27,6 +27,9 @@ type Gateway struct {
 	// Account finds an account by its access key. ChangeBucketOwner gives the bucket's directory to its user; nil: the
 	// directory keeps its owner.
 	Account func(access string) (auth.Account, error)
+	// Authorize checks that the request in ctx may perform an action that sets or ends the protection of versions. It
+	// returns an S3 error. New allows all.
+	Authorize func(ctx context.Context, bucket, key string, action auth.Action) error
 
 	parsed  parsedSettings
 	windows snapshotWindows
@@ -34,7 +37,10 @@ type Gateway struct {
 
 // New returns a gateway to the subdirectories of top.
 func New(c *client.Client, top string, log *slog.Logger) *Gateway {
-	return &Gateway{c: cluster{c}, log: log, top: path.Join("/", top)}
+	return &Gateway{
+		c: cluster{c}, log: log, top: path.Join("/", top),
+		Authorize: func(context.Context, string, string, auth.Action) error { return nil },
+	}
 }
 
 // String names the backend in versitygw's messages.

@@ -204,3 +204,17 @@ func TestNoncurrentExpiry(t *testing.T) {
 		}
 	}
 }
+
+// TestExpiryOfMovedDirectory: files are new at their keys when a mount has moved their directory there.
+func TestExpiryOfMovedDirectory(t *testing.T) {
+	s := newStore(t)
+	s.put("project/a", "")
+	require.NoError(t, s.c.Rename(bg, s.bucket, "project", s.bucket, "trash", true))
+	moved, err := s.c.Lookup(bg, s.bucket, "trash")
+	require.NoError(t, err)
+	x := &expiry{Lifecycles: s.Lifecycles(), bucket: s.bucket}
+	e, named, err := x.lookup(bg, place{dirs: []string{"trash"}, name: "a"})
+	if err != nil || named != moved.Time || named <= e.Time {
+		t.Errorf("named at %v, %v; the file at %v, its directory at %v", named, err, e.Time, moved.Time)
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
@@ -120,6 +121,7 @@ func ageRank(o types.ObjectIdentifier) eggs.Time {
 func versionsToDelete(
 	ctx context.Context, g *Gateway, name string, bucket eggs.InodeID, key string, bypass bool,
 ) *keyVersions {
+	bypass = bypass && g.Authorize(ctx, name, key, auth.BypassGovernanceRetentionAction) == nil
 	return &keyVersions{g: g, name: name, bucket: bucket, key: key, bypass: bypass, dirs: owned(ctx, dirMode)}
 }
 
@@ -135,7 +137,7 @@ func (g *Gateway) delete(ctx context.Context, k *keyVersions, in *s3.DeleteObjec
 		if in.IfMatch != nil || in.IfMatchSize != nil || in.IfMatchLastModifiedTime != nil {
 			return d, errConditionalVersion
 		}
-		marker, err := k.delete(ctx, id)
+		marker, err := k.delete(ctx, id, g.Authorize(ctx, k.name, k.key, auth.DeleteObjectVersionAction))
 		d.VersionId, d.DeleteMarker, d.dirs = &id, pointer(marker), p.dirs
 		return d, g.fail(err)
 	}

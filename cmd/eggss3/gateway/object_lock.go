@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -121,6 +122,9 @@ func (l ObjectLocks) Configuration(ctx context.Context, name string) ([]byte, er
 
 // Configure serves PutObjectLockConfiguration.
 func (l ObjectLocks) Configure(ctx context.Context, name string, config []byte) error {
+	if err := l.g.Authorize(ctx, name, "", auth.PutBucketObjectLockConfigurationAction); err != nil {
+		return err
+	}
 	var in auth.BucketLockConfig
 	if err := json.Unmarshal(config, &in); err != nil {
 		return l.g.fail(err)
@@ -158,14 +162,24 @@ func (l ObjectLocks) requested(
 		return lock, s3err.GetAPIError(s3err.ErrMissingObjectLockConfigurationNoSpaces)
 	case p.folder:
 		return lock, errLockedFolder
-	case mode == "":
-		return lock, nil
+	}
+	key := strings.Join(append(slices.Clip(p.dirs), p.name), "/")
+	if lock.LegalHold {
+		if err := l.g.Authorize(ctx, bucket, key, auth.PutObjectLegalHoldAction); err != nil || mode == "" {
+			return lock, err
+		}
+	}
+	if err := l.g.Authorize(ctx, bucket, key, auth.PutObjectRetentionAction); err != nil {
+		return lock, err
 	}
 	return retained(lock, string(mode), value(until))
 }
 
 // withDefault gives the lock of a new object the bucket's default retention, unless it has its own.
 func (l ObjectLocks) withDefault(ctx context.Context, bucket string, lock eggs.ObjectLock) (eggs.ObjectLock, error) {
+	if lock.Until <= localTime() { // it has ended during a multipart upload
+		lock.Until, lock.Compliance = 0, false
+	}
 	c, err := l.configuration(ctx, bucket)
 	if c == nil || c.Mode == "" || lock.Until != 0 {
 		return lock, err
@@ -205,6 +219,10 @@ func (l ObjectLocks) LegalHold(ctx context.Context, bucket, key, version string)
 
 // SetRetention serves PutObjectRetention. With bypass it may shorten a period in governance mode.
 func (l ObjectLocks) SetRetention(ctx context.Context, bucket, key, version string, text []byte, bypass bool) error {
+	if err := l.g.Authorize(ctx, bucket, key, auth.PutObjectRetentionAction); err != nil {
+		return err
+	}
+	bypass = bypass && l.g.Authorize(ctx, bucket, key, auth.BypassGovernanceRetentionAction) == nil
 	var in types.ObjectLockRetention
 	if err := json.Unmarshal(text, &in); err != nil {
 		return l.g.fail(err)
@@ -216,6 +234,9 @@ func (l ObjectLocks) SetRetention(ctx context.Context, bucket, key, version stri
 
 // SetLegalHold serves PutObjectLegalHold.
 func (l ObjectLocks) SetLegalHold(ctx context.Context, bucket, key, version string, on bool) error {
+	if err := l.g.Authorize(ctx, bucket, key, auth.PutObjectLegalHoldAction); err != nil {
+		return err
+	}
 	return l.change(ctx, bucket, key, version, true, func(old eggs.ObjectLock) (eggs.ObjectLock, error) {
 		old.LegalHold = on
 		return old, nil

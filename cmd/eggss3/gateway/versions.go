@@ -28,6 +28,8 @@ type version struct {
 	// the collector has removed it.
 	history.Edge
 	older []history.Edge // what goes with it: its edges before it was restored, and the null versions that it replaced
+	// aliases are the ids that its file had under this key before a mount renamed it away and back.
+	aliases []string
 	// newest is, for the latest version, the time of the name's newest edge in its directory.
 	newest eggs.Time
 }
@@ -36,7 +38,20 @@ type version struct {
 func (v *version) deleted() bool { return v.Attr == nil }
 
 // is returns a test for the version with an id.
-func is(id string) func(version) bool { return func(v version) bool { return v.id == id } }
+func is(id string) func(version) bool {
+	return func(v version) bool { return v.id == id || slices.Contains(v.aliases, id) }
+}
+
+// content returns the edge to read the version from. Any client can claim that its file is a copy of a version, so a
+// locked original takes precedence.
+func (v *version) content() client.Entry {
+	for _, e := range slices.Backward(v.older) {
+		if v.id != noVersion && e.Owned && e.Attr != nil && e.ObjectLock.Protects(localTime()) {
+			return e.Entry
+		}
+	}
+	return v.Entry
+}
 
 // noVersion is the id of the version that a key has without versioning. There is one at most.
 const noVersion = "null"
@@ -73,7 +88,7 @@ func timeOf(id string) (eggs.Time, error) {
 
 // isForeign reports whether an edge is to something that S3 never showed: a directory, a symlink or an unfinished file.
 func isForeign(e *history.Edge) bool {
-	unfinished := e.Owned && !e.Current && e.Attr != nil && e.Attr.Unfinished
+	unfinished := e.Owned && !e.Current && e.Attr != nil && e.Attr.Unfinished && e.ObjectLock == eggs.ObjectLock{}
 	return unfinished || e.Target != 0 && e.Target.Kind() != eggs.KindFile
 }
 
@@ -94,7 +109,10 @@ func (s *settings) history(edges []history.Edge) []version {
 			newer, seen = byID[id]
 		}
 		if seen {
-			all[newer].older = append(all[newer].older, e)
+			v := &all[newer]
+			if v.older = append(v.older, e); id != v.id && id != noVersion {
+				v.aliases = append(v.aliases, id)
+			}
 			continue
 		}
 		if len(all) == 0 && !marker && !e.Current {
@@ -166,7 +184,7 @@ func (g *Gateway) version(ctx context.Context, bucket eggs.InodeID, key, id stri
 			return client.Entry{}, err
 		}
 	}
-	if e, err := g.current(ctx, bucket, key); err == nil && s.idOf(e) == id {
+	if e, err := g.current(ctx, bucket, key); err == nil && s.idOf(e) == id && e.Origin == 0 {
 		return e, nil
 	}
 	all, err := g.versionsOf(ctx, bucket, key)
@@ -180,7 +198,7 @@ func (g *Gateway) version(ctx context.Context, bucket eggs.InodeID, key, id stri
 	case all[i].deleted():
 		return client.Entry{}, s3err.GetAPIError(s3err.ErrMethodNotAllowed)
 	}
-	return all[i].Entry, nil
+	return all[i].content(), nil
 }
 
 // versionID returns the id of what a key leads to now, as answers name it. It is empty for a bucket in which versioning

@@ -81,8 +81,9 @@ func (k *keyVersions) refusal(ctx context.Context, e *history.Edge, err error) e
 	return errProtected
 }
 
-// delete deletes a version, and reports whether it was a delete marker. One that is not there is deleted already.
-func (k *keyVersions) delete(ctx context.Context, id string) (marker bool, err error) {
+// delete deletes a version, and reports whether it was a delete marker. One that is not there is deleted already. If
+// denied is not nil, it is the error for all that would destroy content.
+func (k *keyVersions) delete(ctx context.Context, id string, denied error) (marker bool, err error) {
 	if _, err := timeOf(id); err != nil && id != noVersion {
 		return false, err
 	}
@@ -96,7 +97,9 @@ func (k *keyVersions) delete(ctx context.Context, id string) (marker bool, err e
 		if i < 0 {
 			return nil
 		}
-		marker = k.all[i].deleted()
+		if marker = k.all[i].deleted(); denied != nil && !p.folder && (!marker || len(k.all[i].older) > 0) {
+			return denied
+		}
 		unguarded = unguarded || k.all[0].Time != 0 && k.spansDirs()
 		if i > 0 {
 			return cmp.Or(k.deleteEarlier(ctx, i), k.checkNotCopied(ctx, id))
@@ -263,7 +266,7 @@ func (k *keyVersions) copyLatest(ctx context.Context, p place) error {
 		return err
 	case err == nil && i >= 0 && all[i].Target == copied.ID && len(all[i].older) == 0: // the original was deleted
 		k.all = all
-		if _, err := k.delete(ctx, next.id); err != nil {
+		if _, err := k.delete(ctx, next.id, nil); err != nil {
 			return err
 		}
 	}
