@@ -43,8 +43,7 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 	}
 	for _, h := range []fiber.Handler{
 		identify(s.domain), m.count, limitText, controllers.WrapMiddleware(a.upgradeSignature, nil, nil),
-		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment,
-		specifyErrorCode,
+		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment, nameBadPeriod,
 		middlewares.SetDefaultValues(a.root, s.region), a.route,
 	} {
 		options = append(options, s3api.WithMiddleware("/", h))
@@ -76,6 +75,8 @@ func (a *api) route(ctx fiber.Ctx) error {
 		return a.postObject(a.routed(ctx))
 	case o.name == "CreateBucket" && needsACLs(ctx) && ctx.Get("X-Amz-Copy-Source") == "":
 		return a.createWithACL(a.routed(ctx))
+	case o.selector == "policy" && o.method == fiber.MethodPut:
+		return a.putPolicy(a.routed(ctx))
 	case o.selector == "lifecycle" && o.method != fiber.MethodOptions:
 		return a.lifecycle(a.routed(ctx))
 	}

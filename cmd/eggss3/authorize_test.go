@@ -52,13 +52,18 @@ func TestProtectionOfVersions(t *testing.T) {
 	t.Run("ACL", func(t *testing.T) {
 		put("PUT /granted"+withLocks+"\nx-amz-grant-write: visitor\nx-amz-grant-full-control: keeper", "")
 		id := put("PUT /granted/a", "x")
+		owner.expect(t, 200, "GET /granted?acl", "").has(t, "<ID>visitor</ID><DisplayName>visitor</DisplayName>")
 		guest.expect(t, 403, "PUT /granted?object-lock",
 			"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
 		guest.expect(t, 403, "PUT /granted/a?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
+		const all = `{"Statement":[{"Effect":"Allow","Principal":"visitor","Action":"*","Resource":"arn:aws:s3:::granted/*"}]}`
+		guest.expect(t, 403, "PUT /granted?policy", all)
 		guest.expect(t, 403, "PUT /granted/b"+compliant, "x")
 		guest.expect(t, 403, "DELETE /granted/a?versionId="+id, "")
 		marker := guest.expect(t, 204, "DELETE /granted/a", "").header.Get(versionHeader)
 		guest.expect(t, 204, "DELETE /granted/a?versionId="+marker, "")
+		owner.expect(t, 204, "PUT /granted?policy", all)
+		guest.expect(t, 204, "DELETE /granted/a?versionId="+id, "")
 	})
 	t.Run("bypass in a bucket without locks", func(t *testing.T) {
 		put("PUT /plain", "")

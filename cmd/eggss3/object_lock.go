@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
@@ -62,4 +65,18 @@ func (b backend) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s
 func (b backend) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (s3response.DeleteResult, error) {
 	in.BypassGovernanceRetention = new(bypasses(ctx))
 	return b.Gateway.DeleteObjects(ctx, in)
+}
+
+// badPeriod matches versitygw's error for a default retention that is not positive, or too long.
+var badPeriod = regexp.MustCompile(`<Code>\w+</Code>(<Message>Default retention period )`)
+
+// nameBadPeriod is a middleware that gives that error the specific code that other servers send.
+func nameBadPeriod(ctx fiber.Ctx) error {
+	err := ctx.Next()
+	if err != nil || operationOf(ctx).selector != "object-lock" || ctx.Response().StatusCode() != http.StatusBadRequest {
+		return err
+	}
+	body := badPeriod.ReplaceAll(ctx.Response().Body(), []byte("<Code>InvalidRetentionPeriod</Code>$1"))
+	ctx.Response().Header.SetContentLength(len(body))
+	return ctx.Send(body)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/valyala/fasthttp"
@@ -37,8 +38,17 @@ func (b backend) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok && err == nil && managesPolicy(ctx) && isOwner(ctx, acl) {
 		request.SetUserValue(string(utils.ContextKeyIsRoot), true)
 	}
+	if o, _ := ctx.Value(operationKey{}).(*operation); o != nil && o.of == oneBucket && o.selector == "acl" &&
+		o.method == fasthttp.MethodGet {
+		amend(ctx, func(body []byte) ([]byte, error) {
+			return accountID.ReplaceAll(body, []byte("$0<DisplayName>$1</DisplayName>")), nil
+		})
+	}
 	return acl, err
 }
+
+// accountID matches an account in an ACL, for which versitygw sends no name. The access key serves as that.
+var accountID = regexp.MustCompile(`<ID>([^<]+)</ID>`)
 
 // GetBucketPolicy adds a statement that allows everything when the policy is evaluated for the owner. Without a
 // policy, versitygw would not let the owner bypass governance mode.

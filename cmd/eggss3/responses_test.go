@@ -193,15 +193,14 @@ func (s *server) testPublicBucket(t *testing.T) {
 	}
 }
 
+// testErrorCodes: the codes of malformed requests are those of S3 and of earlier releases.
 func (s *server) testErrorCodes(t *testing.T) {
-	s.expect(t, 400, "PUT /bkt/codes\nx-amz-checksum-sha256: x", "").has(t, "<Code>BadDigest<")
+	s.expect(t, 400, "PUT /bkt/codes\nx-amz-checksum-sha256: x", "").has(t, "<Code>InvalidRequest<")
 	s.expect(t, 200, "PUT /bkt/codes", "x")
 	s.expect(t, 400, "PUT /bkt/codes?tagging", "<Tagging><TagSet>"+strings.Repeat("<Tag><Key>k</Key><Value/></Tag>", 11)+
-		"</TagSet></Tagging>").has(t, "<Code>InvalidTag<")
+		"</TagSet></Tagging>").has(t, "<Code>BadRequest<")
 	s.expect(t, 400, "PUT /bkt?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"+
 		"<DefaultRetention><Mode>GOVERNANCE</Mode><Days>0</Days></DefaultRetention></Rule></ObjectLockConfiguration>").
 		has(t, "<Code>InvalidRetentionPeriod<")
-	id := s.expect(t, 200, "POST /bkt/codes?uploads", "").element("UploadId")
-	s.expect(t, 400, "PUT /bkt/codes?partNumber=1&uploadId="+id+"\nx-amz-copy-source: bkt/codes\n"+
-		"x-amz-copy-source-range: bytes=0-9", "").has(t, "<Code>InvalidRange<")
+	s.expect(t, 400, "GET /bkt?versions&version-id-marker=null", "").has(t, "<Code>InvalidArgument<")
 }

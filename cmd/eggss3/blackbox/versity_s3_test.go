@@ -45,6 +45,8 @@ func TestVersity(t *testing.T) {
 	s, err := start()
 	require.NoError(t, err)
 	defer s.close()
+	_, err = s.Eggs(t.Context(), "policy", "set", "/", "versions=deletable")
+	require.NoError(t, err)
 	expected, omitted := readExpected(t)
 	for _, v := range append(os.Environ(), s.env...) { // the settings of this machine do not count
 		if name, value, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {

@@ -33,9 +33,10 @@ func invalidRequest(text string) error {
 }
 
 var (
-	errLockedFolder = invalidRequest("A key that ends with a slash is a directory, which cannot be locked.")
-	errLockRenamed  = invalidRequest("The file of this version was renamed on a mount. Lock it under its present key.")
-	errLockTooLong  = invalidRequest("A retention period must end before the year 2262.")
+	errLockedFolder  = invalidRequest("A key that ends with a slash is a directory, which cannot be locked.")
+	errLockRenamed   = invalidRequest("The file of this version was renamed on a mount. Lock it under its present key.")
+	errLockSuspended = invalidRequest("An older gateway has suspended versioning, which object lock needs. Enable it.")
+	errLockTooLong   = invalidRequest("A retention period must end before the year 2262.")
 )
 
 // localTime is the time by the gateway's clock. Only the cluster's clock decides whether a lock is in force.
@@ -181,8 +182,16 @@ func (l ObjectLocks) withDefault(ctx context.Context, bucket string, lock eggs.O
 		lock.Until, lock.Compliance = 0, false
 	}
 	c, err := l.configuration(ctx, bucket)
-	if c == nil || c.Mode == "" || lock.Until != 0 {
+	if c == nil {
 		return lock, err
+	}
+	if s, err := l.g.set(ctx, bucket); err != nil {
+		return lock, err
+	} else if s.versioningNow() != types.BucketVersioningStatusEnabled {
+		return lock, errLockSuspended
+	}
+	if c.Mode == "" || lock.Until != 0 {
+		return lock, nil
 	}
 	return retained(lock, string(c.Mode), time.Now().UTC().AddDate(int(c.Years), 0, int(c.Days)))
 }

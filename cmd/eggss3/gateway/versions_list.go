@@ -2,11 +2,13 @@ package gateway
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/eggs"
@@ -122,6 +124,12 @@ func (g *Gateway) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersi
 	bucket, err := g.bucket(ctx, *in.Bucket)
 	if err != nil {
 		return out, err
+	}
+	if value(in.VersionIdMarker) != "" && value(in.KeyMarker) == "" {
+		return out, s3err.APIError{
+			Code: "InvalidArgument", HTTPStatusCode: http.StatusBadRequest,
+			Description: "A version-id marker cannot be specified without a key marker.",
+		}
 	}
 	page, err := g.listVersions(ctx, bucket, query{
 		prefix: kept(in.Prefix), delimiter: value(in.Delimiter), after: fromMarker(kept(in.KeyMarker)),
