@@ -1,6 +1,7 @@
 package cdc
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -146,7 +147,8 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRegistrationVersion(r, c.machine.Facts().GetProtocol()); err != nil {
+	version := c.machine.Facts().GetProtocol()
+	if err := cmp.Or(checkRegistrationVersion(r, version), checkLinkVersion(r, version)); err != nil {
 		return nil, err
 	}
 	if r.Holder != 0 {

@@ -126,6 +126,14 @@
 // be unlinked. The new name owns the file, whatever is done to that name. A replaced file becomes an owned snapshot in
 // the apply of step 2. A rollback happens before step 2 only, and leaves the source as it was.
 //
+//	link            1 BeginLink at the file's shard, if its writer has completed it
+//	(since          2 LinkFile at the directory's shard
+//	version 12)     3 EndLink at the file's shard; if 2 was refused, the file is under construction again
+//
+// A file that shares spans is in the shard of their holder, which may not be that of its directory. It is a linked file
+// before it has a name, so no edge points to one that the collector may destroy (7). Until step 3 it says so, since a
+// writer that has lost the answer must not take it for published.
+//
 //	rename          1 LockEdge at the old parent's shard, if it points to the directory
 //	(of a           2 CreateEdge at the new parent's shard, locked
 //	directory)        a directory has the name → see below

@@ -161,6 +161,8 @@ func (e *engine) perform(t *transaction) (*wire.CdcReply, bool) {
 		return s.renameDirectory(op.RenameDirectory)
 	case *wire.CdcRequest_ResurrectDirectory:
 		return s.resurrectDirectory(op.ResurrectDirectory)
+	case *wire.CdcRequest_LinkFile:
+		return s.linkFile(op.LinkFile)
 	case *wire.CdcRequest_HardUnlink:
 		return s.hardUnlink(op.HardUnlink)
 	case *wire.CdcRequest_DeleteVersion:

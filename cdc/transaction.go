@@ -83,6 +83,8 @@ func resources(r *wire.CdcRequest, id uint64) []resource {
 	case *wire.CdcRequest_ResurrectDirectory:
 		d := op.ResurrectDirectory
 		return []resource{{d.Dir, d.Name}, {d.Target, ""}}
+	case *wire.CdcRequest_LinkFile:
+		return []resource{{op.LinkFile.Dir, op.LinkFile.Name}}
 	case *wire.CdcRequest_HardUnlink:
 		return []resource{{op.HardUnlink.Dir, op.HardUnlink.Name}}
 	case *wire.CdcRequest_DeleteVersion:

@@ -26,6 +26,8 @@ func validate(r *wire.CdcRequest) *wire.Error {
 		return validateRenameDirectory(op.RenameDirectory)
 	case *wire.CdcRequest_ResurrectDirectory:
 		return validateResurrect(op.ResurrectDirectory)
+	case *wire.CdcRequest_LinkFile:
+		return validateLink(op.LinkFile)
 	case *wire.CdcRequest_HardUnlink:
 		return validateUnlink(op.HardUnlink)
 	case *wire.CdcRequest_DeleteVersion:

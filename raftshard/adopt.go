@@ -17,7 +17,7 @@ func (a *apply) adoptSpan(v *wire.AdoptSpan) (*wire.Result, error) {
 		return nil, err
 	}
 	s, ok := spanRecord(a.tx, scratch, from.File.Last)
-	if id == scratch || from.File.Spans != 1 || !ok || len(s.locations) == 0 ||
+	if id == scratch || from.File.Spans != 1 || from.File.isShared() || !ok || len(s.locations) == 0 ||
 		wire.SpanState(from.State) != wire.SpanState_CLEAN {
 		return nil, fail(eggs.Conflict, scratch, "", "it has not one span of blocks that is CLEAN")
 	}

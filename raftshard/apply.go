@@ -411,6 +411,14 @@ func (a *apply) do(v *wire.Verb) (*wire.Result, string, error) {
 		if (versioner{a}).known() {
 			return verb("AddDeleteMarker", x.AddDeleteMarker, versioner{a}.addDeleteMarker)
 		}
+	case *wire.Verb_ShareSpans:
+		if (sharer{a}).known() {
+			return verb("ShareSpans", x.ShareSpans, sharer{a}.shareSpans)
+		}
+	case *wire.Verb_CompleteFile:
+		if (sharer{a}).known() {
+			return verb("CompleteFile", x.CompleteFile, sharer{a}.completeFile)
+		}
 	}
 	if res, op, err := (registrar{a}).do(v); op != "" {
 		return res, op, err

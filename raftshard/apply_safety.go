@@ -158,13 +158,12 @@ func (a *apply) assessSpans(v *wire.AssessSpans) (*wire.Result, error) {
 
 // markDamaged records which blocks of a linked file's span are damaged.
 func (a *apply) markDamaged(v *wire.MarkDamaged) (*wire.Result, error) {
-	file := eggs.InodeID(v.File)
-	s, err := a.linkedSpan(file, v.Offset)
+	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}
 	marks := slices.DeleteFunc(s.SpanRecord.Damaged, func(b uint64) bool { return slices.Contains(v.Intact, b) })
 	s.SpanRecord.Damaged = slices.Compact(slices.Sorted(slices.Values(append(marks, v.Damaged...))))
-	a.storeSpan(file, v.Offset, s)
+	a.storeSpan(file, offset, s)
 	return nil, nil
 }

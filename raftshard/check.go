@@ -32,11 +32,14 @@ func CheckWith(ctx context.Context, r statestore.Reader, shard eggs.ShardID, tem
 		targets: temp.Sorter(), uncertified: temp.Sorter(), suspects: map[eggs.InodeID]*fileNames{},
 	}
 	defer c.targets.Close()
+	c.sharing = newSharingChecker(c)
+	defer c.sharing.references.Close()
 	defer c.uncertified.Close()
 	c.blocks, c.shapes = newBlockChecker(c), newShapeChecker(c)
 	defer c.blocks.runs.Close()
 	c.directories()
 	c.directoryIndexes()
+	c.sharing.collect()
 	c.files()
 	c.owners()
 	c.blocks.finish()
@@ -64,13 +67,14 @@ func interrupted(ctx context.Context, temp *spill.Dir) error {
 }
 
 type checker struct {
-	ctx    context.Context
-	r      statestore.Reader
-	shard  eggs.ShardID
-	temp   *spill.Dir
-	state  state
-	faults []*wire.Fault
-	shapes *shapeChecker
+	ctx     context.Context
+	r       statestore.Reader
+	shard   eggs.ShardID
+	temp    *spill.Dir
+	state   state
+	faults  []*wire.Fault
+	shapes  *shapeChecker
+	sharing *sharingChecker
 
 	targets     *spill.Sorter               // edges that own files of this shard: file, size, current, locked
 	suspects    map[eggs.InodeID]*fileNames // files that disagree with those edges; at most maxFaults

@@ -254,7 +254,8 @@ func (c *checker) fileTargets(id eggs.InodeID, f *FileRecord, targets *spill.Rea
 	var names fileNames
 	for ; targets.At(uint64(id)); targets.Next() {
 		t := targets.Record
-		if (names.add(t[2] != 0, t[3] != 0) || f == nil || f.Size != t[1]) && len(c.suspects) < maxFaults {
+		wrong := f == nil || f.Nameless || f.Size != t[1]
+		if (names.add(t[2] != 0, t[3] != 0) || wrong) && len(c.suspects) < maxFaults {
 			c.suspects[id] = &fileNames{}
 		}
 	}
@@ -286,7 +287,7 @@ func (c *checker) owner(t target) {
 		return
 	}
 	f, ok := load[FileRecord](c.r, key1(tableFile, t.id))
-	if !ok {
+	if !ok || f.Nameless {
 		c.fault(7, "%v %q: owns %v, which is not a linked file", t.dir, t.name, t.id)
 		return
 	}

@@ -1,6 +1,7 @@
 package raftshard
 
 import (
+	"cmp"
 	"hash/crc32"
 
 	"eggsfs/eggs"
@@ -17,10 +18,14 @@ type checkedFile struct {
 	spans     uint64
 	last      uint64
 	content   uint32
+	extents   []extent                     // those after size
 	risks     [safety.NumberOfRisks]uint64 // how many of its spans have each
 }
 
 func (f *checkedFile) exists() bool { return f.file != nil || f.transient != nil }
+
+// record returns nil if the file does not exist.
+func (f *checkedFile) record() *FileRecord { return cmp.Or(f.file, f.transient.GetFile()) }
 
 // hasFile reports whether a file has a readable record, linked or transient.
 func (c *checker) hasFile(id eggs.InodeID) bool {
@@ -35,11 +40,15 @@ func (c *checker) hasFile(id eggs.InodeID) bool {
 func (c *checker) files() {
 	linked, transient, spans := c.table(tableFile), c.table(tableTransient), c.table(tableSpan)
 	targets, narrow, risks := c.targets.Sorted(), c.narrowIndex(), c.safetyIndex()
+	extents, references := c.table(tableExtent), c.sharing.references.Sorted()
 	for c.ctx.Err() == nil {
-		at, ok := lowestID(linked, transient, spans)
-		if targets.Valid && (!ok || targets.Record[0] < at) {
-			at = targets.Record[0]
-		} else if !ok {
+		at, ok := lowestID(linked, transient, spans, extents)
+		for _, r := range []*spill.Reader{targets, references} {
+			if r.Valid && (!ok || r.Record[0] < at) {
+				at, ok = r.Record[0], true
+			}
+		}
+		if !ok {
 			break
 		}
 		id, f := eggs.InodeID(at), &checkedFile{}
@@ -49,6 +58,7 @@ func (c *checker) files() {
 		for k, v := range transient.of(at) {
 			c.transient(id, f, k, v)
 		}
+		c.sharing.file(id, f, extents, references)
 		for k, v := range spans.of(at) {
 			if s := c.nextSpan(id, f, k, v); s != nil && len(s.locations) > 0 && s.narrow() {
 				c.nNarrow++
@@ -115,7 +125,7 @@ func (c *checker) nextSpan(id eggs.InodeID, f *checkedFile, k, v []byte) *span {
 		c.fault(17, "a span of %v, which is not there", id)
 		return nil
 	}
-	if offset != f.size {
+	if c.sharing.skipExtents(f); offset < f.size || offset > f.size && !f.record().hasGaps() {
 		c.fault(15, "file %v: a span at %d; the one before ends at %d", id, offset, f.size)
 	}
 	f.size, f.last = offset+rec.Size, offset
@@ -173,7 +183,10 @@ func (c *checker) file(id eggs.InodeID, f *checkedFile) {
 	if t != nil {
 		rec = t.File
 	}
-	if rec.GetSize() != f.size {
+	if c.sharing.skipExtents(f); len(f.extents) > 0 {
+		c.fault(15, "file %v: an extent at %d; what is before it ends at %d", id, f.extents[0].at, f.size)
+	}
+	if rec.GetSize() < f.size || rec.GetSize() > f.size && !rec.hasGaps() {
 		c.fault(15, "file %v has %d bytes; its spans end at %d", id, rec.GetSize(), f.size)
 	}
 	if rec.GetSpans() != f.spans || f.spans > 0 && rec.GetLast() != f.last {

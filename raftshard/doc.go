@@ -75,6 +75,13 @@
 // Since version 11 an edge may have an origin and an object lock, and single edges can be deleted (versions.go,
 // object_lock.go, docs/adr/0046). Several deletion markers may then follow each other.
 //
+// # Shared spans
+//
+// Since version 12 a file may have extents, which refer to whole spans of other files of the shard (extents.go,
+// share.go, docs/adr/0047). GetSpans resolves them, and the verbs of repair follow them to the holder. A file that is
+// deleted while extents refer to it stays linked, as a nameless file, until the last of them is dropped. A file drops
+// its own extents when no one can read it any more.
+//
 // # Names in order
 //
 // Names are kept by their hash, which spreads them and is what listings page by. Whoever needs them in byte order, page

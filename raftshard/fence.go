@@ -117,6 +117,18 @@ func (a *apply) doStep(v *wire.Verb) (*wire.Result, string, error) {
 		if (versioner{a}).known() {
 			return verb("SetObjectLock", x.SetObjectLock, versioner{a}.setObjectLock)
 		}
+	case *wire.Verb_BeginLink:
+		if (sharer{a}).known() {
+			return verb("BeginLink", x.BeginLink, sharer{a}.beginLink)
+		}
+	case *wire.Verb_LinkFile:
+		if (sharer{a}).known() {
+			return verb("LinkFile", x.LinkFile, sharer{a}.linkForeign)
+		}
+	case *wire.Verb_EndLink:
+		if (sharer{a}).known() {
+			return verb("EndLink", x.EndLink, sharer{a}.endLink)
+		}
 	}
 	return nil, "Apply", fail(eggs.Invalid, 0, "", "the verb needs a session, or is unknown")
 }

@@ -95,7 +95,7 @@ func (a *apply) unfinished(id eggs.InodeID) (*TransientRecord, error) {
 	if t != nil {
 		return t, nil
 	}
-	if a.files.get(a.tx, id) != nil {
+	if f := a.files.get(a.tx, id); f != nil && !f.Nameless {
 		return nil, fail(eggs.ReadOnly, id, "", "the file is finished")
 	}
 	return nil, fail(eggs.NotExist, id, "", "")
@@ -110,6 +110,16 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	if wire.SpanState(t.State) != wire.SpanState_CLEAN {
 		return nil, fail(eggs.Conflict, id, "", "the last span is not certified")
 	}
+	res, err := sharer{a}.linkEdge(v, &EdgeRecord{Target: uint64(id), Size: t.File.Size})
+	if err == nil {
+		t.File.Ctime = a.ctimeOf(v.Ctime)
+		sharer{a}.finishFile(id, t)
+	}
+	return res, err
+}
+
+// linkEdge is the part of LinkFile that changes the directory.
+func (a sharer) linkEdge(v *wire.LinkFile, edge *EdgeRecord) (*wire.Result, error) {
 	if d := eggs.InodeID(v.Dir); d.Valid() && d.Shard() != a.m.shard {
 		return nil, fail(eggs.CrossDir, d, v.Name, "the directory is another shard's")
 	}
@@ -118,8 +128,8 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 		return nil, err
 	}
 	var replaced uint64
-	link := linker{a, &p, &EdgeRecord{Target: uint64(id), Size: t.File.Size}}
-	if v.Archive && (registrar{a}).known() {
+	link := linker{a.apply, &p, edge}
+	if v.Archive && (registrar{a.apply}).known() {
 		err = link.archive()
 	} else {
 		replaced, err = link.current(v)
@@ -127,10 +137,6 @@ func (a *apply) linkFile(v *wire.LinkFile) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.File.Ctime = a.ctimeOf(v.Ctime)
-	a.files.add(id, t.File) // it was transient, so it is not there
-	a.transient.put(a.tx, id, nil)
-	a.recountRisks(id)
 	return &wire.Result{Result: &wire.Result_Linked{
 		Linked: &wire.Linked{Time: int64(a.now), Replaced: replaced},
 	}}, nil
@@ -232,11 +238,12 @@ func (a *apply) checkReplaced(p *dirEntry, old *EdgeRecord, want uint64) error {
 
 // scrap lets a file under construction expire at once.
 func (a *apply) scrap(v *wire.Scrap) (*wire.Result, error) {
-	_, t, err := a.writing(v.File)
+	id, t, err := a.writing(v.File)
 	if err != nil {
 		return nil, err
 	}
 	t.Deadline = int64(a.now)
+	sharer{a}.retire(id, t)
 	return nil, nil
 }
 
@@ -277,7 +284,7 @@ func (a *apply) attributes(id uint64) (*attributes, error) {
 		i = a.constructed
 	}
 	f := a.files.get(a.tx, i)
-	if f == nil {
+	if f == nil || f.Nameless {
 		_, t, err := a.writing(id)
 		if err != nil {
 			return nil, err

@@ -23,6 +23,7 @@ import (
 //	'f' file                    FileRecord: a linked file or a symlink
 //	't' file                    TransientRecord
 //	'p' file offset             SpanRecord
+//	'z' file offset             ExtentRecord. Since version 12
 //	'r' disk file               count(4) of the file's blocks on the disk
 //	'h' block                   file offset: an uncertified span, by its lowest block id
 //	'B' block                   blockLease, by its lowest block id. Since version 9
@@ -73,6 +74,7 @@ const (
 	tableFile        = 'f'
 	tableTransient   = 't'
 	tableSpan        = 'p'
+	tableExtent      = 'z'
 	tableDisk        = 'r'
 	tableUncertified = 'h'
 	tableBlockLease  = 'B'

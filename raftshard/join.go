@@ -6,7 +6,7 @@ import (
 )
 
 // joinFile moves the spans of a linked file to the end of a file under construction, and removes the linked file with
-// its name.
+// its name. Shared spans stay where they are, and the file refers to them.
 func (a *apply) joinFile(v *wire.JoinFile) (*wire.Result, error) {
 	id, t, err := a.writing(v.File)
 	if err != nil {
@@ -37,10 +37,16 @@ func (a *apply) joinFile(v *wire.JoinFile) (*wire.Result, error) {
 	if err := atEnd(id, t, v.Offset, f.Size); err != nil {
 		return nil, err
 	}
-	if err := a.moveSpans(part, id, t); err != nil {
+	if f.isShared() {
+		err = sharer{a}.appendRange(id, t, extentsIn(a.tx, part, f, 0, f.Size))
+		a.makeOrphan(part, p.dir, p.name)
+	} else {
+		err = a.moveSpans(part, id, t)
+		a.files.put(a.tx, part, nil)
+	}
+	if err != nil {
 		return nil, err
 	}
-	a.files.put(a.tx, part, nil)
 	a.unlinkName(&p, e, false, a.now)
 	return nil, nil
 }

@@ -118,6 +118,13 @@ func (p *preparation) verb(i uint32, v *wire.Verb) {
 	case *wire.Verb_AdoptSpan:
 		p.cookie(i, x.AdoptSpan.GetFile(), x.AdoptSpan.GetCookie())
 		p.cookie(i, x.AdoptSpan.GetScratch(), x.AdoptSpan.GetScratchCookie())
+	case *wire.Verb_ShareSpans:
+		p.cookie(i, x.ShareSpans.GetFile(), x.ShareSpans.GetCookie())
+		if !p.key.CheckCookie(eggs.InodeID(x.ShareSpans.GetSource()), x.ShareSpans.GetSourceCookie()) {
+			p.entry.Unproven = append(p.entry.Unproven, i) // a linked source needs none
+		}
+	case *wire.Verb_CompleteFile:
+		p.cookie(i, x.CompleteFile.GetFile(), x.CompleteFile.GetCookie())
 	case *wire.Verb_JoinFile:
 		p.cookie(i, x.JoinFile.GetFile(), x.JoinFile.GetCookie())
 	case *wire.Verb_LinkFile:
@@ -337,7 +344,7 @@ func (s *Shard) prepare(
 	if reply := s.sessionAnswer(&p.view, req); reply != nil {
 		return reply, nil, nil
 	}
-	if err := cmp.Or(p.checkFilesPolicy(), p.checkObjectLockVersion()); err != nil {
+	if err := cmp.Or(p.checkFilesPolicy(), p.checkObjectLockVersion(), p.checkSharingVersion()); err != nil {
 		return nil, nil, err
 	}
 	if err := p.prepareRegistrations(t); err != nil {

@@ -143,6 +143,8 @@ func (a *query) run(q *wire.ShardQuery) error {
 		return a.readDir(x.ReadDir)
 	case *wire.ShardQuery_GetSpans:
 		return a.getSpans(x.GetSpans)
+	case *wire.ShardQuery_GetExtents:
+		return a.getExtents(x.GetExtents)
 	case *wire.ShardQuery_ListTransient:
 		return a.listTransient(x.ListTransient)
 	case *wire.ShardQuery_ListSnapshots:
@@ -334,45 +336,6 @@ func (a *query) fillAttrs(out *wire.Entries) {
 			}
 		}
 	}
-}
-
-// getSpans answers with the spans in a range of a file, and with certificates that read their blocks.
-func (a *query) getSpans(v *wire.GetSpans) error {
-	id := eggs.InodeID(v.GetFile())
-	f, linked := load[FileRecord](a.r, key1(tableFile, id))
-	dirty := uint64(1<<64 - 1) // where a span begins that is not the file's yet
-	if !linked {
-		t, ok := load[TransientRecord](a.r, key1(tableTransient, id))
-		if !ok {
-			a.maybeUnsent = true
-			return fail(eggs.NotExist, id, "", "")
-		}
-		if !a.s.key.CheckCookie(id, v.GetCookie()) {
-			a.maybeUnsent = true
-			return fail(eggs.Permission, id, "", "the file is under construction")
-		}
-		f = t.File
-		if wire.SpanState(t.State) != wire.SpanState_CLEAN {
-			dirty = t.File.Last
-		}
-	}
-	end := v.GetOffset() + v.GetLength()
-	if v.GetLength() == 0 || end < v.GetOffset() {
-		end = 1<<64 - 1
-	}
-	out := &wire.Spans{Size: min(f.Size, dirty)}
-	switch {
-	case len(f.Symlink) > 0:
-	case len(v.GetDisks()) > 0:
-		a.collectSpansOn(id, v, min(end, dirty), out)
-	default:
-		a.collectSpans(id, v.GetOffset(), min(end, dirty), out)
-	}
-	if v.GetNeighborBits() > 0 && linked && f.Spans == 1 && len(out.Read) > 0 {
-		out.Neighbors = a.neighbors(id, v.GetNeighborBits())
-	}
-	a.answer.Answer = &wire.ShardAnswer_GetSpans{GetSpans: out}
-	return nil
 }
 
 // listTransient lists files under construction or being destroyed.

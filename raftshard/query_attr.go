@@ -129,6 +129,7 @@ func fillFile(at *wire.Attr, id eggs.InodeID, f *FileRecord) {
 	at.Id, at.Mode, at.Uid, at.Gid, at.Size = uint64(id), f.Mode, f.Uid, f.Gid, f.Size
 	at.Mtime, at.Atime, at.Ctime = f.Mtime, f.Atime, f.Ctime
 	at.Symlink, at.Xattrs = f.Symlink, xattrMap(f.Xattrs)
+	at.Transient, at.Linking = f.Nameless, f.Linking
 }
 
 func dirAttr(id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
@@ -136,7 +137,7 @@ func dirAttr(id eggs.InodeID, d *DirectoryRecord) *wire.Attr {
 		Id: uint64(id), Mode: d.Mode, Uid: d.Uid, Gid: d.Gid,
 		Mtime: d.Mtime, Atime: d.Atime, Ctime: d.Ctime,
 		Owner: d.Owner, Xattrs: xattrMap(d.Xattrs), Removed: removed(id, d),
-		LastOwner: d.LastOwner, LastTime: d.LastTime, Released: d.Released,
+		LastOwner: d.LastOwner, LastTime: d.LastTime, Released: d.Released, Links: 2 + d.Directories,
 	}
 	if u := total(d); u != (usage{}) {
 		at.Usage = u.wire(0)

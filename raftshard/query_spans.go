@@ -10,28 +10,81 @@ import (
 // maxNeighbors is how many files are examined for GetSpans.neighbor_bits.
 const maxNeighbors = 256
 
-// collectSpans adds the spans that overlap [offset, end) to out, as many as fit.
-func (a *query) collectSpans(id eggs.InodeID, offset, end uint64, out *wire.Spans) {
-	size := 0
-	a.r.Scan(key2(tableSpan, id, a.spanStart(id, offset)), after(key1(tableSpan, id)), false,
-		func(k, val []byte) bool {
-			at := u64(k[9:])
-			if at >= end || len(out.Spans) == eggs.MaxSpanBatch || size+certOverhead*len(out.Read) > maxAnswer {
-				return false
-			}
-			rec := &SpanRecord{}
-			if rec.UnmarshalVT(val) == nil && at+rec.Size > offset && a.appendSpan(out, at, rec) {
+// readable returns a linked file or, given its cookie, a transient one, and the size of its certified content.
+func (a *query) readable(id eggs.InodeID, cookie []byte) (f *FileRecord, size uint64, linked bool, err error) {
+	if f, ok := load[FileRecord](a.r, key1(tableFile, id)); ok {
+		return f, f.Size, true, nil
+	}
+	t, ok := load[TransientRecord](a.r, key1(tableTransient, id))
+	switch {
+	case !ok:
+		err = fail(eggs.NotExist, id, "", "")
+	case !a.s.key.CheckCookie(id, cookie):
+		err = fail(eggs.Permission, id, "", "the file is under construction")
+	default:
+		return t.File, t.cleanSize(), false, nil
+	}
+	a.maybeUnsent = true
+	return nil, 0, false, err
+}
+
+// getSpans answers with the spans in a range of a file, and with certificates that read their blocks.
+func (a *query) getSpans(v *wire.GetSpans) error {
+	id := eggs.InodeID(v.GetFile())
+	f, size, linked, err := a.readable(id, v.GetCookie())
+	if err != nil {
+		return err
+	}
+	from, end := v.GetOffset(), v.GetOffset()+v.GetLength()
+	if v.GetLength() == 0 || end < from || end > size {
+		end = size
+	}
+	out := &wire.Spans{Size: size}
+	switch {
+	case len(f.Symlink) > 0:
+	case len(v.GetDisks()) > 0 || v.GetOwn():
+		a.collectSpansOn(id, v, end, out)
+	case f.hasGaps(): // repair lists them all, and a reader asks for a range
+		a.collectSpans([]extent{{from, id, from, end - min(from, end)}}, out)
+		if v.GetLength() > 0 && from < end && (len(out.Spans) == 0 || out.Spans[0].Offset > from) {
+			return fail(eggs.NotExist, id, "", "the file was deleted")
+		}
+	default:
+		a.collectSpans(extentsIn(a.r, id, f, from, end), out)
+	}
+	if v.GetNeighborBits() > 0 && linked && f.Spans == 1 && f.Shared == 0 && len(out.Read) > 0 {
+		out.Neighbors = a.neighbors(id, v.GetNeighborBits())
+	}
+	a.answer.Answer = &wire.ShardAnswer_GetSpans{GetSpans: out}
+	return nil
+}
+
+// collectSpans adds the spans that overlap the extents to out, as many as fit and follow each other without a gap.
+func (a *query) collectSpans(extents []extent, out *wire.Spans) {
+	size, full := 0, false
+	for _, x := range extents {
+		lo, hi := key2(tableSpan, x.holder, a.spanStart(x.holder, x.offset)), key2(tableSpan, x.holder, x.offset+x.size)
+		a.r.Scan(lo, hi, false, func(k, val []byte) bool {
+			held, rec, n := u64(k[9:]), &SpanRecord{}, len(out.Spans)
+			at := held - x.offset + x.at
+			full = n == eggs.MaxSpanBatch || size+certOverhead*len(out.Read) > maxAnswer ||
+				n > 0 && out.Spans[n-1].Offset+out.Spans[n-1].Size != at
+			if !full && rec.UnmarshalVT(val) == nil && held+rec.Size > x.offset && a.appendSpan(out, at, rec) {
 				size += len(val)
 			}
-			return true
+			return !full
 		})
+		if full {
+			return
+		}
+	}
 }
 
 // maxExamined is how many spans one GetSpans with disks examines: about 10 ms of work.
 const maxExamined = 4096
 
-// collectSpansOn is collectSpans for a GetSpans with disks. Most spans of a large file have no block on a given disk,
-// and their certificates would cost much more than the search.
+// collectSpansOn is collectSpans for the spans that a file holds, filtered by disks. Most spans of a large file have no
+// block on a given disk, and their certificates would cost much more than the search.
 func (a *query) collectSpansOn(id eggs.InodeID, v *wire.GetSpans, end uint64, out *wire.Spans) {
 	disks := slices.Sorted(slices.Values(v.Disks))
 	examined, size := 0, 0
@@ -46,7 +99,8 @@ func (a *query) collectSpansOn(id eggs.InodeID, v *wire.GetSpans, end uint64, ou
 				return true
 			}
 			out.Next = at + rec.Size
-			if (len(rec.Damaged) > 0 || blocksOn(rec, disks) >= v.AtLeast) && a.appendSpan(out, at, rec) {
+			wanted := len(rec.Damaged) > 0 || len(disks) == 0 || blocksOn(rec, disks) >= v.AtLeast
+			if wanted && a.appendSpan(out, at, rec) {
 				size += len(val)
 			}
 			return true

@@ -368,19 +368,25 @@ func (x *SubtreeRecord) GetNames() uint32 {
 
 // FileRecord is the inode of a linked file or a symlink.
 type FileRecord struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Size          uint64                 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"` // bytes; of a symlink's target
-	Mode          uint32                 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
-	Uid           uint32                 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
-	Gid           uint32                 `protobuf:"varint,4,opt,name=gid,proto3" json:"gid,omitempty"`
-	Mtime         int64                  `protobuf:"fixed64,5,opt,name=mtime,proto3" json:"mtime,omitempty"`
-	Atime         int64                  `protobuf:"fixed64,6,opt,name=atime,proto3" json:"atime,omitempty"`
-	Ctime         int64                  `protobuf:"fixed64,7,opt,name=ctime,proto3" json:"ctime,omitempty"`
-	Symlink       []byte                 `protobuf:"bytes,8,opt,name=symlink,proto3" json:"symlink,omitempty"`
-	Xattrs        []*Xattr               `protobuf:"bytes,9,rep,name=xattrs,proto3" json:"xattrs,omitempty"`
-	Content       uint32                 `protobuf:"fixed32,10,opt,name=content,proto3" json:"content,omitempty"` // CRC32C over offset, size and CRC of each CLEAN span, in order
-	Spans         uint64                 `protobuf:"varint,11,opt,name=spans,proto3" json:"spans,omitempty"`      // number of spans
-	Last          uint64                 `protobuf:"varint,12,opt,name=last,proto3" json:"last,omitempty"`        // offset of the last span, if any
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Size    uint64                 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"` // bytes; of a symlink's target
+	Mode    uint32                 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
+	Uid     uint32                 `protobuf:"varint,3,opt,name=uid,proto3" json:"uid,omitempty"`
+	Gid     uint32                 `protobuf:"varint,4,opt,name=gid,proto3" json:"gid,omitempty"`
+	Mtime   int64                  `protobuf:"fixed64,5,opt,name=mtime,proto3" json:"mtime,omitempty"`
+	Atime   int64                  `protobuf:"fixed64,6,opt,name=atime,proto3" json:"atime,omitempty"`
+	Ctime   int64                  `protobuf:"fixed64,7,opt,name=ctime,proto3" json:"ctime,omitempty"`
+	Symlink []byte                 `protobuf:"bytes,8,opt,name=symlink,proto3" json:"symlink,omitempty"`
+	Xattrs  []*Xattr               `protobuf:"bytes,9,rep,name=xattrs,proto3" json:"xattrs,omitempty"`
+	Content uint32                 `protobuf:"fixed32,10,opt,name=content,proto3" json:"content,omitempty"` // CRC32C over offset, size and CRC of each CLEAN span, in order
+	Spans   uint64                 `protobuf:"varint,11,opt,name=spans,proto3" json:"spans,omitempty"`      // number of spans
+	Last    uint64                 `protobuf:"varint,12,opt,name=last,proto3" json:"last,omitempty"`        // offset of the last span, if any
+	// Since protocol version 12. The three fields above cover only the spans that the file holds itself.
+	Extents       uint32 `protobuf:"varint,13,opt,name=extents,proto3" json:"extents,omitempty"`       // number of its ExtentRecords
+	Shared        uint64 `protobuf:"varint,14,opt,name=shared,proto3" json:"shared,omitempty"`         // bytes that they have or had
+	References    uint64 `protobuf:"varint,15,opt,name=references,proto3" json:"references,omitempty"` // number of ExtentRecords of other files that refer to its spans
+	Nameless      bool   `protobuf:"varint,16,opt,name=nameless,proto3" json:"nameless,omitempty"`     // no edge owns it: it is kept for its references
+	Linking       bool   `protobuf:"varint,17,opt,name=linking,proto3" json:"linking,omitempty"`       // as in wire.Attr
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +505,102 @@ func (x *FileRecord) GetLast() uint64 {
 	return 0
 }
 
+func (x *FileRecord) GetExtents() uint32 {
+	if x != nil {
+		return x.Extents
+	}
+	return 0
+}
+
+func (x *FileRecord) GetShared() uint64 {
+	if x != nil {
+		return x.Shared
+	}
+	return 0
+}
+
+func (x *FileRecord) GetReferences() uint64 {
+	if x != nil {
+		return x.References
+	}
+	return 0
+}
+
+func (x *FileRecord) GetNameless() bool {
+	if x != nil {
+		return x.Nameless
+	}
+	return false
+}
+
+func (x *FileRecord) GetLinking() bool {
+	if x != nil {
+		return x.Linking
+	}
+	return false
+}
+
+// ExtentRecord is a part of a file that consists of whole spans of another file. Its file and offset are in the key.
+type ExtentRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holder        uint64                 `protobuf:"fixed64,1,opt,name=holder,proto3" json:"holder,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Size          uint64                 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtentRecord) Reset() {
+	*x = ExtentRecord{}
+	mi := &file_raftshard_records_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtentRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtentRecord) ProtoMessage() {}
+
+func (x *ExtentRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_raftshard_records_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtentRecord.ProtoReflect.Descriptor instead.
+func (*ExtentRecord) Descriptor() ([]byte, []int) {
+	return file_raftshard_records_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ExtentRecord) GetHolder() uint64 {
+	if x != nil {
+		return x.Holder
+	}
+	return 0
+}
+
+func (x *ExtentRecord) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *ExtentRecord) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
 // Xattrs of an inode are kept in increasing order of name.
 type Xattr struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -510,7 +612,7 @@ type Xattr struct {
 
 func (x *Xattr) Reset() {
 	*x = Xattr{}
-	mi := &file_raftshard_records_proto_msgTypes[3]
+	mi := &file_raftshard_records_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +624,7 @@ func (x *Xattr) String() string {
 func (*Xattr) ProtoMessage() {}
 
 func (x *Xattr) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[3]
+	mi := &file_raftshard_records_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +637,7 @@ func (x *Xattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Xattr.ProtoReflect.Descriptor instead.
 func (*Xattr) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{3}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Xattr) GetName() string {
@@ -562,13 +664,14 @@ type TransientRecord struct {
 	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
 	MtimeGiven    bool                   `protobuf:"varint,6,opt,name=mtime_given,json=mtimeGiven,proto3" json:"mtime_given,omitempty"` // otherwise mtime is the time of the last write
 	Life          int64                  `protobuf:"fixed64,7,opt,name=life,proto3" json:"life,omitempty"`                              // how far each change extends the deadline; 0: ConstructionLife
+	Complete      bool                   `protobuf:"varint,8,opt,name=complete,proto3" json:"complete,omitempty"`                       // its writer has sent CompleteFile. Since protocol version 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TransientRecord) Reset() {
 	*x = TransientRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[4]
+	mi := &file_raftshard_records_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +683,7 @@ func (x *TransientRecord) String() string {
 func (*TransientRecord) ProtoMessage() {}
 
 func (x *TransientRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[4]
+	mi := &file_raftshard_records_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +696,7 @@ func (x *TransientRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientRecord.ProtoReflect.Descriptor instead.
 func (*TransientRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{4}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TransientRecord) GetFile() *FileRecord {
@@ -645,6 +748,13 @@ func (x *TransientRecord) GetLife() int64 {
 	return 0
 }
 
+func (x *TransientRecord) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
 // SpanRecord is a span; its file and offset are in the key, its state with the file.
 type SpanRecord struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -667,7 +777,7 @@ type SpanRecord struct {
 
 func (x *SpanRecord) Reset() {
 	*x = SpanRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[5]
+	mi := &file_raftshard_records_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +789,7 @@ func (x *SpanRecord) String() string {
 func (*SpanRecord) ProtoMessage() {}
 
 func (x *SpanRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[5]
+	mi := &file_raftshard_records_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +802,7 @@ func (x *SpanRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanRecord.ProtoReflect.Descriptor instead.
 func (*SpanRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{5}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SpanRecord) GetSize() uint64 {
@@ -783,7 +893,7 @@ type RiskRecord struct {
 
 func (x *RiskRecord) Reset() {
 	*x = RiskRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[6]
+	mi := &file_raftshard_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -795,7 +905,7 @@ func (x *RiskRecord) String() string {
 func (*RiskRecord) ProtoMessage() {}
 
 func (x *RiskRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[6]
+	mi := &file_raftshard_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -808,7 +918,7 @@ func (x *RiskRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RiskRecord.ProtoReflect.Descriptor instead.
 func (*RiskRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{6}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RiskRecord) GetSpans() []uint64 {
@@ -841,7 +951,7 @@ type EdgeRecord struct {
 
 func (x *EdgeRecord) Reset() {
 	*x = EdgeRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[7]
+	mi := &file_raftshard_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +963,7 @@ func (x *EdgeRecord) String() string {
 func (*EdgeRecord) ProtoMessage() {}
 
 func (x *EdgeRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[7]
+	mi := &file_raftshard_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +976,7 @@ func (x *EdgeRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRecord.ProtoReflect.Descriptor instead.
 func (*EdgeRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{7}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EdgeRecord) GetTarget() uint64 {
@@ -930,7 +1040,7 @@ type ObjectLockRecord struct {
 
 func (x *ObjectLockRecord) Reset() {
 	*x = ObjectLockRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -942,7 +1052,7 @@ func (x *ObjectLockRecord) String() string {
 func (*ObjectLockRecord) ProtoMessage() {}
 
 func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[8]
+	mi := &file_raftshard_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -955,7 +1065,7 @@ func (x *ObjectLockRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLockRecord.ProtoReflect.Descriptor instead.
 func (*ObjectLockRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{8}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ObjectLockRecord) GetUntil() int64 {
@@ -996,7 +1106,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[9]
+	mi := &file_raftshard_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1118,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[9]
+	mi := &file_raftshard_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1131,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{9}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SnapshotRecord) GetTarget() uint64 {
@@ -1084,7 +1194,7 @@ type ReservationRecord struct {
 
 func (x *ReservationRecord) Reset() {
 	*x = ReservationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[10]
+	mi := &file_raftshard_records_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1096,7 +1206,7 @@ func (x *ReservationRecord) String() string {
 func (*ReservationRecord) ProtoMessage() {}
 
 func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[10]
+	mi := &file_raftshard_records_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1109,7 +1219,7 @@ func (x *ReservationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReservationRecord.ProtoReflect.Descriptor instead.
 func (*ReservationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{10}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReservationRecord) GetSession() uint64 {
@@ -1139,7 +1249,7 @@ type RegistrationRecord struct {
 
 func (x *RegistrationRecord) Reset() {
 	*x = RegistrationRecord{}
-	mi := &file_raftshard_records_proto_msgTypes[11]
+	mi := &file_raftshard_records_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1261,7 @@ func (x *RegistrationRecord) String() string {
 func (*RegistrationRecord) ProtoMessage() {}
 
 func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_raftshard_records_proto_msgTypes[11]
+	mi := &file_raftshard_records_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1274,7 @@ func (x *RegistrationRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationRecord.ProtoReflect.Descriptor instead.
 func (*RegistrationRecord) Descriptor() ([]byte, []int) {
-	return file_raftshard_records_proto_rawDescGZIP(), []int{11}
+	return file_raftshard_records_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RegistrationRecord) GetNumber() uint64 {
@@ -1239,7 +1349,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\xa7\x02\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\xaf\x03\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -1254,10 +1364,21 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\acontent\x18\n" +
 	" \x01(\aR\acontent\x12\x14\n" +
 	"\x05spans\x18\v \x01(\x04R\x05spans\x12\x12\n" +
-	"\x04last\x18\f \x01(\x04R\x04last\"1\n" +
+	"\x04last\x18\f \x01(\x04R\x04last\x12\x18\n" +
+	"\aextents\x18\r \x01(\rR\aextents\x12\x16\n" +
+	"\x06shared\x18\x0e \x01(\x04R\x06shared\x12\x1e\n" +
+	"\n" +
+	"references\x18\x0f \x01(\x04R\n" +
+	"references\x12\x1a\n" +
+	"\bnameless\x18\x10 \x01(\bR\bnameless\x12\x18\n" +
+	"\alinking\x18\x11 \x01(\bR\alinking\"R\n" +
+	"\fExtentRecord\x12\x16\n" +
+	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x04R\x04size\"1\n" +
 	"\x05Xattr\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\xce\x01\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xea\x01\n" +
 	"\x0fTransientRecord\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.eggs.raftshard.FileRecordR\x04file\x12\x1a\n" +
 	"\bdeadline\x18\x02 \x01(\x10R\bdeadline\x12\x14\n" +
@@ -1266,7 +1387,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12\x1f\n" +
 	"\vmtime_given\x18\x06 \x01(\bR\n" +
 	"mtimeGiven\x12\x12\n" +
-	"\x04life\x18\a \x01(\x10R\x04life\"\x92\x02\n" +
+	"\x04life\x18\a \x01(\x10R\x04life\x12\x1a\n" +
+	"\bcomplete\x18\b \x01(\bR\bcomplete\"\x92\x02\n" +
 	"\n" +
 	"SpanRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x10\n" +
@@ -1334,27 +1456,28 @@ func file_raftshard_records_proto_rawDescGZIP() []byte {
 	return file_raftshard_records_proto_rawDescData
 }
 
-var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_raftshard_records_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_raftshard_records_proto_goTypes = []any{
 	(*DirectoryRecord)(nil),    // 0: eggs.raftshard.DirectoryRecord
 	(*SubtreeRecord)(nil),      // 1: eggs.raftshard.SubtreeRecord
 	(*FileRecord)(nil),         // 2: eggs.raftshard.FileRecord
-	(*Xattr)(nil),              // 3: eggs.raftshard.Xattr
-	(*TransientRecord)(nil),    // 4: eggs.raftshard.TransientRecord
-	(*SpanRecord)(nil),         // 5: eggs.raftshard.SpanRecord
-	(*RiskRecord)(nil),         // 6: eggs.raftshard.RiskRecord
-	(*EdgeRecord)(nil),         // 7: eggs.raftshard.EdgeRecord
-	(*ObjectLockRecord)(nil),   // 8: eggs.raftshard.ObjectLockRecord
-	(*SnapshotRecord)(nil),     // 9: eggs.raftshard.SnapshotRecord
-	(*ReservationRecord)(nil),  // 10: eggs.raftshard.ReservationRecord
-	(*RegistrationRecord)(nil), // 11: eggs.raftshard.RegistrationRecord
+	(*ExtentRecord)(nil),       // 3: eggs.raftshard.ExtentRecord
+	(*Xattr)(nil),              // 4: eggs.raftshard.Xattr
+	(*TransientRecord)(nil),    // 5: eggs.raftshard.TransientRecord
+	(*SpanRecord)(nil),         // 6: eggs.raftshard.SpanRecord
+	(*RiskRecord)(nil),         // 7: eggs.raftshard.RiskRecord
+	(*EdgeRecord)(nil),         // 8: eggs.raftshard.EdgeRecord
+	(*ObjectLockRecord)(nil),   // 9: eggs.raftshard.ObjectLockRecord
+	(*SnapshotRecord)(nil),     // 10: eggs.raftshard.SnapshotRecord
+	(*ReservationRecord)(nil),  // 11: eggs.raftshard.ReservationRecord
+	(*RegistrationRecord)(nil), // 12: eggs.raftshard.RegistrationRecord
 }
 var file_raftshard_records_proto_depIdxs = []int32{
-	3, // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
-	3, // 1: eggs.raftshard.FileRecord.xattrs:type_name -> eggs.raftshard.Xattr
+	4, // 0: eggs.raftshard.DirectoryRecord.xattrs:type_name -> eggs.raftshard.Xattr
+	4, // 1: eggs.raftshard.FileRecord.xattrs:type_name -> eggs.raftshard.Xattr
 	2, // 2: eggs.raftshard.TransientRecord.file:type_name -> eggs.raftshard.FileRecord
-	8, // 3: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
-	8, // 4: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	9, // 3: eggs.raftshard.EdgeRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
+	9, // 4: eggs.raftshard.SnapshotRecord.object_lock:type_name -> eggs.raftshard.ObjectLockRecord
 	5, // [5:5] is the sub-list for method output_type
 	5, // [5:5] is the sub-list for method input_type
 	5, // [5:5] is the sub-list for extension type_name
@@ -1373,7 +1496,7 @@ func file_raftshard_records_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftshard_records_proto_rawDesc), len(file_raftshard_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -11,22 +11,26 @@ import (
 // has the blocks that the caller read. Without a scratch file the span keeps its blocks. In both cases it satisfies its
 // policy from now on: shards don't interpret policies, so they trust the caller.
 func (a *apply) rewriteSpan(v *wire.RewriteSpan) (*wire.Result, error) {
-	file := eggs.InodeID(v.File)
-	s, err := a.linkedSpan(file, v.Offset)
+	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}
 	if !slices.EqualFunc(s.blocks(), v.Old, func(b *wire.Block, old uint64) bool { return b.Id == old }) {
 		return nil, fail(eggs.Conflict, file, "", "the span's blocks have changed since they were read")
 	}
+	parity, class := s.promisedParity(), s.SpanRecord.Class
 	if v.Scratch != 0 {
 		if err := a.exchangeLayout(file, s, v.Scratch); err != nil {
 			return nil, err
 		}
 	}
-	a.indexNarrow(file, v.Offset, s, false)
+	weaker := s.locations[0].P < parity || class != 0 && s.SpanRecord.Class == 0
+	if weaker && (sharer{a}).changeHolder(file).GetReferences() > 0 { // they may be in directories with other policies
+		return nil, fail(eggs.Invalid, file, "", "other files or versions share its spans, so these keep their parity")
+	}
+	a.indexNarrow(file, offset, s, false)
 	s.SpanRecord.WantD, s.SpanRecord.WantP, s.SpanRecord.Deliberate = 0, 0, !v.ByDefault
-	a.storeSpan(file, v.Offset, s)
+	a.storeSpan(file, offset, s)
 	return nil, nil
 }
 
@@ -56,3 +60,6 @@ func (a *apply) exchangeLayout(file eggs.InodeID, s *span, scratchID uint64) err
 	t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)
 	return nil
 }
+
+// promisedParity returns the number of parity blocks that a span of blocks has, or gets when it is widened.
+func (s *span) promisedParity() uint32 { return max(s.locations[0].P, s.SpanRecord.WantP) }

@@ -150,17 +150,18 @@ func (s *surveyor) link(dir, target uint64, kind byte, sum uint64) {
 	s.add(1)
 }
 
-// files reports the linked files that no edge here owns. It merges two lists that are in the order of the ids.
+// files reports the linked files that no edge here owns, unless they are nameless. It merges two lists that are in the
+// order of the ids.
 func (s *surveyor) files() {
 	defer s.owned.Close()
 	owned := s.owned.Sorted()
-	s.scan(tableFile, func(k, _ []byte) {
+	s.scan(tableFile, func(k, v []byte) {
 		id := u64(k[1:])
 		for owned.Valid && owned.Record[0] < id {
 			owned.Next()
 		}
 		s.out.Files++
-		if !owned.At(id) {
+		if f := (&FileRecord{}); !owned.At(id) && (f.UnmarshalVT(v) != nil || !f.Nameless) {
 			s.out.Loose = append(s.out.Loose, id)
 			s.add(1)
 		}
@@ -168,7 +169,7 @@ func (s *surveyor) files() {
 }
 
 // names reports the names of some inodes in this shard's directories: the current ones, and snapshot edges that own the
-// inode.
+// inode. It also reports the files that share their spans.
 func (s *surveyor) names(find []uint64) {
 	wanted := make(map[uint64]bool, len(find))
 	for _, id := range find {
@@ -181,6 +182,12 @@ func (s *surveyor) names(find []uint64) {
 			s.add(1)
 		}
 	}
+	s.scan(tableExtent, func(k, v []byte) {
+		if x, ok := decodeExtent(k, v); ok && wanted[uint64(x.holder)] {
+			s.out.Holders, s.out.Sharers = append(s.out.Holders, uint64(x.holder)), append(s.out.Sharers, u64(k[1:]))
+			s.add(1)
+		}
+	})
 	s.scan(tableEdge, func(k, v []byte) {
 		var e EdgeRecord
 		if e.UnmarshalVT(v) == nil {

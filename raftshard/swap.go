@@ -15,8 +15,7 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := eggs.InodeID(v.File)
-	s, err := a.linkedSpan(file, v.Offset)
+	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}
@@ -35,28 +34,37 @@ func (a *apply) swapSpan(v *wire.SwapSpan) (*wire.Result, error) {
 	}
 	a.countBlocks(file, s.blocks(), true)
 	a.countBlocks(scratch, n.blocks(), true)
-	a.storeSpan(file, v.Offset, s)
+	a.storeSpan(file, offset, s)
 	a.storeSpan(scratch, t.File.Last, n)
 	t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)
 	return nil, nil
 }
 
-// linkedSpan returns the span of blocks at an offset of a linked file.
-func (a *apply) linkedSpan(file eggs.InodeID, offset uint64) (*span, error) {
-	if a.files.get(a.tx, file) == nil {
-		return nil, fail(eggs.Conflict, file, "", "not a linked file")
+// linkedSpan returns the span of blocks at an offset of a linked file, the file that holds it, and its offset there.
+func (a *apply) linkedSpan(id, offset uint64) (eggs.InodeID, uint64, *span, error) {
+	file := eggs.InodeID(id)
+	f := a.files.get(a.tx, file)
+	if f == nil {
+		return 0, 0, nil, fail(eggs.Conflict, file, "", "not a linked file")
+	}
+	if f.Extents > 0 && offset < f.Size {
+		x := extentsIn(a.tx, file, f, offset, offset+1)[0]
+		file, offset = x.holder, x.offset
 	}
 	s, ok := spanRecord(a.tx, file, offset)
 	if !ok || len(s.locations) == 0 {
-		return nil, fail(eggs.NotExist, file, "", "no span of blocks there")
+		return 0, 0, nil, fail(eggs.NotExist, file, "", "no span of blocks there")
 	}
-	return s, nil
+	return file, offset, s, nil
 }
 
 // scratchSpan returns the last span of a scratch file, which must be CLEAN and have blocks.
 func (a *apply) scratchSpan(scratch eggs.InodeID, t *TransientRecord) (*span, error) {
 	if t.File.Spans == 0 || wire.SpanState(t.State) != wire.SpanState_CLEAN {
 		return nil, fail(eggs.Conflict, scratch, "", "its last span is not CLEAN")
+	}
+	if t.File.isShared() {
+		return nil, fail(eggs.Invalid, scratch, "", "a scratch file cannot share spans")
 	}
 	n, ok := spanRecord(a.tx, scratch, t.File.Last)
 	if !ok || len(n.locations) == 0 {

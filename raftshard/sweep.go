@@ -139,11 +139,17 @@ func (a *apply) neighbour(p *dirEntry, t eggs.Time, earlier bool) (s *SnapshotRe
 	return s, at
 }
 
-// makeOrphan makes a linked file transient and lets it expire at once. It does nothing if the file is gone or transient
-// already.
+// makeOrphan makes a linked file transient and lets it expire at once, or makes it nameless while others refer to its
+// spans. It does nothing if the file is gone or transient already.
 func (a *apply) makeOrphan(id, dir eggs.InodeID, name string) {
 	f := a.files.get(a.tx, id)
 	if f == nil {
+		return
+	}
+	f.Linking = false
+	if (sharer{a}).dropExtents(id, f); f.References > 0 {
+		f.Nameless = true
+		a.files.touch(a.tx, id)
 		return
 	}
 	if len(f.Symlink) > 0 {
@@ -171,11 +177,11 @@ func (a *apply) expired(file uint64) (eggs.InodeID, *TransientRecord, error) {
 
 // condemnSpan starts the removal of the last span, or returns its erase certificates again.
 func (a *apply) condemnSpan(v *wire.CondemnSpan) (*wire.Result, error) {
-	id, t, err := a.expired(v.File)
+	id, t, err := sharer{a}.collectable(v.File)
 	if err != nil {
 		return nil, err
 	}
-	c := &wire.SpanCondemned{None: t.File.Spans == 0, Offset: t.File.Last}
+	c := &wire.SpanCondemned{None: t.GetFile().GetSpans() == 0, Offset: t.GetFile().GetLast()}
 	res := &wire.Result{Result: &wire.Result_SpanCondemned{SpanCondemned: c}}
 	if c.None {
 		return res, nil
@@ -230,8 +236,8 @@ func (a *apply) removeSpan(v *wire.RemoveSpan) (*wire.Result, error) {
 
 // removeFile deletes an expired transient file without spans.
 func (a *apply) removeFile(v *wire.RemoveFile) (*wire.Result, error) {
-	id, t, err := a.expired(v.File)
-	if err != nil {
+	id, t, err := sharer{a}.collectable(v.File)
+	if t == nil {
 		return nil, err
 	}
 	if t.File.Spans != 0 {

@@ -46,8 +46,7 @@ func (a *apply) widenSpan(v *wire.WidenSpan) (*wire.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	file := eggs.InodeID(v.File)
-	s, err := a.linkedSpan(file, v.Offset)
+	file, offset, s, err := a.linkedSpan(v.File, v.Offset)
 	if err != nil {
 		return nil, err
 	}
@@ -64,10 +63,10 @@ func (a *apply) widenSpan(v *wire.WidenSpan) (*wire.Result, error) {
 	a.countBlocks(file, s.blocks(), true)
 	a.countBlocks(scratch, n.blocks(), true)
 	if l := s.locations[0]; l.D+l.P >= s.SpanRecord.WantD+s.SpanRecord.WantP {
-		a.indexNarrow(file, v.Offset, s, false)
+		a.indexNarrow(file, offset, s, false)
 		s.SpanRecord.WantD, s.SpanRecord.WantP = 0, 0
 	}
-	a.storeSpan(file, v.Offset, s)
+	a.storeSpan(file, offset, s)
 	a.storeSpan(scratch, t.File.Last, n)
 	t.State, t.Deadline = uint32(wire.SpanState_CONDEMNED), int64(a.now)
 	return nil, nil

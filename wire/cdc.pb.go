@@ -88,6 +88,7 @@ type CdcRequest struct {
 	//	*CdcRequest_ResurrectDirectory
 	//	*CdcRequest_DeleteVersion
 	//	*CdcRequest_SetObjectLock
+	//	*CdcRequest_LinkFile
 	//	*CdcRequest_PutNode
 	//	*CdcRequest_PutDisk
 	//	*CdcRequest_PutReplicas
@@ -245,6 +246,15 @@ func (x *CdcRequest) GetSetObjectLock() *SetObjectLock {
 	return nil
 }
 
+func (x *CdcRequest) GetLinkFile() *LinkFile {
+	if x != nil {
+		if x, ok := x.Op.(*CdcRequest_LinkFile); ok {
+			return x.LinkFile
+		}
+	}
+	return nil
+}
+
 func (x *CdcRequest) GetPutNode() *PutNode {
 	if x != nil {
 		if x, ok := x.Op.(*CdcRequest_PutNode); ok {
@@ -367,6 +377,10 @@ type CdcRequest_SetObjectLock struct {
 	SetObjectLock *SetObjectLock `protobuf:"bytes,14,opt,name=set_object_lock,json=setObjectLock,proto3,oneof"`
 }
 
+type CdcRequest_LinkFile struct {
+	LinkFile *LinkFile `protobuf:"bytes,15,opt,name=link_file,json=linkFile,proto3,oneof"` // of a file after CompleteFile, in a directory of another shard. Since version 12
+}
+
 type CdcRequest_PutNode struct {
 	// durable facts
 	PutNode *PutNode `protobuf:"bytes,20,opt,name=put_node,json=putNode,proto3,oneof"`
@@ -409,6 +423,8 @@ func (*CdcRequest_ResurrectDirectory) isCdcRequest_Op() {}
 func (*CdcRequest_DeleteVersion) isCdcRequest_Op() {}
 
 func (*CdcRequest_SetObjectLock) isCdcRequest_Op() {}
+
+func (*CdcRequest_LinkFile) isCdcRequest_Op() {}
 
 func (*CdcRequest_PutNode) isCdcRequest_Op() {}
 
@@ -2770,7 +2786,7 @@ var File_wire_cdc_proto protoreflect.FileDescriptor
 
 const file_wire_cdc_proto_rawDesc = "" +
 	"\n" +
-	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\"\xd8\b\n" +
+	"\x0ewire/cdc.proto\x12\teggs.wire\x1a\x11wire/common.proto\x1a\x17wire/registration.proto\x1a\x10wire/shard.proto\"\x8c\t\n" +
 	"\n" +
 	"CdcRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x06R\asession\x12\x1a\n" +
@@ -2786,7 +2802,8 @@ const file_wire_cdc_proto_rawDesc = "" +
 	"\x10rename_directory\x18\t \x01(\v2\x1a.eggs.wire.RenameDirectoryH\x00R\x0frenameDirectory\x12P\n" +
 	"\x13resurrect_directory\x18\v \x01(\v2\x1d.eggs.wire.ResurrectDirectoryH\x00R\x12resurrectDirectory\x12A\n" +
 	"\x0edelete_version\x18\r \x01(\v2\x18.eggs.wire.DeleteVersionH\x00R\rdeleteVersion\x12B\n" +
-	"\x0fset_object_lock\x18\x0e \x01(\v2\x18.eggs.wire.SetObjectLockH\x00R\rsetObjectLock\x12/\n" +
+	"\x0fset_object_lock\x18\x0e \x01(\v2\x18.eggs.wire.SetObjectLockH\x00R\rsetObjectLock\x122\n" +
+	"\tlink_file\x18\x0f \x01(\v2\x13.eggs.wire.LinkFileH\x00R\blinkFile\x12/\n" +
 	"\bput_node\x18\x14 \x01(\v2\x12.eggs.wire.PutNodeH\x00R\aputNode\x12/\n" +
 	"\bput_disk\x18\x15 \x01(\v2\x12.eggs.wire.PutDiskH\x00R\aputDisk\x12;\n" +
 	"\fput_replicas\x18\x16 \x01(\v2\x16.eggs.wire.PutReplicasH\x00R\vputReplicas\x128\n" +
@@ -3056,12 +3073,13 @@ var file_wire_cdc_proto_goTypes = []any{
 	(*OpenSession)(nil),        // 32: eggs.wire.OpenSession
 	(*DeleteVersion)(nil),      // 33: eggs.wire.DeleteVersion
 	(*SetObjectLock)(nil),      // 34: eggs.wire.SetObjectLock
-	(*RegistrationId)(nil),     // 35: eggs.wire.RegistrationId
-	(*Error)(nil),              // 36: eggs.wire.Error
-	(*Delegate)(nil),           // 37: eggs.wire.Delegate
-	(*ObjectLock)(nil),         // 38: eggs.wire.ObjectLock
-	(*CheckShard)(nil),         // 39: eggs.wire.CheckShard
-	(*Faults)(nil),             // 40: eggs.wire.Faults
+	(*LinkFile)(nil),           // 35: eggs.wire.LinkFile
+	(*RegistrationId)(nil),     // 36: eggs.wire.RegistrationId
+	(*Error)(nil),              // 37: eggs.wire.Error
+	(*Delegate)(nil),           // 38: eggs.wire.Delegate
+	(*ObjectLock)(nil),         // 39: eggs.wire.ObjectLock
+	(*CheckShard)(nil),         // 40: eggs.wire.CheckShard
+	(*Faults)(nil),             // 41: eggs.wire.Faults
 }
 var file_wire_cdc_proto_depIdxs = []int32{
 	32, // 0: eggs.wire.CdcRequest.open_session:type_name -> eggs.wire.OpenSession
@@ -3073,44 +3091,45 @@ var file_wire_cdc_proto_depIdxs = []int32{
 	7,  // 6: eggs.wire.CdcRequest.resurrect_directory:type_name -> eggs.wire.ResurrectDirectory
 	33, // 7: eggs.wire.CdcRequest.delete_version:type_name -> eggs.wire.DeleteVersion
 	34, // 8: eggs.wire.CdcRequest.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	9,  // 9: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
-	12, // 10: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
-	14, // 11: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
-	11, // 12: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
-	15, // 13: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
-	17, // 14: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
-	35, // 15: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
-	36, // 16: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
-	37, // 17: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
-	38, // 18: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
-	10, // 19: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
-	13, // 20: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
-	16, // 21: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
-	0,  // 22: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
-	18, // 23: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
-	22, // 24: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
-	25, // 25: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
-	26, // 26: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
-	39, // 27: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
-	21, // 28: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
-	36, // 29: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
-	24, // 30: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
-	27, // 31: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
-	40, // 32: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
-	18, // 33: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
-	23, // 34: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
-	10, // 35: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
-	13, // 36: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
-	14, // 37: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
-	1,  // 38: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
-	29, // 39: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
-	2,  // 40: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
-	1,  // 41: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	35, // 9: eggs.wire.CdcRequest.link_file:type_name -> eggs.wire.LinkFile
+	9,  // 10: eggs.wire.CdcRequest.put_node:type_name -> eggs.wire.PutNode
+	12, // 11: eggs.wire.CdcRequest.put_disk:type_name -> eggs.wire.PutDisk
+	14, // 12: eggs.wire.CdcRequest.put_replicas:type_name -> eggs.wire.PutReplicas
+	11, // 13: eggs.wire.CdcRequest.remove_node:type_name -> eggs.wire.RemoveNode
+	15, // 14: eggs.wire.CdcRequest.put_cluster:type_name -> eggs.wire.PutCluster
+	17, // 15: eggs.wire.CdcRequest.put_key:type_name -> eggs.wire.PutKey
+	36, // 16: eggs.wire.CdcRequest.registrations:type_name -> eggs.wire.RegistrationId
+	37, // 17: eggs.wire.CdcReply.error:type_name -> eggs.wire.Error
+	38, // 18: eggs.wire.Mkdir.delegate:type_name -> eggs.wire.Delegate
+	39, // 19: eggs.wire.RenameFile.object_lock:type_name -> eggs.wire.ObjectLock
+	10, // 20: eggs.wire.PutNode.node:type_name -> eggs.wire.NodeFact
+	13, // 21: eggs.wire.PutDisk.disk:type_name -> eggs.wire.DiskFact
+	16, // 22: eggs.wire.PutCluster.lineage:type_name -> eggs.wire.Lineage
+	0,  // 23: eggs.wire.PutCluster.rebalance:type_name -> eggs.wire.PutCluster.Rebalance
+	18, // 24: eggs.wire.PutKey.key:type_name -> eggs.wire.KeyFact
+	22, // 25: eggs.wire.CdcQuery.get_facts:type_name -> eggs.wire.GetFacts
+	25, // 26: eggs.wire.CdcQuery.get_parent:type_name -> eggs.wire.GetParent
+	26, // 27: eggs.wire.CdcQuery.cdc_stat:type_name -> eggs.wire.CdcStat
+	40, // 28: eggs.wire.CdcQuery.check:type_name -> eggs.wire.CheckShard
+	21, // 29: eggs.wire.CdcQuery.list_keys:type_name -> eggs.wire.ListKeys
+	37, // 30: eggs.wire.CdcAnswer.error:type_name -> eggs.wire.Error
+	24, // 31: eggs.wire.CdcAnswer.facts:type_name -> eggs.wire.Facts
+	27, // 32: eggs.wire.CdcAnswer.stat:type_name -> eggs.wire.CdcStatAnswer
+	41, // 33: eggs.wire.CdcAnswer.check:type_name -> eggs.wire.Faults
+	18, // 34: eggs.wire.CdcAnswer.keys:type_name -> eggs.wire.KeyFact
+	23, // 35: eggs.wire.CdcAnswer.facts_delta:type_name -> eggs.wire.FactsDelta
+	10, // 36: eggs.wire.Facts.nodes:type_name -> eggs.wire.NodeFact
+	13, // 37: eggs.wire.Facts.disks:type_name -> eggs.wire.DiskFact
+	14, // 38: eggs.wire.Facts.groups:type_name -> eggs.wire.PutReplicas
+	1,  // 39: eggs.wire.CdcEntry.begin:type_name -> eggs.wire.CdcRequest
+	29, // 40: eggs.wire.CdcEntry.done:type_name -> eggs.wire.CdcDone
+	2,  // 41: eggs.wire.CdcDone.reply:type_name -> eggs.wire.CdcReply
+	1,  // 42: eggs.wire.CdcTransaction.request:type_name -> eggs.wire.CdcRequest
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_wire_cdc_proto_init() }
@@ -3131,6 +3150,7 @@ func file_wire_cdc_proto_init() {
 		(*CdcRequest_ResurrectDirectory)(nil),
 		(*CdcRequest_DeleteVersion)(nil),
 		(*CdcRequest_SetObjectLock)(nil),
+		(*CdcRequest_LinkFile)(nil),
 		(*CdcRequest_PutNode)(nil),
 		(*CdcRequest_PutDisk)(nil),
 		(*CdcRequest_PutReplicas)(nil),

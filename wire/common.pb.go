@@ -263,9 +263,12 @@ type Attr struct {
 	Usage     *Usage                 `protobuf:"bytes,15,opt,name=usage,proto3" json:"usage,omitempty"`          // of a directory: what is in it and below it
 	// Of a removed directory: its last parent, from which it inherits policies, and the creation time of its edge there.
 	// released: its versions are no longer retained by count.
-	LastOwner     uint64 `protobuf:"fixed64,16,opt,name=last_owner,json=lastOwner,proto3" json:"last_owner,omitempty"`
-	LastTime      int64  `protobuf:"varint,17,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
-	Released      bool   `protobuf:"varint,18,opt,name=released,proto3" json:"released,omitempty"`
+	LastOwner uint64 `protobuf:"fixed64,16,opt,name=last_owner,json=lastOwner,proto3" json:"last_owner,omitempty"`
+	LastTime  int64  `protobuf:"varint,17,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	Released  bool   `protobuf:"varint,18,opt,name=released,proto3" json:"released,omitempty"`
+	// Since version 12.
+	Linking       bool   `protobuf:"varint,19,opt,name=linking,proto3" json:"linking,omitempty"` // of a file: the coordinator is giving it a name, which may still be refused
+	Links         uint64 `protobuf:"varint,20,opt,name=links,proto3" json:"links,omitempty"`     // of a directory: 2 and the number of its subdirectories
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -424,6 +427,20 @@ func (x *Attr) GetReleased() bool {
 		return x.Released
 	}
 	return false
+}
+
+func (x *Attr) GetLinking() bool {
+	if x != nil {
+		return x.Linking
+	}
+	return false
+}
+
+func (x *Attr) GetLinks() uint64 {
+	if x != nil {
+		return x.Links
+	}
+	return 0
 }
 
 // Usage counts what has a current name, not what only snapshots retain. A directory does not count itself.
@@ -1662,7 +1679,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\aprogram\x18\x03 \x01(\tR\aprogram\x12\x10\n" +
 	"\x03pid\x18\x04 \x01(\rR\x03pid\x12\x1f\n" +
 	"\vmount_point\x18\x05 \x01(\fR\n" +
-	"mountPoint\"\xad\x04\n" +
+	"mountPoint\"\xdd\x04\n" +
 	"\x04Attr\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\x12\x10\n" +
@@ -1683,7 +1700,9 @@ const file_wire_common_proto_rawDesc = "" +
 	"\n" +
 	"last_owner\x18\x10 \x01(\x06R\tlastOwner\x12\x1b\n" +
 	"\tlast_time\x18\x11 \x01(\x03R\blastTime\x12\x1a\n" +
-	"\breleased\x18\x12 \x01(\bR\breleased\x1a9\n" +
+	"\breleased\x18\x12 \x01(\bR\breleased\x12\x18\n" +
+	"\alinking\x18\x13 \x01(\bR\alinking\x12\x14\n" +
+	"\x05links\x18\x14 \x01(\x04R\x05links\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"k\n" +

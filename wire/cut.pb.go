@@ -336,8 +336,11 @@ type Survey struct {
 	// Usage checksums, for comparison. For each of dirs: its usage, or 0 while that is not yet reported to its parent.
 	// For each link to a directory: the usage that the parent has recorded; 0 for other links. For a removed directory
 	// and a snapshot link to one, the value is instead the creation time of the link through which it was removed.
-	DirSums       []uint64 `protobuf:"fixed64,12,rep,packed,name=dir_sums,json=dirSums,proto3" json:"dir_sums,omitempty"`
-	LinkSums      []uint64 `protobuf:"fixed64,13,rep,packed,name=link_sums,json=linkSums,proto3" json:"link_sums,omitempty"`
+	DirSums  []uint64 `protobuf:"fixed64,12,rep,packed,name=dir_sums,json=dirSums,proto3" json:"dir_sums,omitempty"`
+	LinkSums []uint64 `protobuf:"fixed64,13,rep,packed,name=link_sums,json=linkSums,proto3" json:"link_sums,omitempty"`
+	// Pairs of a file in find and a file that shares spans of it. Since version 12.
+	Holders       []uint64 `protobuf:"fixed64,14,rep,packed,name=holders,proto3" json:"holders,omitempty"`
+	Sharers       []uint64 `protobuf:"fixed64,15,rep,packed,name=sharers,proto3" json:"sharers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -459,6 +462,20 @@ func (x *Survey) GetDirSums() []uint64 {
 func (x *Survey) GetLinkSums() []uint64 {
 	if x != nil {
 		return x.LinkSums
+	}
+	return nil
+}
+
+func (x *Survey) GetHolders() []uint64 {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
+func (x *Survey) GetSharers() []uint64 {
+	if x != nil {
+		return x.Sharers
 	}
 	return nil
 }
@@ -973,7 +990,7 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\x12\x14\n" +
 	"\x05parts\x18\x03 \x01(\rR\x05parts\x12\x12\n" +
-	"\x04find\x18\x04 \x03(\x06R\x04find\"\x9a\x03\n" +
+	"\x04find\x18\x04 \x03(\x06R\x04find\"\xce\x03\n" +
 	"\x06Survey\x12(\n" +
 	"\x06faults\x18\x01 \x03(\v2\x10.eggs.wire.FaultR\x06faults\x12\x12\n" +
 	"\x04dirs\x18\x02 \x03(\x06R\x04dirs\x12\x16\n" +
@@ -990,7 +1007,9 @@ const file_wire_cut_proto_rawDesc = "" +
 	" \x01(\x04R\x05files\x12+\n" +
 	"\x05names\x18\v \x03(\v2\x15.eggs.wire.SurveyNameR\x05names\x12\x19\n" +
 	"\bdir_sums\x18\f \x03(\x06R\adirSums\x12\x1b\n" +
-	"\tlink_sums\x18\r \x03(\x06R\blinkSums\"^\n" +
+	"\tlink_sums\x18\r \x03(\x06R\blinkSums\x12\x18\n" +
+	"\aholders\x18\x0e \x03(\x06R\aholders\x12\x18\n" +
+	"\asharers\x18\x0f \x03(\x06R\asharers\"^\n" +
 	"\n" +
 	"SurveyName\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x10\n" +

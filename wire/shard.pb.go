@@ -66,7 +66,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -473,6 +473,8 @@ type Verb struct {
 	//	*Verb_AddLeasedSpan
 	//	*Verb_EndBlockLease
 	//	*Verb_AddDeleteMarker
+	//	*Verb_ShareSpans
+	//	*Verb_CompleteFile
 	//	*Verb_RemoveSnapshotEdge
 	//	*Verb_CondemnSpan
 	//	*Verb_RemoveSpan
@@ -502,6 +504,8 @@ type Verb struct {
 	//	*Verb_UnlockDirectory
 	//	*Verb_DeleteVersion
 	//	*Verb_SetObjectLock
+	//	*Verb_BeginLink
+	//	*Verb_EndLink
 	Verb          isVerb_Verb `protobuf_oneof:"verb"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -796,6 +800,24 @@ func (x *Verb) GetAddDeleteMarker() *AddDeleteMarker {
 	return nil
 }
 
+func (x *Verb) GetShareSpans() *ShareSpans {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_ShareSpans); ok {
+			return x.ShareSpans
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetCompleteFile() *CompleteFile {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_CompleteFile); ok {
+			return x.CompleteFile
+		}
+	}
+	return nil
+}
+
 func (x *Verb) GetRemoveSnapshotEdge() *RemoveSnapshotEdge {
 	if x != nil {
 		if x, ok := x.Verb.(*Verb_RemoveSnapshotEdge); ok {
@@ -1057,6 +1079,24 @@ func (x *Verb) GetSetObjectLock() *SetObjectLock {
 	return nil
 }
 
+func (x *Verb) GetBeginLink() *BeginLink {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_BeginLink); ok {
+			return x.BeginLink
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetEndLink() *EndLink {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_EndLink); ok {
+			return x.EndLink
+		}
+	}
+	return nil
+}
+
 type isVerb_Verb interface {
 	isVerb_Verb()
 }
@@ -1171,6 +1211,14 @@ type Verb_EndBlockLease struct {
 
 type Verb_AddDeleteMarker struct {
 	AddDeleteMarker *AddDeleteMarker `protobuf:"bytes,28,opt,name=add_delete_marker,json=addDeleteMarker,proto3,oneof"` // since version 11
+}
+
+type Verb_ShareSpans struct {
+	ShareSpans *ShareSpans `protobuf:"bytes,29,opt,name=share_spans,json=shareSpans,proto3,oneof"` // since version 12, as the next
+}
+
+type Verb_CompleteFile struct {
+	CompleteFile *CompleteFile `protobuf:"bytes,30,opt,name=complete_file,json=completeFile,proto3,oneof"`
 }
 
 type Verb_RemoveSnapshotEdge struct {
@@ -1292,6 +1340,14 @@ type Verb_SetObjectLock struct {
 	SetObjectLock *SetObjectLock `protobuf:"bytes,61,opt,name=set_object_lock,json=setObjectLock,proto3,oneof"`
 }
 
+type Verb_BeginLink struct {
+	BeginLink *BeginLink `protobuf:"bytes,62,opt,name=begin_link,json=beginLink,proto3,oneof"` // since version 12, as the next. The CDC also sends link_file since then
+}
+
+type Verb_EndLink struct {
+	EndLink *EndLink `protobuf:"bytes,63,opt,name=end_link,json=endLink,proto3,oneof"`
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1347,6 +1403,10 @@ func (*Verb_AddLeasedSpan) isVerb_Verb() {}
 func (*Verb_EndBlockLease) isVerb_Verb() {}
 
 func (*Verb_AddDeleteMarker) isVerb_Verb() {}
+
+func (*Verb_ShareSpans) isVerb_Verb() {}
+
+func (*Verb_CompleteFile) isVerb_Verb() {}
 
 func (*Verb_RemoveSnapshotEdge) isVerb_Verb() {}
 
@@ -1405,6 +1465,10 @@ func (*Verb_UnlockDirectory) isVerb_Verb() {}
 func (*Verb_DeleteVersion) isVerb_Verb() {}
 
 func (*Verb_SetObjectLock) isVerb_Verb() {}
+
+func (*Verb_BeginLink) isVerb_Verb() {}
+
+func (*Verb_EndLink) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3041,8 +3105,10 @@ type LinkFile struct {
 	// reservations don't apply, nor do the fields from if_absent to follows, except for ctime.
 	Archive bool `protobuf:"varint,12,opt,name=archive,proto3" json:"archive,omitempty"`
 	// Since version 11, and not with archive.
-	ObjectLock    *ObjectLock `protobuf:"bytes,13,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
-	Origin        int64       `protobuf:"varint,14,opt,name=origin,proto3" json:"origin,omitempty"` // of the version of which this file is a copy: see Entry.origin
+	ObjectLock *ObjectLock `protobuf:"bytes,13,opt,name=object_lock,json=objectLock,proto3" json:"object_lock,omitempty"`
+	Origin     int64       `protobuf:"varint,14,opt,name=origin,proto3" json:"origin,omitempty"` // of the version of which this file is a copy: see Entry.origin
+	// Only for the CDC, which links a file of another shard and needs no cookie: the file's size. Since version 12.
+	Size          uint64 `protobuf:"varint,15,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3175,6 +3241,282 @@ func (x *LinkFile) GetOrigin() int64 {
 	return 0
 }
 
+func (x *LinkFile) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+// ShareSpans appends a range of another file of the shard to a file under construction, by reference. The range must
+// begin and end at borders of spans. A source under construction needs its cookie.
+type ShareSpans struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Cookie        []byte                 `protobuf:"bytes,2,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"` // the end of the file
+	Source        uint64                 `protobuf:"fixed64,4,opt,name=source,proto3" json:"source,omitempty"`
+	SourceCookie  []byte                 `protobuf:"bytes,5,opt,name=source_cookie,json=sourceCookie,proto3" json:"source_cookie,omitempty"`
+	SourceOffset  uint64                 `protobuf:"varint,6,opt,name=source_offset,json=sourceOffset,proto3" json:"source_offset,omitempty"`
+	Size          uint64                 `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShareSpans) Reset() {
+	*x = ShareSpans{}
+	mi := &file_wire_shard_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShareSpans) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShareSpans) ProtoMessage() {}
+
+func (x *ShareSpans) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShareSpans.ProtoReflect.Descriptor instead.
+func (*ShareSpans) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ShareSpans) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *ShareSpans) GetCookie() []byte {
+	if x != nil {
+		return x.Cookie
+	}
+	return nil
+}
+
+func (x *ShareSpans) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *ShareSpans) GetSource() uint64 {
+	if x != nil {
+		return x.Source
+	}
+	return 0
+}
+
+func (x *ShareSpans) GetSourceCookie() []byte {
+	if x != nil {
+		return x.SourceCookie
+	}
+	return nil
+}
+
+func (x *ShareSpans) GetSourceOffset() uint64 {
+	if x != nil {
+		return x.SourceOffset
+	}
+	return 0
+}
+
+func (x *ShareSpans) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+// CompleteFile lets the CDC link a file under construction in a directory of another shard.
+type CompleteFile struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Cookie        []byte                 `protobuf:"bytes,2,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompleteFile) Reset() {
+	*x = CompleteFile{}
+	mi := &file_wire_shard_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompleteFile) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompleteFile) ProtoMessage() {}
+
+func (x *CompleteFile) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompleteFile.ProtoReflect.Descriptor instead.
+func (*CompleteFile) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *CompleteFile) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *CompleteFile) GetCookie() []byte {
+	if x != nil {
+		return x.Cookie
+	}
+	return nil
+}
+
+// BeginLink ends the construction of a complete file of this size. It has Attr.linking until EndLink.
+type BeginLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Size          uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BeginLink) Reset() {
+	*x = BeginLink{}
+	mi := &file_wire_shard_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BeginLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BeginLink) ProtoMessage() {}
+
+func (x *BeginLink) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BeginLink.ProtoReflect.Descriptor instead.
+func (*BeginLink) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *BeginLink) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *BeginLink) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+// EndLink follows BeginLink. With refused, the file is under construction again, for this name.
+type EndLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Refused       bool                   `protobuf:"varint,2,opt,name=refused,proto3" json:"refused,omitempty"`
+	Dir           uint64                 `protobuf:"fixed64,3,opt,name=dir,proto3" json:"dir,omitempty"`
+	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndLink) Reset() {
+	*x = EndLink{}
+	mi := &file_wire_shard_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndLink) ProtoMessage() {}
+
+func (x *EndLink) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndLink.ProtoReflect.Descriptor instead.
+func (*EndLink) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *EndLink) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *EndLink) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+func (x *EndLink) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *EndLink) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 type Linked struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
@@ -3185,7 +3527,7 @@ type Linked struct {
 
 func (x *Linked) Reset() {
 	*x = Linked{}
-	mi := &file_wire_shard_proto_msgTypes[26]
+	mi := &file_wire_shard_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3197,7 +3539,7 @@ func (x *Linked) String() string {
 func (*Linked) ProtoMessage() {}
 
 func (x *Linked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[26]
+	mi := &file_wire_shard_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3210,7 +3552,7 @@ func (x *Linked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Linked.ProtoReflect.Descriptor instead.
 func (*Linked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{26}
+	return file_wire_shard_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Linked) GetTime() int64 {
@@ -3241,7 +3583,7 @@ type Reserve struct {
 
 func (x *Reserve) Reset() {
 	*x = Reserve{}
-	mi := &file_wire_shard_proto_msgTypes[27]
+	mi := &file_wire_shard_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3253,7 +3595,7 @@ func (x *Reserve) String() string {
 func (*Reserve) ProtoMessage() {}
 
 func (x *Reserve) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[27]
+	mi := &file_wire_shard_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3266,7 +3608,7 @@ func (x *Reserve) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reserve.ProtoReflect.Descriptor instead.
 func (*Reserve) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{27}
+	return file_wire_shard_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Reserve) GetDir() uint64 {
@@ -3300,7 +3642,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_wire_shard_proto_msgTypes[28]
+	mi := &file_wire_shard_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3312,7 +3654,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[28]
+	mi := &file_wire_shard_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3325,7 +3667,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{28}
+	return file_wire_shard_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Release) GetDir() uint64 {
@@ -3353,7 +3695,7 @@ type Scrap struct {
 
 func (x *Scrap) Reset() {
 	*x = Scrap{}
-	mi := &file_wire_shard_proto_msgTypes[29]
+	mi := &file_wire_shard_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3365,7 +3707,7 @@ func (x *Scrap) String() string {
 func (*Scrap) ProtoMessage() {}
 
 func (x *Scrap) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[29]
+	mi := &file_wire_shard_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3378,7 +3720,7 @@ func (x *Scrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scrap.ProtoReflect.Descriptor instead.
 func (*Scrap) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{29}
+	return file_wire_shard_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Scrap) GetFile() uint64 {
@@ -3414,7 +3756,7 @@ type SetAttr struct {
 
 func (x *SetAttr) Reset() {
 	*x = SetAttr{}
-	mi := &file_wire_shard_proto_msgTypes[30]
+	mi := &file_wire_shard_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3768,7 @@ func (x *SetAttr) String() string {
 func (*SetAttr) ProtoMessage() {}
 
 func (x *SetAttr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[30]
+	mi := &file_wire_shard_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3781,7 @@ func (x *SetAttr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttr.ProtoReflect.Descriptor instead.
 func (*SetAttr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{30}
+	return file_wire_shard_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetAttr) GetId() uint64 {
@@ -3520,7 +3862,7 @@ type SetXattr struct {
 
 func (x *SetXattr) Reset() {
 	*x = SetXattr{}
-	mi := &file_wire_shard_proto_msgTypes[31]
+	mi := &file_wire_shard_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3874,7 @@ func (x *SetXattr) String() string {
 func (*SetXattr) ProtoMessage() {}
 
 func (x *SetXattr) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[31]
+	mi := &file_wire_shard_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3887,7 @@ func (x *SetXattr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetXattr.ProtoReflect.Descriptor instead.
 func (*SetXattr) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{31}
+	return file_wire_shard_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SetXattr) GetId() uint64 {
@@ -3610,7 +3952,7 @@ type SetPolicy struct {
 
 func (x *SetPolicy) Reset() {
 	*x = SetPolicy{}
-	mi := &file_wire_shard_proto_msgTypes[32]
+	mi := &file_wire_shard_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3622,7 +3964,7 @@ func (x *SetPolicy) String() string {
 func (*SetPolicy) ProtoMessage() {}
 
 func (x *SetPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[32]
+	mi := &file_wire_shard_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3635,7 +3977,7 @@ func (x *SetPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPolicy.ProtoReflect.Descriptor instead.
 func (*SetPolicy) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{32}
+	return file_wire_shard_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SetPolicy) GetDir() uint64 {
@@ -3674,7 +4016,7 @@ type Symlink struct {
 
 func (x *Symlink) Reset() {
 	*x = Symlink{}
-	mi := &file_wire_shard_proto_msgTypes[33]
+	mi := &file_wire_shard_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3686,7 +4028,7 @@ func (x *Symlink) String() string {
 func (*Symlink) ProtoMessage() {}
 
 func (x *Symlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[33]
+	mi := &file_wire_shard_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3699,7 +4041,7 @@ func (x *Symlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Symlink.ProtoReflect.Descriptor instead.
 func (*Symlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{33}
+	return file_wire_shard_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Symlink) GetDir() uint64 {
@@ -3754,7 +4096,7 @@ type SymlinkMade struct {
 
 func (x *SymlinkMade) Reset() {
 	*x = SymlinkMade{}
-	mi := &file_wire_shard_proto_msgTypes[34]
+	mi := &file_wire_shard_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3766,7 +4108,7 @@ func (x *SymlinkMade) String() string {
 func (*SymlinkMade) ProtoMessage() {}
 
 func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[34]
+	mi := &file_wire_shard_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3779,7 +4121,7 @@ func (x *SymlinkMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SymlinkMade.ProtoReflect.Descriptor instead.
 func (*SymlinkMade) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{34}
+	return file_wire_shard_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SymlinkMade) GetId() uint64 {
@@ -3809,7 +4151,7 @@ type Unlink struct {
 
 func (x *Unlink) Reset() {
 	*x = Unlink{}
-	mi := &file_wire_shard_proto_msgTypes[35]
+	mi := &file_wire_shard_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3821,7 +4163,7 @@ func (x *Unlink) String() string {
 func (*Unlink) ProtoMessage() {}
 
 func (x *Unlink) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[35]
+	mi := &file_wire_shard_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3834,7 +4176,7 @@ func (x *Unlink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlink.ProtoReflect.Descriptor instead.
 func (*Unlink) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{35}
+	return file_wire_shard_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Unlink) GetDir() uint64 {
@@ -3868,7 +4210,7 @@ type Unlinked struct {
 
 func (x *Unlinked) Reset() {
 	*x = Unlinked{}
-	mi := &file_wire_shard_proto_msgTypes[36]
+	mi := &file_wire_shard_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3880,7 +4222,7 @@ func (x *Unlinked) String() string {
 func (*Unlinked) ProtoMessage() {}
 
 func (x *Unlinked) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[36]
+	mi := &file_wire_shard_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3893,7 +4235,7 @@ func (x *Unlinked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unlinked.ProtoReflect.Descriptor instead.
 func (*Unlinked) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{36}
+	return file_wire_shard_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Unlinked) GetTarget() uint64 {
@@ -3929,7 +4271,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_wire_shard_proto_msgTypes[37]
+	mi := &file_wire_shard_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3941,7 +4283,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[37]
+	mi := &file_wire_shard_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3954,7 +4296,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{37}
+	return file_wire_shard_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Rename) GetDir() uint64 {
@@ -4038,7 +4380,7 @@ type Undelete struct {
 
 func (x *Undelete) Reset() {
 	*x = Undelete{}
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4050,7 +4392,7 @@ func (x *Undelete) String() string {
 func (*Undelete) ProtoMessage() {}
 
 func (x *Undelete) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[38]
+	mi := &file_wire_shard_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4063,7 +4405,7 @@ func (x *Undelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Undelete.ProtoReflect.Descriptor instead.
 func (*Undelete) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{38}
+	return file_wire_shard_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Undelete) GetDir() uint64 {
@@ -4120,7 +4462,7 @@ type AddDeleteMarker struct {
 
 func (x *AddDeleteMarker) Reset() {
 	*x = AddDeleteMarker{}
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4474,7 @@ func (x *AddDeleteMarker) String() string {
 func (*AddDeleteMarker) ProtoMessage() {}
 
 func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[39]
+	mi := &file_wire_shard_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4487,7 @@ func (x *AddDeleteMarker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDeleteMarker.ProtoReflect.Descriptor instead.
 func (*AddDeleteMarker) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{39}
+	return file_wire_shard_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AddDeleteMarker) GetDir() uint64 {
@@ -4174,7 +4516,7 @@ type EdgeRef struct {
 
 func (x *EdgeRef) Reset() {
 	*x = EdgeRef{}
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4186,7 +4528,7 @@ func (x *EdgeRef) String() string {
 func (*EdgeRef) ProtoMessage() {}
 
 func (x *EdgeRef) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[40]
+	mi := &file_wire_shard_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4199,7 +4541,7 @@ func (x *EdgeRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeRef.ProtoReflect.Descriptor instead.
 func (*EdgeRef) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{40}
+	return file_wire_shard_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EdgeRef) GetTime() int64 {
@@ -4242,7 +4584,7 @@ type DeleteVersion struct {
 
 func (x *DeleteVersion) Reset() {
 	*x = DeleteVersion{}
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4254,7 +4596,7 @@ func (x *DeleteVersion) String() string {
 func (*DeleteVersion) ProtoMessage() {}
 
 func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[41]
+	mi := &file_wire_shard_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4267,7 +4609,7 @@ func (x *DeleteVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVersion.ProtoReflect.Descriptor instead.
 func (*DeleteVersion) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{41}
+	return file_wire_shard_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DeleteVersion) GetDir() uint64 {
@@ -4335,7 +4677,7 @@ type SetObjectLock struct {
 
 func (x *SetObjectLock) Reset() {
 	*x = SetObjectLock{}
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4347,7 +4689,7 @@ func (x *SetObjectLock) String() string {
 func (*SetObjectLock) ProtoMessage() {}
 
 func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[42]
+	mi := &file_wire_shard_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4360,7 +4702,7 @@ func (x *SetObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetObjectLock.ProtoReflect.Descriptor instead.
 func (*SetObjectLock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{42}
+	return file_wire_shard_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetObjectLock) GetDir() uint64 {
@@ -4424,7 +4766,7 @@ type RemoveSnapshotEdge struct {
 
 func (x *RemoveSnapshotEdge) Reset() {
 	*x = RemoveSnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4436,7 +4778,7 @@ func (x *RemoveSnapshotEdge) String() string {
 func (*RemoveSnapshotEdge) ProtoMessage() {}
 
 func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[43]
+	mi := &file_wire_shard_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4449,7 +4791,7 @@ func (x *RemoveSnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSnapshotEdge.ProtoReflect.Descriptor instead.
 func (*RemoveSnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{43}
+	return file_wire_shard_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RemoveSnapshotEdge) GetDir() uint64 {
@@ -4505,7 +4847,7 @@ type CondemnSpan struct {
 
 func (x *CondemnSpan) Reset() {
 	*x = CondemnSpan{}
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4517,7 +4859,7 @@ func (x *CondemnSpan) String() string {
 func (*CondemnSpan) ProtoMessage() {}
 
 func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[44]
+	mi := &file_wire_shard_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4530,7 +4872,7 @@ func (x *CondemnSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CondemnSpan.ProtoReflect.Descriptor instead.
 func (*CondemnSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{44}
+	return file_wire_shard_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CondemnSpan) GetFile() uint64 {
@@ -4551,7 +4893,7 @@ type SpanCondemned struct {
 
 func (x *SpanCondemned) Reset() {
 	*x = SpanCondemned{}
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4563,7 +4905,7 @@ func (x *SpanCondemned) String() string {
 func (*SpanCondemned) ProtoMessage() {}
 
 func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[45]
+	mi := &file_wire_shard_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4576,7 +4918,7 @@ func (x *SpanCondemned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanCondemned.ProtoReflect.Descriptor instead.
 func (*SpanCondemned) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{45}
+	return file_wire_shard_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SpanCondemned) GetNone() bool {
@@ -4613,7 +4955,7 @@ type RemoveSpan struct {
 
 func (x *RemoveSpan) Reset() {
 	*x = RemoveSpan{}
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4625,7 +4967,7 @@ func (x *RemoveSpan) String() string {
 func (*RemoveSpan) ProtoMessage() {}
 
 func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[46]
+	mi := &file_wire_shard_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4638,7 +4980,7 @@ func (x *RemoveSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSpan.ProtoReflect.Descriptor instead.
 func (*RemoveSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{46}
+	return file_wire_shard_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RemoveSpan) GetFile() uint64 {
@@ -4672,7 +5014,7 @@ type RemoveFile struct {
 
 func (x *RemoveFile) Reset() {
 	*x = RemoveFile{}
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4684,7 +5026,7 @@ func (x *RemoveFile) String() string {
 func (*RemoveFile) ProtoMessage() {}
 
 func (x *RemoveFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[47]
+	mi := &file_wire_shard_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4697,7 +5039,7 @@ func (x *RemoveFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFile.ProtoReflect.Descriptor instead.
 func (*RemoveFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{47}
+	return file_wire_shard_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RemoveFile) GetFile() uint64 {
@@ -4717,7 +5059,7 @@ type RemoveDirectory struct {
 
 func (x *RemoveDirectory) Reset() {
 	*x = RemoveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4729,7 +5071,7 @@ func (x *RemoveDirectory) String() string {
 func (*RemoveDirectory) ProtoMessage() {}
 
 func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[48]
+	mi := &file_wire_shard_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4742,7 +5084,7 @@ func (x *RemoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDirectory.ProtoReflect.Descriptor instead.
 func (*RemoveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{48}
+	return file_wire_shard_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RemoveDirectory) GetDir() uint64 {
@@ -4766,7 +5108,7 @@ type ReleaseDirectory struct {
 
 func (x *ReleaseDirectory) Reset() {
 	*x = ReleaseDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4778,7 +5120,7 @@ func (x *ReleaseDirectory) String() string {
 func (*ReleaseDirectory) ProtoMessage() {}
 
 func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[49]
+	mi := &file_wire_shard_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4791,7 +5133,7 @@ func (x *ReleaseDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseDirectory.ProtoReflect.Descriptor instead.
 func (*ReleaseDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{49}
+	return file_wire_shard_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReleaseDirectory) GetDir() uint64 {
@@ -4832,7 +5174,7 @@ type LeaveDirectory struct {
 
 func (x *LeaveDirectory) Reset() {
 	*x = LeaveDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +5186,7 @@ func (x *LeaveDirectory) String() string {
 func (*LeaveDirectory) ProtoMessage() {}
 
 func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[50]
+	mi := &file_wire_shard_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +5199,7 @@ func (x *LeaveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveDirectory.ProtoReflect.Descriptor instead.
 func (*LeaveDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{50}
+	return file_wire_shard_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *LeaveDirectory) GetDir() uint64 {
@@ -4912,7 +5254,7 @@ type SwapSpan struct {
 
 func (x *SwapSpan) Reset() {
 	*x = SwapSpan{}
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4924,7 +5266,7 @@ func (x *SwapSpan) String() string {
 func (*SwapSpan) ProtoMessage() {}
 
 func (x *SwapSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[51]
+	mi := &file_wire_shard_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4937,7 +5279,7 @@ func (x *SwapSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwapSpan.ProtoReflect.Descriptor instead.
 func (*SwapSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{51}
+	return file_wire_shard_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SwapSpan) GetFile() uint64 {
@@ -4998,7 +5340,7 @@ type WidenSpan struct {
 
 func (x *WidenSpan) Reset() {
 	*x = WidenSpan{}
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5010,7 +5352,7 @@ func (x *WidenSpan) String() string {
 func (*WidenSpan) ProtoMessage() {}
 
 func (x *WidenSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[52]
+	mi := &file_wire_shard_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5023,7 +5365,7 @@ func (x *WidenSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WidenSpan.ProtoReflect.Descriptor instead.
 func (*WidenSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{52}
+	return file_wire_shard_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WidenSpan) GetFile() uint64 {
@@ -5082,7 +5424,7 @@ type RewriteSpan struct {
 
 func (x *RewriteSpan) Reset() {
 	*x = RewriteSpan{}
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5094,7 +5436,7 @@ func (x *RewriteSpan) String() string {
 func (*RewriteSpan) ProtoMessage() {}
 
 func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[53]
+	mi := &file_wire_shard_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5107,7 +5449,7 @@ func (x *RewriteSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewriteSpan.ProtoReflect.Descriptor instead.
 func (*RewriteSpan) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{53}
+	return file_wire_shard_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RewriteSpan) GetFile() uint64 {
@@ -5166,7 +5508,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5520,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[54]
+	mi := &file_wire_shard_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5191,7 +5533,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{54}
+	return file_wire_shard_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *MarkDamaged) GetFile() uint64 {
@@ -5233,7 +5575,7 @@ type AssessSpans struct {
 
 func (x *AssessSpans) Reset() {
 	*x = AssessSpans{}
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5245,7 +5587,7 @@ func (x *AssessSpans) String() string {
 func (*AssessSpans) ProtoMessage() {}
 
 func (x *AssessSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[55]
+	mi := &file_wire_shard_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5258,7 +5600,7 @@ func (x *AssessSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssessSpans.ProtoReflect.Descriptor instead.
 func (*AssessSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{55}
+	return file_wire_shard_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *AssessSpans) GetLimit() uint32 {
@@ -5281,7 +5623,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5635,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[56]
+	mi := &file_wire_shard_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5648,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{56}
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -5342,7 +5684,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5354,7 +5696,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[57]
+	mi := &file_wire_shard_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5367,7 +5709,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{57}
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -5394,7 +5736,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5406,7 +5748,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[58]
+	mi := &file_wire_shard_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5419,7 +5761,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{58}
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -5444,7 +5786,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5456,7 +5798,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[59]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5469,7 +5811,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{59}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -5524,7 +5866,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5536,7 +5878,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5549,7 +5891,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -5584,7 +5926,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +5938,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +5951,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -5694,7 +6036,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5706,7 +6048,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5719,7 +6061,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -5765,7 +6107,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5777,7 +6119,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5790,7 +6132,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -5834,7 +6176,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5846,7 +6188,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5859,7 +6201,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -5906,7 +6248,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5918,7 +6260,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5931,7 +6273,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -5964,7 +6306,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5976,7 +6318,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5989,7 +6331,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -6010,7 +6352,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6022,7 +6364,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6035,7 +6377,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -6064,7 +6406,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6076,7 +6418,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6089,7 +6431,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -6123,7 +6465,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6135,7 +6477,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6148,7 +6490,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -6168,7 +6510,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6180,7 +6522,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6193,7 +6535,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -6217,7 +6559,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6229,7 +6571,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6242,7 +6584,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -6293,7 +6635,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6305,7 +6647,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6318,7 +6660,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -6369,6 +6711,7 @@ type ShardQuery struct {
 	//	*ShardQuery_ListRegistrations
 	//	*ShardQuery_ListColocated
 	//	*ShardQuery_BlocksOnDisk
+	//	*ShardQuery_GetExtents
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	Holder        uint64             `protobuf:"fixed64,17,opt,name=holder,proto3" json:"holder,omitempty"` // the caller, as in ShardRequest; 0: it has no leases
 	unknownFields protoimpl.UnknownFields
@@ -6377,7 +6720,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6389,7 +6732,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6402,7 +6745,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -6608,6 +6951,15 @@ func (x *ShardQuery) GetBlocksOnDisk() *BlocksOnDisk {
 	return nil
 }
 
+func (x *ShardQuery) GetGetExtents() *GetExtents {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_GetExtents); ok {
+			return x.GetExtents
+		}
+	}
+	return nil
+}
+
 func (x *ShardQuery) GetHolder() uint64 {
 	if x != nil {
 		return x.Holder
@@ -6703,6 +7055,10 @@ type ShardQuery_BlocksOnDisk struct {
 	BlocksOnDisk *BlocksOnDisk `protobuf:"bytes,23,opt,name=blocks_on_disk,json=blocksOnDisk,proto3,oneof"` // since version 10
 }
 
+type ShardQuery_GetExtents struct {
+	GetExtents *GetExtents `protobuf:"bytes,24,opt,name=get_extents,json=getExtents,proto3,oneof"` // since version 12
+}
+
 func (*ShardQuery_Lookup) isShardQuery_Query() {}
 
 func (*ShardQuery_Stat) isShardQuery_Query() {}
@@ -6745,6 +7101,8 @@ func (*ShardQuery_ListColocated) isShardQuery_Query() {}
 
 func (*ShardQuery_BlocksOnDisk) isShardQuery_Query() {}
 
+func (*ShardQuery_GetExtents) isShardQuery_Query() {}
+
 type ShardAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Error *Error                 `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
@@ -6770,6 +7128,7 @@ type ShardAnswer struct {
 	//	*ShardAnswer_ListRegistrations
 	//	*ShardAnswer_ListColocated
 	//	*ShardAnswer_BlocksOnDisk
+	//	*ShardAnswer_GetExtents
 	Answer        isShardAnswer_Answer `protobuf_oneof:"answer"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6777,7 +7136,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6789,7 +7148,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6802,7 +7161,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -6999,6 +7358,15 @@ func (x *ShardAnswer) GetBlocksOnDisk() *DiskBlocks {
 	return nil
 }
 
+func (x *ShardAnswer) GetGetExtents() *Extents {
+	if x != nil {
+		if x, ok := x.Answer.(*ShardAnswer_GetExtents); ok {
+			return x.GetExtents
+		}
+	}
+	return nil
+}
+
 type isShardAnswer_Answer interface {
 	isShardAnswer_Answer()
 }
@@ -7083,6 +7451,10 @@ type ShardAnswer_BlocksOnDisk struct {
 	BlocksOnDisk *DiskBlocks `protobuf:"bytes,23,opt,name=blocks_on_disk,json=blocksOnDisk,proto3,oneof"`
 }
 
+type ShardAnswer_GetExtents struct {
+	GetExtents *Extents `protobuf:"bytes,24,opt,name=get_extents,json=getExtents,proto3,oneof"`
+}
+
 func (*ShardAnswer_Lookup) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_Stat) isShardAnswer_Answer() {}
@@ -7123,6 +7495,8 @@ func (*ShardAnswer_ListColocated) isShardAnswer_Answer() {}
 
 func (*ShardAnswer_BlocksOnDisk) isShardAnswer_Answer() {}
 
+func (*ShardAnswer_GetExtents) isShardAnswer_Answer() {}
+
 // Lookup returns one current edge, even if it is locked. With at, it returns the edge that the name had at that time,
 // if it is retained; the directory may be removed.
 type Lookup struct {
@@ -7136,7 +7510,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7148,7 +7522,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7161,7 +7535,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -7205,7 +7579,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7217,7 +7591,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7230,7 +7604,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Entry) GetName() string {
@@ -7319,7 +7693,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7331,7 +7705,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7344,7 +7718,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -7363,7 +7737,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7375,7 +7749,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7388,7 +7762,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -7419,7 +7793,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7431,7 +7805,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7444,7 +7818,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -7516,7 +7890,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7528,7 +7902,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7541,7 +7915,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -7597,7 +7971,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7609,7 +7983,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7622,7 +7996,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -7694,7 +8068,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7706,7 +8080,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7719,7 +8093,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -7772,13 +8146,14 @@ type GetSpans struct {
 	// version 10.
 	Disks         []uint64 `protobuf:"fixed64,6,rep,packed,name=disks,proto3" json:"disks,omitempty"`
 	AtLeast       uint32   `protobuf:"varint,7,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	Own           bool     `protobuf:"varint,8,opt,name=own,proto3" json:"own,omitempty"` // leave out the spans that the file shares from others, as disks does. Since version 12
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7790,7 +8165,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7803,7 +8178,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -7855,6 +8230,246 @@ func (x *GetSpans) GetAtLeast() uint32 {
 	return 0
 }
 
+func (x *GetSpans) GetOwn() bool {
+	if x != nil {
+		return x.Own
+	}
+	return false
+}
+
+// GetExtents returns which parts of some ranges of a file ShareSpans can share. A file under construction needs its
+// cookie.
+type GetExtents struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Cookie        []byte                 `protobuf:"bytes,2,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	Offsets       []uint64               `protobuf:"varint,3,rep,packed,name=offsets,proto3" json:"offsets,omitempty"` // the ranges, in increasing order
+	Sizes         []uint64               `protobuf:"varint,4,rep,packed,name=sizes,proto3" json:"sizes,omitempty"`
+	Layouts       bool                   `protobuf:"varint,5,opt,name=layouts,proto3" json:"layouts,omitempty"` // fill Extent.layouts. The answer may then end early
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetExtents) Reset() {
+	*x = GetExtents{}
+	mi := &file_wire_shard_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetExtents) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetExtents) ProtoMessage() {}
+
+func (x *GetExtents) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
+func (*GetExtents) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *GetExtents) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *GetExtents) GetCookie() []byte {
+	if x != nil {
+		return x.Cookie
+	}
+	return nil
+}
+
+func (x *GetExtents) GetOffsets() []uint64 {
+	if x != nil {
+		return x.Offsets
+	}
+	return nil
+}
+
+func (x *GetExtents) GetSizes() []uint64 {
+	if x != nil {
+		return x.Sizes
+	}
+	return nil
+}
+
+func (x *GetExtents) GetLayouts() bool {
+	if x != nil {
+		return x.Layouts
+	}
+	return false
+}
+
+// Extent is a run of whole spans that one file holds.
+type Extent struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Offset       uint64                 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
+	Size         uint64                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Holder       uint64                 `protobuf:"fixed64,3,opt,name=holder,proto3" json:"holder,omitempty"` // the file itself, or one whose spans it shares
+	HolderOffset uint64                 `protobuf:"varint,4,opt,name=holder_offset,json=holderOffset,proto3" json:"holder_offset,omitempty"`
+	HolderBytes  uint64                 `protobuf:"varint,5,opt,name=holder_bytes,json=holderBytes,proto3" json:"holder_bytes,omitempty"` // of all spans that the holder has
+	Nameless     bool                   `protobuf:"varint,6,opt,name=nameless,proto3" json:"nameless,omitempty"`                          // the holder is kept only for the files that share its spans
+	// The distinct sizes, parities and classes of its spans; d is 0 for inline ones. A narrow span has the parity that it
+	// will get.
+	Layouts       []*SpanClass `protobuf:"bytes,7,rep,name=layouts,proto3" json:"layouts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Extent) Reset() {
+	*x = Extent{}
+	mi := &file_wire_shard_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Extent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Extent) ProtoMessage() {}
+
+func (x *Extent) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Extent.ProtoReflect.Descriptor instead.
+func (*Extent) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *Extent) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Extent) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Extent) GetHolder() uint64 {
+	if x != nil {
+		return x.Holder
+	}
+	return 0
+}
+
+func (x *Extent) GetHolderOffset() uint64 {
+	if x != nil {
+		return x.HolderOffset
+	}
+	return 0
+}
+
+func (x *Extent) GetHolderBytes() uint64 {
+	if x != nil {
+		return x.HolderBytes
+	}
+	return 0
+}
+
+func (x *Extent) GetNameless() bool {
+	if x != nil {
+		return x.Nameless
+	}
+	return false
+}
+
+func (x *Extent) GetLayouts() []*SpanClass {
+	if x != nil {
+		return x.Layouts
+	}
+	return nil
+}
+
+type Extents struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Extents       []*Extent              `protobuf:"bytes,1,rep,name=extents,proto3" json:"extents,omitempty"`
+	Attr          *Attr                  `protobuf:"bytes,2,opt,name=attr,proto3" json:"attr,omitempty"`
+	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"` // the answer ends early
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Extents) Reset() {
+	*x = Extents{}
+	mi := &file_wire_shard_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Extents) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Extents) ProtoMessage() {}
+
+func (x *Extents) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Extents.ProtoReflect.Descriptor instead.
+func (*Extents) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *Extents) GetExtents() []*Extent {
+	if x != nil {
+		return x.Extents
+	}
+	return nil
+}
+
+func (x *Extents) GetAttr() *Attr {
+	if x != nil {
+		return x.Attr
+	}
+	return nil
+}
+
+func (x *Extents) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 type Spans struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Spans         []*Span                `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
@@ -7869,7 +8484,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7881,7 +8496,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7894,7 +8509,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -7952,7 +8567,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7964,7 +8579,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7977,7 +8592,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -8022,7 +8637,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8034,7 +8649,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8047,7 +8662,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -8104,7 +8719,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8116,7 +8731,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8129,7 +8744,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -8180,7 +8795,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8192,7 +8807,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8205,7 +8820,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -8275,7 +8890,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8287,7 +8902,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8300,7 +8915,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -8381,7 +8996,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8393,7 +9008,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8406,7 +9021,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -8473,7 +9088,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8485,7 +9100,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8498,7 +9113,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -8542,7 +9157,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8554,7 +9169,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8567,7 +9182,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -8609,7 +9224,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8621,7 +9236,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8634,7 +9249,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -8669,7 +9284,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8681,7 +9296,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8694,7 +9309,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -8732,7 +9347,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8744,7 +9359,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8757,7 +9372,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -8804,7 +9419,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8816,7 +9431,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8829,7 +9444,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -8899,7 +9514,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8911,7 +9526,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8924,7 +9539,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -8951,7 +9566,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8963,7 +9578,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8976,7 +9591,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -9006,7 +9621,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9018,7 +9633,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9031,7 +9646,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -9073,7 +9688,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9085,7 +9700,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9098,7 +9713,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -9119,7 +9734,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9131,7 +9746,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9144,7 +9759,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -9172,7 +9787,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9184,7 +9799,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9197,7 +9812,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -9231,7 +9846,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9243,7 +9858,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9256,7 +9871,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -9286,7 +9901,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9298,7 +9913,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9311,7 +9926,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -9346,7 +9961,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9358,7 +9973,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9371,7 +9986,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -9409,7 +10024,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9421,7 +10036,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9434,7 +10049,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -9477,7 +10092,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9489,7 +10104,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9502,7 +10117,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -9547,7 +10162,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9559,7 +10174,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9572,7 +10187,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -9616,7 +10231,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9628,7 +10243,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9641,7 +10256,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -9691,7 +10306,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9703,7 +10318,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9716,7 +10331,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -9748,7 +10363,7 @@ type ShardStat struct {
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9760,7 +10375,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9773,7 +10388,7 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 type ShardStatAnswer struct {
@@ -9794,7 +10409,7 @@ type ShardStatAnswer struct {
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9806,7 +10421,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9819,7 +10434,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -9901,7 +10516,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9913,7 +10528,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9926,7 +10541,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 type Fault struct {
@@ -9940,7 +10555,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9952,7 +10567,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9965,7 +10580,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -9998,7 +10613,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10010,7 +10625,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10023,7 +10638,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -10066,7 +10681,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10078,7 +10693,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10091,7 +10706,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -10211,7 +10826,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10223,7 +10838,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10236,7 +10851,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -10299,7 +10914,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xc0\x1a\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xa2\x1c\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -10335,7 +10950,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\flease_blocks\x18\x19 \x01(\v2\x16.eggs.wire.LeaseBlocksH\x00R\vleaseBlocks\x12B\n" +
 	"\x0fadd_leased_span\x18\x1a \x01(\v2\x18.eggs.wire.AddLeasedSpanH\x00R\raddLeasedSpan\x12B\n" +
 	"\x0fend_block_lease\x18\x1b \x01(\v2\x18.eggs.wire.EndBlockLeaseH\x00R\rendBlockLease\x12H\n" +
-	"\x11add_delete_marker\x18\x1c \x01(\v2\x1a.eggs.wire.AddDeleteMarkerH\x00R\x0faddDeleteMarker\x12Q\n" +
+	"\x11add_delete_marker\x18\x1c \x01(\v2\x1a.eggs.wire.AddDeleteMarkerH\x00R\x0faddDeleteMarker\x128\n" +
+	"\vshare_spans\x18\x1d \x01(\v2\x15.eggs.wire.ShareSpansH\x00R\n" +
+	"shareSpans\x12>\n" +
+	"\rcomplete_file\x18\x1e \x01(\v2\x17.eggs.wire.CompleteFileH\x00R\fcompleteFile\x12Q\n" +
 	"\x14remove_snapshot_edge\x18  \x01(\v2\x1d.eggs.wire.RemoveSnapshotEdgeH\x00R\x12removeSnapshotEdge\x12;\n" +
 	"\fcondemn_span\x18! \x01(\v2\x16.eggs.wire.CondemnSpanH\x00R\vcondemnSpan\x128\n" +
 	"\vremove_span\x18\" \x01(\v2\x15.eggs.wire.RemoveSpanH\x00R\n" +
@@ -10370,7 +10988,10 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x0elock_directory\x18: \x01(\v2\x18.eggs.wire.LockDirectoryH\x00R\rlockDirectory\x12G\n" +
 	"\x10unlock_directory\x18; \x01(\v2\x1a.eggs.wire.UnlockDirectoryH\x00R\x0funlockDirectory\x12A\n" +
 	"\x0edelete_version\x18< \x01(\v2\x18.eggs.wire.DeleteVersionH\x00R\rdeleteVersion\x12B\n" +
-	"\x0fset_object_lock\x18= \x01(\v2\x18.eggs.wire.SetObjectLockH\x00R\rsetObjectLockB\x06\n" +
+	"\x0fset_object_lock\x18= \x01(\v2\x18.eggs.wire.SetObjectLockH\x00R\rsetObjectLock\x125\n" +
+	"\n" +
+	"begin_link\x18> \x01(\v2\x14.eggs.wire.BeginLinkH\x00R\tbeginLink\x12/\n" +
+	"\bend_link\x18? \x01(\v2\x12.eggs.wire.EndLinkH\x00R\aendLinkB\x06\n" +
 	"\x04verb\"\xa6\a\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
@@ -10492,7 +11113,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\" \n" +
 	"\fNamesOrdered\x12\x10\n" +
-	"\x03end\x18\x01 \x01(\bR\x03end\"\x96\x03\n" +
+	"\x03end\x18\x01 \x01(\bR\x03end\"\xaa\x03\n" +
 	"\bLinkFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x10\n" +
@@ -10510,7 +11131,28 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aarchive\x18\f \x01(\bR\aarchive\x126\n" +
 	"\vobject_lock\x18\r \x01(\v2\x15.eggs.wire.ObjectLockR\n" +
 	"objectLock\x12\x16\n" +
-	"\x06origin\x18\x0e \x01(\x03R\x06origin\"8\n" +
+	"\x06origin\x18\x0e \x01(\x03R\x06origin\x12\x12\n" +
+	"\x04size\x18\x0f \x01(\x04R\x04size\"\xc6\x01\n" +
+	"\n" +
+	"ShareSpans\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x16\n" +
+	"\x06source\x18\x04 \x01(\x06R\x06source\x12#\n" +
+	"\rsource_cookie\x18\x05 \x01(\fR\fsourceCookie\x12#\n" +
+	"\rsource_offset\x18\x06 \x01(\x04R\fsourceOffset\x12\x12\n" +
+	"\x04size\x18\a \x01(\x04R\x04size\":\n" +
+	"\fCompleteFile\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\"3\n" +
+	"\tBeginLink\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\"]\n" +
+	"\aEndLink\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x18\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\x12\x10\n" +
+	"\x03dir\x18\x03 \x01(\x06R\x03dir\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\"8\n" +
 	"\x06Linked\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x1a\n" +
 	"\breplaced\x18\x02 \x01(\x06R\breplaced\"N\n" +
@@ -10742,7 +11384,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rMakeTransient\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\"\xef\t\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\"\xa9\n" +
+	"\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12+\n" +
@@ -10774,9 +11417,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\ttest_lock\x18\x14 \x01(\v2\x13.eggs.wire.TestLockH\x00R\btestLock\x12M\n" +
 	"\x12list_registrations\x18\x15 \x01(\v2\x1c.eggs.wire.ListRegistrationsH\x00R\x11listRegistrations\x12A\n" +
 	"\x0elist_colocated\x18\x16 \x01(\v2\x18.eggs.wire.ListColocatedH\x00R\rlistColocated\x12?\n" +
-	"\x0eblocks_on_disk\x18\x17 \x01(\v2\x17.eggs.wire.BlocksOnDiskH\x00R\fblocksOnDisk\x12\x16\n" +
+	"\x0eblocks_on_disk\x18\x17 \x01(\v2\x17.eggs.wire.BlocksOnDiskH\x00R\fblocksOnDisk\x128\n" +
+	"\vget_extents\x18\x18 \x01(\v2\x15.eggs.wire.GetExtentsH\x00R\n" +
+	"getExtents\x12\x16\n" +
 	"\x06holder\x18\x11 \x01(\x06R\x06holderB\a\n" +
-	"\x05query\"\xa3\t\n" +
+	"\x05query\"\xda\t\n" +
 	"\vShardAnswer\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12*\n" +
 	"\x06lookup\x18\x02 \x01(\v2\x10.eggs.wire.EntryH\x00R\x06lookup\x12&\n" +
@@ -10805,7 +11450,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\ttest_lock\x18\x14 \x01(\v2\x13.eggs.wire.LocksSetH\x00R\btestLock\x12I\n" +
 	"\x12list_registrations\x18\x15 \x01(\v2\x18.eggs.wire.RegistrationsH\x00R\x11listRegistrations\x12B\n" +
 	"\x0elist_colocated\x18\x16 \x01(\v2\x19.eggs.wire.ColocatedSpansH\x00R\rlistColocated\x12=\n" +
-	"\x0eblocks_on_disk\x18\x17 \x01(\v2\x15.eggs.wire.DiskBlocksH\x00R\fblocksOnDiskB\b\n" +
+	"\x0eblocks_on_disk\x18\x17 \x01(\v2\x15.eggs.wire.DiskBlocksH\x00R\fblocksOnDisk\x125\n" +
+	"\vget_extents\x18\x18 \x01(\v2\x12.eggs.wire.ExtentsH\x00R\n" +
+	"getExtentsB\b\n" +
 	"\x06answer\">\n" +
 	"\x06Lookup\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x12\n" +
@@ -10859,7 +11506,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x02 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x12\n" +
 	"\x04only\x18\x03 \x01(\bR\x04only\x12\x10\n" +
 	"\x03end\x18\x04 \x01(\bR\x03end\x12&\n" +
-	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\"\xbc\x01\n" +
+	"\x05lease\x18\x05 \x01(\v2\x10.eggs.wire.LeaseR\x05lease\"\xce\x01\n" +
 	"\bGetSpans\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x16\n" +
@@ -10867,7 +11514,27 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x04 \x01(\fR\x06cookie\x12#\n" +
 	"\rneighbor_bits\x18\x05 \x01(\rR\fneighborBits\x12\x14\n" +
 	"\x05disks\x18\x06 \x03(\x06R\x05disks\x12\x19\n" +
-	"\bat_least\x18\a \x01(\rR\aatLeast\"\xc6\x01\n" +
+	"\bat_least\x18\a \x01(\rR\aatLeast\x12\x10\n" +
+	"\x03own\x18\b \x01(\bR\x03own\"\x82\x01\n" +
+	"\n" +
+	"GetExtents\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x18\n" +
+	"\aoffsets\x18\x03 \x03(\x04R\aoffsets\x12\x14\n" +
+	"\x05sizes\x18\x04 \x03(\x04R\x05sizes\x12\x18\n" +
+	"\alayouts\x18\x05 \x01(\bR\alayouts\"\xe0\x01\n" +
+	"\x06Extent\x12\x16\n" +
+	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
+	"\x06holder\x18\x03 \x01(\x06R\x06holder\x12#\n" +
+	"\rholder_offset\x18\x04 \x01(\x04R\fholderOffset\x12!\n" +
+	"\fholder_bytes\x18\x05 \x01(\x04R\vholderBytes\x12\x1a\n" +
+	"\bnameless\x18\x06 \x01(\bR\bnameless\x12.\n" +
+	"\alayouts\x18\a \x03(\v2\x14.eggs.wire.SpanClassR\alayouts\"o\n" +
+	"\aExtents\x12+\n" +
+	"\aextents\x18\x01 \x03(\v2\x11.eggs.wire.ExtentR\aextents\x12#\n" +
+	"\x04attr\x18\x02 \x01(\v2\x0f.eggs.wire.AttrR\x04attr\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xc6\x01\n" +
 	"\x05Spans\x12%\n" +
 	"\x05spans\x18\x01 \x03(\v2\x0f.eggs.wire.SpanR\x05spans\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12*\n" +
@@ -11084,7 +11751,7 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 }
 
 var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 118)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
 var file_wire_shard_proto_goTypes = []any{
 	(ListUnsafe_Class)(0),      // 0: eggs.wire.ListUnsafe.Class
 	(*ShardRequest)(nil),       // 1: eggs.wire.ShardRequest
@@ -11113,131 +11780,139 @@ var file_wire_shard_proto_goTypes = []any{
 	(*OrderNames)(nil),         // 24: eggs.wire.OrderNames
 	(*NamesOrdered)(nil),       // 25: eggs.wire.NamesOrdered
 	(*LinkFile)(nil),           // 26: eggs.wire.LinkFile
-	(*Linked)(nil),             // 27: eggs.wire.Linked
-	(*Reserve)(nil),            // 28: eggs.wire.Reserve
-	(*Release)(nil),            // 29: eggs.wire.Release
-	(*Scrap)(nil),              // 30: eggs.wire.Scrap
-	(*SetAttr)(nil),            // 31: eggs.wire.SetAttr
-	(*SetXattr)(nil),           // 32: eggs.wire.SetXattr
-	(*SetPolicy)(nil),          // 33: eggs.wire.SetPolicy
-	(*Symlink)(nil),            // 34: eggs.wire.Symlink
-	(*SymlinkMade)(nil),        // 35: eggs.wire.SymlinkMade
-	(*Unlink)(nil),             // 36: eggs.wire.Unlink
-	(*Unlinked)(nil),           // 37: eggs.wire.Unlinked
-	(*Rename)(nil),             // 38: eggs.wire.Rename
-	(*Undelete)(nil),           // 39: eggs.wire.Undelete
-	(*AddDeleteMarker)(nil),    // 40: eggs.wire.AddDeleteMarker
-	(*EdgeRef)(nil),            // 41: eggs.wire.EdgeRef
-	(*DeleteVersion)(nil),      // 42: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 43: eggs.wire.SetObjectLock
-	(*RemoveSnapshotEdge)(nil), // 44: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 45: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 46: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 47: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 48: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 49: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 50: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 51: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 52: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 53: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 54: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 55: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 56: eggs.wire.AssessSpans
-	(*ReportUsage)(nil),        // 57: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 58: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 59: eggs.wire.RecountUsage
-	(*CreateDirectory)(nil),    // 60: eggs.wire.CreateDirectory
-	(*UncreateDirectory)(nil),  // 61: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 62: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 63: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 64: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 65: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 66: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 67: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 68: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 69: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 70: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 71: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 72: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 73: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 74: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 75: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 76: eggs.wire.Lookup
-	(*Entry)(nil),              // 77: eggs.wire.Entry
-	(*Stat)(nil),               // 78: eggs.wire.Stat
-	(*Attrs)(nil),              // 79: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 80: eggs.wire.ReadDir
-	(*Entries)(nil),            // 81: eggs.wire.Entries
-	(*Browse)(nil),             // 82: eggs.wire.Browse
-	(*Browsed)(nil),            // 83: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 84: eggs.wire.GetSpans
-	(*Spans)(nil),              // 85: eggs.wire.Spans
-	(*ListTransient)(nil),      // 86: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 87: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 88: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 89: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 90: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 91: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 92: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 93: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 94: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 95: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 96: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 97: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 98: eggs.wire.ListFiles
-	(*Files)(nil),              // 99: eggs.wire.Files
-	(*BadBlock)(nil),           // 100: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 101: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 102: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 103: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 104: eggs.wire.ChangedDirs
-	(*ListNarrow)(nil),         // 105: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 106: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 107: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 108: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 109: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 110: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 111: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 112: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 113: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 114: eggs.wire.CheckShard
-	(*Fault)(nil),              // 115: eggs.wire.Fault
-	(*Faults)(nil),             // 116: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 117: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 118: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 119: eggs.wire.RegistrationId
-	(*Error)(nil),              // 120: eggs.wire.Error
-	(*Attr)(nil),               // 121: eggs.wire.Attr
-	(*Register)(nil),           // 122: eggs.wire.Register
-	(*Unregister)(nil),         // 123: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 124: eggs.wire.SetLocks
-	(*Evict)(nil),              // 125: eggs.wire.Evict
-	(*Registered)(nil),         // 126: eggs.wire.Registered
-	(*LocksSet)(nil),           // 127: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 128: eggs.wire.Evicted
-	(*Certificate)(nil),        // 129: eggs.wire.Certificate
-	(*Proof)(nil),              // 130: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 131: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 132: eggs.wire.Policies
-	(*Usage)(nil),              // 133: eggs.wire.Usage
-	(*Delegate)(nil),           // 134: eggs.wire.Delegate
-	(*TestLock)(nil),           // 135: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 136: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 137: eggs.wire.Registrations
-	(*Span)(nil),               // 138: eggs.wire.Span
-	(*Safety)(nil),             // 139: eggs.wire.Safety
+	(*ShareSpans)(nil),         // 27: eggs.wire.ShareSpans
+	(*CompleteFile)(nil),       // 28: eggs.wire.CompleteFile
+	(*BeginLink)(nil),          // 29: eggs.wire.BeginLink
+	(*EndLink)(nil),            // 30: eggs.wire.EndLink
+	(*Linked)(nil),             // 31: eggs.wire.Linked
+	(*Reserve)(nil),            // 32: eggs.wire.Reserve
+	(*Release)(nil),            // 33: eggs.wire.Release
+	(*Scrap)(nil),              // 34: eggs.wire.Scrap
+	(*SetAttr)(nil),            // 35: eggs.wire.SetAttr
+	(*SetXattr)(nil),           // 36: eggs.wire.SetXattr
+	(*SetPolicy)(nil),          // 37: eggs.wire.SetPolicy
+	(*Symlink)(nil),            // 38: eggs.wire.Symlink
+	(*SymlinkMade)(nil),        // 39: eggs.wire.SymlinkMade
+	(*Unlink)(nil),             // 40: eggs.wire.Unlink
+	(*Unlinked)(nil),           // 41: eggs.wire.Unlinked
+	(*Rename)(nil),             // 42: eggs.wire.Rename
+	(*Undelete)(nil),           // 43: eggs.wire.Undelete
+	(*AddDeleteMarker)(nil),    // 44: eggs.wire.AddDeleteMarker
+	(*EdgeRef)(nil),            // 45: eggs.wire.EdgeRef
+	(*DeleteVersion)(nil),      // 46: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 47: eggs.wire.SetObjectLock
+	(*RemoveSnapshotEdge)(nil), // 48: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 49: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 50: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 51: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 52: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 53: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 54: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 55: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 56: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 57: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 58: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 59: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 60: eggs.wire.AssessSpans
+	(*ReportUsage)(nil),        // 61: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 62: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 63: eggs.wire.RecountUsage
+	(*CreateDirectory)(nil),    // 64: eggs.wire.CreateDirectory
+	(*UncreateDirectory)(nil),  // 65: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 66: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 67: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 68: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 69: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 70: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 71: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 72: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 73: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 74: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 75: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 76: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 77: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 78: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 79: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 80: eggs.wire.Lookup
+	(*Entry)(nil),              // 81: eggs.wire.Entry
+	(*Stat)(nil),               // 82: eggs.wire.Stat
+	(*Attrs)(nil),              // 83: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 84: eggs.wire.ReadDir
+	(*Entries)(nil),            // 85: eggs.wire.Entries
+	(*Browse)(nil),             // 86: eggs.wire.Browse
+	(*Browsed)(nil),            // 87: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 88: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 89: eggs.wire.GetExtents
+	(*Extent)(nil),             // 90: eggs.wire.Extent
+	(*Extents)(nil),            // 91: eggs.wire.Extents
+	(*Spans)(nil),              // 92: eggs.wire.Spans
+	(*ListTransient)(nil),      // 93: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 94: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 95: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 96: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 97: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 98: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 99: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 100: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 101: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 102: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 103: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 104: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 105: eggs.wire.ListFiles
+	(*Files)(nil),              // 106: eggs.wire.Files
+	(*BadBlock)(nil),           // 107: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 108: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 109: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 110: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 111: eggs.wire.ChangedDirs
+	(*ListNarrow)(nil),         // 112: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 113: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 114: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 115: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 116: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 117: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 118: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 119: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 120: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 121: eggs.wire.CheckShard
+	(*Fault)(nil),              // 122: eggs.wire.Fault
+	(*Faults)(nil),             // 123: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 124: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 125: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 126: eggs.wire.RegistrationId
+	(*Error)(nil),              // 127: eggs.wire.Error
+	(*Attr)(nil),               // 128: eggs.wire.Attr
+	(*Register)(nil),           // 129: eggs.wire.Register
+	(*Unregister)(nil),         // 130: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 131: eggs.wire.SetLocks
+	(*Evict)(nil),              // 132: eggs.wire.Evict
+	(*Registered)(nil),         // 133: eggs.wire.Registered
+	(*LocksSet)(nil),           // 134: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 135: eggs.wire.Evicted
+	(*Certificate)(nil),        // 136: eggs.wire.Certificate
+	(*Proof)(nil),              // 137: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 138: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 139: eggs.wire.Policies
+	(*Usage)(nil),              // 140: eggs.wire.Usage
+	(*Delegate)(nil),           // 141: eggs.wire.Delegate
+	(*TestLock)(nil),           // 142: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 143: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 144: eggs.wire.Registrations
+	(*SpanClass)(nil),          // 145: eggs.wire.SpanClass
+	(*Span)(nil),               // 146: eggs.wire.Span
+	(*Safety)(nil),             // 147: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
 	2,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
 	5,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
 	1,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	119, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	120, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	126, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	127, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
 	6,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
 	3,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
 	4,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	121, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	77,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	128, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	81,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
 	8,   // 10: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
 	10,  // 11: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
 	12,  // 12: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
@@ -11245,168 +11920,177 @@ var file_wire_shard_proto_depIdxs = []int32{
 	15,  // 14: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
 	17,  // 15: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
 	26,  // 16: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	28,  // 17: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	29,  // 18: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	30,  // 19: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	31,  // 20: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	34,  // 21: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	36,  // 22: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	38,  // 23: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	33,  // 24: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	32,  // 25: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	39,  // 26: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	32,  // 17: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	33,  // 18: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	34,  // 19: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	35,  // 20: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	38,  // 21: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	40,  // 22: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	42,  // 23: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	37,  // 24: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	36,  // 25: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	43,  // 26: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
 	18,  // 27: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
 	23,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
 	24,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	122, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	123, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	124, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	125, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	129, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	130, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	131, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	132, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
 	19,  // 34: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
 	21,  // 35: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
 	22,  // 36: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	40,  // 37: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
-	44,  // 38: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	45,  // 39: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	47,  // 40: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	48,  // 41: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	49,  // 42: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	52,  // 43: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	50,  // 44: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	51,  // 45: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	57,  // 46: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	58,  // 47: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	59,  // 48: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	53,  // 49: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	54,  // 50: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	55,  // 51: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	56,  // 52: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	60,  // 53: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	62,  // 54: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	64,  // 55: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	65,  // 56: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	66,  // 57: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	68,  // 58: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	72,  // 59: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	73,  // 60: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	61,  // 61: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	69,  // 62: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	70,  // 63: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	71,  // 64: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	42,  // 65: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	43,  // 66: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	9,   // 67: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	11,  // 68: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	13,  // 69: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	16,  // 70: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	27,  // 71: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	37,  // 72: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	35,  // 73: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	25,  // 74: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	126, // 75: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	127, // 76: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	128, // 77: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	20,  // 78: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	46,  // 79: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	63,  // 80: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	67,  // 81: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	7,   // 82: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	129, // 83: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	130, // 84: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	129, // 85: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	15,  // 86: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	130, // 87: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	131, // 88: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	132, // 89: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	131, // 90: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	41,  // 91: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	41,  // 92: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	41,  // 93: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	131, // 94: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	131, // 95: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	129, // 96: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	130, // 97: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	133, // 98: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	134, // 99: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	133, // 100: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	131, // 101: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	133, // 102: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	133, // 103: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	76,  // 104: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	78,  // 105: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	80,  // 106: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	84,  // 107: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	86,  // 108: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	89,  // 109: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	92,  // 110: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	94,  // 111: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	112, // 112: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	114, // 113: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	98,  // 114: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	101, // 115: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	102, // 116: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	105, // 117: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	82,  // 118: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	109, // 119: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	111, // 120: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	135, // 121: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	136, // 122: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	107, // 123: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	96,  // 124: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	120, // 125: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	77,  // 126: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	79,  // 127: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	81,  // 128: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	85,  // 129: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	88,  // 130: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	91,  // 131: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	93,  // 132: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	95,  // 133: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	113, // 134: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	116, // 135: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	99,  // 136: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	104, // 137: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	106, // 138: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	83,  // 139: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	110, // 140: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	99,  // 141: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	127, // 142: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	137, // 143: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	108, // 144: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	97,  // 145: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	121, // 146: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	85,  // 147: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	131, // 148: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	121, // 149: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	77,  // 150: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	121, // 151: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	77,  // 152: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	4,   // 153: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	138, // 154: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	129, // 155: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	85,  // 156: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	87,  // 157: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	131, // 158: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	90,  // 159: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	121, // 160: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	121, // 161: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	100, // 162: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	100, // 163: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	133, // 164: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	103, // 165: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	106, // 166: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	139, // 167: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	0,   // 168: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	115, // 169: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	1,   // 170: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	118, // 171: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	119, // 172: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	120, // 173: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	174, // [174:174] is the sub-list for method output_type
-	174, // [174:174] is the sub-list for method input_type
-	174, // [174:174] is the sub-list for extension type_name
-	174, // [174:174] is the sub-list for extension extendee
-	0,   // [0:174] is the sub-list for field type_name
+	44,  // 37: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	27,  // 38: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
+	28,  // 39: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
+	48,  // 40: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	49,  // 41: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	51,  // 42: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	52,  // 43: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	53,  // 44: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	56,  // 45: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	54,  // 46: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	55,  // 47: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	61,  // 48: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	62,  // 49: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	63,  // 50: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	57,  // 51: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	58,  // 52: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	59,  // 53: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	60,  // 54: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	64,  // 55: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	66,  // 56: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	68,  // 57: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	69,  // 58: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	70,  // 59: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	72,  // 60: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	76,  // 61: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	77,  // 62: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	65,  // 63: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	73,  // 64: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	74,  // 65: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	75,  // 66: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	46,  // 67: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	47,  // 68: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	29,  // 69: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
+	30,  // 70: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
+	9,   // 71: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	11,  // 72: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	13,  // 73: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	16,  // 74: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	31,  // 75: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	41,  // 76: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	39,  // 77: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	25,  // 78: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	133, // 79: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	134, // 80: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	135, // 81: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	20,  // 82: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	50,  // 83: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	67,  // 84: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	71,  // 85: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	7,   // 86: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	136, // 87: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	137, // 88: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	136, // 89: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	15,  // 90: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	137, // 91: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	138, // 92: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	139, // 93: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	138, // 94: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	45,  // 95: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	45,  // 96: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	45,  // 97: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	138, // 98: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	138, // 99: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	136, // 100: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	137, // 101: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	140, // 102: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	141, // 103: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	140, // 104: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	138, // 105: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	140, // 106: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	140, // 107: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	80,  // 108: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	82,  // 109: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	84,  // 110: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	88,  // 111: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	93,  // 112: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	96,  // 113: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	99,  // 114: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	101, // 115: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	119, // 116: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	121, // 117: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	105, // 118: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	108, // 119: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	109, // 120: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	112, // 121: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	86,  // 122: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	116, // 123: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	118, // 124: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	142, // 125: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	143, // 126: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	114, // 127: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	103, // 128: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	89,  // 129: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	127, // 130: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	81,  // 131: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	83,  // 132: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	85,  // 133: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	92,  // 134: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	95,  // 135: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	98,  // 136: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	100, // 137: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	102, // 138: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	120, // 139: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	123, // 140: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	106, // 141: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	111, // 142: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	113, // 143: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	87,  // 144: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	117, // 145: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	106, // 146: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	134, // 147: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	144, // 148: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	115, // 149: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	104, // 150: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	91,  // 151: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	128, // 152: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	92,  // 153: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	138, // 154: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	128, // 155: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	81,  // 156: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	128, // 157: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	81,  // 158: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	4,   // 159: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	145, // 160: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	90,  // 161: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	128, // 162: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	146, // 163: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	136, // 164: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	92,  // 165: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	94,  // 166: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	138, // 167: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	97,  // 168: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	128, // 169: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	128, // 170: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	107, // 171: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	107, // 172: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	140, // 173: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	110, // 174: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	113, // 175: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	147, // 176: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	0,   // 177: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	122, // 178: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	1,   // 179: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	125, // 180: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	126, // 181: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	127, // 182: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	183, // [183:183] is the sub-list for method output_type
+	183, // [183:183] is the sub-list for method input_type
+	183, // [183:183] is the sub-list for extension type_name
+	183, // [183:183] is the sub-list for extension extendee
+	0,   // [0:183] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -11445,6 +12129,8 @@ func file_wire_shard_proto_init() {
 		(*Verb_AddLeasedSpan)(nil),
 		(*Verb_EndBlockLease)(nil),
 		(*Verb_AddDeleteMarker)(nil),
+		(*Verb_ShareSpans)(nil),
+		(*Verb_CompleteFile)(nil),
 		(*Verb_RemoveSnapshotEdge)(nil),
 		(*Verb_CondemnSpan)(nil),
 		(*Verb_RemoveSpan)(nil),
@@ -11474,6 +12160,8 @@ func file_wire_shard_proto_init() {
 		(*Verb_UnlockDirectory)(nil),
 		(*Verb_DeleteVersion)(nil),
 		(*Verb_SetObjectLock)(nil),
+		(*Verb_BeginLink)(nil),
+		(*Verb_EndLink)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -11493,7 +12181,7 @@ func file_wire_shard_proto_init() {
 		(*Result_OwnerRemoved)(nil),
 		(*Result_Empty)(nil),
 	}
-	file_wire_shard_proto_msgTypes[73].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[77].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -11515,8 +12203,9 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_ListRegistrations)(nil),
 		(*ShardQuery_ListColocated)(nil),
 		(*ShardQuery_BlocksOnDisk)(nil),
+		(*ShardQuery_GetExtents)(nil),
 	}
-	file_wire_shard_proto_msgTypes[74].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[78].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -11537,6 +12226,7 @@ func file_wire_shard_proto_init() {
 		(*ShardAnswer_ListRegistrations)(nil),
 		(*ShardAnswer_ListColocated)(nil),
 		(*ShardAnswer_BlocksOnDisk)(nil),
+		(*ShardAnswer_GetExtents)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -11544,7 +12234,7 @@ func file_wire_shard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   118,
+			NumMessages:   125,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

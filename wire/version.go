@@ -41,6 +41,8 @@ import (
 //	11 2026-12-28  versions of S3 objects (since 2d305ba5). Edges have an origin and an object lock, deletion
 //	               markers can be added and hidden, and the coordinator deletes versions where a policy allows it:
 //	               see packages raftshard and cdc
+//	12 2026-12-28  shared spans (since XXXXXXXX). A file refers to spans of other files of its shard, and the
+//	               coordinator links a file in a directory of another shard: see packages raftshard, cdc and share
 //
 // A change that raises it adds a line, and follows these rules:
 //
@@ -53,7 +55,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 11
+const newest = 12
 
 // SmallFilesVersion is the first protocol version with segments.
 const SmallFilesVersion = 9
@@ -63,6 +65,9 @@ const LargeClusterVersion = 10
 
 // ObjectLockVersion is the first protocol version with object locks and the deletion of versions.
 const ObjectLockVersion = 11
+
+// SharingVersion is the first protocol version in which files share spans.
+const SharingVersion = 12
 
 // oldest is the version of the last release.
 const oldest = 2

@@ -52,3 +52,12 @@ func Displaced(verbs []*wire.Verb) (name Touch, ok bool) {
 	}
 	return Touch{}, false
 }
+
+// DisplacedByCDC is Displaced for an operation of the coordinator.
+func DisplacedByCDC(r *wire.CdcRequest) (name Touch, ok bool) {
+	if l := r.GetLinkFile(); l != nil {
+		return Touch{l.Dir, l.Name}, !l.IfAbsent && !l.Archive
+	}
+	move := r.GetRenameFile()
+	return Touch{move.GetToDir(), move.GetTo()}, move != nil && !move.NoReplace
+}

@@ -96,6 +96,8 @@ func TouchedByCDC(r *wire.CdcRequest) (all []Touch, known bool) {
 	case *wire.CdcRequest_RenameFile:
 		names(x.RenameFile.GetFromDir(), x.RenameFile.GetFrom())
 		names(x.RenameFile.GetToDir(), x.RenameFile.GetTo())
+	case *wire.CdcRequest_LinkFile:
+		names(x.LinkFile.GetDir(), x.LinkFile.GetName())
 	case *wire.CdcRequest_RenameDirectory, *wire.CdcRequest_ResurrectDirectory:
 		return nil, false // it may remove another directory
 	}

@@ -36,6 +36,8 @@ func namesOf(r *wire.CdcRequest) (names []lease.Touch, exclusive bool) {
 	case *wire.CdcRequest_RenameFile:
 		v := x.RenameFile
 		return []lease.Touch{name(v.GetFromDir(), v.GetFrom()), name(v.GetToDir(), v.GetTo())}, v.GetNoReplace()
+	case *wire.CdcRequest_LinkFile:
+		return []lease.Touch{name(x.LinkFile.GetDir(), x.LinkFile.GetName())}, x.LinkFile.GetIfAbsent()
 	case *wire.CdcRequest_RenameDirectory:
 		v := x.RenameDirectory
 		return []lease.Touch{name(v.GetFromDir(), v.GetFrom()), name(v.GetToDir(), v.GetTo())}, true
