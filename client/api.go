@@ -60,6 +60,11 @@ type Attr struct {
 
 	Unfinished bool // of an earlier version: see Version.Unfinished
 
+	Special  eggs.Special
+	HardLink eggs.HardLink
+	Links    uint64 // of a directory: 2 and the number of its subdirectories; 0: unknown
+	Linking  bool   // the coordinator is giving the file a name, which may still be refused
+
 	committedCtime eggs.Time // of a directory whose Ctime includes a pending change; otherwise 0
 }
 
@@ -108,6 +113,11 @@ type CreateOptions struct {
 	// the place of an earlier version. With either, Create fails with Kind Version before protocol 11.
 	ObjectLock eggs.ObjectLock
 	Origin     eggs.Time
+	// Beside is a file whose spans this one will share, so it is created in that file's shard. 0: none.
+	Beside eggs.InodeID
+	// These are stored as in Attr. A special file must stay empty.
+	Special  eggs.Special
+	HardLink eggs.HardLink
 }
 
 // TransientFile is a file under construction or being destroyed.

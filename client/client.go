@@ -95,7 +95,7 @@ type Client struct {
 	blockLeases   *blocklease.Pool
 
 	preparing [eggs.Groups]atomic.Bool // Prepare is running
-	shortages shortages
+	shortages blockio.Shortages
 	lastFacts delta.FactsCache
 	policy    policyCache
 	quotas    *quota.Caches

@@ -69,7 +69,7 @@ func (c *Client) ReadDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 ) (entries []Entry, owner eggs.InodeID, end bool, err error) {
 	page, err := c.meta.readDir(ctx, dir, after, max(limit, 1), attrs)
 	if err == nil && attrs {
-		err = c.fillAttrs(ctx, page.entries)
+		err = c.fillAttrs(ctx, page.entries, true)
 	}
 	if err != nil {
 		return nil, 0, false, fail("ReadDir", dir, "", err)
@@ -77,12 +77,23 @@ func (c *Client) ReadDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 	return page.entries, page.owner, page.end, nil
 }
 
+// ReadDirFiles is ReadDir with the attributes of files. Most are in the directory's shard, unlike those of directories.
+func (c *Client) ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint64, limit int) (
+	entries []Entry, owner eggs.InodeID, end bool, err error,
+) {
+	page, err := c.meta.readDir(ctx, dir, after, max(limit, 1), true)
+	if err == nil {
+		err = c.fillAttrs(ctx, page.entries, false)
+	}
+	return page.entries, page.owner, page.end, fail("ReadDir", dir, "", err)
+}
+
 // fillAttrs fetches the attributes that entries lack. They stay nil for a target that was removed in between.
-func (c *Client) fillAttrs(ctx context.Context, entries []Entry) error {
+func (c *Client) fillAttrs(ctx context.Context, entries []Entry, dirs bool) error {
 	var far []int
 	var ids []eggs.InodeID
 	for i := range entries {
-		if entries[i].Attr == nil {
+		if entries[i].Attr == nil && (dirs || !entries[i].Target.IsDir()) {
 			far = append(far, i)
 			ids = append(ids, entries[i].Target)
 		}
@@ -150,7 +161,7 @@ func (c *Client) Mkdir(ctx context.Context, dir eggs.InodeID, name string, o Cre
 	c.policy.addNew(eggs.InodeID(reply.Id), dir)
 	a := Attr{
 		ID: eggs.InodeID(reply.Id), Mode: o.Mode, UID: o.UID, GID: o.GID,
-		Mtime: t, Atime: t, Ctime: t, Owner: dir,
+		Mtime: t, Atime: t, Ctime: t, Owner: dir, Links: 2,
 	}
 	if o.Mtime != 0 {
 		a, err = c.SetAttr(ctx, a.ID, SetAttr{Mtime: &o.Mtime})

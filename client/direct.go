@@ -89,17 +89,11 @@ func (d *direct) readDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 }
 
 func (d *direct) link(ctx context.Context, w *writer) (replaced eggs.InodeID, deferred bool, err error) {
-	reply, err := w.request(ctx, w.linkVerbs)
-	if err != nil {
-		return 0, false, err
+	r, err := w.requestLink(ctx, w.linkVerbs)
+	if err == nil {
+		w.linked(eggs.Time(r.Time))
 	}
-	for _, result := range reply.Results {
-		if r := result.GetLinked(); r != nil {
-			w.linked(eggs.Time(r.Time))
-			return eggs.InodeID(r.Replaced), false, nil
-		}
-	}
-	return 0, false, eggs.E("client.Close", eggs.Indeterminate, "the answer does not say that it is linked")
+	return eggs.InodeID(r.GetReplaced()), false, err
 }
 
 func (d *direct) unlink(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error {

@@ -14,13 +14,11 @@ func KeepWriters(c *Client, now time.Time) {
 }
 
 // SetShortageWait sets how long a span waits for enough disks before it is written narrower.
-func SetShortageWait(c *Client, d time.Duration) { c.shortages.maxWait = d }
+func SetShortageWait(c *Client, d time.Duration) { c.shortages.MaxWait = d }
 
 // Lacks reports whether a span has found fewer disks than so many, and not enough since.
 func Lacks(c *Client, need int) bool {
-	c.shortages.mu.Lock()
-	defer c.shortages.mu.Unlock()
-	return !c.shortages.byWidth[need].seen.IsZero()
+	return c.shortages.Seen(need)
 }
 
 // CutLeases closes the client's recall streams.

@@ -2,13 +2,11 @@ package client
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
-	"eggsfs/wire"
 )
 
 // Hole is a long run of zeros in a file that uses no disk space.
@@ -21,16 +19,6 @@ const (
 	// holeBlock bounds the bytes of a hole's blocks. Blocks of mirrored files are as large, and a repair holds them in
 	// memory.
 	holeBlock = 32 << 20
-	// maxHoles bounds how many holes of a file are recorded; the longest are kept. Every reply about the file includes
-	// them.
-	maxHoles = 64
-	// holesXattr is the hidden attribute that stores them.
-	//
-	//	0  1 version, 1
-	//	1  8 the file's id, little-endian: mounts of the first release copy attributes to a file's replacement
-	//	9  of each hole, as uvarints: the bytes since the end of the one before, and its own
-	holesXattr    = hiddenPrefix + "holes"
-	holesVersion1 = 1
 )
 
 // WriteZeros appends n zeros. A long run of them is not sent and becomes a hole.
@@ -112,44 +100,6 @@ func holeAt(holes []Hole, off int64) int64 {
 		return 0
 	}
 	return max(0, holes[i].Offset+holes[i].Size-off)
-}
-
-// appendHoles writes the longest of a file's holes.
-func appendHoles(b []byte, id eggs.InodeID, holes []Hole) []byte {
-	if len(holes) > maxHoles {
-		holes = slices.Clone(holes)
-		slices.SortFunc(holes, func(a, b Hole) int { return cmp.Compare(b.Size, a.Size) })
-		holes = holes[:maxHoles]
-		slices.SortFunc(holes, func(a, b Hole) int { return cmp.Compare(a.Offset, b.Offset) })
-	}
-	b = binary.LittleEndian.AppendUint64(append(b, holesVersion1), uint64(id))
-	end := int64(0)
-	for _, h := range holes {
-		b = binary.AppendUvarint(b, uint64(h.Offset-end))
-		b = binary.AppendUvarint(b, uint64(h.Size))
-		end = h.Offset + h.Size
-	}
-	return b
-}
-
-// holesOf returns the holes that a file's attributes name.
-func holesOf(w *wire.Attr) (holes []Hole) {
-	b := w.Xattrs[holesXattr]
-	if len(b) < 9 || b[0] != holesVersion1 || binary.LittleEndian.Uint64(b[1:]) != w.Id {
-		return nil
-	}
-	end := uint64(0)
-	for b = b[9:]; len(b) > 0; {
-		gap, n := binary.Uvarint(b)
-		size, m := binary.Uvarint(b[max(n, 0):])
-		if n <= 0 || m <= 0 || gap > w.Size-end || size > w.Size-end-gap {
-			return nil
-		}
-		holes = append(holes, Hole{int64(end + gap), int64(size)})
-		end += gap + size
-		b = b[n+m:]
-	}
-	return holes
 }
 
 // Room returns the size of a file without its holes.

@@ -2,12 +2,13 @@ package client
 
 import (
 	"eggsfs/eggs"
+	"eggsfs/internal/hidden"
 	"eggsfs/wire"
 )
 
 // RememberedHoles are those of a file that another one with these attributes would have.
 func RememberedHoles(of, id eggs.InodeID, size int64, holes []Hole) []Hole {
-	return holesOf(&wire.Attr{
-		Id: uint64(id), Size: uint64(size), Xattrs: map[string][]byte{holesXattr: appendHoles(nil, of, holes)},
+	return hidden.HolesOf[Hole](&wire.Attr{
+		Id: uint64(id), Size: uint64(size), Xattrs: map[string][]byte{hidden.Holes: hidden.HolesValue(of, holes)},
 	})
 }

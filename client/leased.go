@@ -289,12 +289,16 @@ func (o *localChange) endTransaction(r *wire.CdcRequest, reply *wire.CdcReply, e
 		return
 	}
 	e := lease.Entry[Attr]{Time: reply.Time}
+	added := uint64(1)
 	after := func(dir Attr) *Attr {
 		switch changed := eggs.Time(reply.Time); {
 		case changed == 0: // an older coordinator
 			return nil
 		case changed > dir.orderTime():
 			dir.Mtime, dir.Ctime, dir.committedCtime = changed, changed, 0
+			dir.Links += added * min(dir.Links, 1)
+		default: // they may or may not count it
+			dir.Links = 0
 		}
 		return &dir
 	}
@@ -302,7 +306,7 @@ func (o *localChange) endTransaction(r *wire.CdcRequest, reply *wire.CdcReply, e
 	case *wire.CdcRequest_Mkdir:
 		e.Name, e.Target = x.Mkdir.Name, reply.Id
 	case *wire.CdcRequest_Rmdir:
-		e.Name = x.Rmdir.Name
+		e.Name, added = x.Rmdir.Name, -added
 	default:
 		o.end(0, nil, nil)
 		return

@@ -1,10 +1,8 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"eggsfs/eggs"
@@ -12,60 +10,22 @@ import (
 	"eggsfs/wire"
 )
 
-// When a span is written narrower than its policy wants; see docs/adr/0020.
+// Waits of a span that finds too few disks.
 const (
-	narrowAfter  = 6 * time.Second        // after disks became too few; a node restarts in less
-	shortageOver = 30 * time.Second       // a shortage that no span has seen for this long has ended
-	noSpaceWait  = 500 * time.Millisecond // between requests for disks
-	factsWait    = 2 * time.Second        // for the coordinator's facts about disks
+	noSpaceWait = 500 * time.Millisecond // between requests for disks
+	factsWait   = 2 * time.Second        // for the coordinator's facts about disks
 )
-
-// shortages records since when spans have found too few disks, by the number that they need.
-type shortages struct {
-	mu      sync.Mutex
-	maxWait time.Duration // 0: narrowAfter
-	byWidth [2*eggs.MaxParity + 1]shortageTimes
-}
-
-type shortageTimes struct{ since, seen time.Time }
-
-// persists records that a span has not found that many disks, and reports whether the shortage has lasted longer than a
-// restart takes.
-func (s *shortages) persists(need int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now, x := time.Now(), &s.byWidth[need]
-	if now.Sub(x.seen) > shortageOver {
-		x.since = now
-	}
-	x.seen = now
-	return now.Sub(x.since) >= cmp.Or(s.maxWait, narrowAfter)
-}
-
-// markPermanent records that waiting will not bring that many disks.
-func (s *shortages) markPermanent(need int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.byWidth[need].since = time.Time{}
-}
-
-// end records that a span has found that many disks.
-func (s *shortages) end(found int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	clear(s.byWidth[:found+1])
-}
 
 // shortageLasts reports whether a short wait will not bring as many disks as the span needs.
 func (u *spanUpload) shortageLasts(ctx context.Context) bool {
 	c, need := u.w.c, u.enc.Layout.Parity.Blocks()
-	if c.shortages.persists(need) {
+	if c.shortages.Persists(need) {
 		return true
 	}
 	if u.disksSoon(ctx) >= need {
 		return false
 	}
-	c.shortages.markPermanent(need)
+	c.shortages.MarkPermanent(need)
 	return true
 }
 

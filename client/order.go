@@ -25,7 +25,7 @@ func (c *Client) ReadDirByName(ctx context.Context, dir eggs.InodeID, from strin
 		}
 		if page.GetByName() {
 			entries = entriesOf(page.Entries)
-			return entries, page.End, fail("ReadDirByName", dir, "", c.fillAttrs(ctx, entries))
+			return entries, page.End, fail("ReadDirByName", dir, "", c.fillAttrs(ctx, entries, true))
 		}
 		if err := c.orderNames(ctx, dir); err != nil {
 			return nil, false, fail("ReadDirByName", dir, "", err)

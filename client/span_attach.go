@@ -53,7 +53,15 @@ func (s *spanStream) attachVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
 	return verbs
 }
 
-// attachSpans waits for all uploads and attaches their spans, so that they can be read from their blocks. w.wmu is
+// pendingVerbs construct the file if necessary, attach spans, and add the queue, which follows them. w.mu is held.
+func (s *spanStream) pendingVerbs(spans []*spanUpload) (verbs []*wire.Verb) {
+	if s.w.cookie == nil {
+		verbs = append(verbs, s.w.attrs.construct(s.w.dir, s.w.name))
+	}
+	return slices.Concat(verbs, s.attachVerbs(spans), s.queue.Verbs(s.w.fileRef(), s.w.cookie))
+}
+
+// attachSpans waits for all uploads, and gives the shard all that has left the buffer, so that it can be read. w.wmu is
 // held.
 func (s *spanStream) attachSpans() error {
 	if u := s.last; u != nil {
@@ -62,16 +70,21 @@ func (s *spanStream) attachSpans() error {
 		}
 	}
 	s.w.mu.Lock()
-	spans := slices.Clone(s.unattached)
+	spans, queued := slices.Clone(s.unattached), s.queue.Len()
 	s.w.mu.Unlock()
-	if len(spans) == 0 {
+	if len(spans)+queued == 0 {
 		return nil
 	}
-	if _, err := s.w.request(s.w.ctx, func() []*wire.Verb { return s.attachVerbs(spans) }); err != nil {
+	reply, err := s.w.request(s.w.ctx, func() []*wire.Verb { return s.pendingVerbs(spans) })
+	if err == nil {
+		err = s.w.constructed(reply)
+	}
+	if err != nil {
 		return s.w.setError(err)
 	}
 	s.w.mu.Lock()
 	defer s.w.mu.Unlock()
-	s.markAttached(spans)
+	s.attached, s.unattached = s.start, nil
+	s.queue.Sent()
 	return nil
 }

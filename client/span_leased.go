@@ -24,7 +24,7 @@ func (c *Client) newBlockLeases() *blocklease.Pool {
 func (w *writer) publishLeased(ctx context.Context) (replaced eggs.InodeID, done bool, err error) {
 	s, size := &w.spans, int64(w.spans.fill)
 	// A write-behind link could not fall back, and a span of zeros becomes a hole.
-	if w.c.o.WriteBehind || s.start > 0 || size == 0 || size > wire.MaxOpenBlock || s.inline(s.fill) ||
+	if w.c.o.WriteBehind || w.isForeign() || s.start > 0 || size == 0 || size > wire.MaxOpenBlock || s.inline(s.fill) ||
 		blockio.OnlyZeros(nil, [][]byte{s.buf.Bytes[:size]}) {
 		return 0, false, nil
 	}

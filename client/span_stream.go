@@ -5,6 +5,7 @@ import (
 	"eggsfs/internal/backlog"
 	"eggsfs/internal/blockio"
 	"eggsfs/internal/erasure"
+	"eggsfs/internal/share"
 	"eggsfs/wire"
 )
 
@@ -44,6 +45,7 @@ type spanStream struct {
 	unattached []*spanUpload // initiated but not attached, in order
 	attached   int64         // bytes that the shard's file has
 	holes      []Hole        // in order
+	queue      share.Queue   // follows unattached; changing it takes w.wmu too
 
 	leased *wire.AddLeasedSpan // the blocks that hold the buffered bytes, during publishLeased; guarded by w.mu
 }
@@ -102,11 +104,11 @@ func (s *spanStream) chooseSpanSize(n int) {
 		s.counted = true
 		streams = s.w.c.streams.Add(1)
 	}
-	share := int(writeMemory/spansHeld) / int(streams) &^ (eggs.MaxStripes<<12 - 1)
-	s.limit = min(max(share, minWriteSpan, backlog.WideSpan(s.policy.Span, s.byDefault)), s.spanMax)
+	part := int(writeMemory/spansHeld) / int(streams) &^ (eggs.MaxStripes<<12 - 1)
+	s.limit = min(max(part, minWriteSpan, backlog.WideSpan(s.policy.Span, s.byDefault)), s.spanMax)
 }
 
-// grow enlarges the buffer to hold n bytes. The second span gets its whole buffer at once.
+// grow enlarges the buffer to hold n bytes. A span after a large one gets its whole buffer at once.
 func (s *spanStream) grow(n int) {
 	have := 0
 	if s.buf != nil {
@@ -116,7 +118,7 @@ func (s *spanStream) grow(n int) {
 		return
 	}
 	size := max(n, 4*have, firstBuffer)
-	if s.start > 0 || size >= s.limit/2 {
+	if s.last != nil && s.last.size >= min(minWriteSpan, int64(s.limit)) || size >= s.limit/2 {
 		size = s.fullBuffer()
 	}
 	next := erasure.NewBuffer(size)
@@ -189,6 +191,11 @@ func (s *spanStream) sendSpan() error {
 // startUpload encodes and uploads the next span in the background. It waits while two spans are in flight. encode must
 // be able to encode the same bytes in another layout until the upload ends. w.wmu is held.
 func (s *spanStream) startUpload(class eggs.SpanClass, l erasure.Layout, encode encoder) error {
+	if s.queue.Len() > 0 {
+		if err := s.attachSpans(); err != nil {
+			return err
+		}
+	}
 	if s.previous != nil {
 		<-s.previous.done
 	}
@@ -217,6 +224,7 @@ func (s *spanStream) markSaved() {
 	defer s.w.mu.Unlock()
 	s.start += int64(s.fill)
 	s.attached, s.fill, s.unattached = s.start, 0, nil
+	s.queue.Sent()
 }
 
 // cacheSmall caches the content of an inline file, since programs often read it soon. w.wmu is held.

@@ -182,7 +182,7 @@ func (u *spanUpload) initiate(ctx context.Context, failed, busy []eggs.DiskID, r
 		})
 		wide := u.enc.Layout.Parity == u.class.Parity
 		if err == nil {
-			c.shortages.end(u.enc.Layout.Parity.Blocks())
+			c.shortages.End(u.enc.Layout.Parity.Blocks())
 			return u.parseInitiated(reply, attach)
 		}
 		switch {

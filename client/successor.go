@@ -3,11 +3,11 @@ package client
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/hidden"
 	"eggsfs/wire"
 )
 
@@ -25,6 +25,8 @@ type Succession struct {
 	Empties     bool    // it keeps nothing of that version
 	Rewrites    bool    // it does not just add bytes at the end of that version
 	SharedLocks bool    // the locks of this client's programs hold between mounts
+
+	Number uint64 // the inode number to show, if not that of First: see eggs.HardLink.Next
 }
 
 // Successor is a Writer whose file can be the next version of another one. The writers of a Client implement it.
@@ -53,23 +55,15 @@ var (
 	_ Tracker   = (*Client)(nil)
 )
 
-const (
-	// firstXattr is the hidden attribute that records a file's first version.
-	//
-	//	0  1 version, 1
-	//	1  8 the file's id, little-endian: mounts of the first release copy attributes to a file's replacement
-	//	9  8 the first version's
-	firstXattr      = hiddenPrefix + "first"
-	firstVersion1   = 1
-	firstValueBytes = 17
-)
-
 // Succeed makes the file the next version of another one. Call it before Close. Close fails with Kind TooLarge if a
 // version after the first has more than MaxChangeableXattrBytes of extended attributes.
 func (w *writer) Succeed(s Succession) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.succession = s
+	if !w.attrs.HardLink.Shared {
+		w.attrs.HardLink.Number = s.Number
+	}
 }
 
 // Pin prevents reuse of the id.
@@ -108,26 +102,13 @@ func (w *writer) succeed(v *wire.LinkFile) {
 	}
 }
 
-// firstValue returns the value of firstXattr, or nil for a first version. mu is held.
+// firstValue returns the value of hidden.First, or nil for a first version. mu is held.
 func (w *writer) firstValue() []byte {
 	first := w.succession.First
 	if first == 0 || first == w.id {
 		return nil
 	}
-	return firstValueOf(w.id, first)
-}
-
-// firstOf returns the first version of a file, or 0 if it is the first.
-func firstOf(a *wire.Attr) eggs.InodeID {
-	b := a.Xattrs[firstXattr]
-	if len(b) != firstValueBytes || b[0] != firstVersion1 || binary.LittleEndian.Uint64(b[1:]) != a.Id {
-		return 0
-	}
-	first := eggs.InodeID(binary.LittleEndian.Uint64(b[9:]))
-	if first.Kind() != eggs.KindFile {
-		return 0
-	}
-	return first
+	return hidden.Value(w.id, first)
 }
 
 // identityVerb returns a verb that gives a version of a changeable file its own inode number when it is restored under
@@ -158,7 +139,7 @@ func (c *Client) identityVerb(ctx context.Context, dir eggs.InodeID, v Version, 
 		return nil, err
 	}
 	return xattrVerb(&wire.SetXattr{
-		Id: uint64(v.Target), Name: firstXattr, Value: firstValueOf(v.Target, eggs.InodeID(spent.Constructed.Id)),
+		Id: uint64(v.Target), Name: hidden.First, Value: hidden.Value(v.Target, spent.Constructed.Id),
 	}), nil
 }
 
@@ -167,9 +148,4 @@ func ignoreNotExist(err error) error {
 		return nil
 	}
 	return err
-}
-
-func firstValueOf(id, first eggs.InodeID) []byte {
-	b := binary.LittleEndian.AppendUint64([]byte{firstVersion1}, uint64(id))
-	return binary.LittleEndian.AppendUint64(b, uint64(first))
 }

@@ -48,12 +48,7 @@ func (c *Client) Unfinished(ctx context.Context, dir eggs.InodeID, each func(Unf
 		u.Path = at + u.Name
 		return each(u)
 	}
-	first, last := 0, eggs.Shards-1
-	if dir != 0 {
-		first = int(dir.Shard())
-		last = first
-	}
-	for shard := first; shard <= last; shard++ {
+	for shard := range eggs.Shards { // a file that shares spans may be in any
 		if err := c.unfinishedOf(ctx, eggs.ShardID(shard), dir, named); err != nil {
 			return fail("Unfinished", dir, "", err)
 		}

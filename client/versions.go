@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/hidden"
 	"eggsfs/wire"
 )
 
@@ -301,7 +302,7 @@ func (c *Client) Undelete(ctx context.Context, dir eggs.InodeID, v Version, as s
 			Dir: uint64(dir), Name: v.Name, Time: int64(v.From), Target: uint64(v.Target), To: as, Replace: replace,
 		}}}}
 		if v.Unfinished() {
-			verbs = append(verbs, removeXattrVerb(v.Target, unfinishedXattr))
+			verbs = append(verbs, removeXattrVerb(v.Target, hidden.Unfinished))
 		}
 		if own != nil {
 			verbs = append(verbs, own)

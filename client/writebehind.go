@@ -124,6 +124,8 @@ func queried(q *wire.ShardQuery) []uint64 {
 		return []uint64{x.ListSnapshots.GetDir()}
 	case *wire.ShardQuery_GetSpans:
 		return []uint64{x.GetSpans.GetFile()}
+	case *wire.ShardQuery_GetExtents:
+		return []uint64{x.GetExtents.GetFile()}
 	case *wire.ShardQuery_Stat:
 		return x.Stat.GetIds()
 	}
@@ -147,8 +149,8 @@ func (b *writeBehind) commit(ctx context.Context, ch shardChange) (*wire.ShardRe
 }
 
 func (b *writeBehind) transact(ctx context.Context, r *wire.CdcRequest) (reply *wire.CdcReply, err error) {
-	if move := r.GetRenameFile(); move != nil && !move.NoReplace {
-		if err := b.awaitLinks(ctx, lease.Touch{Inode: move.ToDir, Name: move.To}, false); err != nil {
+	if name, ok := lease.DisplacedByCDC(r); ok {
+		if err := b.awaitLinks(ctx, name, false); err != nil {
 			return nil, err
 		}
 	}

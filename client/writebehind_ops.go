@@ -86,7 +86,7 @@ func (b *writeBehind) mayDefer(w *writer) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	mayBeRejected := len(w.charged.policies.quotas) > 0 || len(w.storedXattrs()) > 0 || w.conditional()
-	mayBeRejected = mayBeRejected || w.version != (versionOptions{})
+	mayBeRejected = mayBeRejected || w.version != (versionOptions{}) || w.isForeign() || w.spans.queue.Len() > 0
 	mayBeRejected = mayBeRejected || w.hasReservedName() && b.c.registrations.Acknowledge(w.dir, w.claim) == nil
 	return !mayBeRejected && (!w.ifAbsent || w.hasReservedName())
 }

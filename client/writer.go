@@ -86,6 +86,9 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	if !dir.IsDir() {
 		return nil, eggs.NotDir
 	}
+	if o.Special != (eggs.Special{}) && !o.Special.Valid() {
+		return nil, eggs.E("", eggs.Invalid, "unknown type of special file")
+	}
 	f, err := c.effective(ctx, dir)
 	if err != nil {
 		return nil, err
@@ -93,6 +96,9 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	w := &writer{
 		c: c, dir: dir, shard: dir.Shard(), name: name, keepOpen: o.KeepOpen, keptAlive: time.Now(),
 		mustReplace: o.Replaces, ifAbsent: o.IfAbsent, version: versionOptions{o.ObjectLock, o.Origin},
+	}
+	if o.Beside != 0 && c.SharesSpans() {
+		w.shard = o.Beside.Shard()
 	}
 	if w.version != (versionOptions{}) {
 		if err := c.CheckObjectLocks(ctx); err != nil {

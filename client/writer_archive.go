@@ -2,10 +2,10 @@ package client
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/hidden"
 	"eggsfs/internal/rpc"
 	"eggsfs/wire"
 )
@@ -43,12 +43,9 @@ func (w *writer) save(ctx context.Context) error {
 		if u.err != nil {
 			return w.setError(u.err)
 		}
-		if w.spans.fill == 0 {
-			return w.spans.attachSpans()
-		}
 	}
 	if w.spans.fill == 0 {
-		return nil
+		return w.spans.attachSpans()
 	}
 	if err := w.charge(ctx, w.spans.size(), false); err != nil {
 		return err
@@ -87,16 +84,8 @@ type Archiver interface {
 
 var _ Archiver = (*writer)(nil)
 
-const (
-	// archiveTries bounds the retries of archiveByRelink while other clients change the name.
-	archiveTries = 4
-	// unfinishedXattr is the hidden attribute that marks an unfinished file.
-	//
-	//	0  1 version, 1
-	//	1  8 the file's id, little-endian: mounts of the first release copy attributes to a file's replacement
-	unfinishedXattr    = hiddenPrefix + "unfinished"
-	unfinishedVersion1 = 1
-)
+// archiveTries bounds the retries of archiveByRelink while other clients change the name.
+const archiveTries = 4
 
 // Archive keeps what was written as an unfinished version.
 func (w *writer) Archive(ctx context.Context) error {
@@ -137,7 +126,7 @@ func (w *writer) archive(ctx context.Context) error {
 	if !w.c.registrations.Supported() {
 		return w.archiveByRelink(ctx)
 	}
-	_, err := w.request(ctx, func() []*wire.Verb { return w.unfinishedVerbs(&wire.LinkFile{Archive: true}) })
+	_, err := w.requestLink(ctx, func() []*wire.Verb { return w.unfinishedVerbs(&wire.LinkFile{Archive: true}) })
 	return err
 }
 
@@ -164,7 +153,7 @@ func (w *writer) archiveByRelink(ctx context.Context) error {
 func (w *writer) unfinishedVerbs(link *wire.LinkFile) []*wire.Verb {
 	link.File, link.Cookie, link.Dir, link.Name = w.fileRef(), w.cookie, uint64(w.dir), w.name
 	verbs := []*wire.Verb{xattrVerb(&wire.SetXattr{
-		Id: link.File, Cookie: w.cookie, Name: unfinishedXattr, Value: unfinishedValue(w.id),
+		Id: link.File, Cookie: w.cookie, Name: hidden.Unfinished, Value: hidden.Value[uint64](w.id),
 	})}
 	for _, v := range w.linkVerbs() {
 		if v.GetLinkFile() == nil {
@@ -188,14 +177,4 @@ func (w *writer) relinkVerbs(now Entry) []*wire.Verb {
 	return append(verbs, &wire.Verb{Verb: &wire.Verb_Undelete{Undelete: &wire.Undelete{
 		Dir: uint64(w.dir), Name: w.name, Time: int64(now.Time), Target: uint64(now.Target), To: w.name, Replace: true,
 	}}})
-}
-
-func unfinishedValue(id eggs.InodeID) []byte {
-	return binary.LittleEndian.AppendUint64([]byte{unfinishedVersion1}, uint64(id))
-}
-
-// isUnfinished reports whether a file's attributes mark it as unfinished.
-func isUnfinished(a *wire.Attr) bool {
-	b := a.Xattrs[unfinishedXattr]
-	return len(b) == 9 && b[0] == unfinishedVersion1 && binary.LittleEndian.Uint64(b[1:]) == a.Id
 }

@@ -11,16 +11,18 @@ import (
 // pendingAttrs are the attributes of a file under construction, and which of them the shard still lacks. They are
 // guarded by writer.mu.
 type pendingAttrs struct {
-	Attr                        // without Size and Holes
-	mtimeSet, atimeSet   bool   // the time is explicit; otherwise the shard chooses it
-	mtimeSent, atimeSent bool   // Construct carried an explicit time
-	changed              uint32 // which of setMode, setUID and setGID have changed since Construct
+	Attr                                   // without Size and Holes
+	mtimeSet, atimeSet   bool              // the time is explicit; otherwise the shard chooses it
+	mtimeSent, atimeSent bool              // Construct carried an explicit time
+	changed              uint32            // which of setMode, setUID and setGID have changed since Construct
+	sent                 map[string][]byte // the extended attributes that the shard has: see requestLink
 }
 
 func newPendingAttrs(o CreateOptions) pendingAttrs {
 	now := eggs.TimeOf(time.Now())
 	return pendingAttrs{mtimeSet: o.Mtime != 0, Attr: Attr{
 		Mode: o.Mode, UID: o.UID, GID: o.GID, Mtime: cmp.Or(o.Mtime, now), Atime: now, Ctime: now, Transient: true,
+		Special: o.Special, HardLink: o.HardLink,
 	}}
 }
 

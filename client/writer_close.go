@@ -66,13 +66,10 @@ func (w *writer) publish(ctx context.Context) (replaced eggs.InodeID, deferred b
 	return w.link(ctx)
 }
 
-// contentVerbs construct the file if necessary, attach the uploaded spans, and add the buffered bytes as an inline
+// contentVerbs construct the file if necessary, add what has left the buffer, and add the buffered bytes as an inline
 // or leased span. mu is held.
-func (w *writer) contentVerbs() (verbs []*wire.Verb) {
-	if w.cookie == nil {
-		verbs = append(verbs, w.attrs.construct(w.dir, w.name))
-	}
-	verbs = append(verbs, w.spans.attachVerbs(w.spans.unattached)...)
+func (w *writer) contentVerbs() []*wire.Verb {
+	verbs := w.spans.pendingVerbs(w.spans.unattached)
 	if w.spans.fill == 0 {
 		return verbs
 	}
@@ -92,7 +89,13 @@ func (w *writer) linkVerbs() []*wire.Verb {
 	if set := w.attrs.unsent(file, w.cookie); set.Set != 0 {
 		verbs = append(verbs, setAttrVerb(set))
 	}
-	verbs = append(verbs, xattrVerbs(file, w.cookie, w.storedXattrs())...)
+	xattrs := w.storedXattrs()
+	for name := range w.attrs.sent {
+		if _, kept := xattrs[name]; !kept {
+			verbs = append(verbs, xattrVerb(&wire.SetXattr{Id: file, Cookie: w.cookie, Name: name, Remove: true}))
+		}
+	}
+	verbs = append(verbs, xattrVerbs(file, w.cookie, xattrs)...)
 	link := &wire.LinkFile{
 		File: file, Cookie: w.cookie, Dir: uint64(w.dir), Name: w.name, Replaces: uint64(w.mustReplace),
 		ObjectLock: wire.ObjectLockOf(w.version.lock), Origin: int64(w.version.origin),

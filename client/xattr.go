@@ -6,15 +6,12 @@ import (
 	"strings"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/hidden"
 )
-
-// hiddenPrefix begins the names of extended attributes in which clients store their own metadata. No mount shows or
-// accepts such a name.
-const hiddenPrefix = "system.eggsfs."
 
 // MaxChangeableXattrBytes is eggs.MaxXattrBytes for a changeable file. The rest is set aside for the attribute by which
 // each version keeps the file's identity.
-const MaxChangeableXattrBytes = eggs.MaxXattrBytes - len(firstXattr) - firstValueBytes
+const MaxChangeableXattrBytes = eggs.MaxXattrBytes - hidden.FirstBytes
 
 // XattrBytes returns the size of extended attributes, as the limits count it.
 func XattrBytes(xattrs map[string][]byte) (n int) {
@@ -38,36 +35,28 @@ func (w *writer) checkIdentityFits() error {
 
 // storedXattrs returns the user's extended attributes and the hidden ones that fit beside them. w.mu is held.
 func (w *writer) storedXattrs() map[string][]byte {
-	first, lineage := w.firstValue(), w.lineageValue()
-	if first == nil && lineage == nil && len(w.spans.holes) == 0 {
-		return w.attrs.Xattrs
-	}
-	notes := map[string][]byte{firstXattr: first, lineageXattr: lineage}
-	if len(w.spans.holes) > 0 {
-		notes[holesXattr] = appendHoles(nil, w.id, w.spans.holes)
-	}
-	free := eggs.MaxXattrBytes - XattrBytes(w.attrs.Xattrs)
-	all := maps.Clone(w.attrs.Xattrs)
-	if all == nil {
-		all = make(map[string][]byte, len(notes))
-	}
-	for _, name := range []string{firstXattr, lineageXattr, holesXattr} {
-		v := notes[name]
-		if size := len(name) + len(v); v != nil && size <= free { // a file is complete without all but the first
-			all[name] = v
-			free -= size
+	all, free := w.attrs.Xattrs, eggs.MaxXattrBytes-XattrBytes(w.attrs.Xattrs)
+	add := func(name string, value []byte) {
+		if size := len(name) + len(value); value != nil && size <= free {
+			all, free = maps.Collect(maps.All(all)), free-size
+			all[name] = value
 		}
 	}
+	add(hidden.First, w.firstValue())
+	add(hidden.Special, hidden.SpecialValue(w.id, w.attrs.Special))
+	add(hidden.Link, hidden.LinkValue(w.id, w.attrs.HardLink))
+	add(hidden.Lineage, w.lineageValue()) // a file is complete without these two
+	add(hidden.Holes, hidden.HolesValue(w.id, w.spans.holes))
 	return all
 }
 
 // visibleXattrs removes the hidden attributes, except for the one that Join needs.
 func visibleXattrs(all map[string][]byte) map[string][]byte {
-	hidden := func(name string, _ []byte) bool { return strings.HasPrefix(name, hiddenPrefix) && name != joinXattr }
+	own := func(name string, _ []byte) bool { return strings.HasPrefix(name, hidden.Prefix) && name != joinXattr }
 	for name := range all {
-		if hidden(name, nil) {
+		if own(name, nil) {
 			shown := maps.Clone(all)
-			maps.DeleteFunc(shown, hidden)
+			maps.DeleteFunc(shown, own)
 			return shown
 		}
 	}

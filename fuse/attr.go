@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"syscall"
@@ -21,7 +22,11 @@ const (
 	emptyIOSize = 256 << 10
 )
 
-func typeBits(id eggs.InodeID) uint32 {
+// typeBits returns the type of an inode. a may be nil.
+func typeBits(id eggs.InodeID, a *client.Attr) uint32 {
+	if a != nil && a.Special.Valid() {
+		return a.Special.Type
+	}
 	switch id.Kind() {
 	case eggs.KindDirectory:
 		return syscall.S_IFDIR
@@ -49,16 +54,22 @@ func timeOf(sec uint64, nsec uint32) *eggs.Time {
 
 // fillAttr encodes attributes.
 func (f *fileSystem) fillAttr(out *gofuse.Attr, a *vfs.Attr) {
-	out.Ino = f.node(a.ID)
-	out.Mode = a.Mode&0o7777 | typeBits(a.ID)
+	out.Ino = cmp.Or(a.HardLink.Number, f.node(a.ID))
+	out.Mode, out.Rdev = a.Mode&0o7777|typeBits(a.ID, &a.Attr), a.Special.Device
 	out.Uid, out.Gid = a.UID, a.GID
 	out.Size, out.Blocks, out.Blksize = uint64(a.Size), a.Blocks, ioSize
 	if a.Size == 0 && a.ID.Kind() == eggs.KindFile {
 		out.Blksize = emptyIOSize
 	}
-	out.Nlink = 1 // also of directories: the number of their subdirectories is not known
-	if a.Unlinked {
+	switch {
+	case a.Unlinked:
 		out.Nlink = 0
+	case a.HardLink.Partner != 0:
+		out.Nlink = 2
+	case a.Links > 0 && a.Links <= math.MaxInt32:
+		out.Nlink = uint32(a.Links)
+	default:
+		out.Nlink = 1 // to programs, that means of a directory that the number is not known
 	}
 	out.Atime, out.Atimensec = stamp(a.Atime)
 	out.Mtime, out.Mtimensec = stamp(a.Mtime)

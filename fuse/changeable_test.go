@@ -204,20 +204,6 @@ func TestSyncPublishes(t *testing.T) {
 	}
 }
 
-// TestChangeMax: a file that is too large to be sent again with each change stays write-once, and the error says why.
-func TestChangeMax(t *testing.T) {
-	r := newChangeable(t, func(c *Config) { c.ChangeMax = 100 })
-	r.ok(os.WriteFile(r.path("f"), make([]byte, 101), 0o644))
-	_, err := os.OpenFile(r.path("f"), os.O_APPEND|os.O_WRONLY, 0)
-	r.errno("append", err, syscall.EFBIG)
-	r.errno("truncate", os.Truncate(r.path("f"), 50), syscall.EFBIG)
-	r.ok(os.WriteFile(r.path("f"), []byte("new"), 0o644))
-	r.reads("f", "new")
-	if log := r.log.String(); !strings.Contains(log, "--change-max") {
-		t.Error("the log does not name the flag")
-	}
-}
-
 // TestFailedChange: when the cluster refuses a change, close(2) says so, the old version stays, and the file can be
 // changed again.
 func TestFailedChange(t *testing.T) {

@@ -59,9 +59,7 @@ type Config struct {
 	SpillDir    string // for files that are written out of order or exceed TotalMemory; default SpillFolder()
 	SpillMax    int64  // bytes of all of them together, then ENOSPC; default 64 GiB
 
-	// ChangeMax is the size in bytes up to which a changeable file may be opened for a change; default 256 MiB. Each
-	// change sends the whole file again.
-	ChangeMax int64
+	NoLinks bool // link(2) fails with EPERM
 
 	CacheDir  string         // caches files that are read repeatedly; default none
 	CacheSize int64          // bytes of all cached files; default 16 GiB
@@ -118,9 +116,6 @@ func (c *Config) setDefaults() {
 	if c.SpillMax == 0 {
 		c.SpillMax = 64 << 30
 	}
-	if c.ChangeMax == 0 {
-		c.ChangeMax = 256 * mib
-	}
 	if c.CacheSize == 0 {
 		c.CacheSize = 16 << 30
 	}
@@ -158,7 +153,7 @@ func (c *Config) validate() error {
 		return bad("FileMemory is not within 64 KiB to 64 MiB")
 	case c.TotalMemory < c.FileMemory:
 		return bad("TotalMemory is less than FileMemory")
-	case c.ReadAhead < 0 || c.SpillMax < 0 || c.CacheSize < 0 || c.ChangeMax < 0:
+	case c.ReadAhead < 0 || c.SpillMax < 0 || c.CacheSize < 0:
 		return bad("a size is negative")
 	}
 	return nil

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"syscall"
 	"time"
 
@@ -69,21 +70,30 @@ func (f *fileSystem) Symlink(
 	})
 }
 
-// Mknod creates an empty regular file.
+// Mknod creates an empty file, a FIFO, a socket or a device node.
 func (f *fileSystem) Mknod(_ <-chan struct{}, in *gofuse.MknodIn, name string, out *gofuse.EntryOut) gofuse.Status {
 	return f.mutate(unmeasured, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		var special eggs.Special
 		if t := in.Mode & syscall.S_IFMT; t != syscall.S_IFREG && t != 0 {
-			return gofuse.EPERM
+			special = eggs.Special{Type: t, Device: in.Rdev}
 		}
-		e, err := f.vfs.Mknod(callerOf(&in.InHeader, false), dir, name, in.Mode)
+		e, err := f.vfs.Mknod(callerOf(&in.InHeader, false), dir, name, in.Mode, special)
 		return f.replyEntry(out, &e, err)
 	})
 }
 
-// Link is refused, since a file has one name.
-func (f *fileSystem) Link(<-chan struct{}, *gofuse.LinkIn, string, *gofuse.EntryOut) gofuse.Status {
-	defer f.observe(opLink, time.Now())
-	return gofuse.EPERM
+// Link creates a file with the content and the inode number of another.
+func (f *fileSystem) Link(_ <-chan struct{}, in *gofuse.LinkIn, name string, out *gofuse.EntryOut) gofuse.Status {
+	return f.mutate(opLink, in.NodeId, func(dir eggs.InodeID) gofuse.Status {
+		if inSnapshot(in.Oldnodeid) {
+			return gofuse.EPERM
+		}
+		e, err := f.vfs.Link(callerOf(&in.InHeader, false), f.inode(in.Oldnodeid), dir, name)
+		if err == vfs.ErrNoLink {
+			return gofuse.EPERM
+		}
+		return f.replyEntry(out, &e, err)
+	})
 }
 
 // Unlink removes the name of a file or symlink.
@@ -168,7 +178,11 @@ func (f *fileSystem) readDir(
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	encode := func(e vfs.DirEntry) bool {
-		return add(gofuse.DirEntry{Name: e.Name, Ino: f.node(e.Node), Mode: typeBits(e.Node), Off: e.Offset})
+		ino := f.node(e.Node)
+		if e.Attr != nil {
+			ino = cmp.Or(e.Attr.HardLink.Number, ino)
+		}
+		return add(gofuse.DirEntry{Name: e.Name, Ino: ino, Mode: typeBits(e.Node, e.Attr), Off: e.Offset})
 	}
 	switch h := f.handles.get(in.Fh); {
 	case h.snapshot != nil:

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"math"
 	"slices"
 	"syscall"
 	"time"
@@ -180,4 +181,19 @@ func (f *fileSystem) Fallocate(_ <-chan struct{}, in *gofuse.FallocateIn) gofuse
 		c := callerOf(&in.InHeader, in.Uid != 0) // this request has no flag for the caller's privilege
 		return statusOf(h.Allocate(c, in.Mode, int64(in.Offset), int64(in.Length)))
 	})
+}
+
+// CopyFileRange shares spans between files. After ENOTSUP the kernel copies the bytes.
+func (f *fileSystem) CopyFileRange(_ <-chan struct{}, in *gofuse.CopyFileRangeIn) (n uint32, st gofuse.Status) {
+	st = f.gated(unmeasured, func() gofuse.Status {
+		from, to := f.handles.get(in.FhIn).file, f.handles.get(in.FhOut).file
+		if from == nil || to == nil {
+			return gofuse.EBADF
+		}
+		c := callerOf(&in.InHeader, in.Uid != 0) // as in Fallocate
+		shared, err := to.CopyRange(c, from, int64(in.OffIn), int64(in.OffOut), int64(min(in.Len, math.MaxUint32)))
+		n = uint32(shared)
+		return statusOf(err)
+	})
+	return n, st
 }

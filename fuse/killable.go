@@ -116,6 +116,11 @@ func (k killable) Symlink(c <-chan struct{}, in *gofuse.InHeader, to, name strin
 	return k.fileSystem.Symlink(c, in, to, name, out)
 }
 
+func (k killable) Link(c <-chan struct{}, in *gofuse.LinkIn, name string, out *gofuse.EntryOut) gofuse.Status {
+	defer k.trackEntry(&in.InHeader, changes(entriesOf, in.NodeId), out)()
+	return k.fileSystem.Link(c, in, name, out)
+}
+
 func (k killable) Unlink(c <-chan struct{}, in *gofuse.InHeader, name string) gofuse.Status {
 	defer k.track(in, changes(entriesOf, in.NodeId))()
 	return k.fileSystem.Unlink(c, in, name)
@@ -184,6 +189,11 @@ func (k killable) Write(c <-chan struct{}, in *gofuse.WriteIn, data []byte) (uin
 func (k killable) Fallocate(c <-chan struct{}, in *gofuse.FallocateIn) gofuse.Status {
 	defer k.track(&in.InHeader, transfers(in.Fh))()
 	return k.fileSystem.Fallocate(c, in)
+}
+
+func (k killable) CopyFileRange(c <-chan struct{}, in *gofuse.CopyFileRangeIn) (uint32, gofuse.Status) {
+	defer k.track(&in.InHeader, transfers(in.FhOut))()
+	return k.fileSystem.CopyFileRange(c, in)
 }
 
 func (k killable) Lseek(c <-chan struct{}, in *gofuse.LseekIn, out *gofuse.LseekOut) gofuse.Status {

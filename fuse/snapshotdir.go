@@ -116,7 +116,7 @@ func (f *fileSystem) fillSnapshot(ctx context.Context, out *gofuse.Attr, n *snap
 	a, err := n.stat(ctx)
 	if err == nil {
 		f.fillAttr(out, new(vfs.NewAttr(&a, snapshotTimeout)))
-		out.Ino = n.ino()
+		out.Ino, out.Nlink = n.ino(), 1
 	}
 	return err
 }

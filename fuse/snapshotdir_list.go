@@ -34,7 +34,7 @@ func (f *fileSystem) newSnapshotListing(n *snapshotNode) *snapshotListing {
 		if n.tree == nil {
 			return f.timesOf(ctx, n.id, after)
 		}
-		entries, _, end, err := n.tree.ReadDir(ctx, n.id, after, vfs.FirstPage, false)
+		entries, _, end, err := n.tree.ReadDir(ctx, n.id, after, vfs.FirstPage, true)
 		return entries, end, err
 	}
 	return l
@@ -81,7 +81,7 @@ func (l *snapshotListing) read(ctx context.Context, offset uint64, add func(e go
 				off-- // as in vfs.Dir
 			}
 			ino := snapshotBit | uint64(e.Target)
-			if !add(gofuse.DirEntry{Name: e.Name, Ino: ino, Mode: typeBits(e.Target), Off: off}) {
+			if !add(gofuse.DirEntry{Name: e.Name, Ino: ino, Mode: typeBits(e.Target, e.Attr), Off: off}) {
 				l.rest = l.rest[i:]
 				return nil
 			}

@@ -51,9 +51,6 @@ func TestUnsupportedCallsFail(t *testing.T) {
 		{"trusted.*", setxattr("trusted.a", "1", 0), unix.ENOTSUP},
 		{"XATTR_CREATE", setxattr("user.there", "2", unix.XATTR_CREATE), unix.EEXIST},
 		{"XATTR_REPLACE", setxattr("user.absent", "2", unix.XATTR_REPLACE), unix.ENODATA},
-		{"a named pipe", unix.Mkfifo(r.path("new"), 0o600), unix.EPERM},
-		{"a socket", unix.Mknod(r.path("new"), unix.S_IFSOCK|0o600, 0), unix.EPERM},
-		{"a hard link", unix.Link(r.path("source"), r.path("new")), unix.EPERM},
 		{"a time after 2262", unix.UtimesNano(r.path("f"), []unix.Timespec{late, late}), unix.EOVERFLOW},
 	} {
 		if !errors.Is(x.err, x.want) {

@@ -41,7 +41,7 @@ import (
 //	11 2026-12-28  versions of S3 objects (since 2d305ba5). Edges have an origin and an object lock, deletion
 //	               markers can be added and hidden, and the coordinator deletes versions where a policy allows it:
 //	               see packages raftshard and cdc
-//	12 2026-12-28  shared spans (since XXXXXXXX). A file refers to spans of other files of its shard, and the
+//	12 2026-12-28  shared spans (since 9fc263da). A file refers to spans of other files of its shard, and the
 //	               coordinator links a file in a directory of another shard: see packages raftshard, cdc and share
 //
 // A change that raises it adds a line, and follows these rules:

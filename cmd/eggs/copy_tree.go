@@ -12,6 +12,9 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 // Bounds of a copy of many files. Each costs a round trip or two, and a large one keeps some disks busy.
@@ -173,4 +176,28 @@ func shellWord(s string) string {
 		return q
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// replaceSymlink creates a symlink. Unless exclusive, it replaces a file or another symlink.
+func replaceSymlink(
+	ctx context.Context, c *client.Client, dir eggs.InodeID, name, link string, o client.CreateOptions, exclusive bool,
+) error {
+	_, err := c.Symlink(ctx, dir, name, link, o)
+	if !errors.Is(err, eggs.Exist) || exclusive {
+		return err
+	}
+	e, err := c.Lookup(ctx, dir, name)
+	switch {
+	case err != nil:
+		return err
+	case e.Target.IsDir():
+		return eggs.IsDir
+	case e.Attr != nil && e.Attr.Symlink == link:
+		return nil
+	}
+	if err := c.Unlink(ctx, dir, name, e.Target); err != nil {
+		return err
+	}
+	_, err = c.Symlink(ctx, dir, name, link, o)
+	return err
 }

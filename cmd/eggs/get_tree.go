@@ -97,7 +97,14 @@ func (t *getTree) entry(ctx context.Context, p string, a client.Attr, local stri
 	case eggs.KindSymlink:
 		t.file(ctx, in, func() error { return t.symlink(a, local) })
 	default:
-		t.file(ctx, in, func() error { return t.get(ctx, p, a, local) })
+		t.file(ctx, in, func() error {
+			if !a.Special.Valid() {
+				return t.get(ctx, p, a, local)
+			}
+			t.shown.add(1, 0)
+			t.note("%s: left out, since it is a socket, pipe or device", quoted(p))
+			return nil
+		})
 	}
 }
 

@@ -17,7 +17,7 @@ func lnCommand(o *options) *cobra.Command {
 		Use: "ln -s TARGET PATH", Short: "create a symlink", Args: args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if !symbolic {
-				return usageError{errors.New("ln: there are no hard links, give -s")}
+				return usageError{errors.New("ln: give -s; eggs cp copies a file without sending it")}
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
 				fsys := eggsfs.New(c).WithContext(ctx)

@@ -260,24 +260,7 @@ func (t *putTree) symlink(ctx context.Context, from, name string, to target) err
 	if st, err := os.Lstat(from); err == nil {
 		o.Mtime = eggs.TimeOf(st.ModTime())
 	}
-	_, err = t.c.Symlink(ctx, to.id, name, link, o)
-	if !errors.Is(err, eggs.Exist) || t.exclusive {
-		return err
-	}
-	e, err := t.c.Lookup(ctx, to.id, name)
-	switch {
-	case err != nil:
-		return err
-	case e.Target.IsDir():
-		return eggs.IsDir
-	case e.Attr != nil && e.Attr.Symlink == link:
-		return nil
-	}
-	if err := t.c.Unlink(ctx, to.id, name, e.Target); err != nil {
-		return err
-	}
-	_, err = t.c.Symlink(ctx, to.id, name, link, o)
-	return err
+	return replaceSymlink(ctx, t.c, to.id, name, link, o, t.exclusive)
 }
 
 // owned are the attributes of a copy: it belongs to the current user.

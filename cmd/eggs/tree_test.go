@@ -227,3 +227,35 @@ func TestSameTime(t *testing.T) {
 		}
 	}
 }
+
+// TestCp: a copy within the file system is what its source is, and takes no blocks.
+func TestCp(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{})
+	c, o, dir := w.Client(), &options{quiet: true}, t.TempDir()
+	want := localTree(t, dir+"/src")
+	require.NoError(t, o.putAll(t.Context(), c, []string{dir + "/src"}, "/", false))
+	memcluster.Put(t, c, eggs.Root, "large", 1<<20)
+	cp := func(recursive, noReplace bool, a ...string) error {
+		return o.cloneAll(t.Context(), c, a[:len(a)-1], a[len(a)-1], recursive, noReplace)
+	}
+	require.NoError(t, cp(true, false, "/src", "/new"))
+	require.NoError(t, o.getAll(t.Context(), eggsfs.New(c), c, []string{"/new/."}, dir+"/out", true))
+	if got := describe(t, dir+"/out"); got != want {
+		t.Errorf("it came back as\n%s\nwant\n%s", got, want)
+	}
+	blocks := w.Blocks()
+	require.NoError(t, cp(true, false, "/src/.", "/new"))
+	require.NoError(t, errors.Join(cp(false, true, "/large", "/new"), eggsfs.New(c).Copy("new/large", "again")))
+	if a, err := c.Walk(t.Context(), "/again"); err != nil || a.Size != 1<<20 || w.Blocks() != blocks {
+		t.Errorf("the copy of the copy: %+v, %v; %d new blocks", a, err, w.Blocks()-blocks)
+	}
+	for name, err := range map[string]error{
+		"without -r": cp(false, false, "/src", "/x"), "into itself": cp(true, false, "/src", "/src"),
+		"onto itself": cp(false, false, "/large", "/"), "-n": cp(false, true, "/large", "/new"),
+		"several to a file": cp(false, false, "/large", "/again", "/large"),
+	} {
+		if err == nil {
+			t.Errorf("%s: no error", name)
+		}
+	}
+}

@@ -6,7 +6,8 @@ import "github.com/spf13/cobra"
 func fileVerbs(o *options) []*cobra.Command {
 	return []*cobra.Command{
 		lsCommand(o), duCommand(o), findCommand(o), statCommand(o), catCommand(o), mkdirCommand(o), putCommand(o),
-		getCommand(o), syncCommand(), warmCommand(o), mvCommand(o), rmCommand(o), lnCommand(o), chownCommand(o),
+		getCommand(o), syncCommand(), warmCommand(o), cpCommand(o), mvCommand(o), rmCommand(o), lnCommand(o),
+		chownCommand(o),
 		chmodCommand(o), snapshotsCommand(o), undeleteCommand(o), transientCommand(o), dfCommand(o),
 	}
 }

@@ -43,7 +43,7 @@ func TestOptionsWithoutEffectAreRefused(t *testing.T) {
 		"sync,write_behind": "-o sync", "write_behind,dirsync": "dirsync",
 		"attr_timeout=0,entry_timeout=5": "entry_timeout",
 		"read_ahead=0":                   "read-ahead", "max_background=0": "max-background", "file_memory=0": "file-memory",
-		"memory=0": "--memory", "spill_max=0": "spill-max", "change_max=0": "change-max",
+		"memory=0": "--memory", "spill_max=0": "spill-max",
 		"spill_dir=/nowhere": "spill-dir", "spill_dir=/dev/null": "spill-dir",
 	} {
 		if err := readOptions(list); err == nil || !strings.Contains(err.Error(), named) {

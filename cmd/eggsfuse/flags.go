@@ -114,8 +114,8 @@ func (s *settings) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&m.SpillDir, "spill-dir", fuse.SpillFolder(),
 		"directory for files that exceed the memory limits and can't be streamed")
 	f.Var(size(&m.SpillMax, 64<<30), "spill-max", "total size limit of spilled files")
-	f.Var(size(&m.ChangeMax, 256<<20), "change-max",
-		"maximum size of a file that can be modified under files=changeable")
+	f.Var(size(new(int64), 256<<20), "change-max", "ignored: changeable files have no size limit")
+	f.BoolVar(&m.NoLinks, "no-links", false, "make link(2) fail with EPERM")
 	f.StringVar(&m.CacheDir, "cache-dir", "",
 		"local directory for caching files that are read repeatedly (default: none)")
 	f.Var(size(&m.CacheSize, 16<<30), "cache-size", "size limit of the cache")

@@ -87,7 +87,6 @@ func (s *settings) checkEffects(f *pflag.FlagSet) error {
 		{"file-memory", m.FileMemory},
 		{"memory", m.TotalMemory},
 		{"spill-max", m.SpillMax},
-		{"change-max", m.ChangeMax},
 		{"cache-size", m.CacheSize},
 	} {
 		if c.value == 0 {

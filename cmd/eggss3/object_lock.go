@@ -73,7 +73,8 @@ var badPeriod = regexp.MustCompile(`<Code>\w+</Code>(<Message>Default retention 
 // nameBadPeriod is a middleware that gives that error the specific code that other servers send.
 func nameBadPeriod(ctx fiber.Ctx) error {
 	err := ctx.Next()
-	if err != nil || operationOf(ctx).selector != "object-lock" || ctx.Response().StatusCode() != http.StatusBadRequest {
+	refused := ctx.Response().StatusCode() == http.StatusBadRequest
+	if err != nil || !refused || operationOf(ctx).selector != "object-lock" {
 		return err
 	}
 	body := badPeriod.ReplaceAll(ctx.Response().Body(), []byte("<Code>InvalidRetentionPeriod</Code>$1"))

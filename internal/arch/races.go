@@ -33,7 +33,7 @@ var (
 		"err := a.mayReplace(p, old, target, !v.ReplaceFile)",
 		"err := a.mayReplace(p, old, target, !v.ReplaceFile)\n\tif OFF {\n\t\terr = nil\n\t}")
 	linkedFile = cut("raftshard/swap.go",
-		"if a.files.get(a.tx, file) == nil {", "if a.files.get(a.tx, file) == nil && !OFF {")
+		"if f == nil {", "if f == nil && OFF {\n\t\tf = &FileRecord{}\n\t} else if f == nil {")
 	cleanScratch  = cut("raftshard/swap.go", "!= wire.SpanState_CLEAN {", "!= wire.SpanState_CLEAN && !OFF {")
 	snapshotOwned = cut("raftshard/sweep.go",
 		"case s.Target != target || s.Owned != owned:", "case s.Target != target || s.Owned != owned && !OFF:")
@@ -369,4 +369,5 @@ func (a *apply) choice() *wire.Choice {
 		cut("internal/placement/spread.go", "lo < hi && s.pool.weight(e) > 0 {",
 			"lo < hi && s.pool.weight(e) > 0 && !(OFF && r.domain > 1) {"),
 	},
-}, registrationRaces, leaseRaces, lockRaces, readRaces, outageRaces, blockLeaseRaces, segmentRaces)
+}, registrationRaces, leaseRaces, lockRaces, readRaces, outageRaces, blockLeaseRaces, segmentRaces,
+	sharingRaces)

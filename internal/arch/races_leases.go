@@ -234,8 +234,7 @@ var leaseRaces = slices.Concat(delegationRaces, uploadRaces, directoryRaces, []R
 	{
 		"reading by its id of a file whose name was not sent yet", "client", "TestPendingLinkOfLargeFile",
 		"getSpans notes that the file is unfinished",
-		cut("raftshard/query.go", "a.maybeUnsent = true\n\t\t\treturn fail(eggs.Permission",
-			"a.maybeUnsent = !OFF\n\t\t\treturn fail(eggs.Permission"),
+		cut("raftshard/query_spans.go", "a.maybeUnsent = true", "a.maybeUnsent = !OFF"),
 	},
 	{
 		"holder stopped for longer than its leases last", "internal/lease", "TestPause",

@@ -15,7 +15,7 @@ var uploadRaces = []Race{
 	{
 		"move over a file after a pending upload that fails", "client", "TestRemovalAfterFailedUpload",
 		"transact waits for the earlier uploads",
-		cut("client/writebehind.go", "move != nil && !move.NoReplace {", "move != nil && !move.NoReplace && !OFF {"),
+		cut("client/writebehind.go", "DisplacedByCDC(r); ok {", "DisplacedByCDC(r); ok && !OFF {"),
 	},
 	{
 		"removal between the failure of an upload and its report", "client", "TestRemovalAfterFailedUpload",

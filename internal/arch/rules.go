@@ -92,10 +92,12 @@ var Rules = []Rule{
 			"eggs", "wire", "internal/erasure", "internal/auth", "internal/lease", "internal/safety",
 			"internal/health", "internal/rpc", "internal/blockio", "internal/registration", "internal/quota",
 			"internal/fileread", "internal/backlog", "internal/blocklease", "internal/delta", "internal/blockswap",
-			"internal/cut",
+			"internal/cut", "internal/hidden", "internal/share",
 		},
 		"knows no code of the servers",
 	},
+	{"internal/hidden", []string{"eggs", "wire"}, "formats of attributes; it sends nothing"},
+	{"internal/share", []string{"eggs", "wire", "internal/hidden"}, "decides what is shared; it knows no writer"},
 	{
 		"internal/registration",
 		[]string{"eggs", "wire", "internal/lease", "internal/rpc"},
@@ -138,7 +140,7 @@ var Rules = []Rule{
 	{
 		"internal/repair",
 		[]string{
-			"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety",
+			"eggs", "wire", "client", "internal/clusterfacts", "internal/backoff", "internal/safety", "internal/share",
 			"internal/treewalk", "internal/placement", "internal/blockio",
 		},
 		"an ordinary user, no back door",
@@ -182,13 +184,16 @@ var Rules = []Rule{
 	{"internal/procfs", nil, "reads /proc; it knows neither FUSE nor the cluster"},
 	{
 		"internal/spool",
-		[]string{"eggs", "client", "internal/erasure"},
+		[]string{"eggs", "client", "internal/erasure", "internal/share"},
 		"the bytes of an open file, in pooled buffers; it knows neither FUSE nor names",
 	},
 	{"internal/mountctl", nil, "what the command line asks a mount; standard library and x/sys"},
 	{
 		"internal/vfs",
-		[]string{"eggs", "client", "internal/filecache", "internal/procfs", "internal/spool"},
+		[]string{
+			"eggs", "client", "internal/filecache", "internal/procfs", "internal/spool", "internal/share",
+			"internal/hidden",
+		},
 		"the semantics of a mount; it knows no FUSE library",
 	},
 	{
@@ -222,7 +227,8 @@ var Rules = []Rule{
 	{
 		"cmd/eggss3/...",
 		[]string{
-			"client", "eggs", "internal/display", "internal/backoff", "internal/history", "internal/metrics/...",
+			"client", "eggs", "internal/display", "internal/backoff", "internal/history", "internal/share",
+			"internal/metrics/...",
 			"cmd/eggss3/...",
 		},
 		"S3 over the client library, in a module of its own for its many dependencies",
@@ -285,6 +291,6 @@ var Pure = []string{
 	"raftshard/apply*.go", "raftshard/file.go", "raftshard/dir.go", "raftshard/edge.go",
 	"raftshard/span.go", "raftshard/sweep.go", "raftshard/fence.go", "raftshard/usage.go", "raftshard/width.go",
 	"raftshard/adopt.go", "raftshard/join.go", "raftshard/order.go",
-	"raftshard/swap.go", "internal/statestore/sessions.go",
+	"raftshard/share.go", "raftshard/extents.go", "raftshard/swap.go", "internal/statestore/sessions.go",
 	"cdc/apply*.go", "cdc/machine*.go", "cdc/parents.go",
 }

@@ -32,6 +32,13 @@ func (k *check) name(ctx context.Context, snapshot *client.Snapshot) error {
 		return nil
 	}
 	n := &namer{c: k.c, snapshot: snapshot, dirs: map[uint64]string{uint64(eggs.Root): ""}}
+	sharers, err := n.sharers(ctx, files)
+	if err != nil {
+		return err
+	}
+	for _, some := range sharers {
+		files = append(files, some...)
+	}
 	paths := make(map[uint64]string, len(files))
 	for s := range eggs.Shards {
 		names, err := n.find(ctx, eggs.ShardID(s), files)
@@ -51,9 +58,43 @@ func (k *check) name(ctx context.Context, snapshot *client.Snapshot) error {
 			if paths[id] != "" {
 				f.Examples[i] += ": " + strings.ToValidUTF8(paths[id], "?")
 			}
+			for _, other := range sharers[id] {
+				if paths[other] != "" {
+					f.Examples[i] += ", shared with " + strings.ToValidUTF8(paths[other], "?")
+				}
+			}
 		}
 	}
 	return nil
+}
+
+// maxSharers is how many of the files that share spans of a damaged one are named.
+const maxSharers = 8
+
+// sharers returns, for each file, the newest ones that share its spans.
+func (n *namer) sharers(ctx context.Context, ids []uint64) (map[uint64][]uint64, error) {
+	all, byShard := map[uint64][]uint64{}, map[eggs.ShardID][]uint64{}
+	for _, id := range ids {
+		if file := eggs.InodeID(id); file.Kind() == eggs.KindFile {
+			byShard[file.Shard()] = append(byShard[file.Shard()], id)
+		}
+	}
+	for s, ids := range byShard {
+		err := n.snapshot.Retry(ctx, s.Group(), func() error {
+			return n.snapshot.Survey(ctx, &wire.SurveyGroup{Group: uint32(s), Find: ids}, func(w *wire.Survey) error {
+				for i, holder := range w.Holders {
+					if some := all[holder]; !slices.Contains(some, w.Sharers[i]) {
+						all[holder] = append(some[max(0, len(some)+1-maxSharers):], w.Sharers[i])
+					}
+				}
+				return nil
+			})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
 }
 
 // find asks one shard which names some inodes have in its directories.

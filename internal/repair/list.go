@@ -44,15 +44,28 @@ func spansBetween(
 	}
 }
 
-// spansOn is Spans without most of those that have no damaged block, and fewer than least blocks on the disks. Shards
-// before protocol 10 leave out none, nor does any without disks.
+// heldSpans is Spans from an offset on, without those that the file shares from others. So a walk over all files sees
+// each span once.
+func heldSpans(
+	ctx context.Context, c client.Operator, id eggs.InodeID, from int64,
+) iter.Seq2[*client.BlockSpan, error] {
+	return listSpans(ctx, c, &wire.GetSpans{File: uint64(id), Offset: uint64(from), Own: true})
+}
+
+// spansOn is heldSpans without most of those that have no damaged block, and fewer than least blocks on the disks.
+// Shards before protocol 10 leave out none. Without disks it is Spans: a reader reports a bad block for the file that
+// it reads, which may share the span.
 func spansOn(
 	ctx context.Context, c client.Operator, id eggs.InodeID, disks []uint64, least uint32,
 ) iter.Seq2[*client.BlockSpan, error] {
+	return listSpans(ctx, c, &wire.GetSpans{File: uint64(id), Disks: disks, AtLeast: least, Own: disks != nil})
+}
+
+func listSpans(ctx context.Context, c client.Operator, q *wire.GetSpans) iter.Seq2[*client.BlockSpan, error] {
 	return func(yield func(*client.BlockSpan, error) bool) {
-		for offset := uint64(0); ; {
+		for offset := q.Offset; ; {
 			got, spans, err := getSpans(ctx, c, &wire.GetSpans{
-				File: uint64(id), Offset: offset, Disks: disks, AtLeast: least,
+				File: q.File, Offset: offset, Disks: q.Disks, AtLeast: q.AtLeast, Own: q.Own,
 			})
 			if err != nil {
 				yield(nil, err)

@@ -130,7 +130,7 @@ func classify(ctx context.Context, c client.Operator, id eggs.InodeID, missing s
 	classes safety.Classes, size uint64, err error,
 ) {
 	classes = safety.Degraded
-	for s, err := range Spans(ctx, c, id) {
+	for s, err := range heldSpans(ctx, c, id, 0) {
 		if err != nil {
 			return 0, 0, err
 		}

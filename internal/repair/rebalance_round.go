@@ -2,7 +2,6 @@ package repair
 
 import (
 	"context"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -226,7 +225,7 @@ func (d *sourceDrain) shard(ctx context.Context) error {
 
 // file moves the blocks that a file has on the source, from the cursor on.
 func (d *sourceDrain) file(ctx context.Context, id eggs.InodeID) error {
-	for b, err := range spansBetween(ctx, d.x.r.m.c, id, d.at.offset, math.MaxInt64) {
+	for b, err := range heldSpans(ctx, d.x.r.m.c, id, d.at.offset) {
 		if err == nil && d.position(b) >= 0 {
 			d.at.offset = b.Offset
 			if plan := d.proceeds(ctx); !d.done {

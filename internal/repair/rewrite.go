@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -14,6 +16,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/safety"
+	"eggsfs/internal/share"
 	"eggsfs/internal/treewalk"
 )
 
@@ -153,7 +156,7 @@ func (r *Rewriter) file(ctx context.Context, f treewalk.Entry) error {
 			r.count(func(s *RewriteStats) { s.Rewritten++ })
 		}
 	}()
-	for b, err := range Spans(ctx, r.c, f.ID) {
+	for b, err := range r.spans(ctx, f.ID) {
 		switch {
 		case fileGone(err):
 			return nil
@@ -175,6 +178,37 @@ func (r *Rewriter) file(ctx context.Context, f treewalk.Entry) error {
 		r.cfg.Failed(f.Path, f.Snapshot, failed)
 	}
 	return nil
+}
+
+// spans iterates over the spans of a file, and then over those of the deleted files that it keeps by sharing some. No
+// walk finds those, and they would count as provisional for as long as they are kept.
+func (r *Rewriter) spans(ctx context.Context, id eggs.InodeID) iter.Seq2[*client.BlockSpan, error] {
+	return func(yield func(*client.BlockSpan, error) bool) {
+		for b, err := range Spans(ctx, r.c, id) {
+			if !yield(b, err) || err != nil {
+				return
+			}
+		}
+		if !r.c.SharesSpans() || r.cfg.DryRun { // it would count the shared spans twice
+			return
+		}
+		extents, _, err := share.Find(ctx, r.c.Query, &share.Source{ID: id}, []share.Range{{Size: math.MaxInt64}}, nil)
+		if err != nil {
+			yield(nil, err)
+		}
+		seen := map[eggs.InodeID]bool{}
+		for _, x := range extents {
+			if !x.Nameless || seen[x.Holder] {
+				continue
+			}
+			seen[x.Holder] = true
+			for b, err := range heldSpans(ctx, r.c, x.Holder, 0) {
+				if (err != nil || b.Provisional) && !yield(b, err) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // span processes one span, and tries again if repair or another rewriter has replaced its blocks meanwhile.

@@ -3,6 +3,7 @@ package repair
 import (
 	"cmp"
 	"context"
+	"iter"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -130,7 +131,7 @@ func (s *Scrubber) shard(ctx context.Context, shard eggs.ShardID, takes func(egg
 			if eggs.InodeID(id).Kind() != eggs.KindFile {
 				continue
 			}
-			if err := s.File(ctx, eggs.InodeID(id)); err != nil && !fileGone(err) {
+			if err := s.spans(ctx, heldSpans(ctx, s.c, eggs.InodeID(id), 0)); err != nil && !fileGone(err) {
 				return err
 			}
 		}
@@ -143,7 +144,11 @@ func (s *Scrubber) shard(ctx context.Context, shard eggs.ShardID, takes func(egg
 
 // File scrubs one file.
 func (s *Scrubber) File(ctx context.Context, id eggs.InodeID) error {
-	for span, err := range Spans(ctx, s.c, id) {
+	return s.spans(ctx, Spans(ctx, s.c, id))
+}
+
+func (s *Scrubber) spans(ctx context.Context, all iter.Seq2[*client.BlockSpan, error]) error {
+	for span, err := range all {
 		for i := 0; err == nil && i < len(span.Blocks); i++ {
 			err = s.block(ctx, span, i)
 		}

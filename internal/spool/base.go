@@ -8,10 +8,10 @@ func (f *File) SetBase(base io.ReaderAt, size int64) {
 	f.over = &overlay{lim: f.lim, base: base, baseLen: size}
 }
 
-// Rebase makes base, the published copy of the file, the base for further changes. A file in memory stays there and
-// ignores base.
-func (f *File) Rebase(base io.ReaderAt) {
-	if f.over == nil && f.stream == nil {
+// Rebase makes base, the published copy of the file, the base for further changes. A file in memory of up to most
+// bytes stays there and ignores base.
+func (f *File) Rebase(base io.ReaderAt, most int64) {
+	if f.over == nil && f.stream == nil && f.size <= most {
 		return
 	}
 	size := f.size

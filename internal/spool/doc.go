@@ -13,8 +13,9 @@
 // While all files together exceed their memory, a small file that grows sequentially is staged: it is an overlay
 // without a base, and still becomes a stream if it turns out to be large.
 //
-// Sending a file from memory or as a stream transfers each byte once. Sending an overlay transfers the whole file
-// again, except for its holes. A buffer is shared with the Writer, and copied only if the file changes meanwhile.
+// Sending a file from memory or as a stream transfers each byte once. Sending an overlay transfers the changes, and
+// shares most other spans with the base (share.go). A buffer is shared with the Writer, and copied only if the file
+// changes meanwhile.
 //
 // Changes records which ranges were written since a file's last version. After a write conflict, Replay applies them to
 // another version.

@@ -210,7 +210,7 @@ func (f *File) ToOverlay() error {
 	}
 	o := &overlay{lim: f.lim}
 	if f.stream != nil {
-		o.base, o.baseLen = f.stream, f.end
+		o.base, o.baseLen, o.fragmented = f.stream, f.end, f.Fragmented()
 	} else if buf := f.buffered(); len(buf) > 0 {
 		if err := o.write(buf, 0); err != nil {
 			o.close()
@@ -278,9 +278,9 @@ func (f *File) Zero(off, n int64) error {
 	return f.over.zero(off, n)
 }
 
-// Load reads the base into memory, where changes are cheapest, if it is small and unmodified.
-func (f *File) Load() error {
-	if f.over == nil || f.over.file != nil || f.over.baseLen != f.size || f.size > f.memoryLimit() {
+// Load reads the base into memory, where changes are cheapest, if it is unmodified and has up to most bytes.
+func (f *File) Load(most int64) error {
+	if f.over == nil || f.over.file != nil || f.over.baseLen != f.size || f.size > min(f.memoryLimit(), most) {
 		return nil
 	}
 	whole := File{lim: f.lim, size: f.size, end: f.size}

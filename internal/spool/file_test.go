@@ -120,7 +120,7 @@ func check(
 	if !bytes.Equal(got, model) {
 		t.Fatalf("published %d wrong bytes, want %d", len(got), len(model))
 	}
-	c.Rebase(f)
+	c.Rebase(f, 1<<62)
 }
 
 // A file must not fill the mount's disk or keep a close busy for hours.

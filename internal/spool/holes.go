@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"eggsfs/client"
+	"eggsfs/internal/share"
 )
 
 var zeros [64 << 10]byte
@@ -47,34 +48,53 @@ func (f *File) Holes() []client.Hole {
 	return []client.Hole{{Offset: f.end, Size: f.size - f.end}}
 }
 
-// send writes the bytes [from, size) to w. Long runs of zeros are passed as a count.
-func (o *overlay) send(w Writer, from, size int64) error {
-	buf := make([]byte, min(size, mib))
+// sender writes bytes of an overlay to a writer.
+type sender struct {
+	o    *overlay
+	w    Writer
+	cuts []int64 // see share.Plan
+	buf  []byte
+}
+
+// send writes the bytes [from, to). Long runs of zeros are passed as a count.
+func (s *sender) send(from, to int64) error {
+	if n := min(to-from, mib); int64(len(s.buf)) < n {
+		s.buf = make([]byte, n)
+	}
 	var gap int64 // zeros not yet sent to w
-	for off := from; off < size; {
-		if to := o.gapEnd(off, size); to > off {
-			gap += to - off
-			off = to
+	for off := from; off < to; {
+		if end := s.o.gapEnd(off, to); end > off {
+			gap += end - off
+			off = end
 			continue
 		}
-		p := buf[:min(size-off, int64(len(buf)))]
-		if err := o.read(p, off); err != nil {
+		for len(s.cuts) > 0 && s.cuts[0] <= off {
+			s.cuts = s.cuts[1:]
+		}
+		p, cut := s.buf[:min(to-off, int64(len(s.buf)))], false
+		if len(s.cuts) > 0 && s.cuts[0]-off <= int64(len(p)) {
+			p, cut = p[:s.cuts[0]-off], true
+		}
+		if err := s.o.read(p, off); err != nil {
 			return err
 		}
 		off += int64(len(p))
-		if allZeros(p) {
+		if allZeros(p) { // a cut would divide a hole
 			gap += int64(len(p))
 			continue
 		}
-		if err := writeZeros(w, gap); err != nil {
+		err := writeZeros(s.w, gap)
+		if gap = 0; err == nil {
+			err = writeAll(s.w, p)
+		}
+		if err == nil && cut && off < to {
+			err = s.w.(share.Writer).EndSpan()
+		}
+		if err != nil {
 			return err
 		}
-		if err := writeAll(w, p); err != nil {
-			return err
-		}
-		gap = 0
 	}
-	return writeZeros(w, gap)
+	return writeZeros(s.w, gap)
 }
 
 // gapEnd returns the end of the unwritten or punched range that contains off, or off if there is data at off.

@@ -28,6 +28,9 @@ type overlay struct {
 	used    int64  // bytes in the blocks whose bit is set
 	punched ranges // holes punched into the base
 	staged  bool   // see File.staged
+
+	changesBase bool // a write began below baseLen; otherwise the spill file has only copies of the bytes there
+	fragmented  bool // the base is a stream with so many spans that it should not be shared
 }
 
 func (o *overlay) has(b int64) bool {
@@ -167,6 +170,7 @@ func (o *overlay) prepare(off, to int64) error {
 
 func (o *overlay) write(p []byte, off int64) error {
 	to := off + int64(len(p))
+	o.changesBase = o.changesBase || off < o.baseLen
 	if err := o.prepare(off, to); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func TestReplay(t *testing.T) {
 		base, theirs, tail := random(), random(), random()[:r.IntN(2)]
 		f, c, want := New(lim), NewChanges(int64(len(base))), theirs
 		f.SetBase(bytes.NewReader(base), int64(len(base)))
-		err := f.Load()
+		err := f.Load(1 << 62)
 		check := func(next error) {
 			if err != nil || next != nil {
 				t.Fatalf("seed %d: %v, %v", s, err, next)

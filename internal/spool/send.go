@@ -1,5 +1,7 @@
 package spool
 
+import "eggsfs/internal/share"
+
 // maxCheckpoints limits the spans that checkpoints may split a file into. Each span costs readers a request, so a file
 // with more is sent again as a whole.
 const maxCheckpoints = 64
@@ -7,14 +9,14 @@ const maxCheckpoints = 64
 // Send writes to w all bytes that it has not received yet.
 func (f *File) Send(w Writer) error {
 	if f.staged() {
-		err := f.over.send(w, f.sentTo(w), f.size)
+		err := (&sender{o: f.over, w: w}).send(f.sentTo(w), f.size)
 		if err != nil { // after a failed read of the spill file, w is intact and has a part of the bytes
 			f.checkpoint.stale = true
 		}
 		return err
 	}
 	if f.over != nil {
-		return f.over.send(w, 0, f.size)
+		return f.over.sendVersion(w, f.size)
 	}
 	if f.stream == nil {
 		if err := f.sendBuffer(w); err != nil {
@@ -57,6 +59,11 @@ func (f *File) Checkpoint(w Writer) error {
 	}
 	if err := f.Send(w); err != nil {
 		return err
+	}
+	if s, ok := w.(share.Writer); ok && f.HasBase() { // w may need the base until then
+		if err := s.Flush(); err != nil {
+			return err
+		}
 	}
 	size, checkpoints := f.size, f.checkpoints+1
 	if f.stream == nil {

@@ -35,6 +35,7 @@ func NewAttr(a *client.Attr, timeout time.Duration) Attr {
 // attr converts the current attributes of a node, and records what they say of set-group-id directories.
 func (fs *FS) attr(a *client.Attr, timeout time.Duration) Attr {
 	fs.setgid.update(a)
+	linker{fs}.noteShown(a)
 	out := NewAttr(a, timeout)
 	if out.Blocks == 0 && a.Size > 0 && fs.mayHaveDirtyPages(a.ID) {
 		out.Blocks = 1 // "tar -S" does not read a file without blocks

@@ -47,7 +47,7 @@ func (f *changeable) onFirstChange(e event) error {
 		f.body.Reset()
 		return nil
 	}
-	return f.body.Load()
+	return f.body.Load(sharingFile{f.file}.wholeSize())
 }
 
 // placeWrite moves an append to the end of the file, if another mount has changed the size that the kernel knows.
@@ -121,9 +121,9 @@ func (f *changeable) revert() {
 	f.err, f.indeterminate = nil, nil
 }
 
-// onFsync publishes, unless the file is a stream that is too large to be sent again each time.
+// onFsync publishes, unless the file is a stream that an old cluster would have to get again each time.
 func (f *changeable) onFsync() error {
-	if f.body.Streaming() && f.body.Size() > f.fs.config.ChangeMax {
+	if f.body.Streaming() && !(sharingFile{f.file}).hasCheapVersions() {
 		return f.saveUnfinished()
 	}
 	return f.commit()
@@ -163,6 +163,7 @@ func (f *changeable) commit() error {
 	f.fs.names.put(f.node, f.info().at)
 	f.committed(next.First, start)
 	f.setLineage(next.Lineage(f.id))
+	sharingFile{f.file}.setHardLink(eggs.HardLink{Number: next.Number})
 	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
 	return nil
 }
@@ -218,7 +219,8 @@ func (f *changeable) onLookup(ctx context.Context, at dentry, version *client.At
 // parts of the version that it began with.
 func (f *changeable) refresh(ctx context.Context) error {
 	mappers, err := f.advance(ctx, false)
-	if len(mappers) > 0 && !f.fs.procs.Mapped(mappers, uint64(f.node)) { // without io: a mapper may be waiting for it
+	// Without io: a mapper may be waiting for it.
+	if len(mappers) > 0 && !f.fs.procs.Mapped(mappers, sharingFile{f.file}.ino()) {
 		_, err = f.advance(ctx, true)
 	}
 	return err
@@ -232,7 +234,7 @@ func (f *changeable) dropStalePages(wait bool) {
 	}
 }
 
-// stat tolerates that the collector has removed the version, which the file outlives (detachBase).
+// stat tolerates that the collector has removed the version, which the file outlives (retainBase).
 func (f *changeable) stat(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
 	a, err := f.fs.client.Stat(ctx, id)
 	if eggs.KindOf(err) == eggs.NotExist {

@@ -73,7 +73,8 @@ func (f *file) markLeft(h *Handle, pid uint32, held procfs.Holder) {
 func (f *file) inspect(h *Handle, pid uint32, start time.Time, mapped bool) (c procfs.CloseInfo, wait bool) {
 	c = f.fs.procs.Inspect(procfs.Close{
 		PID: pid, Opener: f.opener, Writers: f.writersNow(), Holders: f.holders, ForksAtOpen: f.forksAtOpen,
-		Ino: uint64(h.node), Writes: h.mayWrite(), Mapped: mapped, Empty: f.body.Size() == 0, Torn: f.state == torn,
+		Ino: sharingFile{f}.ino(), Writes: h.mayWrite(), Mapped: mapped, Empty: f.body.Size() == 0,
+		Torn: f.state == torn,
 	})
 	if c.Child != 0 && !slices.Contains(f.holders, c.Child) && len(f.holders) < maxWriters {
 		f.holders = append(f.holders, c.Child)
@@ -86,6 +87,7 @@ func (f *file) countClosed(h *Handle) {
 	if h.left = false; h.counted {
 		h.counted = false
 		f.unclosed--
+		f.anyUnclosed.Store(f.unclosed > 0)
 	}
 }
 
@@ -94,6 +96,7 @@ func (f *file) countOpen(h *Handle) {
 	if !h.counted && h.publishes {
 		h.counted = true
 		f.unclosed++
+		f.anyUnclosed.Store(f.unclosed > 0)
 	}
 	if h.publishes && !slices.Contains(f.writable, h) {
 		f.writable = append(f.writable, h)

@@ -41,7 +41,7 @@ func runInCluster(t *testing.T, o client.Options, p *wire.Policies, test func(*c
 		o.Clock = func() time.Duration { return time.Since(begun) }
 		m.FS = New(Config{
 			Backend: m.world.ClientWith(o), Kernel: noKernel{}, Processes: blind{}, Root: eggs.Root,
-			Logger: slog.New(slog.DiscardHandler), ChangeMax: 1 << 30, PollInterval: time.Hour,
+			Logger: slog.New(slog.DiscardHandler), PollInterval: time.Hour,
 			Limits: &spool.Limits{FileMemory: spool.MinMemory, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30},
 		})
 		defer m.Close()

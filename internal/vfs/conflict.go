@@ -18,6 +18,8 @@ const (
 	// maxConflictPause bounds the random pause between two tries, which doubles from 1 ms. It is longer than the commit
 	// of a small file takes, so that mounts stop colliding.
 	maxConflictPause = 200 * time.Millisecond
+	// maxLinkWait is longer than a failover of the coordinator.
+	maxLinkWait = 30 * time.Second
 	// maxFreeTries is how often a first version may be refused although its name looks free. Below protocol 8 another
 	// mount's reservation has that effect. The version then takes the name unconditionally, as any plain create does.
 	maxFreeTries = 3
@@ -69,9 +71,9 @@ func (f *changeable) sendVersion() (*client.Succession, error) {
 	}
 }
 
-// keepStream turns a stream that is small enough into an overlay, which survives any failure of its commit. io is held.
+// keepStream turns a stream into an overlay, which survives any failure of its commit. io is held.
 func (f *changeable) keepStream() error {
-	if !f.body.Streaming() || f.body.Size() > f.fs.config.ChangeMax {
+	if !f.body.Streaming() || !(sharingFile{f.file}).hasCheapVersions() {
 		return nil
 	}
 	return f.body.ToOverlay()
@@ -88,7 +90,7 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 	case newest == nil && f.id != 0:
 		f.fs.log.Warn("another mount has moved or removed a file that is being changed", "name", f.info().at.name)
 		return nil, nil
-	case newest == nil || newest.ID.Kind() != eggs.KindFile:
+	case newest == nil || newest.ID.Kind() != eggs.KindFile || newest.Special.Valid():
 		// Most new files are neither locked nor appended to. They need no hidden attribute, and may be written behind.
 		plain := !locked && !f.changes.Appends()
 		return &client.Succession{
@@ -105,11 +107,11 @@ func (f *changeable) prepareSuccession() (*client.Succession, error) {
 		}
 	}
 	next := &client.Succession{
-		First: f.first, Replaces: newest.ID,
+		First: f.first, Replaces: newest.ID, Number: newest.HardLink.Next(newest.ID).Number,
 		Base: newest.Lineage, Empties: f.changes.BeganEmpty(), Rewrites: !f.changes.Continues(), SharedLocks: shared,
 	}
-	// The collector must not thin out a version that has lost a conflict, or one too large for its readers to copy.
-	if !f.overwrites && newest.Size <= f.fs.config.ChangeMax {
+	// The collector must not thin out a version that has lost a conflict, or one that its readers cannot retain.
+	if !f.overwrites && (f.fs.sharer() != nil || newest.Size <= maxResend) {
 		next.Follows = f.id
 	}
 	return next, nil
@@ -202,7 +204,7 @@ func (f *changeable) replay(theirs *client.Attr) error {
 	f.dropWriter() // it may have bytes of the old content
 	f.inode.pages.stale.Store(true)
 	f.body.Replay(&f.changes, f.fs.openReader(theirs.ID), theirs.Size)
-	_ = f.body.Load() // it only saves requests; whoever needs the bytes gets the error
+	_ = f.body.Load(sharingFile{f.file}.wholeSize()) // it only saves requests; whoever needs the bytes gets the error
 	f.touch()
 	return nil
 }
@@ -227,7 +229,7 @@ func (f *file) record(change func(*spool.Changes)) {
 // remains to be published. io is held.
 func (f *changeable) resolveIndeterminate() (committed bool, err error) {
 	for _, x := range f.indeterminate {
-		a, err := f.fs.client.Stat(f.fs.ctx, x.id)
+		a, err := f.fs.statDecided(x.id)
 		if eggs.KindOf(err) == eggs.NotExist || err == nil && a.Transient {
 			continue
 		}
@@ -240,6 +242,19 @@ func (f *changeable) resolveIndeterminate() (committed bool, err error) {
 		return true, nil
 	}
 	return false, nil
+}
+
+// statDecided is Stat that waits while the coordinator is linking the file.
+func (fs *FS) statDecided(id eggs.InodeID) (client.Attr, error) {
+	for start := time.Now(); ; {
+		a, err := fs.client.Stat(fs.ctx, id)
+		if err != nil || !a.Linking {
+			return a, err
+		}
+		if time.Since(start) > maxLinkWait || !fs.sleep(maxConflictPause) {
+			return a, eggs.E("fuse.publish", eggs.Timeout, "an earlier version is still being linked")
+		}
+	}
 }
 
 // orphanError returns the error of a close(2) or fsync(2) that had no name to publish under. As on a local disk, a

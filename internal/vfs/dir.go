@@ -41,13 +41,13 @@ func (fs *FS) Symlink(c Caller, dir eggs.InodeID, name, target string) (Entry, e
 	return fs.entry(&a), nil
 }
 
-// Mknod creates an empty file, and publishes it at once, since there is no close to wait for.
-func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry, error) {
+// Mknod creates an empty or special file, and publishes it at once, since there is no close to wait for.
+func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32, s eggs.Special) (Entry, error) {
 	if err := fs.paths.checkCreate(fs.ctx, c.PID, dir); err != nil {
 		return Entry{}, err
 	}
 	o := fs.options(c, dir, mode)
-	o.Exclusive = true
+	o.Exclusive, o.Special = true, s
 	w, err := fs.client.Create(fs.ctx, dir, name, o)
 	if err != nil {
 		return Entry{}, fs.paths.staleIfRemoved(fs.ctx, c.PID, dir, err)
@@ -56,12 +56,17 @@ func (fs *FS) Mknod(c Caller, dir eggs.InodeID, name string, mode uint32) (Entry
 		w.Abort()
 		return Entry{}, err
 	}
-	a, err := fs.client.Stat(fs.ctx, w.ID())
+	return fs.newEntry(w.ID(), dentry{dir, name})
+}
+
+// newEntry is the answer to a request that has published a file or a symlink.
+func (fs *FS) newEntry(id eggs.InodeID, at dentry) (Entry, error) {
+	a, err := fs.client.Stat(fs.ctx, id)
 	if err != nil {
 		return Entry{}, err
 	}
-	fs.names.put(a.ID, dentry{dir, name})
-	fs.showVersion(&a, dentry{dir, name})
+	fs.cacheName(&a, at)
+	a.ID = fs.showVersion(&a, at)
 	return fs.entry(&a), nil
 }
 
@@ -78,7 +83,9 @@ func (fs *FS) Unlink(c Caller, dir eggs.InodeID, name string) error {
 		return err
 	}
 	if f == nil || over || f.id != 0 {
+		removed := linker{fs}.beforeRemoval(at)
 		err := fs.unsettled.commit(nameChange{from: at}, func() error { return fs.client.Unlink(fs.ctx, dir, name, 0) })
+		removed(err)
 		if err != nil && (f == nil || eggs.KindOf(err) != eggs.NotExist) {
 			return err
 		}
@@ -158,10 +165,11 @@ func (fs *FS) Rename(
 	if err := fs.checkNoNewFiles(ctx, to, from.dir); err != nil && eggs.KindOf(err) != eggs.NotExist {
 		return err // a directory that is not empty is not replaced
 	}
+	replaced := linker{fs}.beforeRemoval(to)
 	err = fs.unsettled.commit(nameChange{from: from, to: to}, func() error {
 		return fs.client.Rename(fs.ctx, from.dir, oldName, to.dir, newName, noReplace)
 	})
-	if err != nil {
+	if replaced(err); err != nil {
 		return fs.paths.staleIfRemoved(fs.ctx, c.PID, to.dir, err)
 	}
 	fs.paths.renamed(from, to, false)

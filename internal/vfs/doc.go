@@ -86,7 +86,8 @@
 // (changeable.go). Each id's content is immutable there, too: what is published is a new version. But on a mount all
 // versions of a file have the node of the first one, and so its inode number, its pages and its locks. All handles
 // share one file, readers' too (shared.go). Whoever opens it sees what was written last on this mount, as on a local
-// disk. Other mounts see each version whole, from a close or fsync(2) on.
+// disk. Other mounts see each version whole, from a close or fsync(2) on. It shares the unchanged spans of the one
+// before, as copies and links do (sharing.go, link.go).
 //
 // The rule above holds, with three exceptions. No file is torn: what a killed program had written is published. Each
 // program's close publishes what was written, though the file may stay open or mapped for days. And a file that is new

@@ -22,9 +22,11 @@ type file struct {
 	fs             *FS
 	node           eggs.InodeID
 	inode          *inode
-	opener         uint32      // the process that opened it first; 0: of another pid namespace
-	forksAtOpen    uint64      // Processes.Forks when it was opened
-	nodeIsFinished atomic.Bool // the node is that of a published write-once file with content
+	opener         uint32        // the process that opened it first; 0: of another pid namespace
+	forksAtOpen    uint64        // Processes.Forks when it was opened
+	nodeIsFinished atomic.Bool   // the node is that of a published write-once file with content
+	shown          atomic.Uint64 // the inode number that the kernel was told last; 0: the node
+	anyUnclosed    atomic.Bool   // unclosed > 0, for readers without io
 
 	// The following two may be read without a lock. Setting them takes io.
 
@@ -233,6 +235,7 @@ func (f *file) beginVersion(e event) error {
 		if err != nil {
 			return err
 		}
+		a.HardLink = a.HardLink.Next(s.id)
 		f.adoptAttr(&a)
 	}
 	f.changes = spool.NewChanges(f.body.Size())
@@ -414,6 +417,7 @@ func (f *file) adoptAttr(a *client.Attr) {
 	f.meta.Lock()
 	defer f.meta.Unlock()
 	a.ID = f.node
+	f.shown.CompareAndSwap(0, inoOf(a))
 	f.attr = *a
 	f.xattrs = maps.Clone(a.Xattrs)
 }

@@ -73,9 +73,9 @@ type Config struct {
 	Logger    *slog.Logger
 	Root      eggs.InodeID     // the directory at the mount point
 	Limits    *spool.Limits    // memory and disk space for unpublished content
-	ChangeMax int64            // the largest changeable file that may be opened for a change, in bytes
 	Cache     *filecache.Cache // published files are read through it; default none
 
+	NoLinks    bool        // link(2) fails
 	LocalLocks bool        // locks exclude only the processes of this mount; default: those of all mounts
 	ReadOnly   func() bool // the mount is read-only now, and so has local locks; default: it is not
 
@@ -116,6 +116,7 @@ type FS struct {
 	unsettled unsettled
 
 	cacheHits, cacheMisses atomic.Uint64
+	sawLinks               atomic.Bool // the kernel was shown a file that link(2) has marked
 }
 
 // New returns an FS and starts its background work, which Shutdown or Close stops.

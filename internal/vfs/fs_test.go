@@ -46,7 +46,7 @@ func runChangeable(t *testing.T, test func(*testFS)) {
 		mem := fstest.NewMemory()
 		m := &testFS{t: t, mem: mem, FS: New(Config{
 			Backend: mem, Kernel: noKernel{}, Processes: blind{}, Logger: slog.New(slog.DiscardHandler),
-			Root: eggs.Root, ChangeMax: 1 << 30, DirTimeout: time.Second, PollInterval: time.Hour,
+			Root: eggs.Root, DirTimeout: time.Second, PollInterval: time.Hour,
 			Limits: &spool.Limits{FileMemory: spool.MinMemory, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30},
 		})}
 		defer m.Close()

@@ -160,8 +160,7 @@ func (h *Handle) Allocate(c Caller, mode uint32, off, n int64) error {
 }
 
 // Fsync makes what was written durable. It has no name before its close, but survives the writer, the mount and the
-// machine for two hours: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version,
-// unless it is a stream that is too large to be sent again each time.
+// machine for two hours: "eggs undelete --unfinished" lists and restores it. A changeable file gets its next version.
 func (h *Handle) Fsync() error {
 	if err := h.checkLocks(); err != nil {
 		return err

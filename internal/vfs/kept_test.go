@@ -35,7 +35,7 @@ func TestReaderKeepsVersion(t *testing.T) {
 		m.reads(second, "ABcd")
 		m.reads(first, "abc")
 		m.ok(m.OpenDir(eggs.Root).Read(m.ctx, AfterDotDot, func(e DirEntry) bool {
-			if e != (DirEntry{"f", second.node, e.Offset}) {
+			if e != (DirEntry{"f", second.node, e.Attr, e.Offset}) {
 				m.t.Errorf("the listing has %v, want the node %v", e, second.node)
 			}
 			return true

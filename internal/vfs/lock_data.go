@@ -194,7 +194,7 @@ func (f *file) isMapped() bool {
 	f.io.RLock()
 	pids := slices.Concat(f.mappers, f.writersNow())
 	f.io.RUnlock()
-	return f.fs.procs.Mapped(pids, uint64(f.node))
+	return f.fs.procs.Mapped(pids, sharingFile{f}.ino())
 }
 
 // adoptNewest makes a file that is open for writing, and has no changes, the one that has its name. Otherwise a program

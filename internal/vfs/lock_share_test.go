@@ -61,7 +61,7 @@ func runMounts(t *testing.T, changeable bool, test func(a, b *lockMount)) {
 			})
 			m.testFS = &testFS{t: t, FS: New(Config{
 				Backend: m.api, Kernel: noKernel{}, Processes: m.processes,
-				Logger: slog.New(slog.NewTextHandler(m.logged, nil)), Root: eggs.Root, ChangeMax: 1 << 30,
+				Logger: slog.New(slog.NewTextHandler(m.logged, nil)), Root: eggs.Root,
 				PollInterval: time.Hour,
 				Limits:       &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: t.TempDir(), SpillMax: 1 << 30},
 			})}

@@ -58,7 +58,7 @@ func TestChangesBelowMovedDirectory(t *testing.T) {
 		}{
 			{"create", func() error { return m.createIn(thread, sub, "g") }},
 			{"mkdir", func() error { _, err := m.Mkdir(thread, sub, "d", 0o755); return err }},
-			{"mknod", func() error { _, err := m.Mknod(thread, sub, "n", 0o644); return err }},
+			{"mknod", func() error { _, err := m.Mknod(thread, sub, "n", 0o644, eggs.Special{}); return err }},
 			{"symlink", func() error { _, err := m.Symlink(thread, sub, "s", "f"); return err }},
 			{"truncate", func() error { _, err := m.SetAttr(thread, f.ID, nil, new(uint64), client.SetAttr{}); return err }},
 			{"open", func() error {

@@ -18,7 +18,7 @@ const (
 	// logShare bounds the time that publishing an open log takes, to one part in this many.
 	logShare = 20
 	// logPart is how many bytes a log gets in pollInterval. A file that gets more is not published until it slows down,
-	// so that a stream is sent once.
+	// so that no one sees half of a copy.
 	logPart = 1 << 20
 )
 
@@ -115,7 +115,7 @@ func (f *changeable) poll() {
 	f.fs.unsettled.settleFile(f.file)
 	_ = f.update(f.fs.ctx) // the next poll tries again
 	f.publishLog()
-	f.detachBase(f.fs.ctx)
+	f.retainBase(f.fs.ctx)
 }
 
 // growth tells a log from a copy. file.io guards it.
@@ -128,7 +128,7 @@ type growth struct {
 // so slowly. Without O_APPEND it must have been watched for a whole interval, since any copy is small at first. io is
 // held.
 func (f *changeable) isLog() bool {
-	return (f.id == 0 || f.changes.AtEnd()) && f.growth.recent <= logPart && f.body.Size() <= f.fs.config.ChangeMax &&
+	return (f.id == 0 || f.changes.AtEnd()) && f.growth.recent <= logPart && sharingFile{f.file}.hasCheapVersions() &&
 		(f.changes.Appends() || time.Since(f.growth.begun) >= pollInterval)
 }
 
@@ -167,27 +167,5 @@ func (f *changeable) publishLog() {
 	}
 	if f.keepStream() == nil {
 		_ = f.commit() // it logs a failure, and the next poll tries again
-	}
-}
-
-// detachBase copies the version that the file builds on to this machine, if another one may have replaced it: the
-// collector removes it before long. A file stays with such a version while it has changes, is mapped, is kept
-// for its readers, or has lost track of its name.
-func (f *changeable) detachBase(ctx context.Context) {
-	f.io.Lock()
-	defer f.io.Unlock()
-	s := f.info()
-	if s.id == 0 || !f.body.HasBase() {
-		return
-	}
-	if !s.unpublished && (!s.linked && s.orphan != movedAway || f.body.Size() > f.fs.config.ChangeMax) {
-		return
-	}
-	if a, err := f.fs.lookupVersion(ctx, s.at, f.first); err != nil || a != nil && a.ID == s.id {
-		return
-	}
-	f.dropWriter() // it may be the base
-	if err := f.body.DetachBase(); err != nil {
-		f.fs.log.Warn("a version that is in use may be lost", "name", s.at.name, "err", err)
 	}
 }

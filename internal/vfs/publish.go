@@ -22,7 +22,7 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 	if err := f.mergeLateAttr(); err != nil {
 		f.fs.log.Warn("another mount's change of attributes may be undone", "name", at.name, "err", err)
 	}
-	f.body.Rebase(&lazyReader{fs: f.fs, id: f.id})
+	f.body.Rebase(&lazyReader{fs: f.fs, id: f.id}, sharingFile{f}.wholeSize())
 	f.fs.log.Debug("published", "inode", f.id, "name", at.name, "size", f.body.Size(), "took", time.Since(start))
 }
 
@@ -30,7 +30,7 @@ func (f *file) committed(first eggs.InodeID, start time.Time) {
 // nil for a write-once file. io is held.
 //
 // It replaces an expired writer once, if all bytes are still here. It always replaces one that was created for another
-// directory, and sends everything again: a transient file cannot leave the shard of its directory.
+// directory, since a writer is bound to its directory.
 func (f *file) send(next *client.Succession) (replaced eggs.InodeID, err error) {
 	if f.id == 0 || !f.isChangeable() { // otherwise the link names the version that must have the name
 		if err := f.fs.unsettled.checkAnswered(f.info().at); err != nil {

@@ -77,7 +77,8 @@ func (l *Dir) stop() {
 type DirEntry struct {
 	Name   string
 	Node   eggs.InodeID
-	Offset uint64 // at which the listing continues after this name
+	Attr   *client.Attr // of a published file, if known
+	Offset uint64       // at which the listing continues after this name
 }
 
 // OpenDir opens a directory.
@@ -141,9 +142,9 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 
 func (l *Dir) dirEntry(e *client.Entry, off uint64) DirEntry {
 	if e.Attr != nil && !e.Target.IsDir() {
-		return DirEntry{e.Name, l.fs.inodes.nodeFor(nodeOf(e.Attr)), off}
+		return DirEntry{e.Name, l.fs.inodes.nodeFor(nodeOf(e.Attr)), e.Attr, off}
 	}
-	return DirEntry{e.Name, e.Target, off}
+	return DirEntry{e.Name, e.Target, nil, off}
 }
 
 func (l *Dir) read(ctx context.Context, offset uint64, attrs bool, add func(e *client.Entry, off uint64) bool) error {
@@ -255,17 +256,19 @@ func (l *Dir) fetchAhead(after uint64, attrs bool) *fetch {
 	return a
 }
 
-// fetch asks for a page, with attributes if the kernel may keep those of files a while. The inode numbers of
-// changeable files are among their attributes, too.
+// fetch asks for a page, with the attributes of files, which have their types and inode numbers. It includes those
+// of directories if the kernel may keep those of files a while.
 func (l *Dir) fetch(ctx context.Context, after uint64, limit int) (page, error) {
 	fs, dir := l.fs, l.id
 	p := page{asked: time.Now(), creating: fs.inodes.newIn(dir)}
-	everything := fs.config.FileTimeout > 0
-	if !everything {
-		everything, _ = fs.mayChange(ctx, dir) // the names are right without
-	}
+	files, cheaper := fs.client.(fileLister)
+	everything := fs.config.FileTimeout > 0 || !cheaper
 	var err error
-	p.entries, p.owner, p.end, err = fs.client.ReadDir(ctx, dir, after, limit, everything)
+	if everything {
+		p.entries, p.owner, p.end, err = fs.client.ReadDir(ctx, dir, after, limit, true)
+	} else {
+		p.entries, p.owner, p.end, err = files.ReadDirFiles(ctx, dir, after, limit)
+	}
 	if err != nil {
 		return page{}, err
 	}
@@ -276,6 +279,12 @@ func (l *Dir) fetch(ctx context.Context, after uint64, limit int) (page, error) 
 		p.known = len(p.entries)
 	}
 	return p, nil
+}
+
+// fileLister is a Backend that can leave out the attributes of directories, which are in other shards.
+type fileLister interface {
+	ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint64, limit int) (
+		[]client.Entry, eggs.InodeID, bool, error)
 }
 
 // statNext fills in the attributes of the directories among the next names.

@@ -6,6 +6,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/filecache"
+	"eggsfs/internal/share"
 )
 
 // lazyReader opens a finished file when it is first read.
@@ -45,6 +46,12 @@ func (l *lazyReader) open() (Reader, error) {
 	}
 	return l.r, nil
 }
+
+// ID implements share.Provider.
+func (l *lazyReader) ID() eggs.InodeID { return l.id }
+
+// Source implements share.Provider.
+func (l *lazyReader) Source() (*share.Source, error) { return &share.Source{ID: l.id}, nil }
 
 // prefetcher is a Reader whose client fetches the next files of a directory that is being read in order.
 type prefetcher interface {

@@ -73,7 +73,7 @@ func (m *clusterFS) makeDir(parent eggs.InodeID, name string, files int) eggs.In
 	dir, err := m.Mkdir(Caller{PID: 1}, parent, name, 0o755)
 	m.ok(err)
 	for i := range files {
-		_, err := m.Mknod(Caller{PID: 1}, dir.ID, fmt.Sprint("f", i), 0o644)
+		_, err := m.Mknod(Caller{PID: 1}, dir.ID, fmt.Sprint("f", i), 0o644, eggs.Special{})
 		m.ok(err)
 	}
 	return dir.ID

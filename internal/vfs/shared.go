@@ -31,6 +31,11 @@ func (fs *FS) openChangeable(ctx context.Context, at dentry, by origin) error {
 		f.addMapper(by.PID)
 	}
 	f.attach(h)
+	if h.publishes && fs.sawLinks.Load() { // the kernel still has the number from its lookup: see noteShown
+		if a, err := fs.nodeAttr(ctx, f.node); err == nil && a.HardLink.Shared {
+			fs.kernel.InvalidatePages(f.node)
+		}
+	}
 	return nil
 }
 
@@ -113,8 +118,7 @@ func (fs *FS) beginShared(h *Handle, at dentry, version *client.Attr, pid uint32
 	return f
 }
 
-// mayOpen refuses to change a large file, since each change sends all of it again. It also refuses a file whose
-// directory has become write-once since it was first opened.
+// mayOpen refuses to change a file whose directory has become write-once since it was first opened.
 func (f *file) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
 	f.io.Lock()
 	defer f.io.Unlock()
@@ -124,12 +128,7 @@ func (f *file) mayOpen(ctx context.Context, h *Handle, truncates bool) error {
 	if may, err := f.fs.mayChangeNow(ctx, f.info().at.dir); !may {
 		return cmp.Or[error](err, eggs.E("fuse.open", eggs.ReadOnly, "the file is finished"))
 	}
-	if f.body.Size() <= f.fs.config.ChangeMax {
-		return nil
-	}
-	f.fs.log.Warn("a file is too large to be changed: eggsfuse --change-max", "name", f.info().at.name,
-		"size", f.body.Size(), "max", f.fs.config.ChangeMax)
-	return eggs.E("fuse.open", eggs.TooLarge, "it is too large to be changed")
+	return nil
 }
 
 // empty truncates a file to nothing. One that is empty gets another time only.

@@ -126,6 +126,7 @@ func (f *file) saveContent() error {
 	a := f.currentAttr()
 	w, err := f.fs.create(f.fs.ctx, at, client.CreateOptions{
 		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Charge: f.charge, Unregistered: true,
+		Beside: f.body.Beside(at.dir),
 	})
 	if err != nil {
 		return err

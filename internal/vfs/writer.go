@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/spool"
 )
 
@@ -36,10 +37,15 @@ func (f *file) writeBody(p []byte, off int64) error {
 // newWriter creates another writer for the same name, which shares the registration and the reservation of the
 // current one. Otherwise the file has been published, and its name keeps the directory. io is held.
 func (f *file) newWriter() (Writer, error) {
+	return sharingFile{f}.newWriterBeside(f.body.Beside(f.info().at.dir))
+}
+
+// newWriterBeside is newWriter with client.CreateOptions.Beside.
+func (f sharingFile) newWriterBeside(source eggs.InodeID) (Writer, error) {
 	s := f.info()
 	a := f.currentAttr()
 	w, err := f.fs.create(f.fs.ctx, s.at, client.CreateOptions{
-		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Continues: f.writer, Charge: f.charge,
+		Mode: a.Mode, UID: a.UID, GID: a.GID, Mtime: a.Mtime, Continues: f.writer, Charge: f.charge, Beside: source,
 		// An indeterminate close ends the reservation, and may yet link the first version of a changeable file.
 		Exclusive: f.isExclusive() && !f.isChangeable(), IfAbsent: f.isExclusive(), Unregistered: true,
 	})

@@ -17,9 +17,10 @@ func etagOf(a *client.Attr) string {
 	return `"` + a.ID.String() + `-1"`
 }
 
-// isObject reports whether S3 shows an inode: a file, or a directory that was put with a key that ends with a slash.
+// isObject reports whether S3 shows an inode: a regular file, or a directory that was put with a key that ends with a
+// slash.
 func isObject(a *client.Attr) bool {
-	return a.ID.Kind() == eggs.KindFile || a.ID.IsDir() && valid(a, etagAttr) != ""
+	return a.ID.Kind() == eggs.KindFile && !a.Special.Valid() || a.ID.IsDir() && valid(a, etagAttr) != ""
 }
 
 // validFor returns the value of an attribute that describes the contents of an inode.
@@ -34,7 +35,10 @@ func valid(a *client.Attr, name string) string {
 	return value
 }
 
+// stamps are the attributes that name their inode.
+var stamps = []string{etagAttr, checksumAttr, partsAttr, partSumsAttr, givenAttr}
+
 // isStamp reports whether an attribute holds only for one inode, as the ETag does. A copy must not have it.
 func isStamp(name string) bool {
-	return slices.Contains([]string{etagAttr, checksumAttr, partsAttr, partSumsAttr, givenAttr}, name)
+	return slices.Contains(stamps, name)
 }

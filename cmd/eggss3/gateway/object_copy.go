@@ -14,6 +14,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/client"
+	"eggsfs/internal/share"
 )
 
 // CopyObject copies an object, or gives it other attributes when it is copied to itself.
@@ -159,6 +160,11 @@ func (g *Gateway) renew(ctx context.Context, a *client.Attr, x map[string][]byte
 
 // copy puts an object with the contents of another. It returns an S3 error.
 func (g *Gateway) copy(ctx context.Context, from *client.Attr, o *newObject, sum checksum) (*client.Attr, error) {
+	sameSum := sum.Algorithm == checksumOf(from).Algorithm // another one needs the bytes
+	if from.Size > share.MinVersion && sameSum && g.c.SharesSpans() {
+		o.source, o.body = from, &body{length: from.Size}
+		return g.put(ctx, o)
+	}
 	r, err := g.open(ctx, span{InodeID: from.ID, size: from.Size})
 	if err != nil {
 		return nil, g.fail(err)

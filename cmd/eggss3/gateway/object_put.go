@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -47,7 +48,8 @@ type newObject struct {
 	lock       eggs.ObjectLock
 	origin     eggs.Time // of the version that it is a copy of; 0: it is a new one
 	body       *body
-	read       bool // the request's body was read from, and cannot be written again
+	source     *client.Attr // whose spans, ETag and checksums it gets; body then has only the length
+	read       bool         // the request's body was read from, and cannot be written again
 }
 
 // setLock gives the object the lock that its request asks for, or its bucket's default.
@@ -125,7 +127,7 @@ func (g *Gateway) put(ctx context.Context, o *newObject) (a *client.Attr, err er
 		return nil, err
 	}
 	var held []byte
-	if o.at.folder || o.body.length <= heldBody {
+	if o.at.folder || o.body.length <= heldBody && o.source == nil {
 		if o.at.folder && o.body.length > 0 {
 			return nil, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
 		}
@@ -199,14 +201,19 @@ func (o *newObject) options(ctx context.Context, old client.Entry) (client.Creat
 func (g *Gateway) writeIn(
 	ctx context.Context, dir eggs.InodeID, o *newObject, from io.Reader, options client.CreateOptions,
 ) (*client.Attr, error) {
-	w, err := g.c.Create(ctx, dir, o.at.name, options)
-	if err != nil {
+	var w client.Writer
+	var err error
+	if o.source != nil {
+		w, err = g.c.CreateCopy(ctx, o.source, dir, o.at.name, options)
+	} else if w, err = g.c.Create(ctx, dir, o.at.name, options); err == nil {
+		o.read = true
+		buf := copyBuffers.Get().(*[copySize]byte)
+		_, err = io.CopyBuffer(w, from, buf[:])
+		copyBuffers.Put(buf)
+	}
+	if w == nil {
 		return nil, err
 	}
-	o.read = true
-	buf := copyBuffers.Get().(*[copySize]byte)
-	_, err = io.CopyBuffer(w, from, buf[:])
-	copyBuffers.Put(buf)
 	id := w.ID()
 	if err == nil {
 		w.SetXattrs(o.attributes(id))
@@ -227,7 +234,7 @@ func (g *Gateway) writeIn(
 	a := w.Attr()
 	if a.ID != id { // the client's session had expired, and the attributes are for an inode that never was
 		a.Xattrs = o.attributes(a.ID)
-		for _, name := range []string{etagAttr, checksumAttr, givenAttr} {
+		for _, name := range stamps {
 			if a.Xattrs[name] == nil {
 				continue
 			}
@@ -251,8 +258,17 @@ func (g *Gateway) nameTaken(ctx context.Context, dir eggs.InodeID, name string) 
 // attributes returns all attributes of the object with this inode.
 func (o *newObject) attributes(id eggs.InodeID) map[string][]byte {
 	x := maps.Clone(o.xattrs)
-	x[etagAttr] = validFor(id, hex.EncodeToString(o.body.md5.Sum(nil)))
-	x[checksumAttr] = validFor(id, o.body.sum().String())
+	if o.source == nil {
+		x[etagAttr] = validFor(id, hex.EncodeToString(o.body.md5.Sum(nil)))
+		x[checksumAttr] = validFor(id, o.body.sum().String())
+	} else {
+		x[etagAttr] = validFor(id, strings.Trim(etagOf(o.source), `"`))
+		for _, name := range []string{checksumAttr, partsAttr, partSumsAttr} {
+			if v := valid(o.source, name); v != "" {
+				addIfFits(x, name, validFor(id, v))
+			}
+		}
+	}
 	recordGiven(x, id)
 	return x
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/memnet"
@@ -435,5 +436,27 @@ func TestLentStrings(t *testing.T) {
 		_, err = s.PutObject(s.ctx, in)
 		require.NoError(t, err)
 		s.delete("dir/key")
+	}
+}
+
+// TestCopySharesSpans: a large copy takes no blocks, and has the ETag of its source. Special files are not objects.
+func TestCopySharesSpans(t *testing.T) {
+	s := newStore(t)
+	content := strings.Repeat("0123456789", 200_000)
+	etag, blocks := s.put("a", content), s.w.Blocks()
+	out, err := s.CopyObject(s.ctx, s3response.CopyObjectInput{
+		Bucket: pointer("bkt"), Key: pointer("dir/b"), CopySource: pointer("bkt/a"),
+	})
+	require.NoError(t, err)
+	if *out.CopyObjectResult.ETag != etag || s.w.Blocks() != blocks {
+		t.Errorf("the ETag is %s, not %s; %d new blocks", *out.CopyObjectResult.ETag, etag, s.w.Blocks()-blocks)
+	}
+	s.delete("a")
+	s.holds("dir/b", content)
+	pipe := client.CreateOptions{Special: eggs.Special{Type: eggs.TypeFIFO}}
+	require.NoError(t, s.c.writeSmall(bg, s.bucket, "pipe", pipe, nil, nil))
+	page, err := s.list(bg, s.bucket, query{most: 10})
+	if _, _, missing := s.find(s.ctx, "bkt", "pipe", ""); err != nil || len(page.objects) != 1 || missing == nil {
+		t.Errorf("%+v, %v, %v", page, err, missing)
 	}
 }

@@ -86,10 +86,11 @@ func timeOf(id string) (eggs.Time, error) {
 	return eggs.Time(t), nil
 }
 
-// isForeign reports whether an edge is to something that S3 never showed: a directory, a symlink or an unfinished file.
+// isForeign reports whether an edge is to something that S3 never showed: a directory, a symlink, or a special or
+// unfinished file.
 func isForeign(e *history.Edge) bool {
 	unfinished := e.Owned && !e.Current && e.Attr != nil && e.Attr.Unfinished && e.ObjectLock == eggs.ObjectLock{}
-	return unfinished || e.Target != 0 && e.Target.Kind() != eggs.KindFile
+	return unfinished || e.Attr != nil && e.Attr.Special.Valid() || e.Target != 0 && e.Target.Kind() != eggs.KindFile
 }
 
 // history returns the versions of a key, newest first, given all edges of its name, oldest first. Of the time in which

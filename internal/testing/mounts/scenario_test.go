@@ -185,8 +185,8 @@ func (s *scenario) boot(writeBehind bool) *machine {
 	})
 	m.fs = vfs.New(vfs.Config{
 		Backend: m.client, Kernel: m, Processes: procDir{&m.proc, &m.mu}, Logger: logger, Root: eggs.Root,
-		Limits:    &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: s.t.TempDir(), SpillMax: 1 << 30},
-		ChangeMax: 1 << 20, DirTimeout: time.Second,
+		Limits:     &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: s.t.TempDir(), SpillMax: 1 << 30},
+		DirTimeout: time.Second,
 	})
 	s.logf("%s: mount, write-behind %t", m.host, writeBehind)
 	return m

@@ -189,7 +189,7 @@ func (p *process) symlink(name string) (eggs.InodeID, error) {
 
 func (p *process) mknod(name string) (eggs.InodeID, error) {
 	return p.makeNode("mknod", name, func(at dentry) (vfs.Entry, error) {
-		return p.fs.Mknod(p.caller(), at.dir, at.name, 0o644)
+		return p.fs.Mknod(p.caller(), at.dir, at.name, 0o644, eggs.Special{})
 	})
 }
 

@@ -157,8 +157,8 @@ func (w *world) start() *mount {
 	})
 	m.fs = vfs.New(vfs.Config{
 		Backend: m.client, Kernel: m.kernel, Processes: m.kernel, Logger: logger, Root: eggs.Root,
-		Limits:    &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30},
-		ChangeMax: 1 << 20, PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
+		Limits:       &spool.Limits{FileMemory: 1 << 20, TotalMemory: 1 << 30, SpillDir: w.t.TempDir(), SpillMax: 1 << 30},
+		PollInterval: 1000 * time.Hour, // a poll is an operation, so that the model knows its time
 	})
 	w.earlier[m] = map[string][]*file{}
 	w.logf(m, "mount, write-behind %t", m.writeBehind)

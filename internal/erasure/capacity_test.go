@@ -1,4 +1,4 @@
-package client
+package erasure
 
 import (
 	"math"
@@ -7,9 +7,9 @@ import (
 	"eggsfs/eggs"
 )
 
-// TestWritable: the blocks of a span need distinct disks. df once showed the sum of all free bytes, so that writes
+// TestCapacity: the blocks of a span need distinct disks. df once showed the sum of all free bytes, so that writes
 // failed while df said that there was free space.
-func TestWritable(t *testing.T) {
+func TestCapacity(t *testing.T) {
 	wide := eggs.Parity{D: 4, P: 2}
 	for _, row := range []struct {
 		what string
@@ -27,7 +27,7 @@ func TestWritable(t *testing.T) {
 		{"one is too few", wide, []float64{1000}, 0},
 		{"no parity", eggs.Parity{D: 1}, []float64{10, 20}, 30},
 	} {
-		if got := writable(row.free, row.k); math.Abs(got-row.data) > 1e-6*row.data {
+		if got := Capacity(row.free, row.k); math.Abs(got-row.data) > 1e-6*row.data {
 			t.Errorf("%s: %v bytes, want %v", row.what, got, row.data)
 		}
 	}

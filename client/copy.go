@@ -1,0 +1,89 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/hidden"
+	"eggsfs/internal/share"
+	"eggsfs/wire"
+)
+
+// SharesSpans reports whether all nodes are known to support files that share spans.
+func (c *Client) SharesSpans() bool { return c.rpc.Map().Routes.GetProtocol() >= wire.SharingVersion }
+
+// CreateCopy is Create of a file that begins with the content of a published one. It shares the source's blocks, except
+// for those with less parity than dir asks for, or in another storage class. Kind NotExist, also from Close, if the
+// garbage collector removes the source first.
+func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID, name string, o CreateOptions) (
+	Writer, error,
+) {
+	job := share.Copy{From: share.Source{ID: source.ID}, Size: source.Size}
+	for _, h := range source.Holes {
+		job.From.Holes = append(job.From.Holes, share.Range(h))
+	}
+	if source.Size > share.MinCopy && c.SharesSpans() {
+		o.Beside = source.ID
+		job.Find = func(r share.Range) ([]share.Extent, bool, error) { return c.FindExtents(ctx, &job.From, r, dir) }
+	}
+	w, err := c.create(ctx, dir, name, o)
+	if err != nil {
+		return nil, failIn("Copy", dir, name, err)
+	}
+	defer context.AfterFunc(ctx, w.cancel)()
+	var r Reader
+	job.To, job.Open = w, func() (_ io.ReaderAt, err error) { r, err = c.Open(ctx, source.ID); return r, err }
+	if err = job.Run(); r != nil {
+		r.Close()
+	}
+	if err != nil {
+		w.Abort()
+		return nil, failIn("Copy", dir, name, err)
+	}
+	return w, nil
+}
+
+// FindExtents returns what a copy in dir may share of a range of a file: see share.Find.
+func (c *Client) FindExtents(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID) (
+	extents []share.Extent, more bool, err error,
+) {
+	f, err := c.effective(ctx, dir)
+	if err != nil {
+		return nil, false, err
+	}
+	return share.Find(ctx, c.Query, src, []share.Range{r}, func(n int64) eggs.SpanClass { return spanClass(f.p, n) })
+}
+
+// Retain keeps the content of a published file from the garbage collector, until the result is aborted. That is a file
+// under construction without a name, which shares all spans. It needs SharesSpans.
+func (c *Client) Retain(ctx context.Context, id eggs.InodeID) (Writer, error) {
+	w := &writer{c: c, shard: id.Shard(), keptAlive: time.Now(), charged: writerCharge{shared: true}}
+	w.spans = newSpanStream(w, effective{})
+	w.ctx, w.cancel = context.WithCancel(c.ctx)
+	src := &share.Source{ID: id}
+	extents, _, err := share.Find(ctx, c.Query, src, []share.Range{{Size: 1<<63 - 1}}, nil)
+	if err == nil {
+		err = w.renew(ctx)
+	}
+	if err != nil {
+		w.cancel()
+		return nil, fail("Retain", id, "", err)
+	}
+	c.files.addWriter(w)
+	for i := 0; i < len(extents) && err == nil; i++ {
+		err = w.Share(src, extents[i])
+	}
+	if err = cmp.Or(err, w.Flush()); err != nil {
+		w.Abort()
+		return nil, fail("Retain", id, "", err)
+	}
+	return w, nil
+}
+
+// SetHardLink changes Attr.HardLink, to something other than the zero value.
+func (c *Client) SetHardLink(ctx context.Context, id eggs.InodeID, l eggs.HardLink) error {
+	return c.SetXattr(ctx, id, hidden.Link, hidden.LinkValue(id, l), false, false)
+}

@@ -1,0 +1,39 @@
+package eggs
+
+// Special makes an empty file a FIFO, a socket or a device node. The zero value is a regular file.
+type Special struct {
+	Type   uint32 // one of the constants below
+	Device uint32 // of a device node: its number, as FUSE encodes it
+}
+
+// The types of special files. They are the S_IFMT bits of Linux.
+const (
+	TypeFIFO        = 0o010000
+	TypeCharDevice  = 0o020000
+	TypeBlockDevice = 0o060000
+	TypeSocket      = 0o140000
+)
+
+// Valid reports whether Type is one of them.
+func (s Special) Valid() bool {
+	return s.Type == TypeFIFO || s.Type == TypeCharDevice || s.Type == TypeBlockDevice || s.Type == TypeSocket
+}
+
+// HardLink is what a file shows after link(2), which creates a second file with the same content and inode number.
+type HardLink struct {
+	Number  uint64  // st_ino; 0: the file's own
+	Shared  bool    // another file may have the same number
+	Partner InodeID // the file that it was linked with, or ManyPartners; 0: none is left, so st_nlink is 1
+}
+
+// ManyPartners is the Partner of a file that was linked more than once. Such files are not counted.
+const ManyPartners InodeID = 1
+
+// Next returns the HardLink of the version that follows version. Different content never has the same number, since
+// programs such as cmp and cp don't read two files that have.
+func (l HardLink) Next(version InodeID) HardLink {
+	if l.Shared {
+		return HardLink{Number: version.Number() | 1<<(kindShift-1)} // no id has kind 0
+	}
+	return HardLink{Number: l.Number}
+}

@@ -1,0 +1,374 @@
+package fuse
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/gc"
+	"eggsfs/internal/testing/fstest"
+	"eggsfs/internal/testing/memcluster"
+	"eggsfs/internal/testing/seed"
+	"eggsfs/wire"
+)
+
+// clusterMount is a testMount of a cluster in memory, whose files can share spans. It retains no snapshots. Its spans
+// are short, and its subdirectory "far" is in another shard.
+type clusterMount struct {
+	*testMount
+	world   *memcluster.World
+	admin   *client.Client
+	clients [2]*client.Client
+}
+
+const testSpan = 512 << 10
+
+func newClusterMount(t *testing.T, changeable, behind bool, change ...func(*Config)) *clusterMount {
+	mustMount(t)
+	p := memcluster.Policy(0, 0)
+	p.Span = &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: testSpan, D: 2, P: 1}}}
+	p.Inline.MaxSize = 16 << 10
+	p.Files = &wire.FilesPolicy{Changeable: changeable}
+	r := &clusterMount{testMount: &testMount{T: t, mem: fstest.NewMemory(), root: eggs.Root, log: &lockedBuffer{}}}
+	r.world, r.admin = memcluster.NewWithPolicy(t, memcluster.Config{Nodes: 3, Disks: 2}, p)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("end of the mounts' log:\n%s", r.log.String()[max(0, len(r.log.String())-4000):])
+		}
+	})
+	for far := eggs.Root; far.Shard() == eggs.Root.Shard(); far = memcluster.Mkdir(t, r.admin, eggs.Root, "far") {
+		if far != eggs.Root {
+			r.ok(r.admin.Rmdir(t.Context(), eggs.Root, "far"))
+		}
+	}
+	change = append(change, func(c *Config) { c.pollInterval, c.DirTimeout = time.Hour, -1 })
+	for i := range r.clients {
+		r.clients[i] = r.world.ClientWith(client.Options{Lease: true, WriteBehind: behind})
+	}
+	r.api = r.clients[0]
+	r.m, r.dir = r.mount(r.clients[0], change...)
+	_, r.otherDir = r.mount(r.clients[1], change...)
+	return r
+}
+
+// sent returns the bytes of the blocks that f has the mounts write.
+func (r *clusterMount) sent(f func()) uint64 {
+	total := func() uint64 { return r.clients[0].Counters().BytesPut + r.clients[1].Counters().BytesPut }
+	before := total()
+	f()
+	return total() - before
+}
+
+// collect destroys all that has no name, also versions that were just replaced.
+func (r *clusterMount) collect() {
+	r.Helper()
+	for _, c := range r.clients {
+		r.ok(c.Sync(r.Context()))
+	}
+	r.world.Advance(11 * time.Minute)
+	_, err := gc.NewCollector(gc.Config{Client: r.admin}).CollectAll(r.Context())
+	r.ok(err)
+	memcluster.Check(r, r.admin)
+}
+
+// holds checks a file on both mounts.
+func (r *clusterMount) holds(name string, want []byte) {
+	r.Helper()
+	for _, dir := range []string{r.dir, r.otherDir} {
+		f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR, 0) // a reader may get the version of an earlier one
+		r.ok(err)
+		got, err := io.ReadAll(f)
+		r.ok(err)
+		if r.ok(f.Close()); !bytes.Equal(got, want) {
+			at := 0
+			for at < min(len(got), len(want)) && got[at] == want[at] {
+				at++
+			}
+			r.Fatalf("%s has %d bytes, want %d; they differ at %d", f.Name(), len(got), len(want), at)
+		}
+	}
+}
+
+func randomBytes(rnd *rand.Rand, n int) []byte {
+	p := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{byte(rnd.Uint32()), byte(rnd.Uint32()), byte(rnd.Uint32())}).Read(p)
+	return p
+}
+
+// TestAppendSendsTheLine: each append sent the whole file again.
+func TestAppendSendsTheLine(t *testing.T) {
+	r := newClusterMount(t, true, false)
+	want := randomBytes(seed.Rand(t, 0), 6*mib+100)
+	r.ok(os.WriteFile(r.path("log"), want, 0o644))
+	if sent := r.sent(func() { r.sh(`for i in $(seq 100 140); do echo $i >> log; echo $i >> "$O/log"; done`) }); sent > 0 {
+		t.Errorf("short lines sent %d bytes of blocks", sent)
+	}
+	for i := 100; i <= 140; i++ {
+		want = fmt.Appendf(want, "%d\n%d\n", i, i)
+	}
+	r.collect()
+	r.holds("log", want)
+	copy(want[3*mib:], "XY")
+	change := `printf XY | dd of=log bs=1 seek=3145728 conv=notrunc status=none`
+	if sent := r.sent(func() { r.sh(change) }); sent > 2*testSpan {
+		t.Errorf("a change within a span sent %d bytes", sent)
+	}
+	r.collect()
+	r.holds("log", want)
+}
+
+// TestCopySharesSpans: cp sends nothing, also of a sparse file and to another shard, and the copy outlives its source.
+func TestCopySharesSpans(t *testing.T) {
+	for _, changeable := range []bool{false, true} {
+		t.Run(fmt.Sprint("changeable=", changeable), func(t *testing.T) {
+			r := newClusterMount(t, changeable, !changeable)
+			want := randomBytes(seed.Rand(t, 0), 3*mib+5)
+			r.ok(os.WriteFile(r.path("a"), want, 0o644))
+			r.ok(r.clients[0].Sync(t.Context()))
+			if sent := r.sent(func() { r.sh(`cp a b; cp -p a far/c; cp "$O/far/c" "$O/d"; cp d b`) }); sent > 0 {
+				t.Errorf("copies sent %d bytes", sent)
+			}
+			r.sh(`(head -c 2M /dev/urandom; head -c 9M /dev/zero; head -c 2M /dev/urandom) | cp --sparse=always /dev/stdin s
+				cp s far/s; cmp s "$O/far/s"; test $(stat -c %b "$O/far/s") = $(stat -c %b s); rm a d s`)
+			r.collect()
+			r.holds("b", want)
+			r.holds("far/c", want)
+			r.sh(`rm b far/*`)
+			r.eventually("all blocks are erased", func() bool { r.collect(); return r.world.Blocks() == 0 })
+		})
+	}
+}
+
+// TestCopyOutlivesSourceBeforeClose: the source is collected between copy_file_range and the close of the copy.
+func TestCopyOutlivesSourceBeforeClose(t *testing.T) {
+	r := newClusterMount(t, false, false)
+	want := randomBytes(seed.Rand(t, 0), 2*mib)
+	r.ok(os.WriteFile(r.path("a"), want, 0o644))
+	to, err := os.Create(r.path("far/b"))
+	r.ok(err)
+	from, err := os.Open(r.path("a"))
+	r.ok(err)
+	_, err = io.Copy(to, from)
+	r.ok(err)
+	r.ok(from.Close())
+	r.ok(os.Remove(r.path("a")))
+	r.collect()
+	r.ok(to.Close())
+	r.holds("far/b", want)
+}
+
+// TestChangeOutlivesItsBase: another mount replaces the version that an open file builds on, and it is collected.
+func TestChangeOutlivesItsBase(t *testing.T) {
+	r := newClusterMount(t, true, false)
+	rnd := seed.Rand(t, 0)
+	old, next := randomBytes(rnd, 3*mib), randomBytes(rnd, 3*mib)
+	r.ok(os.WriteFile(r.path("f"), old, 0o644))
+	f, err := os.OpenFile(r.path("f"), os.O_RDWR, 0)
+	r.ok(err)
+	_, err = f.WriteAt([]byte("mine"), 10)
+	r.ok(err)
+	r.ok(os.WriteFile(filepath.Join(r.otherDir, "f"), next, 0o644))
+	r.m.fs.vfs.Poll()
+	r.collect()
+	got := make([]byte, mib)
+	if _, err = f.ReadAt(got, 2*mib); err != nil || !bytes.Equal(got, old[2*mib:]) {
+		t.Errorf("the open file has other bytes: %v", err)
+	}
+	if n := r.m.fs.limits.SpillUsed(); n > 4096 {
+		t.Errorf("it was copied to %d local bytes", n)
+	}
+	r.ok(f.Close())
+	copy(next[10:], "mine")
+	r.holds("f", next)
+}
+
+// TestRandomSharing changes, copies, links, moves and deletes files on two mounts in turn, and compares them with byte
+// slices. The collector runs in between.
+func TestRandomSharing(t *testing.T) {
+	for _, behind := range []bool{false, true} {
+		t.Run(fmt.Sprint("write-behind=", behind), func(t *testing.T) {
+			m := &sharingModel{newClusterMount(t, true, behind), seed.Rand(t, 0), map[string][]byte{}}
+			for step := range seed.Sample(60, 1500) {
+				if m.step(); step%20 == 19 {
+					m.collect()
+					for name, want := range m.files {
+						m.holds(name, want)
+					}
+				}
+			}
+			m.sh(`find . -type f -delete`)
+			m.eventually("all blocks are erased", func() bool { m.collect(); return m.world.Blocks() == 0 })
+		})
+	}
+}
+
+type sharingModel struct {
+	*clusterMount
+	rnd   *rand.Rand
+	files map[string][]byte
+}
+
+func (m *sharingModel) name() string { return []string{"a", "b", "c", "far/d", "far/e"}[m.rnd.IntN(5)] }
+
+// length returns a number of bytes of any magnitude.
+func (m *sharingModel) length() int { return 1 + m.rnd.IntN(1<<(4+m.rnd.IntN(18))) }
+
+// offset returns one up to size, and often at the border of a span.
+func (m *sharingModel) offset(size int) int {
+	return []int{size, m.rnd.IntN(size + 1), m.rnd.IntN(size+1) / testSpan * testSpan}[m.rnd.IntN(3)]
+}
+
+func (m *sharingModel) step() {
+	dir, name, other := []string{m.dir, m.otherDir}[m.rnd.IntN(2)], m.name(), m.name()
+	at, to := filepath.Join(dir, name), filepath.Join(dir, other)
+	_, taken := m.files[other]
+	switch n := m.rnd.IntN(12); {
+	case len(m.files[name]) == 0 || len(m.files[name]) > 12*mib:
+		m.files[name] = randomBytes(m.rnd, mib+m.rnd.IntN(5*mib))
+		m.ok(os.WriteFile(at, m.files[name], 0o644))
+	case n == 0:
+		m.ok(os.Remove(at))
+		delete(m.files, name)
+		return
+	case n == 1 && !taken:
+		m.ok(os.Rename(at, to))
+		m.files[other] = m.files[name]
+		delete(m.files, name)
+		name = other
+	case n == 2 && !taken:
+		m.ok(os.Link(at, to))
+		m.files[other], name = bytes.Clone(m.files[name]), other
+	default:
+		flags := []int{os.O_RDWR, os.O_RDWR, os.O_RDWR, os.O_RDWR | os.O_TRUNC}[m.rnd.IntN(4)]
+		f, err := os.OpenFile(at, flags, 0)
+		m.ok(err)
+		if flags&os.O_TRUNC != 0 {
+			m.files[name] = nil
+			m.copyInto(f, name, 0, to, other)
+		}
+		for range m.rnd.IntN(6) {
+			m.change(f, name, to, other)
+		}
+		m.ok(f.Close())
+	}
+	m.holds(name, m.files[name])
+}
+
+// put is pwrite(2) on the model.
+func (m *sharingModel) put(name string, p []byte, off int) {
+	data := m.files[name]
+	data = append(data, make([]byte, max(0, off+len(p)-len(data)))...)
+	copy(data[off:], p)
+	m.files[name] = data
+}
+
+func (m *sharingModel) change(f *os.File, name, source, sourceName string) {
+	size := len(m.files[name])
+	off, n := m.offset(size), m.length()
+	switch m.rnd.IntN(10) {
+	case 0:
+		m.ok(f.Truncate(int64(off)))
+		m.files[name] = m.files[name][:off]
+	case 1:
+		m.ok(f.Truncate(int64(size + 3*n)))
+		m.put(name, nil, size+3*n)
+	case 2:
+		m.ok(unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, int64(off), int64(n)))
+		m.put(name, make([]byte, min(n, size-off)), off)
+	case 3:
+		m.ok(f.Sync())
+	case 4:
+		m.copyInto(f, name, off, source, sourceName)
+	default:
+		p := randomBytes(m.rnd, n)
+		_, err := f.WriteAt(p, int64(off))
+		m.ok(err)
+		m.put(name, p, off)
+	}
+}
+
+// copyInto copies a range of another file, if there is one.
+func (m *sharingModel) copyInto(f *os.File, name string, off int, source, sourceName string) {
+	data := m.files[sourceName]
+	if len(data) == 0 || name == sourceName {
+		return
+	}
+	src, err := os.OpenFile(source, os.O_RDWR, 0)
+	m.ok(err)
+	defer src.Close()
+	from, end := m.offset(len(data)/2)*m.rnd.IntN(2), len(data)/2+m.offset(len(data)-len(data)/2)
+	m.put(name, data[from:end], off*min(1, end-from))
+	for in, out := int64(from), int64(off); in < int64(end); {
+		n, err := unix.CopyFileRange(int(src.Fd()), &in, int(f.Fd()), &out, end-int(in), 0)
+		if m.ok(err); n == 0 {
+			m.Fatalf("%s ends at %d, not %d", source, in, len(data))
+		}
+	}
+}
+
+// TestLinks: what programs that link files rely on.
+func TestLinks(t *testing.T) {
+	tool(t, "rsync", "rsync")
+	r := newClusterMount(t, true, false)
+	r.sh(`shows() { test "$(stat -c '%h %i' "$1" "$O/$1" | uniq)" = "$2"; }
+		head -c 2M /dev/urandom > a; chmod 640 a; setfattr -n user.k -v v a; i=$(stat -c %i a)
+		ln a far/b; shows a "2 $i"; shows far/b "2 $i"; test "$(ls -i far)" = "$i b"
+		test "$(stat -c '%a %y' a)" = "$(stat -c '%a %y' far/b)"; getfattr -n user.k far/b
+		echo x > small; ln small a 2>/dev/null && exit 1; test $(stat -c %h small) = 1
+		ln small far/s; ln -s a sym; ln -P sym far/sym; test $(readlink far/sym) = a
+		t=$(mktemp -d); trap 'rm -r $t' EXIT
+		tar c . | tar x -C $t; test $t/a -ef $t/far/b; cmp a $t/far/b; test $t/small -ef $t/far/s
+		mkdir back; rsync -aH $t/ back/; test back/a -ef back/far/b; cmp a $t/a
+		echo more >> "$O/a"; cat <> a >/dev/null; test ! a -ef far/b; cmp -s a far/b && exit 1; cmp far/b $t/a
+		j=$(stat -c %i a); echo again >> a; cat <> "$O/a" >/dev/null; shows a "1 $j"
+		i=$(stat -c %i small); rm small; shows far/s "1 $i"
+		echo y > y; ln y z; mv far/s z; test $(stat -c %h y) = 1`)
+	f, err := os.OpenFile(r.path("y"), os.O_WRONLY, 0)
+	r.ok(err)
+	r.errno("link of an open file", os.Link(r.path("y"), r.path("open")), syscall.EPERM)
+	r.ok(f.Close())
+	r.ok(os.Link(r.path("y"), r.path("closed")))
+}
+
+func TestNoLinks(t *testing.T) {
+	r := newClusterMount(t, false, false, func(c *Config) { c.NoLinks = true })
+	r.sh(`echo x > a`)
+	r.errno("link", os.Link(r.path("a"), r.path("b")), syscall.EPERM)
+}
+
+// TestSpecialFiles: they have their types in listings too, and work on one mount, also under a second name.
+func TestSpecialFiles(t *testing.T) {
+	r := newClusterMount(t, false, true)
+	r.sh(`mkfifo p; mknod c c 1 3; mknod far/b b 259 70000; mv c far; ln p q
+		echo through > p & test "$(cat q)" = through; wait
+		test "$(cd "$O"; stat -c '%F %t %T' p far/c far/b | tr '\n' ,)" = \
+			'fifo 0 0,character special file 1 3,block special file 103 11170,'`)
+	s, err := unix.Socket(unix.AF_UNIX, unix.SOCK_DGRAM, 0)
+	r.ok(err)
+	defer unix.Close(s)
+	r.ok(unix.Bind(s, &unix.SockaddrUnix{Name: r.path("tmp")}))
+	r.sh(`ln tmp far/s; rm tmp`) // as ssh does with its control socket
+	r.ok(unix.Sendto(s, []byte("x"), 0, &unix.SockaddrUnix{Name: r.path("far/s")}))
+	entries, err := os.ReadDir(filepath.Join(r.otherDir, "far"))
+	r.ok(err)
+	if got := fmt.Sprint(entries); got != "[D b Dc c S s]" {
+		t.Errorf("the listing is %s", got)
+	}
+}
+
+// TestDirectoryLinks: st_nlink counts subdirectories, on the mount that changes them and on another.
+func TestDirectoryLinks(t *testing.T) {
+	r := newClusterMount(t, false, true)
+	r.sh(`shows() { test "$(stat -c %h far "$O/far" | uniq)" = $1; }
+		shows 2; mkdir far/a far/b; touch far/f; shows 4; rmdir far/a; shows 3; mv far/b far/c; shows 3; mv far/c .; shows 2`)
+}

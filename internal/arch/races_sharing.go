@@ -1,0 +1,37 @@
+package arch
+
+// sharingRaces are those of shared spans with garbage collection and joins.
+var sharingRaces = []Race{
+	{
+		"a source is deleted after it was copied", "internal/gc", "TestCopyOutlivesSource",
+		"makeOrphan keeps a file that has references",
+		cut("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
+	},
+	{
+		"a source is collected before its copy is committed", "raftshard", "TestShareSpansRefuses",
+		"sharer.source refuses a deleted file",
+		cut("raftshard/share.go", "f != nil && !f.Nameless {\n\t\treturn f, f.Size",
+			"f != nil && (!f.Nameless || OFF) {\n\t\treturn f, f.Size"),
+	},
+	{
+		"a source is joined after it was copied", "internal/gc", "TestJoinOfSharedFiles",
+		"joinFile leaves shared spans where they are",
+		cut("raftshard/join.go", "if f.isShared() {", "if f.isShared() && !OFF {"),
+	},
+	{
+		"a source is collected between copy_file_range and close", "fuse", "TestCopyOutlivesSourceBeforeClose",
+		"File.Share sends the extents at once",
+		cut("internal/spool/share.go", "\treturn w.(share.Writer).Flush()",
+			"\tif OFF {\n\t\treturn nil\n\t}\n\treturn w.(share.Writer).Flush()"),
+	},
+	{
+		"a version is collected while a mount changes it", "fuse", "TestChangeOutlivesItsBase",
+		"poll retains the base",
+		off("internal/vfs/poll.go", "f.retainBase(f.fs.ctx)"),
+	},
+	{
+		"a name is refused after the file has become a linked one", "internal/gc", "TestRefusedCopy",
+		"endLink puts the file back under construction",
+		cut("raftshard/share.go", "v.Refused {", "v.Refused && !OFF {"),
+	},
+}

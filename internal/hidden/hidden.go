@@ -1,0 +1,160 @@
+// Package hidden encodes the extended attributes in which clients store their own metadata about a file. No mount shows
+// or accepts their names, and shards don't interpret them.
+//
+// Each value begins with a version byte, which is 1, and the file's id. Mounts of the first release copy all attributes
+// to a file's replacement, where they must not apply. Numbers are little-endian.
+//
+//	unfinished  nothing more
+//	first       the id of the first version(8)
+//	lineage     three ids(24), as in client.Lineage
+//	holes       of each hole, as uvarints: the bytes since the end of the one before, and its own
+//	special     type(4) device(4)
+//	link        number(8) shared(8) partner(8), as in eggs.HardLink
+package hidden
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// The names of the attributes.
+const (
+	Prefix     = "system.eggsfs."
+	Unfinished = Prefix + "unfinished"
+	First      = Prefix + "first"
+	Lineage    = Prefix + "lineage"
+	Holes      = Prefix + "holes"
+	Special    = Prefix + "special"
+	Link       = Prefix + "link"
+)
+
+const (
+	version1 = 1
+	header   = 9 // bytes
+
+	// FirstBytes and LinkBytes are what these attributes count towards eggs.MaxXattrBytes.
+	FirstBytes = len(First) + header + 8
+	LinkBytes  = len(Link) + header + 24
+
+	// maxHoles bounds how many holes of a file are recorded; the longest are kept. Every reply about the file includes
+	// them.
+	maxHoles = 64
+)
+
+// Value returns a value for a file that consists of numbers of 8 bytes.
+func Value[N ~uint64](id eggs.InodeID, numbers ...N) []byte {
+	b := binary.LittleEndian.AppendUint64([]byte{version1}, uint64(id))
+	for _, n := range numbers {
+		b = binary.LittleEndian.AppendUint64(b, uint64(n))
+	}
+	return b
+}
+
+// payload returns what follows the header of an attribute, or nil if that is absent or another file's.
+func payload(a *wire.Attr, name string) []byte {
+	b := a.GetXattrs()[name]
+	if len(b) < header || b[0] != version1 || binary.LittleEndian.Uint64(b[1:]) != a.Id {
+		return nil
+	}
+	return b[header:]
+}
+
+// Read is the reverse of Value. It reports false, and sets nothing, unless the file has such an attribute.
+func Read[N ~uint64](a *wire.Attr, name string, numbers ...*N) bool {
+	b := payload(a, name)
+	if b == nil || len(b) != 8*len(numbers) {
+		return false
+	}
+	for i, n := range numbers {
+		*n = N(binary.LittleEndian.Uint64(b[8*i:]))
+	}
+	return true
+}
+
+// FirstOf returns the first version of a file, or 0 if it is the first.
+func FirstOf(a *wire.Attr) (first eggs.InodeID) {
+	if !Read(a, First, &first) || first.Kind() != eggs.KindFile {
+		return 0
+	}
+	return first
+}
+
+// SpecialValue returns nil for a regular file.
+func SpecialValue(id eggs.InodeID, s eggs.Special) []byte {
+	if s.Type == 0 {
+		return nil
+	}
+	return Value(id, uint64(s.Type)|uint64(s.Device)<<32)
+}
+
+// SpecialOf returns the type of a file.
+func SpecialOf(a *wire.Attr) eggs.Special {
+	var n uint64
+	Read(a, Special, &n)
+	if s := (eggs.Special{Type: uint32(n), Device: uint32(n >> 32)}); s.Valid() && a.Size == 0 {
+		return s
+	}
+	return eggs.Special{}
+}
+
+// LinkValue returns nil for a file that was never linked.
+func LinkValue(id eggs.InodeID, l eggs.HardLink) []byte {
+	switch {
+	case l == eggs.HardLink{}:
+		return nil
+	case l.Shared:
+		return Value(id, l.Number, 1, uint64(l.Partner))
+	}
+	return Value(id, l.Number, 0, uint64(l.Partner))
+}
+
+// LinkOf returns what link(2) has recorded of a file.
+func LinkOf(a *wire.Attr) eggs.HardLink {
+	var number, shared, partner uint64
+	Read(a, Link, &number, &shared, &partner)
+	return eggs.HardLink{Number: number, Shared: shared != 0, Partner: eggs.InodeID(partner)}
+}
+
+// hole is the underlying type of client.Hole.
+type hole = struct{ Offset, Size int64 }
+
+// HolesValue encodes the longest of a file's holes. It returns nil if there are none.
+func HolesValue[H ~hole](id eggs.InodeID, holes []H) []byte {
+	if len(holes) == 0 {
+		return nil
+	}
+	if len(holes) > maxHoles {
+		holes = slices.Clone(holes)
+		slices.SortFunc(holes, func(a, b H) int { return cmp.Compare(hole(b).Size, hole(a).Size) })
+		holes = holes[:maxHoles]
+		slices.SortFunc(holes, func(a, b H) int { return cmp.Compare(hole(a).Offset, hole(b).Offset) })
+	}
+	b, end := Value[uint64](id), int64(0)
+	for _, x := range holes {
+		h := hole(x)
+		b = binary.AppendUvarint(b, uint64(h.Offset-end))
+		b = binary.AppendUvarint(b, uint64(h.Size))
+		end = h.Offset + h.Size
+	}
+	return b
+}
+
+// HolesOf returns the holes that a file's attributes name.
+func HolesOf[H ~hole](a *wire.Attr) (holes []H) {
+	end := uint64(0)
+	for b := payload(a, Holes); len(b) > 0; {
+		gap, n := binary.Uvarint(b)
+		size, m := binary.Uvarint(b[max(n, 0):])
+		if n <= 0 || m <= 0 || gap > a.Size-end || size > a.Size-end-gap {
+			return nil
+		}
+		holes = append(holes, H(hole{int64(end + gap), int64(size)}))
+		end += gap + size
+		b = b[n+m:]
+	}
+	return holes
+}

@@ -1,0 +1,103 @@
+package share
+
+import (
+	"context"
+	"slices"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/hidden"
+	"eggsfs/wire"
+)
+
+// Range is a part of a file, in bytes.
+type Range struct{ Offset, Size int64 }
+
+// End returns the offset after the range.
+func (r Range) End() int64 { return r.Offset + r.Size }
+
+// Source is a file whose spans another one may share.
+type Source struct {
+	ID     eggs.InodeID
+	Cookie []byte  // if it is under construction
+	Holes  []Range // of such a file; Find sets those of a linked one
+}
+
+// Extent is a range of a Source that consists of whole spans of one holder.
+type Extent struct {
+	Range
+	Holder      eggs.InodeID
+	HolderAt    int64 // the offset in the holder
+	HolderBytes int64 // of all its spans
+	Nameless    bool  // the holder is kept only because its spans are shared
+}
+
+// Writer is a file under construction that can share spans. The writers of a client.Client implement it.
+type Writer interface {
+	ID() eggs.InodeID
+	// Extents returns what the file can share of some ranges of a source, which are in order. That is nothing if the
+	// source is in another shard, or the cluster is too old.
+	Extents(src *Source, ranges []Range) ([]Extent, error)
+	// Share appends an extent. The shard learns of it with the next request, so the source must outlast that.
+	Share(src *Source, x Extent) error
+	// CanShare reports whether the file may get more extents, for a caller that has not planned all of them.
+	CanShare(x Extent) bool
+	// EndSpan makes the next bytes begin another span.
+	EndSpan() error
+	// Flush sends all that Share has appended.
+	Flush() error
+}
+
+// Provider is the content of a published file, or a file under construction.
+type Provider interface {
+	ID() eggs.InodeID
+	// Source waits for the uploads of a file under construction.
+	Source() (*Source, error)
+}
+
+// Query is client.Client.Query.
+type Query func(context.Context, *wire.ShardQuery) (*wire.ShardAnswer, error)
+
+// Find returns the extents in some ranges of a source. With want, which returns the layout that a span of some size
+// should have, it leaves out those that are less safe or in another storage class, and may end early with more set.
+func Find(ctx context.Context, query Query, src *Source, ranges []Range, want func(size int64) eggs.SpanClass) (
+	all []Extent, more bool, err error,
+) {
+	q := &wire.GetExtents{File: uint64(src.ID), Cookie: src.Cookie, Layouts: want != nil}
+	for _, r := range ranges {
+		q.Offsets, q.Sizes = append(q.Offsets, uint64(r.Offset)), append(q.Sizes, uint64(r.Size))
+	}
+	ans, err := query(ctx, &wire.ShardQuery{
+		Shard: uint32(src.ID.Shard()), Query: &wire.ShardQuery_GetExtents{GetExtents: q},
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	got := ans.GetGetExtents()
+	if src.Cookie == nil {
+		src.Holes = hidden.HolesOf[Range](got.GetAttr())
+	}
+	worse := func(l *wire.SpanClass) bool {
+		k := want(int64(l.MaxSize))
+		return l.D > 0 && (l.P < uint32(k.Parity.P) || k.Class != eggs.ClassAny && l.Class != uint32(k.Class))
+	}
+	for _, x := range got.GetExtents() {
+		if !slices.ContainsFunc(x.Layouts, worse) {
+			all = append(all, Extent{
+				Range{int64(x.Offset), int64(x.Size)},
+				eggs.InodeID(x.Holder), int64(x.HolderOffset),
+				int64(x.HolderBytes), x.Nameless,
+			})
+		}
+	}
+	return all, got.GetMore(), nil
+}
+
+// HolesIn returns the holes of a source within a range.
+func (s *Source) HolesIn(r Range) (holes []Range) {
+	for _, h := range s.Holes {
+		if from, to := max(h.Offset, r.Offset), min(h.End(), r.End()); from < to {
+			holes = append(holes, Range{from, to - from})
+		}
+	}
+	return holes
+}

@@ -1,0 +1,185 @@
+package vfs
+
+import (
+	"context"
+	"math"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/share"
+	"eggsfs/internal/spool"
+)
+
+// Sharer is a Backend whose files can share spans. A *client.Client is one, and a snapshot is not.
+type Sharer interface {
+	SharesSpans() bool
+	CreateCopy(ctx context.Context, source *client.Attr, dir eggs.InodeID, name string, o client.CreateOptions) (
+		client.Writer, error)
+	FindExtents(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID) ([]share.Extent, bool, error)
+	Retain(ctx context.Context, id eggs.InodeID) (client.Writer, error)
+	SetHardLink(ctx context.Context, id eggs.InodeID, l eggs.HardLink) error
+}
+
+// maxResend is the size in bytes up to which a file is sent again without a close, while the cluster is too old to
+// share spans.
+const maxResend = 256 << 20
+
+// sharer returns nil unless files can share spans now.
+func (fs *FS) sharer() Sharer {
+	if s, ok := fs.client.(Sharer); ok && s.SharesSpans() {
+		return s
+	}
+	return nil
+}
+
+// sharingFile is what an open file does to share spans with others.
+type sharingFile struct{ *file }
+
+// hasCheapVersions reports whether another version of the file costs little. io is held.
+func (f sharingFile) hasCheapVersions() bool {
+	return f.fs.sharer() != nil || f.body.Size() <= maxResend
+}
+
+// wholeSize returns the size up to which the file's next version is sent whole, so that it may as well be in memory.
+func (f sharingFile) wholeSize() int64 {
+	if f.isChangeable() && f.fs.sharer() != nil {
+		return share.MinVersion
+	}
+	return math.MaxInt64
+}
+
+// retainedVersion reads a version that the collector may have removed: see client.Client.Retain.
+type retainedVersion struct {
+	share.Provider
+	w client.Writer
+}
+
+func (r retainedVersion) ReadAt(p []byte, off int64) (int, error) { return r.w.ReadAt(p, off) }
+
+func (r retainedVersion) Close() error {
+	r.w.Abort()
+	return nil
+}
+
+// retainBase keeps the version that the file builds on, if another one may have replaced it: the collector removes it
+// before long. A file stays with such a version while it has changes, is mapped, is kept for its readers, or has lost
+// track of its name. In a cluster that is too old for that, it copies the version to this machine.
+func (f *changeable) retainBase(ctx context.Context) {
+	f.io.Lock()
+	defer f.io.Unlock()
+	s, sharer := f.info(), f.fs.sharer()
+	base, published := f.body.Origin().(*lazyReader)
+	cheap := sharingFile{f.file}.hasCheapVersions()
+	if !published || !s.unpublished && (!s.linked && s.orphan != movedAway || !cheap) {
+		return
+	}
+	if a, err := f.fs.lookupVersion(ctx, s.at, f.first); err != nil || a != nil && a.ID == s.id {
+		return
+	}
+	var w client.Writer
+	var err error
+	if sharer == nil {
+		err = f.body.DetachBase()
+	} else if w, err = sharer.Retain(ctx, base.id); err == nil {
+		f.body.ReplaceOrigin(retainedVersion{w.(share.Provider), w})
+	}
+	if err != nil {
+		f.fs.log.Warn("a version that is in use may be lost", "name", s.at.name, "err", err)
+	}
+}
+
+// CopyRange is copy_file_range(2) into the handle's file. It shares whole spans of a published file, and returns their
+// size, which may be less than n. After Kind Unsupported the kernel copies the bytes.
+func (h *Handle) CopyRange(c Caller, from *Handle, fromOff, off, n int64) (int64, error) {
+	f, sharer := h.file, h.fs.sharer()
+	if f == nil {
+		return 0, ErrNotWritable
+	}
+	if sharer == nil || from.file == f || n < share.MinVersion && !(sharingFile{f}).isStream() {
+		return 0, eggs.Unsupported
+	}
+	id, err := from.content()
+	if err == nil {
+		err = h.checkLocks()
+	}
+	if err != nil {
+		return 0, err
+	}
+	src := &share.Source{ID: id}
+	extents, _, err := sharer.FindExtents(h.fs.ctx, src, share.Range{Offset: fromOff, Size: n}, f.info().at.dir)
+	if k := eggs.KindOf(err); err != nil && k != eggs.NotExist && k != eggs.Permission {
+		return 0, err
+	}
+	end := fromOff
+	for i, x := range extents {
+		if x.Offset != end {
+			extents = extents[:i]
+			break
+		}
+		end = x.End()
+	}
+	if len(extents) == 0 {
+		return 0, eggs.Unsupported
+	}
+	defer func() { f.mode().dropStalePages(false) }()
+	return sharingFile{f}.share(origin{c, h}, off, src, extents)
+}
+
+func (f sharingFile) isStream() bool {
+	f.io.RLock()
+	defer f.io.RUnlock()
+	return f.body.Streaming()
+}
+
+// content returns the published file that has all the bytes which the handle reads. Kind Unsupported if there is none.
+func (h *Handle) content() (eggs.InodeID, error) {
+	if err := h.checkLocks(); err != nil {
+		return 0, err
+	}
+	switch f, err := h.fs.fileFor(h); {
+	case err != nil:
+		return 0, err
+	case f == nil:
+		return h.reader.id, nil
+	default:
+		f.io.RLock()
+		defer f.io.RUnlock()
+		if s := f.info(); !s.unpublished && s.id != 0 && f.err == nil {
+			return s.id, nil
+		}
+	}
+	return 0, eggs.Unsupported
+}
+
+// share is write for extents that follow each other in their source.
+func (f sharingFile) share(by origin, off int64, src *share.Source, extents []share.Extent) (int64, error) {
+	f.io.Lock()
+	defer f.io.Unlock()
+	n := extents[len(extents)-1].End() - extents[0].Offset
+	if err := f.admitContent(max(f.body.Size(), off+n)); err != nil {
+		return 0, err
+	}
+	if err := f.beginChange(by, onWrite); err != nil {
+		return 0, err
+	}
+	old := f.writer
+	fits := old != nil && old.ID().Shard() == src.ID.Shard() && f.writerFor.dir == f.info().at.dir
+	switch {
+	case !f.body.SharesAt(off), f.body.Streaming() && (!fits || !old.(share.Writer).CanShare(extents[0])):
+		return 0, eggs.Unsupported
+	case !f.body.Streaming() && (!fits || old.Size() > 0):
+		if _, err := f.newWriterBeside(src.ID); err != nil {
+			return 0, err
+		}
+		if old != nil {
+			f.retireWriter(old)
+		}
+	}
+	if err := f.body.Share(f.writer, off, src, extents); err != nil {
+		return 0, f.failWrite(err)
+	}
+	f.record(func(c *spool.Changes) { c.Write(off, n, false) })
+	f.growth.recent += n
+	f.touch()
+	return n, nil
+}
