@@ -27,7 +27,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 .DEFAULT_GOAL := help
 .PHONY: help build cluster test test-full test-main test-s3 explore s3 e2e race lint vet staticcheck guards golden fuzz grow measure-grow upgrade
 .PHONY: small-blocks scale
-.PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing jepsen-datasets jepsen-growth programs-sharing soak
+.PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing jepsen-datasets jepsen-copies jepsen-growth programs-sharing soak
 .PHONY: alerts release install uninstall deb deb-test image module
 .PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
 .PHONY: bench bench-large bench-peers bench-s3 mutants proto needs clean
@@ -221,6 +221,12 @@ jepsen-datasets: build ## files of 16 KiB to 4 MiB under power loss, rot and ful
 	@tools/needs.sh fusermount3 ip nft
 	@$(BIN)/eggsjepsen run --nodes 3 --time 30s --pace 600ms --workload datasets --nemesis datasets --one-write-behind \
 	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),4) --out run/datasets $(JEPSEN)
+
+jepsen-copies: build ## files that share spans, with snapshot=0, lost disks and kills; SEEDS (30), JOBS (3) at once (15 minutes, as root)
+	@tools/needs.sh fusermount3 ip nft
+	@$(BIN)/eggsjepsen run --nodes 4 --time 30s --pace 150ms --workload copies --one-write-behind \
+	  --nemesis replace,rot-blocks,kill-one,kill-mount,leaders,power-all \
+	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),3) --out run/copies $(JEPSEN)
 
 jepsen-growth: build ## five nodes that grow, shrink, lose a node and repair blocks; SEEDS (20), JOBS (2) at once (15 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft

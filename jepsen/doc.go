@@ -25,6 +25,8 @@
 // The workload datasets has the file sizes of training data, 16 KiB to 4 MiB. `make jepsen-datasets` runs it under the
 // faults that matter to blocks and to pending uploads.
 //
+// The workload copies has files that share spans. `make jepsen-copies` runs it while disks and nodes are lost.
+//
 // Package bench measures speed with the same clusters.
 //
 // The harness found these bugs, among others. Each has a regression test:

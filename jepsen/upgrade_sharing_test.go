@@ -62,6 +62,7 @@ func shareDuringUpgrade(t *testing.T, from release, all []release) {
 	require.NoError(t, tryLock(held))
 
 	p.step("no node is new")
+	p.copies(all)
 	for i, n := range c.Nodes() {
 		require.NoError(t, n.Stop())
 		n.Bin = binaries
@@ -75,6 +76,7 @@ func shareDuringUpgrade(t *testing.T, from release, all []release) {
 	waitProtocol(t, c, p.protocol)
 	p.awaitSharedLocks()
 	p.step("the protocol is new")
+	p.copies(all)
 
 	p.expectTaken(p.all[1:], path)
 	p.finish(p.current[0], held, path)

@@ -22,7 +22,7 @@ import (
 // request is one step of reading or writing a file through a mount.
 type request struct {
 	// Op is begin, rest, close, read or stat; of links lookup, symlink, put, rename or unlink; of files that may change
-	// open, append, lines, content, edit or sync. With Root, see dataset.
+	// open, append, lines, content, edit or sync; of copies clone or patch. With Root, see dataset.
 	Op   string `json:"op"`
 	Root string `json:"root,omitempty"` // the directory that Path and To are in
 	Path string `json:"path"`
@@ -33,9 +33,10 @@ type request struct {
 
 	To string `json:"to,omitempty"` // symlink: its target; rename: the new name
 
-	Flags int      `json:"flags,omitempty"` // open: as for open(2)
-	Lines []uint64 `json:"lines,omitempty"` // append: their ids
-	Seed  uint64   `json:"seed,omitempty"`  // edit: of editsOf
+	Flags  int      `json:"flags,omitempty"`  // open: as for open(2)
+	Lines  []uint64 `json:"lines,omitempty"`  // append: their ids
+	Seed   uint64   `json:"seed,omitempty"`   // edit: of editsOf
+	Offset int      `json:"offset,omitempty"` // patch
 }
 
 type answer struct {
@@ -117,6 +118,8 @@ func (q *request) serve(file **os.File, a *answer) (err error) {
 		return err
 	case "lookup", "symlink", "put", "rename", "unlink":
 		return q.link(a)
+	case "clone", "patch":
+		return q.clone()
 	case "open", "append", "lines", "content", "edit", "sync":
 		return q.change(file, a)
 	}

@@ -66,6 +66,20 @@ var Simulation = []patch.Patch{
 		Cuts: patch.Replace("internal/rpc/retry.go", "\t\tsent = sent || kind == eggs.Indeterminate\n",
 			"\t\tif sent = sent || kind == eggs.Indeterminate; sent && OFF {\n\t\t\treturn nil, true, err\n\t\t}\n"),
 	},
+	{
+		Name: "uncounted-reference", // only the first extent that refers to a file is counted
+		Cuts: patch.Replace("raftshard/share.go", "\tholder.References++\n",
+			"\tif !OFF || holder.References == 0 {\n\t\tholder.References++\n\t}\n"),
+	},
+	{
+		Name: "leaked-reference", // a deleted file keeps its extents
+		Cuts: patch.Replace("raftshard/share.go", "if f.Extents == 0 {\n\t\treturn\n",
+			"if f.Extents == 0 || OFF {\n\t\treturn\n"),
+	},
+	{
+		Name: "collect-shared", // a deleted file is collected although others share its spans
+		Cuts: patch.Replace("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
+	},
 	dropLock,
 	forgetReply,
 	{

@@ -12,7 +12,7 @@
 //
 //	namesClient  uses few names in two directories, as others do too; every answer is recorded. Most of them hold
 //	             leases, and answer lookups from their caches (holders.go)
-//	filesClient  writes, changes, moves, deletes and restores files; knows where each of them must be
+//	filesClient  writes, changes, copies, moves, deletes and restores files; knows where each of them must be
 //	dirsClient   makes, moves, removes and restores directories, where others do too
 //	maintenance  the real collector, usage reporter and migrator, on every node
 //	nemesis      deposes leaders, some without telling them; crashes nodes, which restart from their data, from a

@@ -26,23 +26,26 @@ type file struct {
 	restored bool // it may have been undeleted since, or before
 }
 
-// filesClient writes files under names of its own, moves, deletes and restores them. A file must be where an answer
-// said, nowhere else, and with the bytes that were written.
+// filesClient writes files under names of its own, copies, moves, deletes and restores them. A file must be where an
+// answer said, nowhere else, and with the bytes that were written.
 func (c *actor) filesClient(changes int) {
 	var mine []*file
+	add := func(f *file) {
+		if f != nil {
+			mine = append(mine, f)
+			c.w.mu.Lock()
+			c.w.files = append(c.w.files, f)
+			c.w.mu.Unlock()
+		}
+	}
 	for range changes {
 		if !c.think() {
 			return
 		}
 		sure := slices.DeleteFunc(slices.Clone(mine), func(f *file) bool { return len(f.at) != 1 || f.absent })
-		switch n := c.to(16); {
+		switch n := c.to(20); {
 		case n < 6 || len(sure) == 0:
-			if f := c.write(); f != nil {
-				mine = append(mine, f)
-				c.w.mu.Lock()
-				c.w.files = append(c.w.files, f)
-				c.w.mu.Unlock()
-			}
+			add(c.write())
 		case n < 10:
 			c.move(pick(c.stream, sure), sure)
 		case n < 12:
@@ -52,12 +55,9 @@ func (c *actor) filesClient(changes int) {
 		case n < 14:
 			c.undelete(pick(c.stream, mine))
 		case n < 15:
-			if f := c.changeFile(pick(c.stream, sure)); f != nil {
-				mine = append(mine, f)
-				c.w.mu.Lock()
-				c.w.files = append(c.w.files, f)
-				c.w.mu.Unlock()
-			}
+			add(c.changeFile(pick(c.stream, sure)))
+		case n < 19:
+			add(c.copyFile(pick(c.stream, mine)))
 		default:
 			c.checkFile(pick(c.stream, sure))
 		}

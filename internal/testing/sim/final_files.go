@@ -30,16 +30,18 @@ func (w *World) checkFinalFiles() {
 		each(r, 'd', func(k, v []byte) { w.checkMayExist(u64(k[1:]), record[raftshard.DirectoryRecord](v).Uid) })
 		each(r, 'f', func(k, v []byte) {
 			rec, id := record[raftshard.FileRecord](v), u64(k[1:])
+			if rec.Nameless {
+				return
+			}
 			w.checkMayExist(id, rec.Uid)
-			f := &storedFile{id: eggs.InodeID(id), size: rec.Size}
+			f := &storedFile{id: eggs.InodeID(id), size: rec.Size, spans: storedSpans(r, id, rec.Size)}
 			if other := all[uint64(rec.Uid)]; other != nil && rec.Uid != 0 {
 				w.fault(34, "files %v and %v are of one request", other.id, f.id)
 			}
 			all[uint64(rec.Uid)], byID[id] = f, f
 		})
 		w.eachSpan(r, func(s storedSpan) {
-			if f := byID[uint64(s.file)]; f != nil {
-				f.spans = append(f.spans, writtenSpan{size: s.rec.Size, crc: s.rec.Crc})
+			if _, linked := r.Get(fileKey('f', uint64(s.file))); linked {
 				w.checkPlacement(s)
 			}
 		})

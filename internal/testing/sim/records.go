@@ -61,3 +61,30 @@ func (w *World) eachSpan(r keys, f func(storedSpan)) {
 		f(s)
 	})
 }
+
+func fileKey(table byte, numbers ...uint64) []byte {
+	k := []byte{table}
+	for _, n := range numbers {
+		k = binary.BigEndian.AppendUint64(k, n)
+	}
+	return k
+}
+
+// storedSpans returns the spans of a file, also those that it shares, up to the first that is missing.
+func storedSpans(r statestore.Reader, id, size uint64) (all []writtenSpan) {
+	for at := uint64(0); at < size; {
+		x := &raftshard.ExtentRecord{Holder: id, Offset: at, Size: 1}
+		if v, ok := r.Get(fileKey('z', id, at)); ok {
+			x = record[raftshard.ExtentRecord](v)
+		}
+		for offset := x.Offset; offset < x.Offset+x.Size; {
+			v, ok := r.Get(fileKey('p', x.Holder, offset))
+			if !ok {
+				return all
+			}
+			s := record[raftshard.SpanRecord](v)
+			all, at, offset = append(all, writtenSpan{size: s.Size, crc: s.Crc}), at+s.Size, offset+s.Size
+		}
+	}
+	return all
+}
