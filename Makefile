@@ -224,7 +224,7 @@ jepsen-datasets: build ## files of 16 KiB to 4 MiB under power loss, rot and ful
 
 jepsen-copies: build ## files that share spans, with snapshot=0, lost disks and kills; SEEDS (30), JOBS (3) at once (15 minutes, as root)
 	@tools/needs.sh fusermount3 ip nft
-	@$(BIN)/eggsjepsen run --nodes 4 --time 30s --pace 150ms --workload copies --one-write-behind \
+	@$(BIN)/eggsjepsen run --nodes 5 --time 30s --pace 150ms --workload copies --one-write-behind \
 	  --nemesis replace,rot-blocks,kill-one,kill-mount,leaders,power-all \
 	  --seed $(or $(SEED),1) --runs $(if $(SEED),1,$(or $(SEEDS),30)) --jobs $(or $(JOBS),3) --out run/copies $(JEPSEN)
 
