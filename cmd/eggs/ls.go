@@ -32,6 +32,8 @@ type item struct {
 	Shard   int       `json:"shard"`
 	Owner   string    `json:"owner,omitempty"`
 
+	special uint32 // eggs.Special.Type
+
 	// Of a directory, and only in the output of stat.
 	Usage  *usageLine  `json:"usage,omitempty"`
 	Quotas []quotaLine `json:"quotas,omitempty"`
@@ -41,7 +43,7 @@ func itemOf(name string, a client.Attr) item {
 	i := item{
 		Name: name, Kind: a.ID.Kind().String(), ID: a.ID.String(), Mode: fmt.Sprintf("%04o", a.Mode),
 		UID: a.UID, GID: a.GID, Size: a.Size, Mtime: a.Mtime.Std().UTC(), Symlink: a.Symlink,
-		Shard: int(a.ID.Shard()), Bytes: unlessUTF8(name), Target: unlessUTF8(a.Symlink),
+		Shard: int(a.ID.Shard()), Bytes: unlessUTF8(name), Target: unlessUTF8(a.Symlink), special: a.Special.Type,
 	}
 	if a.ID.IsDir() && a.Owner != 0 {
 		i.Owner = a.Owner.String()
@@ -134,10 +136,15 @@ func printItems(o *options, items []item, long, human bool) error {
 	return w.Flush()
 }
 
+var specialModes = map[uint32]fs.FileMode{
+	eggs.TypeFIFO: fs.ModeNamedPipe, eggs.TypeSocket: fs.ModeSocket,
+	eggs.TypeCharDevice: fs.ModeCharDevice, eggs.TypeBlockDevice: fs.ModeDevice,
+}
+
 func modeString(i item) string {
 	var m uint32
 	_, _ = fmt.Sscanf(i.Mode, "%o", &m)
-	mode := fs.FileMode(m & 0o777)
+	mode := fs.FileMode(m&0o777) | specialModes[i.special]
 	switch i.Kind {
 	case eggs.KindDirectory.String():
 		mode |= fs.ModeDir

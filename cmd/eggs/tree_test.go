@@ -259,3 +259,10 @@ func TestCp(t *testing.T) {
 		}
 	}
 }
+
+func TestLsShowsSpecialFiles(t *testing.T) {
+	a := client.Attr{Mode: 0o640, Special: eggs.Special{Type: eggs.TypeFIFO}}
+	if got := modeString(itemOf("pipe", a)); got != "prw-r-----" {
+		t.Errorf("the mode of a FIFO is %s", got)
+	}
+}
