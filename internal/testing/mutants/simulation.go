@@ -78,7 +78,10 @@ var Simulation = []patch.Patch{
 	},
 	{
 		Name: "collect-shared", // a deleted file is collected although others share its spans
-		Cuts: patch.Replace("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
+		// Either check alone keeps the spans.
+		Cuts: append(patch.Replace("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
+			patch.Replace("raftshard/share.go", "t.File); t.File.References == 0 {",
+				"t.File); t.File.References == 0 || OFF {")...),
 	},
 	dropLock,
 	forgetReply,
