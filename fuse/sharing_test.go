@@ -172,7 +172,7 @@ func TestChangeOutlivesItsBase(t *testing.T) {
 	r := newClusterMount(t, true, false)
 	rnd := seed.Rand(t, 0)
 	old, next := randomBytes(rnd, 3*mib), randomBytes(rnd, 3*mib)
-	r.ok(os.WriteFile(r.path("f"), old, 0o644))
+	r.ok(os.WriteFile(filepath.Join(r.otherDir, "f"), old, 0o644)) // so that this mount has no pages of it
 	f, err := os.OpenFile(r.path("f"), os.O_RDWR, 0)
 	r.ok(err)
 	_, err = f.WriteAt([]byte("mine"), 10)

@@ -4,8 +4,10 @@ package arch
 var sharingRaces = []Race{
 	{
 		"a source is deleted after it was copied", "internal/gc", "TestCopyOutlivesSource",
-		"makeOrphan keeps a file that has references",
-		cut("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
+		"makeOrphan and retire keep a file that has references",
+		append(cut("raftshard/sweep.go", "f.References > 0 {", "f.References > 0 && !OFF {"),
+			cut("raftshard/share.go", "t.File); t.File.References == 0 {",
+				"t.File); t.File.References == 0 || OFF {")...),
 	},
 	{
 		"a source is collected before its copy is committed", "raftshard", "TestShareSpansRefuses",
