@@ -124,6 +124,16 @@ func TestReadAtNewLeader(t *testing.T) {
 	})
 }
 
+// TestEarlyContactWithNewLeader: a holder that reaches a new leader once gets no less time to flush than a silent one.
+// Its next renewals may go to the deposed leader.
+func TestEarlyContactWithNewLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &testTable{t: t, Table: NewTable(time.Time{}, []uint64{holderA}, func(uint64, Recall) {})}
+		w.Renew(holderA)
+		w.read(holderB, ContactTime).End()
+	})
+}
+
 // TestLocalChangeUnderExclusiveLease: the directory's times stay cached while names are changed, since no other client
 // sees the change. They are never older than what a caller has seen.
 func TestLocalChangeUnderExclusiveLease(t *testing.T) {

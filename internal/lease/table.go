@@ -350,8 +350,10 @@ func (t *Table) Renew(id uint64) (generation uint64, unanswered []Recall, ok boo
 	for _, r := range h.pending {
 		unanswered = append(unanswered, r.Recall)
 		if end := r.begun.Add(MaxFlush); r.exclusive && !r.over(now) { // it is alive and flushing
-			r.lapse = now.Add(Lapse)
-			if r.lapse.After(end) {
+			if next := now.Add(Lapse); next.Before(end) {
+				end = next
+			}
+			if end.After(r.lapse) { // a new leader's ContactTime is longer
 				r.lapse = end
 			}
 		}
