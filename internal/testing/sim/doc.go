@@ -51,4 +51,7 @@
 // matter in which order the runtime wakes goroutines at the same instant. Instants are nanoseconds, so few events share
 // one. Those that would, such as transactions whose responses came in one batch, are staggered (cdc.Config.Jitter,
 // maintenance.inTurn). TestReplay runs seeds twice and compares the checksums of all messages.
+//
+// The exception is a write-behind batch with several requests, which the client sends concurrently. A seed whose fault
+// involves one may need a few runs to fail again.
 package sim

@@ -127,12 +127,22 @@ func (w *World) send(ctx context.Context, l message) (wire.Message, error) {
 			answer = nil
 		} else {
 			w.checkRepeat(l, answer)
+			w.noteExpiry(l.from, answer)
 		}
 		w.trace.add(name, event{
 			at: began, took: w.now() - began, from: l.from, to: l.to.String(), what: l.body, answer: answer, err: err,
 		})
 		return answer, err
 	})
+}
+
+// noteExpiry records that a client's session has expired, if the answer says so.
+func (w *World) noteExpiry(client uint64, answer wire.Message) {
+	if reply, ok := answer.(*wire.ShardReply); ok && eggs.Kind(reply.Error.GetKind()) == eggs.BadSession {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.expired[client] = true
+	}
 }
 
 // receiver picks the replica that gets a request. It is the leader, mostly.

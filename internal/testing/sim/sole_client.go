@@ -64,6 +64,9 @@ func (c *actor) changesNames(dir eggs.InodeID, other *actor, names map[string]ui
 				delete(names, name)
 			}
 		}
+		if err != nil && c.reportsExpiry(err) {
+			return false
+		}
 		c.checkError("change a name", err)
 		if k := eggs.KindOf(err); k == eggs.NotExist || k == eggs.Exist {
 			c.w.fault(35, "client %d has %v in a directory, and was answered: %v", c.id, names, err)
@@ -82,9 +85,21 @@ func (c *actor) changesNames(dir eggs.InodeID, other *actor, names map[string]ui
 		}
 	}
 	if err == nil && !maps.Equal(seen, names) {
-		c.w.fault(35, "client %d has made %v in a directory, and another one sees %v", c.id, names, seen)
+		if !c.reportsExpiry(nil) {
+			c.w.fault(35, "client %d has made %v in a directory, and another one sees %v", c.id, names, seen)
+		}
+		return false
 	}
 	return true
+}
+
+// reportsExpiry reports whether pending files were lost for the only reason allowed: a leader's clock was hours ahead,
+// which ended the session that their ids belong to. The client must report the loss, by err or by the next Sync.
+func (c *actor) reportsExpiry(err error) bool {
+	c.w.mu.Lock()
+	expired := c.w.clockLeaps && c.w.expired[c.id]
+	c.w.mu.Unlock()
+	return expired && (eggs.KindOf(err) == eggs.IO || eggs.KindOf(c.Sync(c.w.ctx)) == eggs.IO)
 }
 
 // removesTree fills a new directory and removes it as rm -r does, so that the rmdir finds changes pending. It reports
@@ -104,8 +119,12 @@ func (c *actor) removesTree(dir eggs.InodeID, other *actor) bool {
 	}
 	if err == nil && c.to(2) == 0 {
 		if err = c.Rmdir(ctx, dir, "tree"); err == nil {
-			c.w.fault(35, "client %d has removed a directory in which it had created %v", c.id, names)
-		} else if eggs.KindOf(err) == eggs.NotEmpty {
+			if !c.reportsExpiry(nil) {
+				c.w.fault(35, "client %d has removed a directory in which it had created %v", c.id, names)
+			}
+			return false
+		}
+		if eggs.KindOf(err) == eggs.NotEmpty {
 			err = nil
 		}
 	}
@@ -117,6 +136,9 @@ func (c *actor) removesTree(dir eggs.InodeID, other *actor) bool {
 	if err == nil {
 		c.deposeLeader(sub.ID)
 		err = c.Rmdir(ctx, dir, "tree")
+	}
+	if err != nil && c.reportsExpiry(err) {
+		return false
 	}
 	c.checkError("remove a tree", err)
 	if k := eggs.KindOf(err); k == eggs.NotEmpty || k == eggs.NotExist || k == eggs.Exist {

@@ -49,6 +49,7 @@ type World struct {
 	namesDirs []eggs.InodeID          // only namesClient uses names in these
 	files     []*file                 // the files of filesClient
 	mayExist  map[uint64]bool         // tokens of inodes whose creation was not refused
+	expired   map[uint64]bool         // clients that a shard has told that their session is unknown
 	history   []history.Event         // of the operations of namesClient
 	lost      bool                    // a client has reported losing acknowledged changes
 	lookups   int                     // of them, lookups of holders of leases
@@ -73,7 +74,7 @@ func newWorld(seed Seed) *World {
 	w := &World{
 		seed: seed, start: time.Now(), key: key,
 		groups: map[eggs.GroupID]*group{}, answers: map[answerKey]answer{}, idle: map[eggs.DiskID]int{},
-		mayExist: map[uint64]bool{}, stopped: map[uint64]chan struct{}{},
+		mayExist: map[uint64]bool{}, expired: map[uint64]bool{}, stopped: map[uint64]chan struct{}{},
 		keepsAll: seed.one(2, 'K'), clockLeaps: seed.one(4, 'L'),
 		faultPeriod: [...]uint64{100, 200, 300, 1000}[seed.of('M')%4],
 	}
