@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -99,6 +100,18 @@ func (r *clusterMount) holds(name string, want []byte) {
 	}
 }
 
+// copyRange copies a file with copy_file_range(2), which cp does not use for a sparse one.
+func (r *clusterMount) copyRange(from, to string) {
+	r.Helper()
+	src, err := os.Open(r.path(from))
+	r.ok(err)
+	defer src.Close()
+	dst, err := os.Create(r.path(to))
+	r.ok(err)
+	_, err = io.Copy(dst, src)
+	r.ok(errors.Join(err, dst.Close(), r.clients[0].Sync(r.Context())))
+}
+
 func randomBytes(rnd *rand.Rand, n int) []byte {
 	p := make([]byte, n)
 	_, _ = rand.NewChaCha8([32]byte{byte(rnd.Uint32()), byte(rnd.Uint32()), byte(rnd.Uint32())}).Read(p)
@@ -127,7 +140,7 @@ func TestAppendSendsTheLine(t *testing.T) {
 	r.holds("log", want)
 }
 
-// TestCopySharesSpans: cp sends nothing, also of a sparse file and to another shard, and the copy outlives its source.
+// TestCopySharesSpans: a copy sends nothing, also of a sparse file and to another shard, and the copy outlives its source.
 func TestCopySharesSpans(t *testing.T) {
 	for _, changeable := range []bool{false, true} {
 		t.Run(fmt.Sprint("changeable=", changeable), func(t *testing.T) {
@@ -138,8 +151,12 @@ func TestCopySharesSpans(t *testing.T) {
 			if sent := r.sent(func() { r.sh(`cp a b; cp -p a far/c; cp "$O/far/c" "$O/d"; cp d b`) }); sent > 0 {
 				t.Errorf("copies sent %d bytes", sent)
 			}
-			r.sh(`(head -c 2M /dev/urandom; head -c 9M /dev/zero; head -c 2M /dev/urandom) | cp --sparse=always /dev/stdin s
-				cp s far/s; cmp s "$O/far/s"; test $(stat -c %b "$O/far/s") = $(stat -c %b s); rm a d s`)
+			r.sh(`(head -c 2M /dev/urandom; dd if=/dev/urandom bs=1M seek=9 count=2 iflag=fullblock status=none) > s`)
+			r.ok(r.clients[0].Sync(t.Context()))
+			if sent := r.sent(func() { r.copyRange("s", "far/s") }); sent > 0 {
+				t.Errorf("the copy of a sparse file sent %d bytes", sent)
+			}
+			r.sh(`cmp s "$O/far/s"; test $(stat -c %s/%b "$O/far/s") = 13631488/8192; rm a d s`)
 			r.collect()
 			r.holds("b", want)
 			r.holds("far/c", want)
