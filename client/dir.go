@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/quota"
@@ -77,15 +78,22 @@ func (c *Client) ReadDir(ctx context.Context, dir eggs.InodeID, after uint64, li
 	return page.entries, page.owner, page.end, nil
 }
 
+// foreignAttrWait is how long ReadDirFiles waits for other shards than the directory's: longer than a failover.
+const foreignAttrWait = time.Second
+
 // ReadDirFiles is ReadDir with the attributes of files. Most are in the directory's shard, unlike those of directories.
+// The others are nil while one of their shards is unavailable.
 func (c *Client) ReadDirFiles(ctx context.Context, dir eggs.InodeID, after uint64, limit int) (
 	entries []Entry, owner eggs.InodeID, end bool, err error,
 ) {
 	page, err := c.meta.readDir(ctx, dir, after, max(limit, 1), true)
-	if err == nil {
-		err = c.fillAttrs(ctx, page.entries, false)
+	if err != nil {
+		return nil, 0, false, fail("ReadDir", dir, "", err)
 	}
-	return page.entries, page.owner, page.end, fail("ReadDir", dir, "", err)
+	ctx, cancel := context.WithTimeout(ctx, foreignAttrWait)
+	defer cancel()
+	_ = c.fillAttrs(ctx, page.entries, false) // the listing is complete without them
+	return page.entries, page.owner, page.end, nil
 }
 
 // fillAttrs fetches the attributes that entries lack. They stay nil for a target that was removed in between.

@@ -3,9 +3,11 @@ package client_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/testing/bubble"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/wire"
 )
@@ -197,4 +199,29 @@ func TestPolicies(t *testing.T) {
 	if err != nil || s.Expansion != 1.5 || s.Capacity != 6<<40 {
 		t.Fatalf("%+v %v", s, err)
 	}
+}
+
+// TestListingWithoutFileShard: a listing does not wait for the shard of a file that was moved into the directory.
+func TestListingWithoutFileShard(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w, c := newCluster(t, memcluster.Config{Network: inMemory(t)})
+		dir := eggs.Root
+		for i := 0; dir.Shard() == eggs.Root.Shard(); i++ {
+			dir = mkdir(t, c, eggs.Root, fmt.Sprint(i))
+		}
+		put(t, c, eggs.Root, "f", nil)
+		must(t, c.Rename(bg, eggs.Root, "f", dir, "f", false))
+		holder := w.ClientWith(client.Options{Lease: true})
+		for _, available := range []bool{true, false} {
+			if !available {
+				w.Hang(wire.MethodShardQuery, 1<<30) // the listing itself is leased by now
+			}
+			ended := within(t, 2*time.Second)
+			entries, _, _, err := holder.ReadDirFiles(bg, dir, 0, 10)
+			ended()
+			if err != nil || len(entries) != 1 || (entries[0].Attr != nil) != available {
+				t.Fatalf("available %v: %+v, %v", available, entries, err)
+			}
+		}
+	})
 }

@@ -178,11 +178,13 @@ func (f *fileSystem) readDir(
 	ctx, done := f.interruptible(cancel, in.Pid)
 	defer done()
 	encode := func(e vfs.DirEntry) bool {
-		ino := f.node(e.Node)
+		ino, mode := f.node(e.Node), typeBits(e.Node, e.Attr)
 		if e.Attr != nil {
 			ino = cmp.Or(e.Attr.HardLink.Number, ino)
+		} else if mode == syscall.S_IFREG {
+			mode = 0 // DT_UNKNOWN: it may be a special file
 		}
-		return add(gofuse.DirEntry{Name: e.Name, Ino: ino, Mode: typeBits(e.Node, e.Attr), Off: e.Offset})
+		return add(gofuse.DirEntry{Name: e.Name, Ino: ino, Mode: mode, Off: e.Offset})
 	}
 	switch h := f.handles.get(in.Fh); {
 	case h.snapshot != nil:
