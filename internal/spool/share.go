@@ -119,19 +119,24 @@ func (f *File) SharesAt(off int64) bool {
 }
 
 // Share puts extents that follow each other at an offset, and makes the file a stream to w. That is its stream, or else
-// empty. The source is no longer needed afterwards.
-func (f *File) Share(w Writer, off int64, src *share.Source, extents []share.Extent) error {
+// empty. It returns their size, which leaves out those beyond the writer's limit. The source is no longer needed
+// afterwards.
+func (f *File) Share(w Writer, off int64, src *share.Source, extents []share.Extent) (int64, error) {
 	f.setBuffer(nil)
 	f.stream = w
 	if err := f.padTo(off); err != nil {
-		return err
+		return 0, err
 	}
-	for _, x := range extents {
-		if err := w.(share.Writer).Share(src, x); err != nil {
-			return err
+	s := w.(share.Writer)
+	for i, x := range extents {
+		if i > 0 && !s.CanShare(x) { // a result of 0 would mean the end of the source
+			break
+		}
+		if err := s.Share(src, x); err != nil {
+			return 0, err
 		}
 		f.end += x.Size
 		f.size = max(f.size, f.end)
 	}
-	return w.(share.Writer).Flush()
+	return f.end - off, s.Flush()
 }

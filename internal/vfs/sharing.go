@@ -155,8 +155,8 @@ func (h *Handle) content() (eggs.InodeID, error) {
 func (f sharingFile) share(by origin, off int64, src *share.Source, extents []share.Extent) (int64, error) {
 	f.io.Lock()
 	defer f.io.Unlock()
-	n := extents[len(extents)-1].End() - extents[0].Offset
-	if err := f.admitContent(max(f.body.Size(), off+n)); err != nil {
+	end := off + extents[len(extents)-1].End() - extents[0].Offset
+	if err := f.admitContent(max(f.body.Size(), end)); err != nil {
 		return 0, err
 	}
 	if err := f.beginChange(by, onWrite); err != nil {
@@ -175,7 +175,8 @@ func (f sharingFile) share(by origin, off int64, src *share.Source, extents []sh
 			f.retireWriter(old)
 		}
 	}
-	if err := f.body.Share(f.writer, off, src, extents); err != nil {
+	n, err := f.body.Share(f.writer, off, src, extents)
+	if err != nil {
 		return 0, f.failWrite(err)
 	}
 	f.record(func(c *spool.Changes) { c.Write(off, n, false) })
