@@ -55,9 +55,9 @@ func (c *actor) operation(dir eggs.InodeID, do func(eggs.InodeID, *history.Event
 	defer c.w.mu.Unlock()
 	c.w.history = append(c.w.history, e)
 	if c.holds && e.Op == "lookup" {
-		c.w.lookups++
+		c.w.lookups.all++
 		if e.End == e.Begin {
-			c.w.known++
+			c.w.lookups.known++
 		}
 	}
 }

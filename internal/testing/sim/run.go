@@ -63,7 +63,7 @@ func Run(seed Seed) *Report {
 		r.history = nil
 	}
 	w.close()
-	r.Lookups, r.Known, r.oneSteps = w.lookups, w.known, w.oneSteps
+	r.Lookups, r.Known, r.oneSteps = w.lookups.all, w.lookups.known, w.oneSteps
 	r.Faults, r.Sum, r.Events, r.trace = w.faults, w.trace.sum, len(w.trace.all), &w.trace
 	return r
 }

@@ -42,18 +42,17 @@ type World struct {
 	stopped map[uint64]chan struct{} // paused processes
 
 	mu        sync.Mutex
-	groups    map[eggs.GroupID]*group // created on first use
-	answers   map[answerKey]answer    // the first answer to each request
-	idle      map[eggs.DiskID]int     // how many spans in a row have left a disk out
-	dirs      []eggs.InodeID          // made by dirsClient, for all to work in
-	namesDirs []eggs.InodeID          // only namesClient uses names in these
-	files     []*file                 // the files of filesClient
-	mayExist  map[uint64]bool         // tokens of inodes whose creation was not refused
-	expired   map[uint64]bool         // clients that a shard has told that their session is unknown
-	history   []history.Event         // of the operations of namesClient
-	lost      bool                    // a client has reported losing acknowledged changes
-	lookups   int                     // of them, lookups of holders of leases
-	known     int                     // of those, cache hits, which took no time
+	groups    map[eggs.GroupID]*group  // created on first use
+	answers   map[answerKey]answer     // the first answer to each request
+	idle      map[eggs.DiskID]int      // how many spans in a row have left a disk out
+	dirs      []eggs.InodeID           // made by dirsClient, for all to work in
+	namesDirs []eggs.InodeID           // only namesClient uses names in these
+	files     []*file                  // the files of filesClient
+	mayExist  map[uint64]bool          // tokens of inodes whose creation was not refused
+	expired   map[uint64]bool          // clients that a shard has told that their session is unknown
+	history   []history.Event          // of the operations of namesClient
+	lost      bool                     // a client has reported losing acknowledged changes
+	lookups   struct{ all, known int } // of holders of leases; known ones were cache hits, which took no time
 	oneSteps  oneSteps
 	faults    []string
 }
