@@ -186,7 +186,7 @@ func (w *writer) commitLink(ctx context.Context, op *pendingOp) error {
 	defer w.wmu.Unlock()
 	if err != nil {
 		if !stored {
-			w.scrapInBackground(w.scrapVerbs(true))
+			w.c.spawn(w.scrapper(w.scrapVerbs(true)))
 		}
 		return w.endLink(ctx, op, stored, err)
 	}

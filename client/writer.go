@@ -48,6 +48,7 @@ type writer struct {
 	cookie      []byte // nil until the shard has constructed the file
 	idMaybeUsed bool   // a request that uses id has an unknown outcome
 	pinned      bool   // no other file may get id
+	isHolder    bool   // other files may share its own spans
 	name        string
 	attrs       pendingAttrs
 	claim       *registration.Claim // of its name, or of an earlier or later one; may be nil

@@ -147,11 +147,11 @@ func (w *writer) Abort() {
 	w.abandon(true)
 }
 
-// abandon ends the writer. With scrap it also tells the shard to discard the file, in the background; otherwise the
-// file expires at its deadline. wmu is held.
+// abandon ends the writer. With scrap it also tells the shard to discard the file, mostly in the background;
+// otherwise the file expires at its deadline. wmu is held.
 func (w *writer) abandon(scrap bool) {
 	w.mu.Lock()
-	state := w.state
+	state, isHolder := w.state, w.isHolder
 	w.mu.Unlock()
 	if state != writing {
 		return
@@ -162,17 +162,20 @@ func (w *writer) abandon(scrap bool) {
 	}
 	w.end(aborted)
 	w.currentClaim().Leave()
-	if verbs := w.scrapVerbs(scrap); len(verbs) > 0 {
-		w.scrapInBackground(verbs)
+	switch verbs := w.scrapVerbs(scrap); {
+	case isHolder: // repair and the safety counts cover its shared spans only once it is scrapped
+		w.scrapper(verbs)()
+	case len(verbs) > 0:
+		w.c.spawn(w.scrapper(verbs))
 	}
 }
 
-// scrapInBackground sends scrapVerbs on a best-effort basis.
-func (w *writer) scrapInBackground(verbs []*wire.Verb) {
+// scrapper returns a function that sends scrapVerbs on a best-effort basis.
+func (w *writer) scrapper(verbs []*wire.Verb) func() {
 	w.mu.Lock()
 	s, id := w.sess, w.id
 	w.mu.Unlock()
-	w.c.spawn(func() {
+	return func() {
 		ctx, cancel := context.WithTimeout(w.c.ctx, scrapTimeout)
 		defer cancel()
 		for _, v := range verbs {
@@ -180,7 +183,7 @@ func (w *writer) scrapInBackground(verbs []*wire.Verb) {
 				w.c.log.Debug("an abandoned file is left to its deadline", "file", id, "err", err)
 			}
 		}
-	})
+	}
 }
 
 // scrapVerbs discard the file and its scratch files. An id that was certainly not used is returned to the pool, since a

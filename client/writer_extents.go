@@ -52,6 +52,7 @@ func (w *writer) Source() (*share.Source, error) {
 	err := w.Flush()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.isHolder = w.dir != 0 // the result of Retain has no directory, and no spans of its own
 	src := &share.Source{ID: w.id, Cookie: w.cookie}
 	for _, h := range w.spans.holes {
 		src.Holes = append(src.Holes, share.Range(h))

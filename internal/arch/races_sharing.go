@@ -23,8 +23,13 @@ var sharingRaces = []Race{
 	{
 		"a source is collected between copy_file_range and close", "fuse", "TestCopyOutlivesSourceBeforeClose",
 		"File.Share sends the extents at once",
-		cut("internal/spool/share.go", "\treturn w.(share.Writer).Flush()",
-			"\tif OFF {\n\t\treturn nil\n\t}\n\treturn w.(share.Writer).Flush()"),
+		cut("internal/spool/share.go", "\treturn f.end - off, s.Flush()",
+			"\tif OFF {\n\t\treturn f.end - off, nil\n\t}\n\treturn f.end - off, s.Flush()"),
+	},
+	{
+		"a mount ends before the holder of a version's spans is scrapped", "internal/gc", "TestAbortOfHolder",
+		"abandon waits for the scrap of a holder",
+		cut("client/writer_close.go", "case isHolder:", "case isHolder && !OFF:"),
 	},
 	{
 		"a version is collected while a mount changes it", "fuse", "TestChangeOutlivesItsBase",

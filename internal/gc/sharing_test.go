@@ -9,6 +9,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/gc"
+	"eggsfs/internal/share"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -120,6 +121,38 @@ func TestRetain(t *testing.T) {
 		}
 		w.(client.Saver).Leave()
 		time.Sleep(3 * time.Hour)
+	})
+}
+
+// TestAbortOfHolder: a published file shares the spans of an unfinished one. Repair must cover them when that is
+// aborted, also if the client ends at once.
+func TestAbortOfHolder(t *testing.T) {
+	withSource(t, func(t *testing.T, world *memcluster.World, c *client.Client, s *client.Attr, _ eggs.InodeID) {
+		mount, want := world.Client(), contentOf(t, c, s.ID)
+		stream, err := mount.Create(bg, eggs.Root, "f", client.CreateOptions{})
+		require.NoError(t, err)
+		_, err = stream.Write(want)
+		require.NoError(t, err)
+		require.NoError(t, stream.(share.Writer).EndSpan())
+		src, err := stream.(share.Provider).Source()
+		require.NoError(t, err)
+		version, err := mount.Create(bg, eggs.Root, "f", client.CreateOptions{})
+		require.NoError(t, err)
+		extents, err := version.(share.Writer).Extents(src, []share.Range{{Size: sharedSize}})
+		require.NoError(t, err)
+		require.NoError(t, version.(share.Writer).Share(src, extents[0]))
+		_, err = version.Close(bg)
+		require.NoError(t, err)
+		world.SlowCommits(time.Second)
+		stream.Abort()
+		if left, _, _, err := c.ListTransient(bg, stream.ID().Shard(), 0, 10, false); err != nil || len(left) > 0 {
+			t.Errorf("still under construction: %v, %v", left, err)
+		}
+		world.SlowCommits(0)
+		require.NoError(t, mount.Close())
+		if collect(t, c); !bytes.Equal(contentOf(t, c, version.ID()), want) {
+			t.Error("the version has other bytes")
+		}
 	})
 }
 
