@@ -61,7 +61,7 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 		}
 	}
 	if a == nil && err == nil {
-		a, err = g.copy(ctx, from, &o, checksum{Algorithm: cmp.Or(in.ChecksumAlgorithm, sum.Algorithm)})
+		a, err = g.copy(ctx, from, &o, in.ChecksumAlgorithm)
 	}
 	if err != nil {
 		return out, err
@@ -158,9 +158,15 @@ func (g *Gateway) renew(ctx context.Context, a *client.Attr, x map[string][]byte
 	return &now, g.fail(err)
 }
 
-// copy puts an object with the contents of another. It returns an S3 error.
-func (g *Gateway) copy(ctx context.Context, from *client.Attr, o *newObject, sum checksum) (*client.Attr, error) {
-	sameSum := sum.Algorithm == checksumOf(from).Algorithm // another one needs the bytes
+// copy puts an object with the contents of another. If it is asked for a checksum, that is of the whole object. It
+// returns an S3 error.
+func (g *Gateway) copy(ctx context.Context, from *client.Attr, o *newObject, asked types.ChecksumAlgorithm) (
+	*client.Attr, error,
+) {
+	has := checksumOf(from)
+	sum := checksum{Algorithm: cmp.Or(asked, has.Algorithm)}
+	// Any other checksum needs the bytes.
+	sameSum := asked == "" || asked == has.Algorithm && has.Type != types.ChecksumTypeComposite
 	if from.Size > share.MinVersion && sameSum && g.c.SharesSpans() {
 		o.source, o.body = from, &body{length: from.Size}
 		return g.put(ctx, o)

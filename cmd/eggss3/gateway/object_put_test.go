@@ -460,3 +460,20 @@ func TestCopySharesSpans(t *testing.T) {
 		t.Errorf("%+v, %v, %v", page, err, missing)
 	}
 }
+
+// TestCopyOfCompositeChecksum: a copy that asks for a checksum gets that of its whole content, as in S3.
+func TestCopyOfCompositeChecksum(t *testing.T) {
+	s := newStore(t)
+	s.put("a", strings.Repeat("0123456789", 200_000))
+	e, _, err := s.find(s.ctx, "bkt", "a", "")
+	require.NoError(t, err)
+	composite := validFor(e.Target, "CRC32 COMPOSITE AAAAAA==-2")
+	require.NoError(t, s.c.SetXattr(bg, e.Target, checksumAttr, composite, false, false))
+	out, err := s.CopyObject(s.ctx, s3response.CopyObjectInput{
+		Bucket: pointer("bkt"), Key: pointer("b"), CopySource: pointer("bkt/a"), ChecksumAlgorithm: "CRC32",
+	})
+	require.NoError(t, err)
+	if got := out.CopyObjectResult; got.ChecksumType != "FULL_OBJECT" || value(got.ChecksumCRC32) != "PJGRYQ==" {
+		t.Errorf("the checksum is %s %s", got.ChecksumType, value(got.ChecksumCRC32))
+	}
+}

@@ -250,7 +250,7 @@ func (k *keyVersions) copyLatest(ctx context.Context, p place) error {
 	if supported {
 		o.origin = next.at
 	}
-	copied, err := k.g.copy(ctx, next.Attr, &o, checksum{Algorithm: checksumOf(next.Attr).Algorithm})
+	copied, err := k.g.copy(ctx, next.Attr, &o, "")
 	if !supported {
 		return err
 	}
