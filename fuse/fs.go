@@ -167,6 +167,11 @@ func (f *fileSystem) InvalidatePages(id eggs.InodeID) {
 	}
 }
 
+// InvalidateName implements vfs.Kernel.
+func (f *fileSystem) InvalidateName(dir eggs.InodeID, name string) {
+	f.server.EntryNotify(f.node(dir), name) // it fails for a name that is not cached
+}
+
 // StorePage implements vfs.Kernel.
 func (f *fileSystem) StorePage(id eggs.InodeID, off int64, p []byte) {
 	f.server.InodeNotifyStoreCache(f.node(id), off, p) // it fails for a node that is forgotten

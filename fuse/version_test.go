@@ -173,6 +173,24 @@ func TestOwnChangesAreSeen(t *testing.T) {
 	}
 }
 
+// TestOwnRewriteIsSeen: a write-once file that is filled or rewritten without O_TRUNC gets another id. The name that the
+// kernel has cached must not lead to the old content.
+func TestOwnRewriteIsSeen(t *testing.T) {
+	r := newTestMount(t, func(c *Config) { c.FileTimeout = time.Minute })
+	r.sh(`: > a; : > b; echo old > c`)
+	r.eventually("the files are released", r.allClosed)
+	r.sh(`cat a b c; echo new >> a; echo new > b`)
+	f, err := os.OpenFile(r.path("c"), os.O_RDWR, 0)
+	r.ok(err)
+	r.ok(f.Truncate(0))
+	r.write(f, "new\n")
+	r.ok(f.Close())
+	r.eventually("the files are released", r.allClosed)
+	if got := r.sh(`cat a b c`); got != "new\nnew\nnew\n" {
+		t.Errorf("%q", got)
+	}
+}
+
 // A listing shows a file that was being made when the listing began, and got its name before its end.
 func TestListedWhilePublished(t *testing.T) {
 	r := newTestMount(t)

@@ -49,6 +49,8 @@ type Reader interface {
 type Kernel interface {
 	// InvalidatePages writes back a node's dirty pages and drops all of them. It waits for reads and writes of them.
 	InvalidatePages(node eggs.InodeID)
+	// InvalidateName drops a cached name. It waits for the calls that have locked the directory.
+	InvalidateName(dir eggs.InodeID, name string)
 	// StorePage puts bytes into the page cache, and extends the size that the kernel has cached to their end.
 	StorePage(node eggs.InodeID, off int64, p []byte)
 }

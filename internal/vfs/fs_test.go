@@ -30,6 +30,7 @@ type testFS struct {
 type noKernel struct{}
 
 func (noKernel) InvalidatePages(eggs.InodeID)          {}
+func (noKernel) InvalidateName(eggs.InodeID, string)   {}
 func (noKernel) StorePage(eggs.InodeID, int64, []byte) {}
 
 // blind answers as /proc does for another pid namespace.

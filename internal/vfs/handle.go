@@ -186,7 +186,18 @@ func (h *Handle) Flush(c Caller, lockOwner uint64) (err error) {
 	h.fs.unsettled.settleFile(h.file)
 	err = h.file.flush(h, c.PID)
 	h.file.mode().dropStalePages(true)
+	h.dropStaleName()
 	return err
+}
+
+// dropStaleName makes the kernel look a write-once file up again that was published under another id than its node,
+// which goes on showing the old content: see reopen. The file's io must not be held.
+func (h *Handle) dropStaleName() {
+	if f := h.file; h.fs.config.FileTimeout > 0 && h.publishes && !f.isChangeable() {
+		if s := f.info(); s.id != 0 && s.id != f.node && !s.unpublished {
+			h.fs.kernel.InvalidateName(s.at.dir, s.at.name)
+		}
+	}
 }
 
 // Release ends the handle, after its last descriptor and mapping.
@@ -196,6 +207,7 @@ func (h *Handle) Release() {
 	if f := cmp.Or(h.file, h.joined.Load()); f != nil {
 		f.release(h)
 	}
+	h.dropStaleName()
 	if h.reader != nil {
 		h.reader.Close()
 	}
