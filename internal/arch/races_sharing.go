@@ -32,6 +32,14 @@ var sharingRaces = []Race{
 		cut("client/writer_close.go", "case isHolder:", "case isHolder && !OFF:"),
 	},
 	{
+		"the next version of a link's source misses the mark, and commits first", "fuse", "TestLinkDuringChange",
+		"linker.checkSource", cut("internal/vfs/link.go", "if !named || source", "if OFF || !named || source"),
+	},
+	{
+		"the next version of a link's source misses the mark, and commits last", "fuse", "TestLinkDuringChange",
+		"checkReplaced", cut("internal/vfs/link.go", "if sharer != nil && sent", "if !OFF && sharer != nil && sent"),
+	},
+	{
 		"a version is collected while a mount changes it", "fuse", "TestChangeOutlivesItsBase",
 		"poll retains the base",
 		off("internal/vfs/poll.go", "f.retainBase(f.fs.ctx)"),

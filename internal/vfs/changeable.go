@@ -163,7 +163,7 @@ func (f *changeable) commit() error {
 	f.fs.names.put(f.node, f.info().at)
 	f.committed(next.First, start)
 	f.setLineage(next.Lineage(f.id))
-	sharingFile{f.file}.setHardLink(eggs.HardLink{Number: next.Number})
+	sharingFile{f.file}.checkReplaced(next)
 	f.indeterminate, f.lastCommit, f.commitTook = nil, time.Now(), time.Since(start)
 	return nil
 }

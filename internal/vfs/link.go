@@ -50,7 +50,40 @@ func (fs *FS) Link(c Caller, node, dir eggs.InodeID, name string) (Entry, error)
 	if fs.config.FileTimeout > 0 { // the kernel expects the entry to be the source's node, and keeps its attributes
 		fs.kernel.InvalidatePages(node)
 	}
+	if err := (linker{fs}).checkSource(sharer, node, &source, id); err != nil {
+		return Entry{}, err
+	}
 	return fs.newEntry(id, dentry{dir, name})
+}
+
+// checkSource gives a link a number of its own if the next version of its source has missed the mark, and so kept the
+// number. A mount whose version is committed after this check finds the mark: see checkReplaced.
+func (fs linker) checkSource(sharer Sharer, node eggs.InodeID, source *client.Attr, link eggs.InodeID) error {
+	at, named := fs.names.get(node)
+	if !named || source.Special.Valid() {
+		return nil
+	}
+	now, err := fs.lookupVersion(fs.ctx, at, nodeOf(source))
+	if now == nil || now.ID == source.ID || linkNumber(now) != linkNumber(source) {
+		return err
+	}
+	return sharer.SetHardLink(fs.ctx, link, eggs.HardLink{Number: uint64(link)})
+}
+
+// checkReplaced sets the number of the version that was just published. It gets another one than it was sent with if
+// the version that it replaces, which is f.base, has been linked meanwhile. io is held.
+func (f sharingFile) checkReplaced(sent *client.Succession) {
+	l, late, sharer := eggs.HardLink{Number: sent.Number}, f.base.HardLink.Next(f.base.ID), f.fs.sharer()
+	if sharer != nil && sent.Replaces == f.base.ID && f.base.HardLink.Shared && late != l {
+		if err := sharer.SetHardLink(f.fs.ctx, f.id, late); err != nil {
+			f.fs.log.Warn("a changed file has the inode number of its link", "inode", f.id, "err", err)
+		} else {
+			l = late
+		}
+	}
+	f.meta.Lock()
+	defer f.meta.Unlock()
+	f.attr.HardLink = l
 }
 
 // linkSource returns the published version that a node shows. It refuses a file that is open for writing, since the
@@ -171,8 +204,10 @@ func (fs linker) noteShown(a *client.Attr) {
 // ino returns the inode number by which /proc shows the open file.
 func (f sharingFile) ino() uint64 { return cmp.Or(f.shown.Load(), uint64(f.node)) }
 
-func (f sharingFile) setHardLink(l eggs.HardLink) {
-	f.meta.Lock()
-	defer f.meta.Unlock()
-	f.attr.HardLink = l
+// nodeIfLinks returns procfs.Close.Node. Inode numbers tell files apart unless there are links.
+func (f sharingFile) nodeIfLinks() uint64 {
+	if f.fs.sawLinks.Load() {
+		return uint64(f.node)
+	}
+	return 0
 }
