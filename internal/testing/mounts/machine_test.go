@@ -142,6 +142,9 @@ func (m *machine) InvalidatePages(node eggs.InodeID) {
 	m.update(node, func(n *inode) { n.page, n.changes = nil, n.changes+1 })
 }
 
+// InvalidateName does nothing: no names of files are cached.
+func (*machine) InvalidateName(eggs.InodeID, string) {}
+
 func (m *machine) StorePage(node eggs.InodeID, off int64, p []byte) {
 	defer m.inode(node).pageLock.lock()()
 	m.update(node, func(n *inode) { n.size = max(n.size, off+int64(len(p))) })
