@@ -104,15 +104,25 @@ func (fs *FS) Lookup(ctx context.Context, c Caller, dir eggs.InodeID, name strin
 		fs.paths.show(e.Target, at, c.PID)
 		return fs.entry(e.Attr), nil
 	}
-	return fs.lookupFile(ctx, at, &e)
+	return fs.lookupFile(ctx, at, e.Attr)
 }
 
 // Forget says that the kernel has dropped that many lookups of a node.
 func (fs *FS) Forget(node eggs.InodeID, lookups uint64) { fs.inodes.forget(node, lookups) }
 
 // lookupFile answers a lookup that found a file or a symlink.
-func (fs *FS) lookupFile(ctx context.Context, at dentry, e *client.Entry) (Entry, error) {
-	a := *e.Attr
+func (fs *FS) lookupFile(ctx context.Context, at dentry, found *client.Attr) (e Entry, err error) {
+	for range maxConflicts {
+		if e, err = fs.tryLookupFile(ctx, at, *found); err != errNodeChanged {
+			break
+		}
+	}
+	return e, err
+}
+
+var errNodeChanged = eggs.E("fuse.lookup", eggs.Stale, "the file's node has changed during the lookup")
+
+func (fs *FS) tryLookupFile(ctx context.Context, at dentry, a client.Attr) (Entry, error) {
 	fs.cacheName(&a, at)
 	if f := fs.inodes.file(fs.inodes.nodeFor(nodeOf(&a))); f != nil {
 		if a.First != 0 && a.ID != f.info().id { // another mount may know of a policy that is new here
@@ -127,7 +137,9 @@ func (fs *FS) lookupFile(ctx context.Context, at dentry, e *client.Entry) (Entry
 			return fs.openEntry(f), nil
 		}
 	}
-	a.ID = fs.showVersion(&a, at)
+	if a.ID = fs.showVersion(&a, at); a.ID == 0 {
+		return Entry{}, errNodeChanged
+	}
 	out := fs.entry(&a)
 	if len(fs.inodes.filesAt(at)) > 0 {
 		out.NameTimeout = 0 // the name is about to mean another file

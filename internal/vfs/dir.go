@@ -65,9 +65,7 @@ func (fs *FS) newEntry(id eggs.InodeID, at dentry) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	fs.cacheName(&a, at)
-	a.ID = fs.showVersion(&a, at)
-	return fs.entry(&a), nil
+	return fs.lookupFile(fs.ctx, at, &a)
 }
 
 // Unlink removes a name: that of an unpublished file, of a published one, or of both.

@@ -222,11 +222,15 @@ func (t *inodeTable) setVersionLocked(node, id eggs.InodeID) (staleReaders bool)
 }
 
 // show is setVersion for the answer to a lookup. It chooses the node and counts the answer in the same step, so that a
-// FORGET of earlier answers cannot delete the record.
+// FORGET of earlier answers cannot delete the record. It returns 0 if that node is open at another version of a
+// changeable file, as when a FORGET has undone a fork since the caller's onLookup.
 func (t *inodeTable) show(version *client.Attr) (node eggs.InodeID, staleReaders bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	node = t.nodeForLocked(nodeOf(version))
+	if f := t.fileLocked(node); f != nil && f.isChangeable() && f.id != version.ID {
+		return 0, false
+	}
 	if node.Kind() == eggs.KindFile {
 		t.lookups[node]++
 	}

@@ -60,6 +60,27 @@ func TestReaderKeepsVersion(t *testing.T) {
 	})
 }
 
+// TestForgetDuringLookup: the kernel forgets the node of the new version while a second lookup, which has just chosen
+// it, is in progress. That lookup returned the old node, so a program that opened the name read the old version.
+func TestForgetDuringLookup(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		other := m.second()
+		other.put("f", 0, 0, "old")
+		old := m.open("f", unix.O_RDONLY)
+		other.put("f", 0, 0, "new")
+		first, err := m.Lookup(m.ctx, Caller{}, eggs.Root, "f")
+		m.ok(err)
+		found, err := m.mem.Lookup(m.ctx, eggs.Root, "f")
+		m.ok(err)
+		m.Forget(first.ID, 1)
+		if node, _ := m.inodes.show(found.Attr); node != 0 {
+			m.t.Errorf("the new version gets the node %v, and the old one is open as %v", node, old.node)
+		}
+		m.reads(m.open("f", unix.O_RDONLY), "new")
+		m.reads(old, "old")
+	})
+}
+
 // TestReaderOfEarlierRelease: versions without a lineage are compared, so that "tail -f" follows such a mount's log and
 // a running program survives its copy.
 func TestReaderOfEarlierRelease(t *testing.T) {

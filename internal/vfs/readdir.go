@@ -133,7 +133,9 @@ func (l *Dir) lookup(e *client.Entry) (Entry, bool) {
 		return Entry{}, false
 	}
 	if isFile {
-		a.ID = fs.showVersion(e.Attr, dentry{l.id, e.Name})
+		if a.ID = fs.showVersion(e.Attr, dentry{l.id, e.Name}); a.ID == 0 {
+			return Entry{}, false
+		}
 	} else {
 		fs.paths.show(a.ID, dentry{l.id, e.Name}, 0)
 	}

@@ -30,10 +30,11 @@ func (fs *FS) update(ctx context.Context, node eggs.InodeID) error {
 	return err
 }
 
-// showVersion counts the answer to a lookup that found a version under a name, and returns its node.
+// showVersion counts the answer to a lookup that found a version under a name, and returns its node, or 0:
+// see inodeTable.show.
 func (fs *FS) showVersion(version *client.Attr, at dentry) eggs.InodeID {
 	node, staleReaders := fs.inodes.show(version)
-	if node != nodeOf(version) {
+	if node != 0 && node != nodeOf(version) {
 		fs.names.put(node, at)
 	}
 	if staleReaders {
