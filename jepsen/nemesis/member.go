@@ -123,6 +123,17 @@ func (t *Target) retry(ctx context.Context, args ...string) error {
 			return errors.Join(previous, err)
 		}
 		previous = err
+		t.restartStalled()
+	}
+}
+
+// restartStalled does what a service manager does for nodes that have ended because a commit took too long. On an
+// overloaded machine that happens without a fault, so no heal would start them, and a removal would lack its majority.
+func (t *Target) restartStalled() {
+	for _, n := range t.Cluster.Nodes() {
+		if !n.Running() && !n.Removed() && strings.Contains(n.LastLog(), "the disk stalls") {
+			_ = n.Start() // the final heal reports a node that can't start
+		}
 	}
 }
 
