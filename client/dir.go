@@ -39,7 +39,7 @@ func (c *Client) lookupAt(ctx context.Context, dir eggs.InodeID, name string, at
 
 func entryOf(w *wire.Entry) Entry {
 	e := Entry{Name: w.Name, Target: eggs.InodeID(w.Target), Time: eggs.Time(w.Time), Cursor: w.Hash}
-	e.Origin, e.ObjectLock = eggs.Time(w.Origin), w.ObjectLock.AsObjectLock()
+	e.Origin, e.ObjectLock, e.locked = eggs.Time(w.Origin), w.ObjectLock.AsObjectLock(), w.Locked
 	if w.Attr != nil {
 		a := attrOf(w.Attr)
 		e.Attr = &a

@@ -82,13 +82,14 @@ func (n namespace) lookup(ctx context.Context, dir eggs.InodeID, name string) (E
 	if err := eggs.CheckName(name); err != nil {
 		return Entry{}, err
 	}
+	locked := false
 	for range lookupTries {
 		e, err := n.lookupName(ctx, dir, name)
 		if err != nil || e.Attr != nil {
 			return e, err
 		}
 		a, err := n.stat(ctx, e.Target)
-		if eggs.KindOf(err) == eggs.NotExist {
+		if locked = e.locked; eggs.KindOf(err) == eggs.NotExist {
 			continue
 		}
 		if err != nil {
@@ -96,6 +97,9 @@ func (n namespace) lookup(ctx context.Context, dir eggs.InodeID, name string) (E
 		}
 		e.Attr = &a
 		return e, nil
+	}
+	if locked { // a stalled rename has removed the directory that it replaces, and the collector has deleted that
+		return Entry{}, eggs.E("", eggs.Locked, "an unfinished rename or rmdir is changing the name")
 	}
 	return Entry{}, eggs.NotExist
 }
