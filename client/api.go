@@ -78,8 +78,7 @@ type Entry struct {
 
 	Origin     eggs.Time // when a restored file first had this name; 0: Time
 	ObjectLock eggs.ObjectLock
-
-	locked bool // by a transaction of the coordinator
+	locked     bool // by a transaction of the coordinator
 }
 
 // SetAttr says which attributes to change: nil means unchanged.
