@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"eggsfs/eggs"
@@ -70,7 +71,9 @@ func TestValidate(t *testing.T) {
 // TestStopReportsHandover: Stop used to succeed also when other nodes did not take the leaderships in time, so no
 // script saw that requests had to wait for elections. It is no failure when no node can take them, as when a whole
 // cluster stops.
-func TestStopReportsHandover(t *testing.T) {
+func TestStopReportsHandover(t *testing.T) { synctest.Test(t, stopReportsHandover) }
+
+func stopReportsHandover(t *testing.T) {
 	left := eggs.E("test", eggs.Unavailable, "3 leaderships are left")
 	for _, c := range []struct {
 		say      string
