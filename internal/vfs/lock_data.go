@@ -127,10 +127,28 @@ func (s lockScope) changed() (list []*file) {
 	return list
 }
 
+// isUnrelated reports whether a file is written only by programs that do not use the lock. A mapped one can have
+// writers that are not known.
+func (s lockScope) isUnrelated(f *file) bool {
+	writers := f.writersNow()
+	return !s.isLocked(f) && len(writers) > 0 && !s.usesLock(writers) && !f.isMapped()
+}
+
 // publish makes all that a file's locks may protect visible to other mounts. After err that can be tried again. lost
-// says that some of it will never be published.
-func (t *locks) publish(file *openName, pid uint32) (lost, err error) {
-	if lost, err = publishFiles(t.scopeOf(file, pid).changed()); err != nil {
+// says that changes of the lock's users will never be published.
+func (t *locks) publish(locked *openName, pid uint32) (lost, err error) {
+	s := t.scopeOf(locked, pid)
+	var own, unrelated []*file
+	for _, f := range s.changed() {
+		if s.isUnrelated(f) {
+			unrelated = append(unrelated, f)
+		} else {
+			own = append(own, f)
+		}
+	}
+	lost, err = publishFiles(own)
+	_, errUnrelated := publishFiles(unrelated) // a loss is reported to the writers
+	if err = cmp.Or(err, errUnrelated); err != nil {
 		return lost, err
 	}
 	lostBehind, err := t.sendWriteBehind()

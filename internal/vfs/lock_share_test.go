@@ -496,6 +496,36 @@ func TestRemovedFileBesideLock(t *testing.T) {
 	})
 }
 
+// TestUnlockReportsOwnLosses: an unlock publishes the open files beside the lock, and another mount may have removed
+// one. That fails the unlock only if the locking program writes the file.
+func TestUnlockReportsOwnLosses(t *testing.T) {
+	const locker, unrelated = 7, 8
+	for writer, want := range map[uint32]error{locker: eggs.Stale, unrelated: nil} {
+		runMounts(t, true, func(a, b *lockMount) {
+			write := func(name string, pid uint32) *Handle {
+				a.put(name, "old")
+				a.ok(a.api.Sync(a.ctx))
+				e, err := b.Lookup(b.ctx, Caller{PID: pid}, eggs.Root, name)
+				b.ok(err)
+				h, err := b.Open(b.ctx, Caller{PID: pid}, e.ID, unix.O_RDWR)
+				b.ok(err)
+				b.ok(h.Write(Caller{PID: pid}, []byte("new"), 0, unix.O_RDWR, false))
+				return h
+			}
+			write("out", writer)
+			db := write("db", locker)
+			b.tryLock(db, flock(1, true), nil)
+			b.tryLock(b.open("other", unix.O_RDWR), flock(2, true), nil) // without a lock left, a removal is no loss
+			a.ok(a.Unlink(Caller{}, eggs.Root, "out"))
+			a.ok(a.api.Sync(a.ctx))
+			if err := db.Unlock(flock(1, true)); !errors.Is(err, want) {
+				t.Errorf("unlock by process %d beside a file of process %d: %v, want %v", locker, writer, err, want)
+			}
+			a.has("db", "new")
+		})
+	}
+}
+
 // TestLockOfKeptVersion: a reader that has kept its version sees, under a lock, what its own mount has written to the
 // file's new node.
 func TestLockOfKeptVersion(t *testing.T) {
