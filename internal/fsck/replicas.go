@@ -24,11 +24,19 @@ type replicas struct {
 	// left are the groups that are not compared yet, and how many entries after the last one their replicas are
 	// asked about. A busy group has passed its last entry when the question arrives.
 	left map[uint32]uint64
+	// differ describes the groups whose replicas differ, by the try in which most of them answered.
+	differ map[uint32]difference
 
 	mu    sync.Mutex               // guards the rest, which one try gathers
 	held  map[uint32][]eggs.NodeID // the nodes that have a replica of each group
 	entry map[uint32]uint64        // the entry that each group is asked about
 	sums  map[uint32][]sum
+}
+
+// difference is the outcome of a comparison that found several checksums.
+type difference struct {
+	text     string
+	replicas int // how many were compared
 }
 
 // sum is what one replica answers.
@@ -39,7 +47,7 @@ type sum struct {
 
 // replicas compares the checksums of all replicas, in each group as of one entry of its log.
 func (k *check) replicas(ctx context.Context) error {
-	r := &replicas{k: k, left: map[uint32]uint64{}}
+	r := &replicas{k: k, left: map[uint32]uint64{}, differ: map[uint32]difference{}}
 	for _, n := range k.c.Routes().Nodes {
 		r.nodes = append(r.nodes, eggs.NodeID(n.Id))
 	}
@@ -57,11 +65,22 @@ func (k *check) replicas(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return &eggs.Error{Op: "fsck.Run", Kind: eggs.Canceled, Err: err}
 	}
+	r.report()
+	return nil
+}
+
+// report adds the outcome of all tries to the report.
+func (r *replicas) report() {
+	for _, g := range slices.Sorted(maps.Keys(r.differ)) {
+		r.k.report.fault(32, "groups whose replicas differ", "stop the node that differs from the others, "+
+			"move its data folder away, --join as a new node, and 'eggs node remove --lost' the old one").
+			add(0, "%s", r.differ[g].text)
+		delete(r.left, g)
+	}
 	if len(r.left) > 0 {
-		k.note("the replicas of %d groups, such as %s, were not compared: they were never seen at the same entry",
+		r.k.note("the replicas of %d groups, such as %s, were not compared: they were never seen at the same entry",
 			len(r.left), eggs.GroupID(slices.Min(slices.Collect(maps.Keys(r.left)))))
 	}
-	return nil
 }
 
 // each calls f for all nodes at the same time. A node that does not answer gets a note, and is left out from then on.
@@ -115,7 +134,8 @@ func (r *replicas) ask(ctx context.Context, n eggs.NodeID) error {
 	})
 }
 
-// compare judges a group by what its replicas answered.
+// compare judges a group by what its replicas answered. A group is asked again until all its replicas answer for the
+// same entry, even if some differ: two that differ do not show which of them is wrong.
 func (r *replicas) compare(g uint32) {
 	entry, same, furthest := r.entry[g], map[uint32][]string{}, r.entry[g]
 	n := 0
@@ -125,8 +145,7 @@ func (r *replicas) compare(g uint32) {
 			n++
 		}
 	}
-	switch {
-	case len(same) > 1:
+	if len(same) > 1 && n > r.differ[g].replicas {
 		var sides []string
 		for _, hash := range slices.SortedFunc(maps.Keys(same), func(a, b uint32) int {
 			return cmp.Or(len(same[b])-len(same[a]), cmp.Compare(a, b))
@@ -134,13 +153,12 @@ func (r *replicas) compare(g uint32) {
 			slices.Sort(same[hash])
 			sides = append(sides, fmt.Sprintf("%08x at node %s", hash, strings.Join(same[hash], " and ")))
 		}
-		r.k.report.fault(32, "groups whose replicas differ", "stop the node that differs from the others, "+
-			"move its data folder away, --join as a new node, and 'eggs node remove --lost' the old one").
-			add(0, "group %s after entry %d: %s", eggs.GroupID(g), entry, strings.Join(sides, ", "))
+		text := fmt.Sprintf("group %s after entry %d: %s", eggs.GroupID(g), entry, strings.Join(sides, ", "))
+		r.differ[g] = difference{text, n}
+	}
+	if n == len(r.held[g]) || len(r.held[g]) == 1 {
 		delete(r.left, g)
-	case n == len(r.held[g]) || len(r.held[g]) == 1:
-		delete(r.left, g)
-	default:
+	} else {
 		r.left[g] = 2 * (furthest - entry)
 	}
 }

@@ -99,5 +99,8 @@ func TestReplicas(t *testing.T) {
 			return
 		}
 	}
+	for _, f := range r.Faults {
+		t.Log(f.Examples)
+	}
 	t.Errorf("a replica of node %s was changed: %v %q", id, faults(r), r.Notes)
 }
