@@ -154,6 +154,9 @@ func (r *replicas) compare(g uint32) {
 			sides = append(sides, fmt.Sprintf("%08x at node %s", hash, strings.Join(same[hash], " and ")))
 		}
 		text := fmt.Sprintf("group %s after entry %d: %s", eggs.GroupID(g), entry, strings.Join(sides, ", "))
+		if n < len(r.held[g]) {
+			text += fmt.Sprintf("; only %d of %d replicas were compared, so run fsck again", n, len(r.held[g]))
+		}
 		r.differ[g] = difference{text, n}
 	}
 	if n == len(r.held[g]) || len(r.held[g]) == 1 {

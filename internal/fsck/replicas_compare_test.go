@@ -15,12 +15,13 @@ func TestCompareWaitsForAllReplicas(t *testing.T) {
 	answer := func(node eggs.NodeID, index uint64, hash uint32) sum {
 		return sum{&wire.GroupHash{Group: group, Index: index, Hash: hash}, node}
 	}
+	const partial = "; only 2 of 3 replicas were compared, so run fsck again"
 	oneAhead := []sum{answer(1, entry+1, 0), answer(2, entry, good), answer(3, entry, bad)}
 	all := []sum{answer(1, entry, good), answer(2, entry, good), answer(3, entry, bad)}
 	n1, n2, n3 := eggs.NodeID(1).String(), eggs.NodeID(2).String(), eggs.NodeID(3).String()
 	for want, tries := range map[string][][]sum{
 		"000000bb at node " + n1 + " and " + n2 + ", 000000aa at node " + n3: {oneAhead, all},
-		"000000aa at node " + n3 + ", 000000bb at node " + n2:                {oneAhead, nil},
+		"000000aa at node " + n3 + ", 000000bb at node " + n2 + partial:      {oneAhead, nil},
 	} {
 		r := &replicas{
 			k: &check{report: &Report{}}, left: map[uint32]uint64{group: 0}, differ: map[uint32]difference{},
