@@ -191,6 +191,16 @@ func TestOwnRewriteIsSeen(t *testing.T) {
 	}
 }
 
+// TestOwnTruncateIsSeen: the same for truncate(2) by name, whose effect follows the call.
+func TestOwnTruncateIsSeen(t *testing.T) {
+	r := newTestMount(t, func(c *Config) { c.FileTimeout = time.Hour })
+	r.sh(`echo old > a`)
+	r.eventually("the file is released", r.allClosed)
+	r.reads("a", "old\n")
+	r.ok(os.Truncate(r.path("a"), 0))
+	r.eventually("the file is empty", func() bool { return r.sh(`stat -c %s a; cat a`) == "0\n" })
+}
+
 // A listing shows a file that was being made when the listing began, and got its name before its end.
 func TestListedWhilePublished(t *testing.T) {
 	r := newTestMount(t)

@@ -249,5 +249,10 @@ func (fs *FS) truncateByName(ctx context.Context, id eggs.InodeID, pid uint32) e
 	defer f.release(h)
 	f.io.Lock()
 	defer f.io.Unlock()
-	return f.mode().commit()
+	if err = f.mode().commit(); err == nil && fs.config.FileTimeout > 0 {
+		// As in dropStaleName, but not awaited: the caller has the kernel's lock of the file, and an unlink(2) may hold
+		// that of the directory while it waits for it.
+		go fs.kernel.InvalidateName(at.dir, at.name)
+	}
+	return err
 }
