@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"syscall"
@@ -13,7 +14,8 @@ import (
 func lockOf(in *gofuse.LkIn) vfs.Lock {
 	return vfs.Lock{
 		Start: in.Lk.Start, End: in.Lk.End, Write: in.Lk.Typ == syscall.F_WRLCK,
-		Flock: in.LkFlags&gofuse.FUSE_LK_FLOCK != 0, Owner: in.Owner, PID: in.Lk.Pid,
+		Flock: in.LkFlags&gofuse.FUSE_LK_FLOCK != 0, Owner: in.Owner,
+		PID: cmp.Or(in.Lk.Pid, in.Pid), // an unlock names its caller only in the header
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	gofuse "github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 )
 
@@ -134,5 +135,14 @@ func TestLocksAreByName(t *testing.T) {
 	r.ok(b.Close()) // which ends all that this process has locked
 	if got := r.sh(fcntl("change", "try")); got != "" {
 		t.Errorf("after the close it is %s", got)
+	}
+}
+
+// TestUnlockNamesCaller: an unlock publishes the caller's files, which need not be the process that has locked.
+func TestUnlockNamesCaller(t *testing.T) {
+	in := &gofuse.LkIn{Lk: gofuse.FileLock{Typ: syscall.F_UNLCK}}
+	in.Pid = 7
+	if got := lockOf(in).PID; got != in.Pid {
+		t.Errorf("process %d, want %d", got, in.Pid)
 	}
 }

@@ -19,12 +19,12 @@ type lockScope struct {
 	fs      *FS
 	locked  *openName
 	files   []*file
-	threads []uint32 // that use the lock: they opened the file, or are locking or unlocking it
+	threads []uint32 // that use the lock: they opened the file, have held a lock, or are locking or unlocking it
 }
 
 // scopeOf returns the scope of a file's locks for a request of a process, which may be 0. The caller has the turn.
 func (t *locks) scopeOf(locked *openName, pid uint32) lockScope {
-	s := lockScope{fs: t.fs, locked: locked, threads: t.fs.inodes.openersOf(locked)}
+	s := lockScope{fs: t.fs, locked: locked, threads: append(t.fs.inodes.openersOf(locked), locked.share.holders...)}
 	if pid != 0 {
 		s.threads = append(s.threads, pid)
 	}

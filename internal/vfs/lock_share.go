@@ -19,6 +19,8 @@ type lockShare struct {
 	ranges [2]lockUnion // by kind
 	whole  [2]bool      // the locks of that kind count as one of the whole file, for writing, until the last one ends
 
+	holders []uint32 // processes that had locks at an unlock since which it has not shrunk
+
 	overdue  bool      // it could not shrink
 	eviction error     // the cluster has ended it
 	evicted  []*Handle // those that had locks then, and are still open
@@ -34,6 +36,22 @@ func (t *locks) setShare(file *openName, change func(*lockShare)) {
 	} else {
 		delete(t.shared, file)
 	}
+}
+
+// noteHolders records who has locks of a file, before some of them end. An unlock need not name a process: a flock(2)
+// ends with the last close, and a publish may have to be repeated. The caller has the turn.
+func (t *locks) noteHolders(file *openName) {
+	if len(file.share.names) == 0 {
+		return
+	}
+	holders := slices.Clone(file.share.holders)
+	for _, x := range slices.Concat(file.locks[:]...) {
+		if x.PID != 0 {
+			holders = append(holders, x.PID)
+		}
+	}
+	slices.Sort(holders)
+	t.setShare(file, func(s *lockShare) { s.holders = slices.Compact(holders) })
 }
 
 // acquire makes the share of a file cover a request, and brings up to date what the lock protects. It returns the lock
@@ -189,7 +207,7 @@ func (t *locks) settle(by *Handle, file *openName, pid uint32) error {
 		return lost
 	}
 	t.setShare(file, func(s *lockShare) {
-		if s.ranges, s.whole, s.overdue = next, whole, false; len(next[0])+len(next[1]) == 0 {
+		if s.ranges, s.whole, s.overdue, s.holders = next, whole, false, nil; len(next[0])+len(next[1]) == 0 {
 			s.names = nil
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,6 +33,9 @@ type lockMount struct {
 	logged    *strings.Builder
 }
 
+// exitedThread, added to a process id, is one of its threads. It exits after its first call.
+const exitedThread = 1000
+
 // lockProcesses are unrelated processes.
 type lockProcesses struct {
 	blind
@@ -39,10 +43,10 @@ type lockProcesses struct {
 }
 
 func (p *lockProcesses) Mapped(_ []uint32, ino uint64) bool { return ino == uint64(p.mapped) }
-func (*lockProcesses) ProcessOf(thread uint32) uint32       { return thread }
+func (*lockProcesses) ProcessOf(thread uint32) uint32       { return thread % exitedThread }
 
 func (*lockProcesses) Related(pid uint32, to []uint32) bool {
-	return len(to) > 0 && pid == to[len(to)-1]
+	return slices.Contains(to, pid)
 }
 
 // runMounts runs a test with two mounts of the root, on a fake clock. The first one has write-behind.
@@ -183,10 +187,7 @@ func TestLockAndOtherReaders(t *testing.T) {
 	runMounts(t, true, func(a, b *lockMount) {
 		open := func(name string, pid uint32) *Handle {
 			a.put(name, "old")
-			e, err := b.Lookup(b.ctx, Caller{PID: pid}, eggs.Root, name)
-			b.ok(err)
-			h, err := b.Open(b.ctx, Caller{PID: pid}, e.ID, unix.O_RDONLY)
-			b.ok(err)
+			h := b.openBy(pid, name, unix.O_RDONLY)
 			a.put(name, "new")
 			return h
 		}
@@ -505,10 +506,7 @@ func TestUnlockReportsOwnLosses(t *testing.T) {
 			write := func(name string, pid uint32) *Handle {
 				a.put(name, "old")
 				a.ok(a.api.Sync(a.ctx))
-				e, err := b.Lookup(b.ctx, Caller{PID: pid}, eggs.Root, name)
-				b.ok(err)
-				h, err := b.Open(b.ctx, Caller{PID: pid}, e.ID, unix.O_RDWR)
-				b.ok(err)
+				h := b.openBy(pid, name, unix.O_RDWR)
 				b.ok(h.Write(Caller{PID: pid}, []byte("new"), 0, unix.O_RDWR, false))
 				return h
 			}

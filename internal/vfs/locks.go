@@ -317,6 +317,7 @@ func (t *locks) unlock(h *Handle, pid uint32, change func()) error {
 	}
 	defer h.name.endTurn()
 	t.isEvicted(h.name) // notes an eviction while the handle still has its locks
+	t.noteHolders(h.name)
 	change()
 	err := t.settle(h, h.name, pid)
 	return cmp.Or(h.checkLocks(), err)

@@ -15,7 +15,7 @@ type openName struct {
 	gone  bool  // the name was removed, or given to another file
 	first *file // the file that was opened first; nil: a write-once one, for reading
 
-	openers []uint32 // threads that opened it, the newest last
+	openers []uint32 // processes that opened it, the newest last
 
 	fileLocks // not guarded by inodeTable.mu
 }
@@ -29,6 +29,7 @@ func (n *openName) isOther(f *file) bool {
 
 // addHandle counts a handle of a node. named: at is its name, as far as that is known.
 func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bool) {
+	pid := h.fs.procs.ProcessOf(h.opener) // the thread may have exited when a lock asks for it
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.record(node)
@@ -44,7 +45,7 @@ func (t *inodeTable) addHandle(h *Handle, node eggs.InodeID, at dentry, named bo
 		t.setMissingName(n.name, at)
 	}
 	h.inode, h.name = n, n.name
-	h.name.addOpener(h)
+	h.name.addOpener(h, pid)
 }
 
 // setMissingName gives a file that was opened without a name its current one, unless another version is open by it: the
@@ -66,18 +67,18 @@ func (t *inodeTable) ensureName(n *openName, at dentry) bool {
 // execFlag is the kernel's FMODE_EXEC: the flag of an OPEN by execve(2).
 const execFlag = 0x20
 
-// addOpener remembers the thread that opens a handle, unless it executes the file. mu is held.
-func (n *openName) addOpener(h *Handle) {
-	if h.flags&execFlag != 0 || slices.Contains(n.openers, h.opener) {
+// addOpener remembers the process that opens a handle, unless it executes the file. mu is held.
+func (n *openName) addOpener(h *Handle, pid uint32) {
+	if h.flags&execFlag != 0 || slices.Contains(n.openers, pid) {
 		return
 	}
 	if len(n.openers) == maxWriters {
 		n.openers = slices.Delete(n.openers, 1, 2)
 	}
-	n.openers = append(n.openers, h.opener)
+	n.openers = append(n.openers, pid)
 }
 
-// openersOf returns the threads that opened a name, which may be nil.
+// openersOf returns the processes that opened a name, which may be nil.
 func (t *inodeTable) openersOf(n *openName) []uint32 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
