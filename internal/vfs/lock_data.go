@@ -120,7 +120,7 @@ func (s lockScope) changed() (list []*file) {
 			due = due && locked && harmless && f.state != torn && (size > 0 || f.info().replaces)
 		}
 		f.io.RUnlock()
-		if due && (locked || harmless || s.usesLock(f.writersNow())) {
+		if due && (locked || harmless || s.usesLock(writersOrOpeners(f))) {
 			list = append(list, f)
 		}
 	}
@@ -130,7 +130,7 @@ func (s lockScope) changed() (list []*file) {
 // isUnrelated reports whether a file is written only by programs that do not use the lock. A mapped one can have
 // writers that are not known.
 func (s lockScope) isUnrelated(f *file) bool {
-	writers := f.writersNow()
+	writers := writersOrOpeners(f)
 	return !s.isLocked(f) && len(writers) > 0 && !s.usesLock(writers) && !f.isMapped()
 }
 
@@ -195,6 +195,18 @@ func (f *file) hasWriters() bool {
 	f.io.RLock()
 	defer f.io.RUnlock()
 	return len(f.writable) > 0
+}
+
+// writersOrOpeners returns the processes that wrote a file, and the threads that have it open for writing: a child that
+// wrote through their descriptor may have exited.
+func writersOrOpeners(f *file) []uint32 {
+	threads := f.writersNow()
+	f.io.RLock()
+	defer f.io.RUnlock()
+	for _, h := range f.writable {
+		threads = append(threads, h.opener)
+	}
+	return threads
 }
 
 // failure returns why the file's content is lost, or nil.

@@ -53,3 +53,19 @@ func TestLockKnowsExitedThread(t *testing.T) {
 		a.reads(data, "new")
 	})
 }
+
+// TestUnlockKnowsExitedChild: a shell has a file open for writing, after a reader, and only a child of it has written.
+// The child has exited, so nothing shows whose it was.
+func TestUnlockKnowsExitedChild(t *testing.T) {
+	const reader, shell, child = 6, 7, 8
+	runMounts(t, true, func(a, b *lockMount) {
+		b.put("lock", "")
+		b.put("data", strings.Repeat("o", maxPublishedAtUnlock+1))
+		b.openBy(reader, "data", unix.O_RDONLY)
+		lock, data := b.openBy(shell, "lock", unix.O_RDWR), b.openBy(shell, "data", unix.O_RDWR)
+		b.tryLock(lock, flock(1, true), nil)
+		b.ok(data.Write(Caller{PID: child}, []byte("new"), 0, unix.O_RDWR, false))
+		b.ok(lock.Unlock(flock(1, true)))
+		a.has("data", "new"+strings.Repeat("o", 97))
+	})
+}
