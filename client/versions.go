@@ -242,12 +242,8 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 	edges := page.GetEdges()
 	var all []Version
 	var ids []eggs.InodeID
-	newer, name := 0, ""
-	for i := len(edges) - 1; i >= 0; i-- {
-		e := edges[i]
-		if e.Name != name {
-			newer, name = 0, e.Name
-		}
+	newer := wire.NewerVersions(edges)
+	for i, e := range edges {
 		if e.Target == 0 {
 			continue // a tombstone only ends the previous version
 		}
@@ -257,9 +253,8 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 		}
 		if !e.Current && i+1 < len(edges) && edges[i+1].Name == e.Name {
 			v.To = eggs.Time(edges[i+1].Time)
-			v.Until, v.Last = max(p.Snapshot.Until(v.To), v.ObjectLock.Until), p.Snapshot.Counts(newer)
+			v.Until, v.Last = max(p.Snapshot.Until(v.To), v.ObjectLock.Until), p.Snapshot.Counts(newer[i])
 		}
-		newer++
 		all, ids = append(all, v), append(ids, v.Target)
 	}
 	attrs, err := c.StatMany(ctx, ids)
@@ -276,7 +271,6 @@ func (c *Client) versions(ctx context.Context, dir eggs.InodeID, page *wire.Snap
 			v.Until = max(v.Until, a.Policies.Over(p).Snapshot.Until(v.To))
 		}
 	}
-	slices.Reverse(all)
 	return all, nil
 }
 

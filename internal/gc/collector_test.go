@@ -168,6 +168,19 @@ func TestKeepVersions(t *testing.T) {
 	}
 }
 
+// TestRestoredVersionCountsOnce: its two edges are not two newer versions.
+func TestRestoredVersionCountsOnce(t *testing.T) {
+	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 2))
+	first := memcluster.Put(t, c, eggs.Root, "f", 500)
+	memcluster.Put(t, c, eggs.Root, "f", 500)
+	require.NoError(t, c.Rename(bg, eggs.Root, "f", eggs.Root, "g", true))
+	require.NoError(t, c.Rename(bg, eggs.Root, "g", eggs.Root, "f", true))
+	collectAll(t, newCollector(c))
+	if a, err := c.Stat(bg, first); err != nil || a.Transient {
+		t.Errorf("the only earlier version is gone: %v", err)
+	}
+}
+
 // TestDirectoryIsPostponed: a directory in which nothing is due costs a collector nothing, also one that has just
 // begun, until something more is deleted there or a policy changes.
 func TestDirectoryIsPostponed(t *testing.T) {

@@ -182,13 +182,7 @@ func (h *history) edges(ctx context.Context, edges []*wire.SnapshotEdge) error {
 // stay, too. Of that it removes thin versions only. An object lock is the exception, as it may last for years: the
 // shard leaves a marker in place of the version after it.
 func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
-	newer := 0 // versions after the one that is looked at
-	for _, e := range edges {
-		if e.Target != 0 {
-			newer++
-		}
-	}
-	past := edges
+	past, newer := edges, wire.NewerVersions(edges)
 	afterMarker := false // a deletion marker stays before the remaining edges
 	afterLock := false   // so does a locked version, which later markers hide
 	for len(past) > 0 && !past[0].Current {
@@ -203,8 +197,7 @@ func (h *history) name(ctx context.Context, edges []*wire.SnapshotEdge) error {
 				h.unsure = true
 				break
 			}
-			newer--
-			if !h.expired(past, newer) {
+			if !h.expired(past, newer[len(edges)-len(past)]) {
 				break
 			}
 			if h.locked(e) {
