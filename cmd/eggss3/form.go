@@ -27,8 +27,8 @@ var errLongForm = s3err.APIError{
 	Description: "The fields before the file of a form can have 128 KiB at most.",
 }
 
-// form is a POST upload. Beyond versitygw's route, it accepts signature version 2 and ${filename}, and applies the
-// bucket policy to the key.
+// form is a POST upload. Beyond versitygw's route, it accepts signature version 2, ${filename} and fields after the
+// file, and applies the bucket policy to the key.
 type form struct {
 	*api
 	*routedRequest
@@ -44,7 +44,7 @@ func (a *api) postObject(r *routedRequest) error {
 		middlewares.AuthorizePublicBucketAccess(
 			a.backend, metrics.ActionPostObject, auth.PutObjectAction, auth.PermissionWrite, a.region, false),
 		middlewares.ApplyBucketCORS(a.backend, middlewares.BucketFromPath, ""), middlewares.ParseAcl(a.backend),
-		f.authorizeKey,
+		f.authorizeKey, f.endFile,
 	)(r)
 }
 

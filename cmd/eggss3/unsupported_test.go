@@ -92,6 +92,7 @@ func TestRequests(t *testing.T) {
 	t.Run("lifecycle", s.testLifecycle)
 	t.Run("headers v2", s.testHeadersV2)
 	t.Run("fields with file names", s.testFieldsWithFilenames)
+	t.Run("fields after the file", s.testFieldsAfterFile)
 	t.Run("ETag conditions", s.testETagConditions)
 	t.Run("object details", s.testObjectDetails)
 	t.Run("object lock", s.testObjectLock)
