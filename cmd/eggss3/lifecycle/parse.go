@@ -62,6 +62,9 @@ func Parse(text []byte) (*Configuration, error) {
 			return nil, err
 		}
 	}
+	if err := checkShape(text); err != nil {
+		return nil, err
+	}
 	return c, nil
 }
 

@@ -35,6 +35,9 @@ func TestRefused(t *testing.T) {
 		"MalformedXML": {
 			days3, "<Status>enabled</Status>" + days3, on + "<Expiration/>", on + days3 + "<Prefix/><Filter/>",
 			on + days3 + "<Filter><Prefix>a</Prefix>" + tag + "</Filter>", on + days3 + "<Filter>" + tag + tag + "</Filter>",
+			on + days3 + "<Filter>tmp/</Filter>", on + days3 + "<Filter><And>tmp/</And></Filter>",
+			on + days3 + `<Filter Prefix="tmp/"/>`, on + days3 + "<Prefix><Value>tmp/</Value></Prefix>",
+			on + days3 + "<Prefix>tmp/</Prefix><Prefix/>", on + days3 + "<Filter><Tag><Key>k</Key><Val/></Tag></Filter>",
 			on + days3 + "<Filter><And><And/></And></Filter>", on + "<Expiration><Date>20200101</Date></Expiration>",
 			on + "<Expiration><Days>1</Days><Date>2020-01-01T00:00:00Z</Date></Expiration>",
 			on + "<Expiration><Days>1</Days><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>",
