@@ -113,6 +113,9 @@ func signatureOfHeader(ctx fiber.Ctx, header string) (s signatureV2, err error) 
 	}
 	s.params = make(url.Values)
 	for k, v := range ctx.Request().URI().QueryArgs().All() {
+		if strings.HasPrefix(strings.ToLower(string(k)), "x-amz-") {
+			return s, accessDenied(fmt.Sprintf("The signature does not cover the query parameter %s.", k))
+		}
 		s.params.Add(string(k), string(v))
 	}
 	return s, nil
@@ -181,7 +184,9 @@ func signedQuery(ctx fiber.Ctx) string {
 	signed := make(map[string][]string)
 	for k, v := range ctx.Request().URI().QueryArgs().All() {
 		name := string(k)
-		if _, selects := subresources[o.of][name]; selects || name == o.selector || matches(signedParams, name) {
+		_, selects := subresources[o.of][name]
+		selects = selects || slices.ContainsFunc(operations, func(x operation) bool { return x.selector == name })
+		if selects || matches(signedParams, name) {
 			if len(v) > 0 {
 				signed[name] = append(signed[name], name+"="+string(v))
 			} else {

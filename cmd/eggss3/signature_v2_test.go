@@ -55,6 +55,8 @@ func (s *server) testURLsV2(t *testing.T) {
 		{403, "GET /bkt/v2?attributes", get + "/bkt/v2"},
 		{403, "GET /bkt/v2?versionId=null", get + "/bkt/v2"},
 		{403, "GET /bkt?versions", get + "/bkt/"},
+		{403, "GET /bkt?policyStatus&versions", get + "/bkt/?policyStatus"},
+		{403, "GET /bkt?versions&uploads", get + "/bkt/?versions"},
 		{403, "PUT /bkt/v2\nx-amz-copy-source: bkt/other", put + "/bkt/v2"},
 		{403, "PUT /bkt/v2?x-amz-copy-source=bkt/other", put + "/bkt/v2"},
 		{403, "PUT /bkt/v2\nContent-Type: text/html", put + "/bkt/v2"},
@@ -135,6 +137,7 @@ func (s *server) testHeadersV2(t *testing.T) {
 		{403, "DELETE /bkt/h\nDate: " + now, "PUT\n\n\n" + now + "\n/bkt/h"},
 		{403, "GET /bkt/h\nDate: " + old, "GET\n\n\n" + old + "\n/bkt/h"},
 		{403, "GET /bkt/h\nx-amz-date: " + now + "\nDate: " + old, "GET\n\n\n" + old + "\n/bkt/h"},
+		{403, "PUT /bkt/h?x-amz-meta-a=unsigned\nDate: " + now, "PUT\n\n\n" + now + "\n/bkt/h"},
 		{403, "GET /bkt/h", "GET\n\n\n\n/bkt/h"},
 	} {
 		request := x.request + "\nAuthorization: AWS " + testAccess + ":" + signV2(testSecret, x.signed)
