@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"net/http"
@@ -44,6 +45,8 @@ func New(server *fasthttp.Server, limit int) *Server {
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, net.ErrClosed):
 			ctx.SetStatusCode(http.StatusRequestTimeout)
+		case errors.Is(err, io.ErrUnexpectedEOF):
+			ctx.SetStatusCode(http.StatusBadRequest)
 		default:
 			refuse(ctx, err)
 		}

@@ -217,3 +217,12 @@ func TestLimit(t *testing.T) {
 		}
 	})
 }
+
+// TestTruncatedRequest: a body that ends within its first 8 KiB is the client's error, and no internal one.
+func TestTruncatedRequest(t *testing.T) {
+	server, ctx := &fasthttp.Server{ErrorHandler: func(*fasthttp.RequestCtx, error) {}}, &fasthttp.RequestCtx{}
+	New(server, 1)
+	if server.ErrorHandler(ctx, io.ErrUnexpectedEOF); ctx.Response.StatusCode() != http.StatusBadRequest {
+		t.Errorf("status %d", ctx.Response.StatusCode())
+	}
+}
