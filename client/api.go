@@ -95,7 +95,8 @@ type CreateOptions struct {
 	Exclusive      bool // O_EXCL, decided now, cluster-wide: Kind Exist
 	// IfAbsent makes Close fail with Kind Exist if the name is taken or reserved. Unlike Exclusive it reserves nothing,
 	// so the first writer to finish wins.
-	IfAbsent bool
+	IfAbsent  bool
+	FreeSince eggs.Time // with IfAbsent, Close also fails if the name was used after this time; 0: any
 	// Unregistered saves the request that keeps the directory from being removed while the file is written. It is for
 	// callers that have the whole content, or change an existing file. Exclusive overrides it.
 	Unregistered bool

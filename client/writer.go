@@ -53,6 +53,7 @@ type writer struct {
 	attrs       pendingAttrs
 	claim       *registration.Claim // of its name, or of an earlier or later one; may be nil
 	ifAbsent    bool                // see CreateOptions.IfAbsent
+	freeSince   eggs.Time           // see CreateOptions.FreeSince
 	succession  Succession
 	replacing   eggs.InodeID // in state linkPending: the file that has the name until the link is committed
 	keptAlive   time.Time    // time of the last keepAlive
@@ -96,7 +97,8 @@ func (c *Client) create(ctx context.Context, dir eggs.InodeID, name string, o Cr
 	}
 	w := &writer{
 		c: c, dir: dir, shard: dir.Shard(), name: name, keepOpen: o.KeepOpen, keptAlive: time.Now(),
-		mustReplace: o.Replaces, ifAbsent: o.IfAbsent, version: versionOptions{o.ObjectLock, o.Origin},
+		mustReplace: o.Replaces, ifAbsent: o.IfAbsent, freeSince: o.FreeSince,
+		version: versionOptions{o.ObjectLock, o.Origin},
 	}
 	if o.Beside != 0 && c.SharesSpans() {
 		w.shard = o.Beside.Shard()

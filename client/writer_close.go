@@ -98,7 +98,7 @@ func (w *writer) linkVerbs() []*wire.Verb {
 	verbs = append(verbs, xattrVerbs(file, w.cookie, xattrs)...)
 	link := &wire.LinkFile{
 		File: file, Cookie: w.cookie, Dir: uint64(w.dir), Name: w.name, Replaces: uint64(w.mustReplace),
-		ObjectLock: wire.ObjectLockOf(w.version.lock), Origin: int64(w.version.origin),
+		ObjectLock: wire.ObjectLockOf(w.version.lock), Origin: int64(w.version.origin), FreeSince: int64(w.freeSince),
 	}
 	if w.state == linkPending {
 		link.IfAbsent, link.Replaces, link.Ctime = w.replacing == 0, uint64(w.replacing), int64(w.attrs.Ctime)

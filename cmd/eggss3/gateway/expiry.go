@@ -216,7 +216,7 @@ func (x *expiry) expireVersions(ctx context.Context, k *keyVersions) error {
 		}
 		newer--
 		o := lifecycle.Object{Key: k.key, Size: v.Attr.Size, Tags: tagsOf(v.Attr)}
-		since := max(successor.at, successor.Time).Std()
+		since := max(successor.position(), v.ended).Std()
 		if v.ObjectLock.Protects(eggs.TimeOf(x.now)) || !x.rules.ExpiresVersion(o, since, newer, x.now) {
 			continue
 		}

@@ -50,9 +50,11 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 		return out, err
 	}
 	sum := checksumOf(from)
+	_, _, source, _ := backend.ParseCopySource(*in.CopySource)
 	var a *client.Attr
 	if to, version, err2 := g.find(ctx, o.bucket, *in.Key, ""); err2 == nil && to.Target == from.ID {
-		if in.MetadataDirective != types.MetadataDirectiveReplace && value(in.WebsiteRedirectLocation) == "" {
+		changes := in.MetadataDirective == types.MetadataDirectiveReplace || value(in.WebsiteRedirectLocation) != ""
+		if !changes && (source == "" || version == "") {
 			return out, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
 		}
 		inPlace := version == "" && target == (Conditions{}) // only a new file can be published under a condition
@@ -71,7 +73,6 @@ func (g *Gateway) CopyObjectIf(ctx context.Context, in s3response.CopyObjectInpu
 	out.CopyObjectResult = &s3response.CopyObjectResult{ETag: &etag, LastModified: &when, ChecksumType: sum.Type}
 	sum.put(out.CopyObjectResult)
 	out.VersionId = pointer(g.versionPut(ctx, o.bucket, a))
-	_, _, source, _ := backend.ParseCopySource(*in.CopySource)
 	out.CopySourceVersionId = pointer(source)
 	return out, nil
 }

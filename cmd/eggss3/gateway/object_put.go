@@ -46,10 +46,19 @@ type newObject struct {
 	xattrs     map[string][]byte // without those that describe the contents
 	conditions Conditions
 	lock       eggs.ObjectLock
-	origin     eggs.Time // of the version that it is a copy of; 0: it is a new one
+	restores   *restoration // nil: it is a new version
 	body       *body
 	source     *client.Attr // whose spans, ETag and checksums it gets; body then has only the length
 	read       bool         // the request's body was read from, and cannot be written again
+}
+
+// restoration is a copy that takes the place of an earlier version.
+type restoration struct {
+	of     *client.Attr
+	origin eggs.Time // 0: the cluster is too old to keep the version's id
+	// The key must still have this file, or else be unused since that time. An ETag would not tell.
+	replaces  eggs.InodeID
+	freeSince eggs.Time
 }
 
 // setLock gives the object the lock that its request asks for, or its bucket's default.
@@ -193,7 +202,11 @@ func (o *newObject) options(ctx context.Context, old client.Entry) (client.Creat
 	guard, err := o.conditions.check(old)
 	options := owned(ctx, 0o644)
 	options.IfAbsent, options.Replaces, options.Unregistered = guard.absent, guard.replaces, o.body.length <= heldBody
-	options.ObjectLock, options.Origin = o.lock, o.origin
+	options.ObjectLock = o.lock
+	if r := o.restores; r != nil {
+		options.Mode, options.UID, options.GID, options.Mtime = r.of.Mode, r.of.UID, r.of.GID, r.of.Mtime
+		options.Origin, options.Replaces, options.FreeSince = r.origin, r.replaces, r.freeSince
+	}
 	return options, err
 }
 

@@ -32,7 +32,11 @@ type version struct {
 	aliases []string
 	// newest is, for the latest version, the time of the name's newest edge in its directory.
 	newest eggs.Time
+	ended  eggs.Time // of the edge after its newest one, which need not be a version; 0: there is none
 }
+
+// position returns when the version got its place among those of its key.
+func (v *version) position() eggs.Time { return max(v.at, v.Time) }
 
 // deleted reports whether the version is a delete marker.
 func (v *version) deleted() bool { return v.Attr == nil }
@@ -61,8 +65,10 @@ func (s *settings) idAt(t eggs.Time) string {
 	if s.versioningAt(t) != types.BucketVersioningStatusEnabled {
 		return noVersion
 	}
-	return fmt.Sprintf("%016x", int64(t))
+	return idOfTime(t)
 }
+
+func idOfTime(t eggs.Time) string { return fmt.Sprintf("%016x", int64(t)) }
 
 // idOf returns the id of the version that a key leads to now.
 func (s *settings) idOf(e client.Entry) string {
@@ -111,8 +117,9 @@ func (s *settings) history(edges []history.Edge) []version {
 		}
 		if seen {
 			v := &all[newer]
-			if v.older = append(v.older, e); id != v.id && id != noVersion {
-				v.aliases = append(v.aliases, id)
+			_, taken := byID[id]
+			if v.older = append(v.older, e); !taken {
+				v.aliases, byID[id] = append(v.aliases, id), newer
 			}
 			continue
 		}
@@ -126,6 +133,9 @@ func (s *settings) history(edges []history.Edge) []version {
 		}
 		byID[id], byFile[e.Target] = len(all), len(all)
 		all = append(all, version{id: id, at: at, Edge: e})
+		if i+1 < len(edges) {
+			all[len(all)-1].ended = edges[i+1].Time
+		}
 	}
 	all = slices.DeleteFunc(all, func(v version) bool { return v.deleted() && s.versioningAt(v.at) == "" })
 	if len(all) > 0 {

@@ -213,7 +213,7 @@ func (k *keyVersions) deleteLatest(ctx context.Context, p place) error {
 	case e.Target.IsDir() && !k.g.removeEmpty(ctx, dir, p.name), e.Target.Kind() == eggs.KindSymlink:
 		return errNameTaken
 	case dir != next.Dir || !next.Owned || !v.deleted() && v.Dir != dir:
-		return k.copyLatest(ctx, p)
+		return k.copyLatest(ctx, dir, p)
 	case v.Dir == dir && k.g.c.CheckObjectLocks(ctx) == nil:
 		o.Restore = true
 		return k.deleteEdges(ctx, v, o)
@@ -232,7 +232,7 @@ func (k *keyVersions) deleteLatest(ctx context.Context, p place) error {
 
 // copyLatest makes the second version the latest by a copy with the same id, since a mount has renamed its file or
 // replaced its directory. It then fails with Kind Conflict, as the version to delete is an earlier one now.
-func (k *keyVersions) copyLatest(ctx context.Context, p place) error {
+func (k *keyVersions) copyLatest(ctx context.Context, dir eggs.InodeID, p place) error {
 	v, next := &k.all[0], &k.all[1]
 	if err := k.mayDelete(ctx, v); err != nil {
 		return err
@@ -241,14 +241,18 @@ func (k *keyVersions) copyLatest(ctx context.Context, p place) error {
 	if err != nil {
 		return err
 	}
-	o := newObject{bucket: k.name, at: p, xattrs: x, lock: next.ObjectLock}
-	o.conditions = Conditions{IfNoneMatch: pointer("*")}
-	if !v.deleted() {
-		o.conditions = Conditions{IfMatch: pointer(strings.Trim(etagOf(v.Attr), `"`))}
+	o := newObject{bucket: k.name, at: p, xattrs: x, lock: next.ObjectLock, restores: &restoration{of: next.Attr}}
+	if v.deleted() {
+		o.conditions = Conditions{IfNoneMatch: pointer("*")}
+		if o.restores.freeSince, err = k.lastUse(ctx, dir, p); err != nil {
+			return err
+		}
+	} else {
+		o.conditions, o.restores.replaces = Conditions{IfMatch: pointer(strings.Trim(etagOf(v.Attr), `"`))}, v.Target
 	}
 	supported := k.g.c.CheckObjectLocks(ctx) == nil
 	if supported {
-		o.origin = next.at
+		o.restores.origin = next.at
 	}
 	copied, err := k.g.copy(ctx, next.Attr, &o, "")
 	if !supported {
@@ -271,6 +275,23 @@ func (k *keyVersions) copyLatest(ctx context.Context, p place) error {
 		}
 	}
 	return eggs.Conflict
+}
+
+// lastUse returns the time of the name's newest edge in a directory, or 1 without one. Kind Conflict if the latest
+// version is no longer the one that was read.
+func (k *keyVersions) lastUse(ctx context.Context, dir eggs.InodeID, p place) (eggs.Time, error) {
+	newest, err := k.g.c.History().Edges(ctx, dir, strings.Clone(p.name), 1)
+	if err != nil {
+		return 0, err
+	}
+	all, err := k.g.versionsOf(ctx, k.bucket, k.key)
+	if err == nil && (len(all) == 0 || all[0].position() != k.all[0].position()) {
+		err = eggs.Conflict
+	}
+	if len(newest) == 0 {
+		return 1, err
+	}
+	return newest[0].Time, err
 }
 
 // addMarker deletes the object that has the key now, or nothing with file 0, and returns the id of the delete marker.

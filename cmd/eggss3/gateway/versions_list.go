@@ -19,7 +19,7 @@ type versionPage struct {
 	most     int
 	prefixes []types.CommonPrefix
 	versions []keyVersion
-	last     keyVersion // or a common prefix, which has no id
+	last     keyVersion // or a common prefix; its id is the marker of the next page
 	more     bool
 }
 
@@ -30,12 +30,15 @@ type keyVersion struct {
 
 // add adds versions of a key. It reports whether more fit.
 func (p *versionPage) add(key string, versions []version) bool {
-	for _, v := range versions {
+	for i, v := range versions {
 		if p.full() {
 			return false
 		}
 		p.last = keyVersion{key, v}
 		p.versions = append(p.versions, p.last)
+		if i+1 < len(versions) { // the id of a null or restored version would not tell its place once it is deleted
+			p.last.id = idOfTime(v.position())
+		}
 	}
 	return true
 }
@@ -104,15 +107,15 @@ func walkVersions(
 	return c.walk(query{prefix: prefix}, func(key string, _ bool, found *found) bool { return f(key, found.versions) })
 }
 
-// olderThan returns the versions that follow the one with an id, which may be gone since.
+// olderThan returns the versions that follow the one with an id or a position, which may be gone since.
 func olderThan(versions []version, id string) []version {
-	if i := slices.IndexFunc(versions, is(id)); i >= 0 {
+	t, _ := timeOf(id)
+	if i := slices.IndexFunc(versions, func(v version) bool { return is(id)(v) || v.position() == t }); i >= 0 {
 		return versions[i+1:]
 	}
-	t, err := timeOf(id)
-	i := slices.IndexFunc(versions, func(v version) bool { return v.at < t })
-	if err != nil || i < 0 {
-		return nil
+	i := len(versions)
+	for i > 0 && versions[i-1].at < t {
+		i--
 	}
 	return versions[i:]
 }
