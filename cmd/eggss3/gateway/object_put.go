@@ -237,6 +237,8 @@ func (g *Gateway) writeIn(
 		switch lost := errors.Is(err, eggs.Exist) || errors.Is(err, eggs.Conflict); {
 		case lost && o.conditions != (Conditions{}) && !o.conditions.decidedByGuard():
 			err = errPutting
+		case options.FreeSince != 0 && errors.Is(err, eggs.Exist):
+			err = s3err.GetPreconditionFailedErr(s3err.ConditionIfNoneMatch)
 		case options.IfAbsent && errors.Is(err, eggs.Exist):
 			err = g.nameTaken(ctx, dir, o.at.name)
 		case options.Replaces != 0 && errors.Is(err, eggs.Conflict):

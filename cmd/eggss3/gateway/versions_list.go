@@ -36,8 +36,8 @@ func (p *versionPage) add(key string, versions []version) bool {
 		}
 		p.last = keyVersion{key, v}
 		p.versions = append(p.versions, p.last)
-		if i+1 < len(versions) { // the id of a null or restored version would not tell its place once it is deleted
-			p.last.id = idOfTime(v.position())
+		if i+1 < len(versions) && len(p.versions)+len(p.prefixes) == p.most {
+			p.last.id = markerAfter(&v, versions[i+1:])
 		}
 	}
 	return true
@@ -107,8 +107,21 @@ func walkVersions(
 	return c.walk(query{prefix: prefix}, func(key string, _ bool, found *found) bool { return f(key, found.versions) })
 }
 
-// olderThan returns the versions that follow the one with an id or a position, which may be gone since.
-func olderThan(versions []version, id string) []version {
+// markerAfter returns a marker that tells a version's place also once it is deleted, which the id of a null or restored
+// version would not. If a mount has moved an older directory in, no time does, so it names the next version too.
+func markerAfter(v *version, rest []version) string {
+	if slices.ContainsFunc(rest, func(r version) bool { return r.at >= v.position() }) {
+		return idOfTime(v.position()) + "." + rest[0].id
+	}
+	return idOfTime(v.position())
+}
+
+// olderThan returns the versions that follow the one with an id or a marker, which may be gone since.
+func olderThan(versions []version, marker string) []version {
+	id, next, _ := strings.Cut(marker, ".")
+	if i := slices.IndexFunc(versions, is(next)); i >= 0 {
+		return versions[i:]
+	}
 	t, _ := timeOf(id)
 	if i := slices.IndexFunc(versions, func(v version) bool { return is(id)(v) || v.position() == t }); i >= 0 {
 		return versions[i+1:]

@@ -109,7 +109,7 @@ func TestNoncurrentSinceItEnded(t *testing.T) {
 }
 
 // TestListVersionsWhileDeleting: a program that deletes each page, or nothing, gets each version once, also after a
-// null version or a restored one.
+// null version, a restored one, or one that is older than the next.
 func TestListVersionsWhileDeleting(t *testing.T) {
 	for _, deletes := range []bool{false, true} {
 		s := versioned(t)
@@ -118,13 +118,19 @@ func TestListVersionsWhileDeleting(t *testing.T) {
 		edges := s.versionsNow("restored")
 		old := client.Version{Name: "restored", Target: edges[1].Target, From: edges[1].Time, Owned: true}
 		require.NoError(t, s.c.Undelete(bg, s.bucket, old, "restored", true))
+		for range 3 {
+			s.putVersion("staged/a", "older")
+		}
+		s.putVersion("moved/a", "newer")
+		s.mustDelete("moved/a", "")
+		s.renameOnMount("staged", "moved")
 		s.putVersion("suspended", "first")
 		require.NoError(t, s.PutBucketVersioning(s.ctx, "bkt", types.BucketVersioningStatusSuspended))
 		s.put("suspended", "second")
 
 		var listed []string
 		in := &s3.ListObjectVersionsInput{Bucket: new("bkt"), MaxKeys: new(int32(1))}
-		for more := true; more && len(listed) < 10; {
+		for more := true; more && len(listed) < 20; {
 			page, err := s.ListObjectVersions(s.ctx, in)
 			require.NoError(t, err)
 			for _, v := range page.Versions {
@@ -134,7 +140,7 @@ func TestListVersionsWhileDeleting(t *testing.T) {
 			}
 			in.KeyMarker, in.VersionIdMarker, more = page.NextKeyMarker, page.NextVersionIdMarker, *page.IsTruncated
 		}
-		if len(listed) != 4 {
+		if len(listed) != 8 {
 			t.Errorf("deleting: %v; listed versions of %v", deletes, listed)
 		}
 	}
