@@ -25,11 +25,14 @@ func (a *api) putPolicy(r *routedRequest) error {
 		middlewares.VerifyChecksums(false, false, false),
 		middlewares.ApplyBucketCORS(a.backend, middlewares.BucketFromPath, ""), middlewares.ParseAcl(a.backend),
 		func(fiber.Ctx) error {
-			r.request.SetBody(anyAction.ReplaceAll(r.BodyRaw(), []byte(`${1}s3:*"`)))
 			if isOwner, _ := utils.ContextKeyIsRoot.Get(r).(bool); isOwner { // see backend.GetBucketAcl
 				return nil
 			}
 			return a.authorize(r, action, auth.PermissionWriteAcp)
+		},
+		func(fiber.Ctx) error {
+			r.request.SetBody(anyAction.ReplaceAll(r.BodyRaw(), []byte(`${1}s3:*"`)))
+			return checkPolicyElements(r.request.Body())
 		},
 	)(r)
 }

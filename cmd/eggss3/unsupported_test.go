@@ -86,6 +86,7 @@ func TestRequests(t *testing.T) {
 	t.Run("URLs v2", s.testURLsV2)
 	t.Run("forms v2", s.testFormsV2)
 	t.Run("owner", s.testOwner)
+	t.Run("policy elements", s.testPolicyElements)
 	t.Run("encoding", s.testEncoding)
 	t.Run("error headers", s.testErrorHeaders)
 	t.Run("parts", s.testParts)
