@@ -127,9 +127,14 @@ func (n *Node) hashGroups(ctx context.Context, body []byte, _ *wire.Hello, send 
 				defer func() { <-turns }()
 				select {
 				case n.readers <- struct{}{}:
-					sum.Index, sum.Hash = g.HashOf(v)
-					<-n.readers
 				case <-ctx.Done():
+					return
+				}
+				ended := ctx.Err() != nil // select may take a free reader although the request has ended
+				if !ended {
+					sum.Index, sum.Hash = g.HashOf(v)
+				}
+				if <-n.readers; ended {
 					return
 				}
 			}
