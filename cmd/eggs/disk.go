@@ -153,11 +153,11 @@ the drain.
 			}
 			return waitDrained(ctx, o, "disk "+eggs.DiskID(f.Id).String(), func() (drainLeft, error) {
 				stuck := func() string { return drainBlocked(ctx, c, eggs.DiskID(f.Id)) }
-				slow := func() string { return drainWaitsFor(ctx, c, []eggs.DiskID{eggs.DiskID(f.Id)}) }
 				m, err := readMembers(ctx, c)
 				if err != nil {
 					return drainLeft{1, err.Error(), stuck, nil}, nil
 				}
+				slow := func() string { return drainWaitsFor(ctx, c, m.facts, []eggs.DiskID{eggs.DiskID(f.Id)}) }
 				if d := m.disks[f.Id]; d != nil && d.Blocks > 0 {
 					return drainLeft{d.Blocks, fmt.Sprintf("%d blocks left", d.Blocks), stuck, slow}, nil
 				}

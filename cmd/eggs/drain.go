@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backoff"
+	"eggsfs/internal/health"
 	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
@@ -45,7 +46,7 @@ func policyWithout(routes *wire.Routes, leaving []eggs.DiskID) string {
 }
 
 // drainWaitsFor says why disks still hold blocks, although these have a place to go to.
-func drainWaitsFor(ctx context.Context, c *client.Client, disks []eggs.DiskID) string {
+func drainWaitsFor(ctx context.Context, c *client.Client, facts *wire.Facts, disks []eggs.DiskID) string {
 	r, err := repair.RemainingOn(ctx, c, disks)
 	if err != nil {
 		return "can't tell what is left: " + err.Error()
@@ -59,7 +60,9 @@ func drainWaitsFor(ctx context.Context, c *client.Client, disks []eggs.DiskID) s
 		all = append(all, fmt.Sprintf("%d files are under construction, and are waited for until they are closed, "+
 			"or for two hours if their writers are dead: see 'eggs transient-files'", r.Writing))
 	}
-	if r.Expired > 0 {
+	if hold := health.HoldNote(facts, eggs.TimeOf(time.Now())); hold != "" {
+		all = append(all, hold)
+	} else if r.Expired > 0 {
 		all = append(all, "blocks that were moved or deleted wait to be erased, which takes a minute or two")
 	}
 	if len(all) == 0 {
@@ -93,7 +96,7 @@ func (m *members) leftOnNode(ctx context.Context, c *client.Client, f *wire.Node
 		n:     uint64(r.Replicas) + r.Blocks,
 		text:  fmt.Sprintf("%d replicas, %d leaders and %d blocks left", r.Replicas, r.Leads, r.Blocks),
 		stuck: func() string { return drainBlocked(ctx, c, disks...) },
-		slow:  func() string { return drainWaitsFor(ctx, c, disks) },
+		slow:  func() string { return drainWaitsFor(ctx, c, m.facts, disks) },
 	}
 	switch {
 	case !r.Known:

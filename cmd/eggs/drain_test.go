@@ -1,7 +1,9 @@
 package main
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
@@ -45,6 +47,17 @@ func TestDrainWaitsUntilRemovable(t *testing.T) {
 		}
 		if state := m.listedNode(t.Context(), c, node).State; state != "draining" {
 			t.Errorf("retired %t: node list says %s, want draining", retired, state)
+		}
+	}
+}
+
+// TestDrainNamesRestoreHold: after a restore no block is erased, so a drain waits until the operator confirms it.
+func TestDrainNamesRestoreHold(t *testing.T) {
+	c := memcluster.New(t, memcluster.Config{}).Client()
+	for ends, held := range map[time.Duration]bool{time.Hour: true, -time.Hour: false} {
+		facts := &wire.Facts{RetireAfterNs: -time.Now().Add(ends).UnixNano()}
+		if why := drainWaitsFor(t.Context(), c, facts, nil); strings.Contains(why, "retire-after") != held {
+			t.Errorf("the hold ends in %v, and the drain says: %s", ends, why)
 		}
 	}
 }

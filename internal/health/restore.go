@@ -3,14 +3,25 @@ package health
 import (
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/safety"
+	"eggsfs/wire"
 )
 
 // restoreHold notes that a restored cluster does not reclaim space yet.
 func (e *diagnosis) restoreHold() {
-	if until := safety.HeldUntil(e.facts, e.Now); until != 0 {
-		e.Notes = append(e.Notes, "garbage collection and rebalancing are paused after a restore, until "+
-			until.Std().UTC().Format(time.DateTime)+" UTC; if there is no newer backup, resume them with "+
-			"'eggs cluster set retire-after=1h'")
+	if note := HoldNote(e.facts, e.Now); note != "" {
+		e.Notes = append(e.Notes, note)
 	}
+}
+
+// HoldNote says what is paused after a restore, and how to resume it. It returns "" if nothing is paused.
+func HoldNote(facts *wire.Facts, now eggs.Time) string {
+	until := safety.HeldUntil(facts, now)
+	if until == 0 {
+		return ""
+	}
+	return "garbage collection and rebalancing are paused after a restore, until " +
+		until.Std().UTC().Format(time.DateTime) + " UTC; if there is no newer backup, resume them with " +
+		"'eggs cluster set retire-after=1h'"
 }
