@@ -28,16 +28,16 @@ type keyVersion struct {
 	version
 }
 
-// add adds versions of a key. It reports whether more fit.
-func (p *versionPage) add(key string, versions []version) bool {
-	for i, v := range versions {
+// add adds the versions of a key, beginning at an index. It reports whether more fit.
+func (p *versionPage) add(key string, versions []version, from int) bool {
+	for i := from; i < len(versions); i++ {
 		if p.full() {
 			return false
 		}
-		p.last = keyVersion{key, v}
+		p.last = keyVersion{key, versions[i]}
 		p.versions = append(p.versions, p.last)
-		if i+1 < len(versions) && len(p.versions)+len(p.prefixes) == p.most {
-			p.last.id = markerAfter(&v, versions[i+1:])
+		if len(p.versions)+len(p.prefixes) == p.most {
+			p.last.id = markerAfter(versions, i)
 		}
 	}
 	return true
@@ -84,10 +84,11 @@ func (g *Gateway) listVersions(ctx context.Context, bucket eggs.InodeID, q query
 			versions = []version{{id: noVersion, at: f.attr.Mtime, latest: true}}
 			versions[0].Attr = f.attr
 		}
+		from := 0
 		if after != "" && key == begun {
-			versions = olderThan(versions, after)
+			from = indexAfter(versions, after)
 		}
-		return page.add(key, versions)
+		return page.add(key, versions, from)
 	})
 	return page, err
 }
@@ -107,30 +108,45 @@ func walkVersions(
 	return c.walk(query{prefix: prefix}, func(key string, _ bool, found *found) bool { return f(key, found.versions) })
 }
 
-// markerAfter returns a marker that tells a version's place also once it is deleted, which the id of a null or restored
-// version would not. If a mount has moved an older directory in, no time does, so it names the next version too.
-func markerAfter(v *version, rest []version) string {
-	if slices.ContainsFunc(rest, func(r version) bool { return r.at >= v.position() }) {
-		return idOfTime(v.position()) + "." + rest[0].id
+// noneFollows takes the place of the next version's id in a marker after the last version of a key.
+const noneFollows = "end"
+
+// markerAfter returns a marker that tells the place of versions[i] also once it is deleted, which the id of a null or
+// restored version would not. If the versions are not in the order of their times, because one was restored or a mount
+// has moved an older directory in, it names the next version too. Gateways of 0.1 don't understand that form.
+func markerAfter(versions []version, i int) string {
+	t, rest := versions[i].position(), versions[i+1:]
+	ordered := !slices.ContainsFunc(versions[:i], func(v version) bool { return v.at < t }) &&
+		!slices.ContainsFunc(rest, func(v version) bool { return v.at >= t })
+	switch {
+	case ordered && len(rest) == 0:
+		return versions[i].id
+	case ordered:
+		return idOfTime(t)
+	case len(rest) == 0:
+		return idOfTime(t) + "." + noneFollows
 	}
-	return idOfTime(v.position())
+	return idOfTime(t) + "." + rest[0].id
 }
 
-// olderThan returns the versions that follow the one with an id or a marker, which may be gone since.
-func olderThan(versions []version, marker string) []version {
+// indexAfter returns the index of the version that follows the one with an id or a marker, which may be gone since.
+func indexAfter(versions []version, marker string) int {
 	id, next, _ := strings.Cut(marker, ".")
+	if next == noneFollows {
+		return len(versions)
+	}
 	if i := slices.IndexFunc(versions, is(next)); i >= 0 {
-		return versions[i:]
+		return i
 	}
 	t, _ := timeOf(id)
 	if i := slices.IndexFunc(versions, func(v version) bool { return is(id)(v) || v.position() == t }); i >= 0 {
-		return versions[i+1:]
+		return i + 1
 	}
 	i := len(versions)
 	for i > 0 && versions[i-1].at < t {
 		i--
 	}
-	return versions[i:]
+	return i
 }
 
 // ListObjectVersions lists a page of the versions that are kept, newest first for each key.
