@@ -26,7 +26,8 @@ func evictCommand(o *options) *cobra.Command {
 		Long: `evict ends all that "eggs locks" lists for a client. CLIENT is the id in that list, or its
 beginning. It needs the cluster key.
 
-A client that has died is evicted automatically after 30 s, so this is for one that still runs.
+A client that has been silent for 30 s is evicted as soon as another one needs what it holds, and
+otherwise after an hour. So this is mainly for a client that still runs.
 In each directory where it had locks, its changes and its locked descriptors fail with EIO until
 those descriptors are closed. What it had not published there becomes an unfinished version.
 The client stays connected and may lock again: to shut it out, revoke its key.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -146,7 +148,8 @@ type registered struct {
 func (registered) ID() client.ClientID { return 1<<63 + 7 }
 
 func (r registered) EndRegistrations(_ context.Context, id client.ClientID) error {
-	return os.WriteFile(os.Getenv("EGGS_TEST_ENDED"), fmt.Append(nil, id, len(r.addrs)), 0o600)
+	path := os.Getenv("EGGS_TEST_ENDED")
+	return errors.Join(os.WriteFile(path+".new", fmt.Append(nil, id, len(r.addrs)), 0o600), os.Rename(path+".new", path))
 }
 
 // The watchdog ends the registrations of a daemon that was killed, and asks nothing after a shutdown.
@@ -159,6 +162,13 @@ func TestWatchdogEndsRegistrations(t *testing.T) {
 		must(t, err)
 		defer unix.Close(dog)
 		must(t, d.Process.Signal(sig))
+		if want != "" { // its later passes would take seconds
+			wait.Until(t, "the watchdog ends "+want, func() bool {
+				got, _ := os.ReadFile(ended)
+				return string(got) == want
+			})
+			_ = unix.PidfdSendSignal(dog, unix.SIGKILL, nil, 0) // it may have exited
+		}
 		wait.Until(t, "the watchdog exits", func() bool {
 			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(dog), Events: unix.POLLIN}}, 0)
 			return n > 0
@@ -167,6 +177,28 @@ func TestWatchdogEndsRegistrations(t *testing.T) {
 			t.Errorf("after %v the watchdog has ended %q, want %q", sig, got, want)
 		}
 	}
+}
+
+// lateRegistrar is a cluster in which a dead client's last request commits at a later time.
+type lateRegistrar struct {
+	registrar
+	commits time.Time
+	ended   bool
+}
+
+func (r *lateRegistrar) EndRegistrations(context.Context, client.ClientID) error {
+	r.ended = r.ended || time.Now().After(r.commits)
+	return nil
+}
+
+// The watchdog also ends a registration whose request was still being committed when the daemon was killed.
+func TestWatchdogEndsLateRegistration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &lateRegistrar{commits: time.Now().Add(3 * time.Second)}
+		if must(t, endRepeatedly(t.Context(), r, 7)); !r.ended {
+			t.Error("a registration that was committed 3 s after the kill is left")
+		}
+	})
 }
 
 // duplicateDevice returns a duplicate of a process's descriptor of /dev/fuse.

@@ -114,9 +114,21 @@ func endRegistrations() error {
 		return err
 	}
 	if r, ok := c.(registrar); ok {
-		err = r.EndRegistrations(ctx, dead.ID)
+		err = endRepeatedly(ctx, r, dead.ID)
 	}
 	return errors.Join(err, c.Close())
+}
+
+// endRepeatedly ends a dead client's registrations at once, and again after one and after five seconds: a request that
+// it had sent before it died may register it later. What commits later still is left to the cluster's eviction.
+func endRepeatedly(ctx context.Context, r registrar, dead client.ClientID) error {
+	for _, pause := range []time.Duration{0, time.Second, 4 * time.Second} {
+		time.Sleep(pause)
+		if err := r.EndRegistrations(ctx, dead); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // start returns when a watchdog is ready. It starts another one whenever that is killed. The last one exits after this
