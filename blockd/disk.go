@@ -155,6 +155,16 @@ func (s *service) serving(write bool) error {
 	return &eggs.Error{Op: "blockd.Disk", Kind: eggs.BadDisk, Err: err, Disks: []eggs.DiskID{s.id}}
 }
 
+// checkPresent stops serving the disk if it is no longer there, and returns the error of the check. Kind Busy means that
+// the process lacks descriptors or memory for the moment, which says nothing about the disk.
+func (s *service) checkPresent() error {
+	err := s.diskDir.Check()
+	if err != nil && eggs.KindOf(err) != eggs.Busy {
+		s.setGone(err)
+	}
+	return err
+}
+
 func (s *service) setGone(err error) {
 	s.mu.Lock()
 	first := s.gone == nil
@@ -200,9 +210,7 @@ func (s *service) noteError(err error) error {
 	case eggs.IO:
 		s.setReadOnly(err)
 	}
-	if gone := s.diskDir.Check(); gone != nil {
-		s.setGone(gone)
-	}
+	_ = s.checkPresent()
 	return &eggs.Error{Op: "blockd.Disk", Kind: eggs.BadDisk, Err: err, Disks: []eggs.DiskID{s.id}}
 }
 

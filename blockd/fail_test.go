@@ -195,6 +195,14 @@ func TestReadErrors(t *testing.T) {
 	if st := r.status(0); !st.Writable {
 		t.Fatal(st)
 	}
+	f.set("check", "", unix.EMFILE)
+	_, _, err = p.get(d, 3, pageSize, 0, 1) // the block is missing, or the whole disk
+	wantKind(t, err, eggs.Busy)
+	during := r.status(0)
+	f.set("", "", nil)
+	if after := r.status(0); during.Capacity == 0 || !after.Writable {
+		t.Errorf("while the disk can't be checked: %v; afterwards: %v", during, after)
+	}
 }
 
 // A disk that is pulled, emptied or swapped while it is served is noticed

@@ -1,6 +1,7 @@
 package blockd
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -144,9 +145,8 @@ func (s *service) readError(id eggs.BlockID, err error) error {
 	switch eggs.KindOf(err) {
 	case eggs.NotExist:
 		// The block may be missing, or the whole disk.
-		if gone := s.diskDir.Check(); gone != nil {
-			s.setGone(gone)
-			return s.serving(false)
+		if unchecked := s.checkPresent(); unchecked != nil {
+			return cmp.Or(s.serving(false), unchecked)
 		}
 		return &eggs.Error{
 			Op: "blockd.Read", Name: "disk " + s.id.String() + " block " + id.String(),

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"eggsfs/eggs"
 	"eggsfs/internal/disk"
 )
 
@@ -50,18 +51,21 @@ func (s *service) probeDisk(timeout time.Duration) (space disk.Space, silent tim
 }
 
 func (s *service) probeNow(r *probeRun) {
-	err := s.diskDir.Check()
+	err := s.checkPresent()
 	var space disk.Space
 	if err == nil {
 		space, err = s.diskDir.Space()
 	}
-	if err != nil {
-		s.setGone(err)
-	} else {
+	busy := eggs.KindOf(err) == eggs.Busy
+	if err == nil {
 		s.segments.Tick()
+	} else if !busy {
+		s.setGone(err)
 	}
 	s.probe.mu.Lock()
-	s.probe.space, s.probe.run = space, nil
+	if s.probe.run = nil; !busy {
+		s.probe.space = space
+	}
 	s.probe.mu.Unlock()
 	close(r.done)
 }

@@ -63,8 +63,8 @@ func (d scrubbed) classify(err error) error {
 	if err == nil {
 		return nil
 	}
-	if gone := s.diskDir.Check(); gone != nil {
-		s.setGone(gone)
+	if unchecked := s.checkPresent(); eggs.KindOf(unchecked) == eggs.Busy {
+		return eggs.E("blockd.Scrub", eggs.Unavailable, unchecked.Error())
 	}
 	switch gone := s.serving(false); {
 	case gone != nil:
