@@ -114,12 +114,13 @@ func newPlanner(in Input) *planner {
 			continue
 		}
 		g.voters = len(g.next.Voters)
-		g.target = max(wantedVoters(configured, eligible), min(g.voters, configured))
 		for _, m := range slices.Concat(g.next.Voters, g.next.Learners) {
 			if !slices.Contains(g.next.Leaving, m) {
 				p.addMember(g, m)
 			}
 		}
+		// Late in a move, both the new and the leaving member vote.
+		g.target = max(wantedVoters(configured, eligible), min(g.voters, len(g.members), configured))
 		if g.moving() && g.voters >= g.target { // the budget does not limit the growth of groups
 			p.budget--
 			if slices.ContainsFunc(g.next.Leaving, func(id uint64) bool { return p.node(id).lost }) {

@@ -244,6 +244,30 @@ func TestPlanKeeps(t *testing.T) {
 	}
 }
 
+// TestPlanMoveDoesNotGrow: the extra voter of a move does not stay, also if more replicas are configured than there are
+// nodes for. The leaving voter used to be kept, and its drain never ended.
+func TestPlanMoveDoesNotGrow(t *testing.T) {
+	for voters, configured := range map[int]uint32{1: 3, 3: 5} {
+		w := newPlanWorld(t, 1, configured)
+		for range voters {
+			w.join("")
+		}
+		w.converge()
+		w.join("")
+		w.node(1).Draining = true
+		for range 100 {
+			w.plan()
+			w.execute(false)
+		}
+		w.converge()
+		for _, g := range w.facts.Groups {
+			if len(g.Voters) != voters || slices.Contains(g.Voters, 1) {
+				t.Fatalf("%d voters before the drain, and now %v", voters, g)
+			}
+		}
+	}
+}
+
 // TestPlanReplacement: a node loses its data and joins again as a new member, and only later is its old identity
 // declared lost. The planner used to fill the new member from the living nodes first, and then moved as many replicas
 // back to them.
