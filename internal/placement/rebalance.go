@@ -66,9 +66,9 @@ func (t *Table) Rebalance(in RebalanceInput) *Rebalancing {
 		}
 		blocks := min(width, root.disks)
 		x := targets{
-			off: r.off, perBlock: root.used / float64(blocks), exact: width <= narrowWidth, zones: [][]int{nil},
+			off: r.off, perBlock: root.used / float64(blocks), perNode: root.perNode(blocks), zones: [][]int{nil},
 		}
-		x.distribute(root, root.used, blocks, blocks, 0)
+		x.distribute(root, root.used, blocks, blocks, 0, width <= narrowWidth)
 		for _, zone := range x.zones {
 			r.plan(zone, in.Previous)
 		}
@@ -213,16 +213,32 @@ func (b *branch) perChild(n int) (limit int, tight bool) {
 	}
 }
 
+// perNode returns how many of the n blocks of a span the fullest node of a cluster gets.
+func (b *branch) perNode(n int) (most int) {
+	perDomain, _ := b.perChild(n)
+	for _, domain := range b.children {
+		limit, _ := domain.perChild(min(perDomain, domain.disks))
+		most = max(most, limit)
+	}
+	return most
+}
+
+// isDomain reports whether the children of a branch are nodes.
+func (b *branch) isDomain() bool {
+	return len(b.children[0].children) > 0 && b.children[0].children[0].children == nil
+}
+
 // targets computes how far the disks of a class are from their target fill.
 type targets struct {
 	off      []float64
 	perBlock float64 // the bytes of a branch that has one block of every span
-	exact    bool    // all spans are assumed to have the same width
+	perNode  int     // a span with so many blocks on a node is not crowded
 	zones    [][]int // positions of disks that can exchange blocks
 }
 
-// distribute shares bytes among the children of a branch, which holds from fewest to most blocks of each span.
-func (x *targets) distribute(b branch, bytes float64, fewest, most, zone int) {
+// distribute shares bytes among the children of a branch, which holds from fewest to most blocks of each span. With
+// exact, the number is the same for all spans, old ones included.
+func (x *targets) distribute(b branch, bytes float64, fewest, most, zone int, exact bool) {
 	if b.children == nil {
 		if b.capacity > 0 {
 			x.off[b.position], x.zones[zone] = (b.used-bytes)/b.capacity, append(x.zones[zone], b.position)
@@ -234,8 +250,10 @@ func (x *targets) distribute(b branch, bytes float64, fewest, most, zone int) {
 	if !tight {
 		lower--
 	}
-	// A child that has the same number of blocks of every span can neither gain nor lose.
-	isolated := func(c *branch) bool { return x.exact && min(lower, c.disks) == min(upper, c.disks) }
+	// A child that has the same number of blocks of every span can neither gain nor lose. Old spans have the numbers of
+	// new ones only if any others make them crowded: they need every place, and no node may have more.
+	exact = exact && tight && (!b.isDomain() || len(b.children) == 1 || upper >= x.perNode)
+	isolated := func(c *branch) bool { return exact && min(lower, c.disks) == min(upper, c.disks) }
 	at := func(c *branch, fill float64) float64 {
 		if isolated(c) {
 			return c.used
@@ -261,6 +279,6 @@ func (x *targets) distribute(b branch, bytes float64, fewest, most, zone int) {
 		if isolated(c) {
 			in, x.zones = len(x.zones), append(x.zones, nil)
 		}
-		x.distribute(*c, at(c, hi), min(lower, c.disks), min(upper, c.disks), in)
+		x.distribute(*c, at(c, hi), min(lower, c.disks), min(upper, c.disks), in, isolated(c))
 	}
 }

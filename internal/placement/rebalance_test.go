@@ -197,6 +197,25 @@ func TestRebalanceFillsNewDisks(t *testing.T) {
 	}
 }
 
+// TestRebalanceFillsWhatSpreadingDoesNot: a node that gets one block of every new span gets its share of the old ones
+// too, if these are not crowded without it.
+func TestRebalanceFillsWhatSpreadingDoesNot(t *testing.T) {
+	for rack, added := range map[string][]int{"a": {400, 400}, "d": {400}} {
+		m := newModel(t, 6)
+		for _, rack := range []string{"a", "b", "c"} {
+			m.addNode(rack, 400, 400)
+		}
+		m.write(m.routes(), 300)
+		m.addNode(rack, added...)
+		m.settle()
+		for _, d := range m.disks[6:] {
+			if fill := d.fill(); math.Abs(fill-m.disks[0].fill()) > 0.05 {
+				t.Errorf("rack %s: a new disk is %.2f full, an old one %.2f", rack, fill, m.disks[0].fill())
+			}
+		}
+	}
+}
+
 // TestRebalanceUnequalNodes: three nodes hold a third of each span, so the small one stays fuller, and only the disks
 // of one node are evened out. A fourth node takes blocks up to a third.
 func TestRebalanceUnequalNodes(t *testing.T) {
