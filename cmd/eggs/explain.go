@@ -64,7 +64,8 @@ func explainCommand(o *options) *cobra.Command {
 failure domain and state of each block; and how many arbitrary disks or failure domains
 can fail without data loss. A span has less than full redundancy if one failure domain holds
 more of its blocks than the current topology requires, or if it has fewer blocks than its
-policy specifies.
+policy specifies. These figures are for the blocks: 'eggs status' has a note if the metadata
+depends on one node or failure domain.
 
 With -r it prints one line per file below PATH, and counts the files in the same classes as
 'eggs status', which also counts deleted files kept in snapshots. With --check the disks

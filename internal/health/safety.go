@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/dustin/go-humanize"
@@ -66,6 +67,31 @@ func (e *diagnosis) layoutNotes() (notes []string) {
 	}
 	if len(e.facts.MemberDisks()) == 1 {
 		notes = append(notes, "all disks are in one failure domain: no layout survives its loss")
+	} else if domain, groups := e.criticalDomain(); groups > 0 {
+		notes = append(notes, fmt.Sprintf("too many replicas of %s are in the failure domain %q: without it their "+
+			"files can't be read; surviving that takes nodes with the role meta in three domains",
+			count(groups, "group"), domain))
 	}
 	return notes
+}
+
+// criticalDomain returns the failure domain without which the most groups have no majority, although they survive the
+// loss of any node.
+func (e *diagnosis) criticalDomain() (worst string, groups int) {
+	domains, critical := make(map[uint64]string), make(map[string]int)
+	for _, n := range e.facts.Nodes {
+		domains[n.Id] = cmp.Or(n.Domain, eggs.NodeID(n.Id).String())
+	}
+	for _, g := range e.facts.Groups {
+		held := make(map[string]int)
+		for _, v := range g.Voters {
+			d := domains[v]
+			if held[d]++; len(g.Voters) >= safety.SurvivingDomains && held[d] == (len(g.Voters)+1)/2 {
+				if critical[d]++; critical[d] > groups {
+					worst, groups = d, critical[d]
+				}
+			}
+		}
+	}
+	return worst, groups
 }

@@ -35,6 +35,9 @@ func TestFileSafety(t *testing.T) {
 				n.Domain = "rack"
 			}
 		}, Healthy, "one failure domain"},
+		{"a majority of the voters in one rack", func(s scene, _ *wire.Safety) {
+			s.facts.Nodes[0].Domain, s.facts.Nodes[1].Domain = "rack", "rack"
+		}, Healthy, `replicas of 257 groups are in the failure domain "rack"`},
 		{"reported", func(_ scene, x *wire.Safety) { x.Reported = 1 }, Degraded, "1 block reported"},
 		{"counting", func(_ scene, x *wire.Safety) { x.Incomplete = 3 }, Degraded, "3 shards are not counted"},
 		{"a shard that nobody counted", func(_ scene, x *wire.Safety) { x.Shards-- }, Degraded, "1 shard"},
