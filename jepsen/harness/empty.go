@@ -20,12 +20,13 @@ const (
 )
 
 // removeAll removes everything. A client that was killed, or never learnt of its mkdir's outcome, keeps a directory
-// until it is evicted, which takes longer than a call of the harness's clients may wait.
+// until it is evicted, which takes longer than a call of the harness's clients may wait. So does a mount that was
+// killed while the cluster was down, and the files that it was writing keep their directories from being empty.
 func (r *run) removeAll(ctx context.Context) error {
 	for end := time.Now().Add(evictLimit); ; time.Sleep(time.Second) {
 		err := r.clients[0].RemoveAll(ctx, eggs.Root)
 		switch eggs.KindOf(err) {
-		case eggs.Locked, eggs.Timeout, eggs.Indeterminate:
+		case eggs.Locked, eggs.NotEmpty, eggs.Timeout, eggs.Indeterminate:
 			if time.Now().Before(end) {
 				r.say("%v", err)
 				continue
