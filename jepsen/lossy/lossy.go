@@ -84,12 +84,14 @@ func (m *FS) Close() error {
 
 func (m *FS) unmount() error {
 	m.SetFault(nil)
+	var users []string
 	for limit := time.Now().Add(unmountLimit); ; time.Sleep(20 * time.Millisecond) {
 		err := syscall.Unmount(m.dir, 0)
 		if err == nil {
 			break
 		}
 		if err != syscall.EBUSY || time.Now().After(limit) {
+			users = usersOf(m.dir)
 			if derr := syscall.Unmount(m.dir, syscall.MNT_DETACH); derr != nil {
 				return fmt.Errorf("lossy: unmount %s: %w", m.dir, err)
 			}
@@ -102,7 +104,7 @@ func (m *FS) unmount() error {
 	case <-done:
 		return nil
 	case <-time.After(unmountLimit):
-		return fmt.Errorf("lossy: %s is still in use after %s", m.dir, unmountLimit)
+		return fmt.Errorf("lossy: %s is still in use after %s, by %q", m.dir, unmountLimit, users)
 	}
 }
 
