@@ -155,8 +155,8 @@ func (s *service) serving(write bool) error {
 	return &eggs.Error{Op: "blockd.Disk", Kind: eggs.BadDisk, Err: err, Disks: []eggs.DiskID{s.id}}
 }
 
-// checkPresent stops serving the disk if it is no longer there, and returns the error of the check. Kind Busy means that
-// the process lacks descriptors or memory for the moment, which says nothing about the disk.
+// checkPresent stops serving the disk if it is no longer there, and returns the error of the check. Kind Busy means
+// that the process lacks descriptors or memory for the moment, which says nothing about the disk.
 func (s *service) checkPresent() error {
 	err := s.diskDir.Check()
 	if err != nil && eggs.KindOf(err) != eggs.Busy {
