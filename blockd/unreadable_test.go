@@ -115,3 +115,15 @@ func TestCheckAsksTheDisk(t *testing.T) {
 		t.Fatal(got)
 	}
 }
+
+// A lost sector does not make the disk read-only if the process then lacks a descriptor to check the disk.
+func TestUnreadableBlockWithoutDescriptors(t *testing.T) {
+	var f faults
+	r := newRig(t, 1, func(c *Config) { c.Disks[0].fault = f.check })
+	f.set("check", "", unix.EMFILE)
+	wantKind(t, r.disk(0).unreadable(7, eggs.E("disk.Read", eggs.IO, "lost sector")), eggs.Corrupt)
+	f.set("", "", nil)
+	if st := r.status(0); !st.Writable {
+		t.Fatal(st)
+	}
+}
