@@ -15,8 +15,8 @@ import (
 // check ignores their case. versitygw itself checks the names in a condition.
 var policyElements = map[string]struct{ required, optional []string }{
 	"":                     {optional: []string{"Version", "Id", "Statement"}},
-	"/statement":           {[]string{"Effect", "Principal", "Action", "Resource"}, []string{"Sid", "Condition"}},
-	"/statement/principal": {required: []string{"AWS"}},
+	"/Statement":           {[]string{"Effect", "Principal", "Action", "Resource"}, []string{"Sid", "Condition"}},
+	"/Statement/Principal": {required: []string{"AWS"}},
 }
 
 func malformedPolicy(format string, args ...any) error {
@@ -68,12 +68,12 @@ func checkPolicyObject(d *json.Decoder, path string) error {
 		name := t.(string)
 		key, inner := name, "condition" // any path that is not in policyElements
 		if fixed {
-			key = strings.ToLower(name)
-			inner = path + "/" + key
-			isKey := func(element string) bool { return strings.ToLower(element) == key }
-			if !slices.ContainsFunc(slices.Concat(elements.required, elements.optional), isKey) {
+			known := slices.Concat(elements.required, elements.optional)
+			i := slices.IndexFunc(known, func(element string) bool { return strings.EqualFold(element, name) })
+			if i < 0 {
 				return malformedPolicy("This gateway does not support the element %q of a policy.", name)
 			}
+			key, inner = known[i], path+"/"+known[i]
 		}
 		if seen[key] {
 			return malformedPolicy("The policy repeats the element %q.", name)
@@ -84,7 +84,7 @@ func checkPolicyObject(d *json.Decoder, path string) error {
 		}
 	}
 	for _, name := range elements.required {
-		if !seen[strings.ToLower(name)] {
+		if !seen[name] {
 			return malformedPolicy("The policy lacks the element %s.", name)
 		}
 	}

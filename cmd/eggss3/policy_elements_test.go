@@ -23,6 +23,7 @@ func (s *server) testPolicyElements(t *testing.T) {
 		{"NotAction", policy(who, `"NotAction":"s3:GetObject"`, where)},
 		{"NotResource", policy(who, what, where, `"NotResource":"arn:aws:s3:::elements/a"`)},
 		{"Conditions", policy(all, `"Conditions":{`+secure+`}`)},
+		{"Condİtion", policy(all, `"Condİtion":{`+secure+`}`)}, // its lower case is "condition"
 		{"CanonicalUser", policy(`"Principal":{"AWS":"*","CanonicalUser":"me"}`, what, where)},
 		{"Statements", `{"Statements":[],` + policy(all)[1:]},
 		{"repeats", `{"Statement":[],` + policy(all)[1:]},
