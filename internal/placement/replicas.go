@@ -201,21 +201,22 @@ func (p *planner) hasAlternative(g *planGroup) bool {
 	})
 }
 
-// resize brings every group to its target size. It prefers keeping a leaving voter to adding a new member.
+// resize brings every group to its target size. It prefers keeping a leaving voter to adding a new member, and that to
+// keeping a voter that must leave.
 func (p *planner) resize() {
 	for _, g := range p.groups {
 		if g.busy {
 			continue
 		}
-		for _, eligible := range []bool{true, false} {
+		keep := func(eligible bool) {
 			for _, l := range slices.Clone(g.next.Leaving) {
-				if len(g.members) < g.target && slices.Contains(g.next.Voters, l) && p.node(l).eligible == eligible &&
-					(eligible || p.candidate(g, 0) == nil) {
+				if len(g.members) < g.target && slices.Contains(g.next.Voters, l) && p.node(l).eligible == eligible {
 					g.next.Leaving = without(g.next.Leaving, l)
 					p.addMember(g, l)
 				}
 			}
 		}
+		keep(true)
 		for len(g.members) < g.target {
 			next := p.candidate(g, 0)
 			if next == nil {
@@ -223,6 +224,7 @@ func (p *planner) resize() {
 			}
 			p.addLearner(g, next.id)
 		}
+		keep(false)
 		for len(g.members) > g.target {
 			p.removeMember(g, p.worst(g).id)
 		}
