@@ -38,7 +38,7 @@ const (
 	closedFD = 4
 	// clientEnv is the environment variable with a watchedClient in JSON.
 	clientEnv = "EGGSFS_WATCHDOG_CLIENT"
-	// unregisterLimit bounds the ending of registrations. The cluster evicts the client after 30 s in any case.
+	// unregisterLimit bounds the ending of registrations. After 30 s any other client can have them evicted.
 	unregisterLimit = 20 * time.Second
 )
 
