@@ -15,7 +15,8 @@ const pollInterval = 5 * time.Second
 const pollPatience = time.Second
 
 const (
-	// logShare bounds the time that publishing an open log takes, to one part in this many.
+	// logShare bounds the time that publishing an open log takes, to one part in this many, while the cluster is too
+	// old to share spans and the log is larger than logPart.
 	logShare = 20
 	// logPart is how many bytes a log gets in pollInterval. A file that gets more is not published until it slows down,
 	// so that no one sees half of a copy.
@@ -161,8 +162,11 @@ func (f *changeable) publishLog() {
 	}
 	isLog := f.isLog()
 	f.growth.recent = 0
-	if !isLog || !f.state.unpublished() || !f.info().linked || f.err != nil || f.midLine(nil) ||
-		time.Since(f.lastCommit) < logShare*f.commitTook {
+	if !isLog || !f.state.unpublished() || !f.info().linked || f.err != nil || f.midLine(nil) {
+		return
+	}
+	resent := f.fs.sharer() == nil && f.body.Size() > logPart // otherwise a slow publish has only waited
+	if resent && time.Since(f.lastCommit) < logShare*f.commitTook {
 		return
 	}
 	if f.keepStream() == nil {

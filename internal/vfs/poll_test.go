@@ -32,6 +32,26 @@ func TestLogAfterBurst(t *testing.T) {
 	})
 }
 
+// TestLogAfterSlowPublish: a publish that has waited for the cluster does not delay the next one. A log was left
+// unpublished for twenty times as long as that wait.
+func TestLogAfterSlowPublish(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		h := m.open("log", toAppend)
+		m.append(h, "one\n")
+		m.mem.SetHook(func(c fstest.Call) error {
+			if c.Op == "Close" {
+				time.Sleep(2 * time.Second)
+			}
+			return nil
+		})
+		m.Poll()
+		m.append(h, "two\n")
+		time.Sleep(pollInterval)
+		m.Poll()
+		m.published("log", "one\ntwo\n")
+	})
+}
+
 // TestTruncatedLog: a log is published after O_TRUNC or truncate(2), from its first new line on. It replaces the old
 // content, and survives a failed publish also after it has left the memory.
 func TestTruncatedLog(t *testing.T) {
