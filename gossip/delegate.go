@@ -52,6 +52,10 @@ func (g *Gossip) broadcast(id eggs.NodeID, n uint32, b []byte) {
 
 // NotifyMsg takes a broadcast, and passes it on if it was new.
 func (d delegate) NotifyMsg(b []byte) {
+	if left, ok := decodeDeparture(b); ok {
+		d.g.departed(left)
+		return
+	}
 	r, err := decodeRecord(b)
 	if err != nil {
 		return

@@ -34,12 +34,16 @@
 //	disk: 1 fixed64 id  2 varint class  3 varint capacity  4 varint free
 //	      5 varint writable  6 varint load
 //
-// The state of a push/pull is records as field 1; a broadcast is one record.
+// The state of a push/pull is records as field 1; a broadcast is one record or one departure.
 // A node makes the records about itself, and nobody else does. Of two records the higher version
 // counts. A node that receives a version of its own record that it did not make, as after
 // a restart, makes a higher one. The answer to a probe carries the answering node's clock and the
 // version of its record, and since protocol 10 its start and epoch, 8 bytes each, little-endian. A node
 // that learns of a version in this way and gets no broadcast of it fetches it.
+//
+// Departure: a broadcast of a node that leaves. Released nodes drop it as an invalid record, and use meta field 8.
+//
+//	1 fixed64 node   7 varint start of the process
 //
 // # Authentication
 //

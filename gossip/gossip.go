@@ -347,23 +347,6 @@ func (g *Gossip) announce() {
 	}
 }
 
-// Leave tells the others that this node stops, and waits until that was broadcast, at most for timeout.
-func (g *Gossip) Leave(timeout time.Duration) {
-	g.mu.Lock()
-	g.leaving = true
-	m, err := decodeMeta(g.meta)
-	if err == nil {
-		m.leaving = true
-		g.meta = m.encode()
-	}
-	g.mu.Unlock()
-	half := max(timeout/2, time.Millisecond)
-	err = errors.Join(g.list.UpdateNode(half), g.list.Leave(half))
-	if err != nil {
-		g.cfg.Logger.Info("left without an answer", "error", err)
-	}
-}
-
 // Close stops at once. The others find out by their probes.
 func (g *Gossip) Close() {
 	g.once.Do(func() {

@@ -43,14 +43,15 @@ func newKey(t testing.TB) *auth.Key {
 
 // peer is one node's gossip behind a port.
 type peer struct {
-	t    testing.TB
-	id   eggs.NodeID
-	l    *wire.Listener
-	g    *Gossip
-	addr string
-	skew atomic.Int64
-	cut  atomic.Pointer[[]string] // addresses that this node cannot reach
-	deaf atomic.Bool              // a firewall drops the packets for this node
+	t     testing.TB
+	id    eggs.NodeID
+	l     *wire.Listener
+	g     *Gossip
+	addr  string
+	start int64 // as of a process: unique
+	skew  atomic.Int64
+	cut   atomic.Pointer[[]string] // addresses that this node cannot reach
+	deaf  atomic.Bool              // a firewall drops the packets for this node
 
 	dials atomic.Int64
 
@@ -92,10 +93,13 @@ func (c cutUDP) ReadFrom(b []byte) (n int, from net.Addr, err error) {
 	}
 }
 
+var starts atomic.Int64
+
 // start opens a node's gossip on a free port. clusterID 0 means 7.
 func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *peer {
 	t.Helper()
 	p := &peer{t: t, id: id, disks: []DiskInfo{{ID: eggs.DiskID(id) << 8, Capacity: 1000, Free: 500}}}
+	p.start = starts.Add(1)
 	server, err := c.key.ServerTLS(auth.Identity{Node: id}, wire.ALPNGossip)
 	require.NoError(t, err)
 	client, err := c.key.ClientTLS(auth.Identity{Node: id}, wire.ALPNGossip)
@@ -134,7 +138,7 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 			defer p.mu.Unlock()
 			return NodeInfo{
 				HTTP: "127.0.0.1:5000", Domain: fmt.Sprintf("rack %d", id),
-				Roles: 7, Version: "test", Disks: p.disks, Epoch: p.epoch,
+				Roles: 7, Version: "test", Disks: p.disks, Epoch: p.epoch, Start: p.start,
 			}
 		},
 	})
@@ -274,17 +278,6 @@ func TestHundredDisksTravel(t *testing.T) {
 			})
 			t.Logf("disks seen after %v", took)
 		}
-	})
-}
-
-// Leaving is not dying: the others must be able to tell.
-func TestLeaveIsSeen(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		ps := three(t, newCluster(t))
-		ps[0].g.Leave(time.Second)
-		ps[0].kill()
-		ps[1].sees(3*time.Second, "1 leaving", state(1, Left))
-		ps[2].sees(3*time.Second, "1 leaving", state(1, Left))
 	})
 }
 

@@ -78,12 +78,13 @@ func (v *View) Node(id eggs.NodeID) (*NodeView, bool) {
 
 // member is what is kept of a node. Gossip.mu guards it.
 type member struct {
-	view    NodeView
-	leaving bool
-	version uint64             // of the disks
-	partial map[uint32]*record // by number: the chunks of a newer version that is not complete yet
-	pending uint64             // that version
-	behind  time.Time          // since when a later version is known to exist, or zero
+	view     NodeView
+	leaving  bool
+	departed int64              // NodeInfo.Start in the last departure, or 0
+	version  uint64             // of the disks
+	partial  map[uint32]*record // by number: the chunks of a newer version that is not complete yet
+	pending  uint64             // that version
+	behind   time.Time          // since when a later version is known to exist, or zero
 }
 
 // maxMembers bounds what is remembered: the member that has been dead longest is evicted for a new one.
@@ -173,7 +174,7 @@ func (g *Gossip) gone(id eggs.NodeID) {
 		g.alive.Add(-1)
 	}
 	m.view.State = Dead
-	if m.leaving {
+	if m.leaving || m.departed != 0 && m.departed == m.view.Start {
 		m.view.State = Left
 	}
 	m.view.Since, m.view.Measured = g.now(), false
