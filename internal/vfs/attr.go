@@ -160,7 +160,8 @@ func (fs *FS) Stat(ctx context.Context, node eggs.InodeID) (client.Attr, error) 
 	if err := fs.update(ctx, node); err != nil {
 		return client.Attr{}, err
 	}
-	return fs.nodeAttr(ctx, node)
+	a, err := fs.nodeAttr(ctx, node)
+	return a, fs.staleIfCollected(node, err)
 }
 
 // StatHoles is Stat for SEEK_DATA and SEEK_HOLE. A file that may have been written anywhere has no holes.
@@ -210,9 +211,6 @@ func (fs *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr,
 		drops = f.inode.pages.drops.Load()
 	}
 	a, err := fs.Stat(ctx, node)
-	if fs.isStaleNode(node, err) {
-		err = eggs.Stale
-	}
 	if err != nil {
 		return Attr{}, err
 	}
@@ -222,11 +220,14 @@ func (fs *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr,
 	return fs.statAttr(&a), nil
 }
 
-// isStaleNode reports whether err means that the kernel has resolved a path to a file that no longer exists under that
-// id. The name may still exist: when two mounts create a file at once, one of them publishes its data as a version of
-// the other's file. After ESTALE the kernel resolves the path again, whereas ENOENT would fail even open(O_CREAT).
-func (fs *FS) isStaleNode(node eggs.InodeID, err error) bool {
-	return eggs.KindOf(err) == eggs.NotExist && !node.IsDir() && fs.inodes.openName(node) == nil
+// staleIfCollected turns Kind NotExist into Stale if the kernel has resolved a path to a file that no longer exists
+// under that id. The name may still exist: another mount has replaced the file, or has created it at the same time.
+// After ESTALE the kernel resolves the path again, whereas ENOENT would fail even open(O_CREAT).
+func (fs *FS) staleIfCollected(node eggs.InodeID, err error) error {
+	if eggs.KindOf(err) == eggs.NotExist && !node.IsDir() && fs.inodes.openName(node) == nil {
+		return eggs.Stale
+	}
+	return err
 }
 
 // SetAttr answers chmod, chown, utimensat and, if size is not nil, truncate. h may be nil.
@@ -270,7 +271,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		}
 	}
 	if err != nil {
-		return Attr{}, fs.paths.attrError(node, err)
+		return Attr{}, fs.staleIfCollected(node, fs.paths.attrError(node, err))
 	}
 	return fs.statAttr(&a), nil
 }

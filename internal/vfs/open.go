@@ -137,6 +137,9 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 	default:
 		err = fs.openWriteOnce(ctx, origin{c, h})
 	}
+	if eggs.KindOf(err) == eggs.NotExist { // of the node; its name may lead to another file
+		err = eggs.Stale
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -224,13 +227,17 @@ func (fs *FS) openToWrite(ctx context.Context, by origin, id eggs.InodeID) error
 		}
 		e.Attr = &a
 	}
+	if named && truncates && e.Attr.Size == 0 && e.Attr.ID.Kind() == eggs.KindFile {
+		if err := fs.openEmpty(ctx, by, at, e.Attr); eggs.KindOf(err) != eggs.NotExist {
+			return err
+		}
+		named = false // it was replaced and collected since the lookup
+	}
 	switch {
 	case !named && !second && !truncates:
 		return fs.inodes.retryOpen(pendingKey{at, by.PID}, &pendingOpen{stale: node})
 	case e.Attr.ID.Kind() != eggs.KindFile:
 		return eggs.Stale
-	case named && e.Attr.Size == 0 && truncates:
-		return fs.openEmpty(ctx, by, at, e.Attr)
 	case truncates && !second:
 		return fs.replace(by, at, e.Attr, named)
 	case e.Attr.Size > 0 && by.h.flags&unix.O_APPEND != 0 && !truncates:

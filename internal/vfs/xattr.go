@@ -16,7 +16,7 @@ func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, rep
 		// A replacement without space for it keeps its own.
 		fs.forEachReplacement(node, func(f *file) { _ = f.setXattr(name, value, false, false) })
 	}
-	return fs.paths.attrError(node, err)
+	return fs.xattrError(node, err)
 }
 
 // RemoveXattr removes an extended attribute.
@@ -27,6 +27,16 @@ func (fs *FS) RemoveXattr(node eggs.InodeID, name string) error {
 	err := fs.removePublishedXattr(node, fs.inodes.versionOf(node), name)
 	if err == nil {
 		fs.forEachReplacement(node, func(f *file) { _ = f.removeXattr(name) }) // it may have none of that name
+	}
+	return fs.xattrError(node, err)
+}
+
+// xattrError tells a missing attribute from a missing file or directory. The shard reports both as Kind NotExist.
+func (fs *FS) xattrError(node eggs.InodeID, err error) error {
+	if eggs.KindOf(err) == eggs.NotExist && !node.IsDir() {
+		if _, gone := fs.Stat(fs.ctx, node); eggs.KindOf(gone) == eggs.Stale {
+			return gone
+		}
 	}
 	return fs.paths.attrError(node, err)
 }
