@@ -202,21 +202,21 @@ func (p *planner) hasAlternative(g *planGroup) bool {
 }
 
 // resize brings every group to its target size. It prefers keeping a leaving voter to adding a new member, and that to
-// keeping a voter that must leave.
+// keeping a voter that must leave, of which lost ones come last.
 func (p *planner) resize() {
 	for _, g := range p.groups {
 		if g.busy {
 			continue
 		}
-		keep := func(eligible bool) {
+		keep := func(ok func(*planNode) bool) {
 			for _, l := range slices.Clone(g.next.Leaving) {
-				if len(g.members) < g.target && slices.Contains(g.next.Voters, l) && p.node(l).eligible == eligible {
+				if len(g.members) < g.target && slices.Contains(g.next.Voters, l) && ok(p.node(l)) {
 					g.next.Leaving = without(g.next.Leaving, l)
 					p.addMember(g, l)
 				}
 			}
 		}
-		keep(true)
+		keep(func(n *planNode) bool { return n.eligible })
 		for len(g.members) < g.target {
 			next := p.candidate(g, 0)
 			if next == nil {
@@ -224,7 +224,9 @@ func (p *planner) resize() {
 			}
 			p.addLearner(g, next.id)
 		}
-		keep(false)
+		keep(func(n *planNode) bool { return n.alive && !n.lost })
+		keep(func(n *planNode) bool { return !n.lost })
+		keep(func(*planNode) bool { return true })
 		for len(g.members) > g.target {
 			p.removeMember(g, p.worst(g).id)
 		}

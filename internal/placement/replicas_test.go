@@ -284,6 +284,23 @@ func TestPlanKeepsLeavingVoter(t *testing.T) {
 	}
 }
 
+// TestPlanKeepsLivingVoter: if one of two leaving voters has to stay, it is not the lost one.
+func TestPlanKeepsLivingVoter(t *testing.T) {
+	w := newPlanWorld(t, 1, 3)
+	for range 6 {
+		w.join("")
+	}
+	for _, id := range []uint64{2, 4, 5} {
+		w.node(id).Draining = true
+	}
+	w.node(1).Lost = true
+	w.facts.Groups = []*wire.PutReplicas{{Voters: []uint64{1, 2, 3}, Leaving: []uint64{1, 2}, Learners: []uint64{4, 5}}}
+	w.calm = false
+	if w.converge(); !slices.Equal(slices.Sorted(slices.Values(w.facts.Groups[0].Voters)), []uint64{2, 3, 6}) {
+		t.Errorf("the group has become %v", w.facts.Groups[0])
+	}
+}
+
 // TestPlanReplacement: a node loses its data and joins again as a new member, and only later is its old identity
 // declared lost. The planner used to fill the new member from the living nodes first, and then moved as many replicas
 // back to them.
