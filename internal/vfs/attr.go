@@ -161,7 +161,7 @@ func (fs *FS) Stat(ctx context.Context, node eggs.InodeID) (client.Attr, error) 
 		return client.Attr{}, err
 	}
 	a, err := fs.nodeAttr(ctx, node)
-	return a, fs.staleIfCollected(node, err)
+	return a, staleIfCollected(node, err)
 }
 
 // StatHoles is Stat for SEEK_DATA and SEEK_HOLE. A file that may have been written anywhere has no holes.
@@ -193,7 +193,7 @@ func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, e
 	} else if s := f.info(); s.unpublished || s.id == 0 {
 		a = f.currentAttr()
 	} else {
-		a, err = f.mode().stat(ctx, s.id)
+		a, err = f.stat(ctx, s.id)
 	}
 	a.ID = node
 	return a, err
@@ -223,8 +223,8 @@ func (fs *FS) GetAttr(ctx context.Context, node eggs.InodeID, forIO bool) (Attr,
 // staleIfCollected turns Kind NotExist into Stale if the kernel has resolved a path to a file that no longer exists
 // under that id. The name may still exist: another mount has replaced the file, or has created it at the same time.
 // After ESTALE the kernel resolves the path again, whereas ENOENT would fail even open(O_CREAT).
-func (fs *FS) staleIfCollected(node eggs.InodeID, err error) error {
-	if eggs.KindOf(err) == eggs.NotExist && !node.IsDir() && fs.inodes.openName(node) == nil {
+func staleIfCollected(node eggs.InodeID, err error) error {
+	if eggs.KindOf(err) == eggs.NotExist && !node.IsDir() {
 		return eggs.Stale
 	}
 	return err
@@ -243,7 +243,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 	}
 	if size != nil {
 		if err := fs.truncate(origin{c, h}, f, node, *size); err != nil {
-			return Attr{}, err
+			return Attr{}, staleIfCollected(node, err)
 		}
 		if f != nil && f.info().ended { // another open file may have made the change
 			f = fs.inodes.file(node)
@@ -251,7 +251,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 	}
 	if (s.UID != nil || s.GID != nil || c.ClearSetID) && s.Mode == nil && !node.IsDir() {
 		if err := fs.dropSetID(&s, node, f); err != nil {
-			return Attr{}, err
+			return Attr{}, staleIfCollected(node, err)
 		}
 	}
 	if s.Mtime != nil && size == nil && fs.mayHaveDirtyPages(node) {
@@ -271,7 +271,7 @@ func (fs *FS) SetAttr(c Caller, node eggs.InodeID, h *Handle, size *uint64, s cl
 		}
 	}
 	if err != nil {
-		return Attr{}, fs.staleIfCollected(node, fs.paths.attrError(node, err))
+		return Attr{}, staleIfCollected(node, fs.paths.attrError(node, err))
 	}
 	return fs.statAttr(&a), nil
 }

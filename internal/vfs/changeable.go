@@ -234,15 +234,6 @@ func (f *changeable) dropStalePages(wait bool) {
 	}
 }
 
-// stat tolerates that the collector has removed the version, which the file outlives (retainBase).
-func (f *changeable) stat(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
-	a, err := f.fs.client.Stat(ctx, id)
-	if eggs.KindOf(err) == eggs.NotExist {
-		return f.currentAttr(), nil
-	}
-	return a, err
-}
-
 func (f *changeable) listedNode(eggs.InodeID) eggs.InodeID { return f.node }
 
 // xattrLimit leaves space for the attributes that relate the file's versions.

@@ -71,9 +71,10 @@ func TestCollectedFileIsStale(t *testing.T) {
 	runCollected(t, func(m *testFS, node eggs.InodeID) {
 		_, stat := m.Stat(m.ctx, node)
 		_, getattr := m.GetAttr(m.ctx, node, false)
+		_, chown := m.SetAttr(Caller{}, node, nil, nil, client.SetAttr{UID: new(uint32(5))})
 		_, touch := m.SetAttr(Caller{}, node, nil, nil, client.SetAttr{MtimeNow: true})
 		for call, err := range map[string]error{
-			"readlink, getxattr": stat, "stat": getattr, "utimensat": touch,
+			"readlink, getxattr": stat, "stat": getattr, "utimensat": touch, "chown": chown,
 			"setxattr": m.SetXattr(node, "user.a", nil, false, false), "removexattr": m.RemoveXattr(node, "user.a"),
 		} {
 			if eggs.KindOf(err) != eggs.Stale {
@@ -81,4 +82,29 @@ func TestCollectedFileIsStale(t *testing.T) {
 			}
 		}
 	})
+}
+
+// That holds also while a program has the file open, as is usual for a lock file. A writer can still write it.
+func TestCollectedWhileOpen(t *testing.T) {
+	for _, flags := range []uint32{unix.O_RDONLY, unix.O_RDWR} {
+		runCollected(t, func(m *testFS, node eggs.InodeID) {
+			gone := m.client
+			m.client = m.mem
+			h := m.open("lock", flags)
+			defer h.Release()
+			m.client = gone
+			_, touch := m.SetAttr(Caller{}, node, nil, nil, client.SetAttr{MtimeNow: true})
+			setxattr := m.SetXattr(node, "user.a", nil, false, false)
+			if eggs.KindOf(touch) != eggs.Stale || eggs.KindOf(setxattr) != eggs.Stale {
+				m.t.Errorf("utimensat: %v, setxattr: %v; want Stale", touch, setxattr)
+			}
+			if flags == unix.O_RDWR {
+				_, err := m.GetAttr(m.ctx, node, false)
+				m.ok(err)
+				m.append(h, "pid")
+				m.ok(h.Flush(Caller{}, 0))
+				m.published("lock", "pid")
+			}
+		})
+	}
 }

@@ -55,8 +55,6 @@ type mode interface {
 
 	// These need no lock.
 
-	// stat returns the attributes of the published version id.
-	stat(ctx context.Context, id eggs.InodeID) (client.Attr, error)
 	// listedNode returns the node that a listing shows, given the id of what was published last.
 	listedNode(id eggs.InodeID) eggs.InodeID
 	// xattrLimit returns how many bytes the extended attributes may have.

@@ -137,11 +137,8 @@ func (fs *FS) Open(ctx context.Context, c Caller, node eggs.InodeID, flags uint3
 	default:
 		err = fs.openWriteOnce(ctx, origin{c, h})
 	}
-	if eggs.KindOf(err) == eggs.NotExist { // of the node; its name may lead to another file
-		err = eggs.Stale
-	}
 	if err != nil {
-		return nil, err
+		return nil, staleIfCollected(node, err)
 	}
 	return h, nil
 }

@@ -171,10 +171,6 @@ func (f writeOnce) onLookup(context.Context, dentry, *client.Attr) (bool, error)
 	return f.info().unpublished, nil
 }
 
-func (f writeOnce) stat(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
-	return f.fs.client.Stat(ctx, id)
-}
-
 func (f writeOnce) listedNode(id eggs.InodeID) eggs.InodeID { return cmp.Or(id, f.node) }
 
 func (writeOnce) onEnd()                        {}

@@ -9,7 +9,7 @@ import (
 func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, replace bool) error {
 	value = append([]byte{}, value...)
 	if f := fs.inodes.file(node); f != nil {
-		return f.setXattr(name, value, create, replace)
+		return fs.xattrError(node, f.setXattr(name, value, create, replace))
 	}
 	err := fs.setPublishedXattr(node, fs.inodes.versionOf(node), name, value, create, replace)
 	if err == nil {
@@ -22,7 +22,7 @@ func (fs *FS) SetXattr(node eggs.InodeID, name string, value []byte, create, rep
 // RemoveXattr removes an extended attribute.
 func (fs *FS) RemoveXattr(node eggs.InodeID, name string) error {
 	if f := fs.inodes.file(node); f != nil {
-		return f.removeXattr(name)
+		return fs.xattrError(node, f.removeXattr(name))
 	}
 	err := fs.removePublishedXattr(node, fs.inodes.versionOf(node), name)
 	if err == nil {
@@ -33,12 +33,20 @@ func (fs *FS) RemoveXattr(node eggs.InodeID, name string) error {
 
 // xattrError tells a missing attribute from a missing file or directory. The shard reports both as Kind NotExist.
 func (fs *FS) xattrError(node eggs.InodeID, err error) error {
-	if eggs.KindOf(err) == eggs.NotExist && !node.IsDir() {
-		if _, gone := fs.Stat(fs.ctx, node); eggs.KindOf(gone) == eggs.Stale {
-			return gone
+	if eggs.KindOf(err) != eggs.NotExist || node.IsDir() {
+		return fs.paths.attrError(node, err)
+	}
+	id := fs.inodes.versionOf(node)
+	if f := fs.inodes.file(node); f != nil {
+		s := f.info()
+		if id = s.id; s.unpublished || id == 0 {
+			return err
 		}
 	}
-	return fs.paths.attrError(node, err)
+	if _, gone := fs.client.Stat(fs.ctx, id); eggs.KindOf(gone) == eggs.NotExist {
+		return eggs.Stale
+	}
+	return err
 }
 
 // setXattr sets an attribute of the open file, and of what was published of it.
