@@ -2,6 +2,7 @@ package httpd
 
 import (
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync/atomic"
@@ -31,6 +32,9 @@ type stallConn struct {
 	stall                 time.Duration
 	readLimit, writeLimit atomic.Bool // the caller has set a deadline
 	stalled               error       // of a read; the rest of that body must not be parsed as a request
+
+	invite    func() error // asks the client for the body of its request, if it waits for that
+	uninvited atomic.Bool  // its request was answered without that
 }
 
 func (c *stallConn) SetDeadline(t time.Time) error {
@@ -51,8 +55,18 @@ func (c *stallConn) Read(p []byte) (int, error) {
 	switch {
 	case c.stalled != nil:
 		return 0, c.stalled
+	case c.readLimit.Load() && c.invite != nil: // a handler reads without a deadline, so this drains the body
+		c.stalled = errNotInvited
+		c.uninvited.Store(true)
+		return 0, c.stalled
 	case c.readLimit.Load():
 		return c.Conn.Read(p)
+	case c.invite != nil:
+		invite := c.invite
+		c.invite = nil
+		if err := invite(); err != nil {
+			return 0, err
+		}
 	}
 	if err := c.Conn.SetReadDeadline(time.Now().Add(c.stall)); err != nil {
 		return 0, err
@@ -62,6 +76,14 @@ func (c *stallConn) Read(p []byte) (int, error) {
 		c.stalled = err
 	}
 	return n, err
+}
+
+// Close first drains a body that the client may have sent without waiting to be asked: see drainTime.
+func (c *stallConn) Close() error {
+	if c.uninvited.Swap(false) && c.Conn.SetReadDeadline(time.Now().Add(drainTime)) == nil {
+		_, _ = io.Copy(io.Discard, c.Conn) // until the client closes the connection, as the response tells it to
+	}
+	return c.Conn.Close()
 }
 
 func (c *stallConn) Write(p []byte) (sent int, err error) {

@@ -36,7 +36,7 @@ type Server struct {
 func New(server *fasthttp.Server, limit int) *Server {
 	s := &Server{http: server, table: table{limit: limit, open: make(map[net.Conn]*list.Element)}}
 	server.Concurrency = math.MaxInt32 // the table has the limit
-	server.ConnState = s.table.changed
+	server.ConnState, server.HeaderReceived = s.table.changed, hideExpectation
 	server.ReadTimeout, server.IdleTimeout = headerTime, idleTime
 	server.DisablePreParseMultipartForm = true // it would store the whole form before any signature is checked
 	handle, refuse := server.Handler, server.ErrorHandler
@@ -60,6 +60,9 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx, next fasthttp.RequestHandler) 
 		ctx.SetStatusCode(http.StatusServiceUnavailable)
 		ctx.SetConnectionClose()
 		return
+	}
+	if restoreExpectation(&ctx.Request.Header) {
+		defer continueOnRead(ctx.Conn())()
 	}
 	if stream := ctx.RequestBodyStream(); stream != nil {
 		b := &body{stream: stream}

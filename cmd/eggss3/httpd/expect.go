@@ -1,0 +1,65 @@
+package httpd
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+)
+
+// fasthttp answers "Expect: 100-continue" and reads the start of the body before it calls the handler. So the
+// expectation and the body's length are hidden from it, and the connection answers when the handler first waits for
+// the body. A client whose request is refused then need not upload anything.
+
+// hiddenLength is the header that has the body's length meanwhile.
+const hiddenLength = "Eggs-Expected-Length"
+
+const continueResponse = "HTTP/1.1 100 Continue\r\n\r\n"
+
+// errNotInvited is the error of draining a body that the client was not asked to send.
+var errNotInvited = errors.New("the client still waits for 100 Continue")
+
+// hideExpectation is the server's HeaderReceived hook.
+func hideExpectation(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
+	h.Del(hiddenLength)
+	n := h.ContentLength() // -1: in chunks, of which fasthttp reads none ahead
+	if (n > 0 || n == -1) && string(h.Peek(fasthttp.HeaderExpect)) == "100-continue" {
+		h.Del(fasthttp.HeaderExpect)
+		h.Set(hiddenLength, strconv.Itoa(n))
+		if n > 0 {
+			h.SetContentLength(0)
+		}
+	}
+	return fasthttp.RequestConfig{}
+}
+
+// restoreExpectation undoes hideExpectation, and reports whether the request has an expectation.
+func restoreExpectation(h *fasthttp.RequestHeader) bool {
+	hidden := h.Peek(hiddenLength)
+	if len(hidden) == 0 {
+		return false
+	}
+	if n, _ := strconv.Atoi(string(hidden)); n > 0 {
+		h.SetContentLength(n)
+	}
+	h.Del(hiddenLength)
+	h.Set(fasthttp.HeaderExpect, "100-continue") // it may be signed
+	return true
+}
+
+// continueOnRead makes the next read of a connection send 100 Continue, until the returned function is called.
+func continueOnRead(conn net.Conn) (cancel func()) {
+	inner := conn
+	if secure, ok := conn.(*tls.Conn); ok {
+		inner = secure.NetConn()
+	}
+	c := inner.(*stallConn)
+	c.invite = func() error {
+		_, err := io.WriteString(conn, continueResponse)
+		return err
+	}
+	return func() { c.invite = nil }
+}
