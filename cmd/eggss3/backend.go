@@ -39,8 +39,13 @@ func keepOmitted(ctx fiber.Ctx) error {
 	return ctx.Next()
 }
 
-// PutObject adds the metadata in the query.
-func (b backend) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3response.PutObjectOutput, error) {
+// PutObject adds the metadata in the query, and accepts a body of unknown length.
+func (b backend) PutObject(ctx context.Context, in s3response.PutObjectInput) (
+	out s3response.PutObjectOutput, err error,
+) {
+	if in.Body, in.ContentLength, err = uploadBody(ctx, in.Body, in.ContentLength); err != nil {
+		return out, err
+	}
 	o, _ := ctx.Value(omittedKey{}).(omitted)
 	maps.Copy(in.Metadata, o.metadata)
 	return b.Gateway.PutObject(ctx, in)

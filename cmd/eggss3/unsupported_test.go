@@ -98,6 +98,7 @@ func TestRequests(t *testing.T) {
 	t.Run("object details", s.testObjectDetails)
 	t.Run("object lock", s.testObjectLock)
 	t.Run("public bucket", s.testPublicBucket)
+	t.Run("chunked", s.testChunked)
 	t.Run("error codes", s.testErrorCodes)
 }
 

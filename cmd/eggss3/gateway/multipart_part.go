@@ -81,9 +81,8 @@ func (g *Gateway) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.U
 func (g *Gateway) storePart(
 	ctx context.Context, u *upload, number int32, from io.Reader, length int64, given checksum,
 ) (*client.Attr, checksum, error) {
-	b := &body{kept: cmp.Or(u.algorithm, types.ChecksumAlgorithmCrc64nvme), length: length}
-	var err error
-	if b.summed, err = newSummed(from, given, b.kept); err != nil {
+	b, err := newBody(from, length, given, u.algorithm)
+	if err != nil {
 		return nil, checksum{}, g.fail(err)
 	}
 	// A part that was sent twice may end after the upload was completed with the other one.

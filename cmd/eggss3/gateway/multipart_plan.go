@@ -92,7 +92,7 @@ func askedPart(u *upload, there map[int32]part, q *types.CompletedPart, early bo
 	return p, nil
 }
 
-// checkPartSum checks the checksum that a client gives for a part. It must give one if it asked for checksums.
+// checkPartSum checks the checksum that a client gives for a part. It may omit it, since the ETag names the part.
 func checkPartSum(u *upload, have checksum, q *types.CompletedPart) error {
 	var given []checksum
 	var shown strings.Builder
@@ -106,14 +106,10 @@ func checkPartSum(u *upload, have checksum, q *types.CompletedPart) error {
 	switch {
 	case len(given) > 1:
 		return s3err.GetInvalidArgumentErr(s3err.InvalidArgChecksumPart, shown.String())
-	case u.algorithm == "" && len(given) == 0:
+	case len(given) == 0:
 		return nil
 	case u.algorithm == "":
 		return invalid
-	case len(given) == 0:
-		return badRequest("InvalidRequest", "The upload was created using a %s checksum. The complete request must "+
-			"include the checksum for each part. It was missing for part %d in the request.",
-			u.algorithm, *q.PartNumber)
 	}
 	switch got := given[0]; {
 	case !utils.IsValidChecksum(got.Value, got.Algorithm):
@@ -235,7 +231,7 @@ func partsOf(a *client.Attr) (upload string, sizes []int64) {
 func partRange(a *client.Attr, n int32) (offset, size int64, count int32, ok bool) {
 	_, sizes := partsOf(a)
 	if len(sizes) == 0 {
-		return 0, a.Size, 1, n == 1
+		return 0, sizeOf(a), 1, n == 1
 	}
 	if n < 1 || int(n) > len(sizes) {
 		return 0, 0, int32(len(sizes)), false

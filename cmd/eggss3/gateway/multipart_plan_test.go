@@ -105,7 +105,7 @@ func TestCompleteChecks(t *testing.T) {
 		}, "InvalidRequest"},
 		"no checksum": {crc, func(_ *s3.CompleteMultipartUploadInput, p []types.CompletedPart, _ []part) {
 			p[0].ChecksumCRC32 = nil
-		}, "InvalidRequest"},
+		}, ""},
 		"two checksums": {crc, func(_ *s3.CompleteMultipartUploadInput, p []types.CompletedPart, _ []part) {
 			p[0].ChecksumCRC32C = p[0].ChecksumCRC32
 		}, "InvalidArgument"},

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"io"
 
@@ -19,13 +20,10 @@ type body struct {
 	read   int64
 }
 
-// newBody reads from, which has length bytes and the given checksum.
-func newBody(from io.Reader, length int64, given checksum) (*body, error) {
-	b := &body{length: max(length, 0), kept: given.Algorithm}
-	if b.kept == "" {
-		b.kept = types.ChecksumAlgorithmCrc64nvme
-	}
-	_, b.most = from.(interface{ Length() int64 }) // of a form, whose end is marked
+// newBody reads from, which has length bytes and the given checksum. kept may be empty for the default.
+func newBody(from io.Reader, length int64, given checksum, kept types.ChecksumAlgorithm) (*body, error) {
+	b := &body{length: max(length, 0), kept: cmp.Or(kept, types.ChecksumAlgorithmCrc64nvme)}
+	_, b.most = from.(interface{ Length() int64 }) // of a form, or in chunks: its end is marked
 	var err error
 	b.summed, err = newSummed(from, given, b.kept)
 	return b, err
@@ -38,7 +36,10 @@ func (b *body) Read(p []byte) (int, error) {
 	ended := errors.Is(err, io.EOF) && !b.most && b.read < b.length
 	var s3 s3err.S3Error
 	broken := err != nil && !errors.Is(err, io.EOF) && !errors.As(err, &s3) && eggs.KindOf(err) == eggs.Other
-	if ended || broken || b.read > b.length {
+	switch {
+	case b.most && b.read > b.length:
+		err = s3err.GetEntityTooLargeErr(b.read, b.length)
+	case ended || broken || b.read > b.length:
 		err = s3err.GetAPIError(s3err.ErrIncompleteBody)
 	}
 	return n, err
