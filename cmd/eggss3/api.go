@@ -43,7 +43,7 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 	}
 	for _, h := range []fiber.Handler{
 		identify(s.domain), m.count, limitText, controllers.WrapMiddleware(a.upgradeSignature, nil, nil),
-		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment, nameBadPeriod, admitChunked,
+		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment, nameBadPeriod, keepPayload,
 		middlewares.SetDefaultValues(a.root, s.region), a.route,
 	} {
 		options = append(options, s3api.WithMiddleware("/", h))

@@ -39,7 +39,7 @@ func keepOmitted(ctx fiber.Ctx) error {
 	return ctx.Next()
 }
 
-// PutObject adds the metadata in the query, and accepts a body of unknown length.
+// PutObject adds the metadata in the query, and applies the payload.
 func (b backend) PutObject(ctx context.Context, in s3response.PutObjectInput) (
 	out s3response.PutObjectOutput, err error,
 ) {

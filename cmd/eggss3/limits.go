@@ -12,7 +12,11 @@ import (
 // one, which names 10,000 parts with their checksums, takes some 3 MB.
 const maxText = 16 << 20
 
-// limitText is a middleware that refuses longer ones, and those of unknown length.
+// shortText is how many bytes of such a body are read before its signature is checked. A request that is valid without
+// a body, such as CreateBucket, never has more.
+const shortText = 32 << 10
+
+// limitText is a middleware that refuses longer ones, those of unknown length, and short ones that are truncated.
 var limitText = controllers.WrapMiddleware(func(ctx fiber.Ctx) error {
 	length := ctx.Request().Header.ContentLength()
 	switch {
@@ -21,6 +25,9 @@ var limitText = controllers.WrapMiddleware(func(ctx fiber.Ctx) error {
 		return s3err.GetAPIError(s3err.ErrMissingContentLength)
 	case length > maxText:
 		return s3err.GetMaxMessageLengthExceeded(maxText)
+	case length > 0 && length <= shortText && len(ctx.Request().Body()) != length:
+		ctx.Response().SetConnectionClose()
+		return s3err.GetAPIError(s3err.ErrIncompleteBody)
 	}
 	return nil
 }, nil, nil)

@@ -99,6 +99,8 @@ func TestRequests(t *testing.T) {
 	t.Run("object lock", s.testObjectLock)
 	t.Run("public bucket", s.testPublicBucket)
 	t.Run("chunked", s.testChunked)
+	t.Run("presigned hash", s.testPresignedHash)
+	t.Run("truncated settings", s.testTruncatedSettings)
 	t.Run("error codes", s.testErrorCodes)
 }
 

@@ -92,7 +92,7 @@ func (p *props) xattrs() (map[string][]byte, error) {
 	if len(tags) > 0 {
 		x[tagsAttr] = encodeTags(tags)
 	}
-	return x, checkXattrSize(x, 0)
+	return x, checkXattrSize(x)
 }
 
 // keptEncodings returns a Content-Encoding without aws-chunked, in which only the request was encoded.
@@ -106,9 +106,9 @@ func keptEncodings(header string) string {
 	return strings.TrimSpace(strings.Join(kept, ","))
 }
 
-// checkXattrSize refuses more attributes than an inode can have beside some other bytes. It returns an S3 error.
-func checkXattrSize(x map[string][]byte, other int) error {
-	if size, most := xattrSize(x)+other, eggs.MaxXattrBytes-stampReserve; size > most {
+// checkXattrSize refuses more attributes than an inode can have. It returns an S3 error.
+func checkXattrSize(x map[string][]byte) error {
+	if size, most := xattrSize(x), eggs.MaxXattrBytes-stampReserve; size > most {
 		return s3err.GetMetadataTooLargeErr(size, most)
 	}
 	return nil

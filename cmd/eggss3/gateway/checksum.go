@@ -30,9 +30,6 @@ func checksumOf(a *client.Attr) (c checksum) {
 	if s := strings.Split(valid(a, checksumAttr), " "); len(s) == 3 {
 		c = checksum{types.ChecksumAlgorithm(s[0]), types.ChecksumType(s[1]), s[2]}
 	}
-	if a.ID.IsDir() {
-		return folderSum(a, c)
-	}
 	return c
 }
 

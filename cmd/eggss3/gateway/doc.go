@@ -35,8 +35,7 @@
 //
 // A file's content never changes, so an ETag holds as long as the inode is the same: a copy that took the attribute
 // along, or a file that was rewritten, has another inode. A file without a valid ETag has one made of its inode.
-// A directory with a valid ETag is an object itself, whose key ends with a slash. If that object has contents, a
-// colon and their unpadded Base64 (URL alphabet) follow the ETag.
+// A directory with a valid ETag is an object itself, whose key ends with a slash.
 //
 // # Versions
 //

@@ -12,9 +12,6 @@ import (
 // clients that it is no MD5 of the contents.
 func etagOf(a *client.Attr) string {
 	if tag := valid(a, etagAttr); tag != "" {
-		if a.ID.IsDir() {
-			tag, _, _ = strings.Cut(tag, ":") // see folderETag
-		}
 		return `"` + tag + `"`
 	}
 	return `"` + a.ID.String() + `-1"`

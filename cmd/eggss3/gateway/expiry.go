@@ -143,7 +143,7 @@ func (x *expiry) expireBelow(ctx context.Context, prefix string) (failed error) 
 
 // isDue reports whether an object has expired. named is when it got its key: cp -p on a mount keeps an older mtime.
 func (x *expiry) isDue(key string, a *client.Attr, named eggs.Time) bool {
-	o := lifecycle.Object{Key: key, Size: sizeOf(a), Tags: tagsOf(a), Created: max(a.Mtime, named).Std()}
+	o := lifecycle.Object{Key: key, Size: a.Size, Tags: tagsOf(a), Created: max(a.Mtime, named).Std()}
 	return x.rules.Expires(o, x.now) != nil
 }
 
@@ -215,7 +215,7 @@ func (x *expiry) expireVersions(ctx context.Context, k *keyVersions) error {
 			continue
 		}
 		newer--
-		o := lifecycle.Object{Key: k.key, Size: sizeOf(v.Attr), Tags: tagsOf(v.Attr)}
+		o := lifecycle.Object{Key: k.key, Size: v.Attr.Size, Tags: tagsOf(v.Attr)}
 		since := max(successor.position(), v.ended).Std()
 		if v.ObjectLock.Protects(eggs.TimeOf(x.now)) || !x.rules.ExpiresVersion(o, since, newer, x.now) {
 			continue

@@ -17,10 +17,7 @@ import (
 const dirMode = 0o755
 
 // putFolder makes a directory an object. Kind NotExist or ReadOnly when it was removed meanwhile.
-func (g *Gateway) putFolder(ctx context.Context, o *newObject, data []byte) (*client.Attr, error) {
-	if err := checkXattrSize(o.xattrs, len(data)*4/3); err != nil {
-		return nil, err
-	}
+func (g *Gateway) putFolder(ctx context.Context, o *newObject) (*client.Attr, error) {
 	bucket, err := g.bucket(ctx, o.bucket)
 	if err != nil {
 		return nil, err
@@ -40,7 +37,6 @@ func (g *Gateway) putFolder(ctx context.Context, o *newObject, data []byte) (*cl
 	}
 	// The ETag comes first: it decides between two that put the directory if it is no object.
 	x := o.attributes(dir)
-	x[etagAttr] = folderETag(dir, data)
 	alone := guard.absent && (old.Attr == nil || old.Attr.Xattrs[etagAttr] == nil)
 	err = g.c.SetXattr(ctx, dir, etagAttr, x[etagAttr], alone, false)
 	if alone && errors.Is(err, eggs.Exist) {

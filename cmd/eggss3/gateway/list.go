@@ -82,7 +82,7 @@ func (l *listed) contents(owner *types.Owner) []s3response.Object {
 	for i, o := range l.objects {
 		tag, changed := etagOf(o.attr), o.attr.Mtime.Std()
 		out[i] = s3response.Object{
-			Key: &l.objects[i].key, ETag: &tag, LastModified: &changed, Size: new(sizeOf(o.attr)), Owner: owner,
+			Key: &l.objects[i].key, ETag: &tag, LastModified: &changed, Size: &o.attr.Size, Owner: owner,
 			StorageClass: types.ObjectStorageClassStandard,
 		}
 		if sum := checksumOf(o.attr); sum.Value != "" {

@@ -24,11 +24,11 @@ func (g *Gateway) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput
 	if err != nil {
 		return out, err
 	}
-	offset, length, err := backend.ParseCopySourceRange(sizeOf(from), value(in.CopySourceRange))
+	offset, length, err := backend.ParseCopySourceRange(from.Size, value(in.CopySourceRange))
 	if err != nil {
 		return out, err
 	}
-	if length = min(length, sizeOf(from)-offset); length > maxPartCopy {
+	if length = min(length, from.Size-offset); length > maxPartCopy {
 		return out, s3err.GetCopySourceObjectTooLargeErr(maxPartCopy)
 	}
 	err = mayCopy(from, backend.PreConditions{
@@ -38,7 +38,7 @@ func (g *Gateway) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput
 	if err != nil {
 		return out, err
 	}
-	r, err := g.open(ctx, span{of: from, from: offset, size: length})
+	r, err := g.open(ctx, span{InodeID: from.ID, from: offset, size: length})
 	if err != nil {
 		return out, g.fail(err)
 	}

@@ -231,7 +231,7 @@ func partsOf(a *client.Attr) (upload string, sizes []int64) {
 func partRange(a *client.Attr, n int32) (offset, size int64, count int32, ok bool) {
 	_, sizes := partsOf(a)
 	if len(sizes) == 0 {
-		return 0, sizeOf(a), 1, n == 1
+		return 0, a.Size, 1, n == 1
 	}
 	if n < 1 || int(n) > len(sizes) {
 		return 0, 0, int32(len(sizes)), false

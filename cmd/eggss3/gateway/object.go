@@ -122,7 +122,7 @@ func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObj
 	}
 	when, etag := modified(a), etagOf(a)
 	out := &s3.HeadObjectOutput{
-		AcceptRanges: pointer("bytes"), ContentLength: &s.size, ContentRange: s.header(), PartsCount: s.parts,
+		AcceptRanges: pointer("bytes"), ContentLength: &s.size, ContentRange: s.header(a.Size), PartsCount: s.parts,
 		ContentType: p.ContentType, CacheControl: p.CacheControl, ContentDisposition: p.ContentDisposition,
 		ContentEncoding: p.ContentEncoding, ContentLanguage: p.ContentLanguage, ExpiresString: p.Expires,
 		WebsiteRedirectLocation: p.WebsiteRedirectLocation, Metadata: p.Metadata,
@@ -140,7 +140,7 @@ func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObj
 		if in.PartNumber != nil {
 			sum = partChecksum(a, *in.PartNumber)
 		}
-		if sum.Value == "" && s.size == sizeOf(a) {
+		if sum.Value == "" && s.size == a.Size {
 			sum = checksumOf(a)
 		}
 		out.ChecksumType = sum.Type
@@ -165,7 +165,7 @@ func (g *Gateway) ObjectAttributes(ctx context.Context, in *s3.GetObjectAttribut
 	when, sum := modified(e.Attr), checksumOf(e.Attr)
 	etag := etagOf(e.Attr)
 	out = s3response.GetObjectAttributesResponse{
-		ETag: backend.TrimEtag(&etag), ObjectSize: new(sizeOf(e.Attr)), StorageClass: types.StorageClassStandard,
+		ETag: backend.TrimEtag(&etag), ObjectSize: &e.Attr.Size, StorageClass: types.StorageClassStandard,
 		LastModified: &when, VersionId: pointer(version), Checksum: &types.Checksum{ChecksumType: sum.Type},
 	}
 	sum.put(out.Checksum)

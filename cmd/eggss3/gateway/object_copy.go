@@ -140,7 +140,7 @@ func copiedXattrs(from *client.Attr, in *s3response.CopyObjectInput) (map[string
 			}
 		}
 	}
-	return x, checkXattrSize(x, 0)
+	return x, checkXattrSize(x)
 }
 
 // renew gives an object other attributes, one after the other. It counts as modified now.
@@ -168,16 +168,16 @@ func (g *Gateway) copy(ctx context.Context, from *client.Attr, o *newObject, ask
 	sum := checksum{Algorithm: cmp.Or(asked, has.Algorithm)}
 	// Any other checksum needs the bytes.
 	sameSum := asked == "" || asked == has.Algorithm && has.Type != types.ChecksumTypeComposite
-	if from.Size > share.MinVersion && sameSum && !o.at.folder && g.c.SharesSpans() {
+	if from.Size > share.MinVersion && sameSum && g.c.SharesSpans() {
 		o.source, o.body = from, &body{length: from.Size}
 		return g.put(ctx, o)
 	}
-	r, err := g.open(ctx, span{of: from, size: sizeOf(from)})
+	r, err := g.open(ctx, span{InodeID: from.ID, size: from.Size})
 	if err != nil {
 		return nil, g.fail(err)
 	}
 	defer r.Close()
-	if o.body, err = newBody(r, sizeOf(from), sum, sum.Algorithm); err != nil {
+	if o.body, err = newBody(r, from.Size, sum, sum.Algorithm); err != nil {
 		return nil, g.fail(err)
 	}
 	return g.put(ctx, o)

@@ -178,7 +178,7 @@ func mayDelete(a *client.Attr, in *s3.DeleteObjectInput) error {
 	if etag := strings.Trim(value(in.IfMatch), `"`); in.IfMatch != nil && etag != "*" {
 		c.IfMatch = &etag
 	}
-	return backend.EvaluateObjectDeletePreconditions(etagOf(a), modified(a), sizeOf(a), c)
+	return backend.EvaluateObjectDeletePreconditions(etagOf(a), modified(a), a.Size, c)
 }
 
 // remove removes what was found at a place. Kind Conflict when there is something else now, NotExist or ReadOnly when

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +13,12 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 // span is a range of an object.
 type span struct {
-	of         *client.Attr
+	eggs.InodeID
 	from, size int64
 	partial    bool   // the client asked for a range or a part
 	parts      *int32 // how many the object was uploaded in, if that was asked
@@ -26,7 +26,7 @@ type span struct {
 
 // spanOf returns the bytes that a request asks for: a range, a part or all. It returns an S3 error.
 func spanOf(a *client.Attr, ranged string, part *int32) (s span, err error) {
-	s = span{of: a, size: sizeOf(a)}
+	s = span{InodeID: a.ID, size: a.Size}
 	if part != nil {
 		var count int32
 		var ok bool
@@ -38,16 +38,16 @@ func spanOf(a *client.Attr, ranged string, part *int32) (s span, err error) {
 		}
 		return s, nil
 	}
-	s.from, s.size, s.partial, err = backend.ParseObjectRange(s.size, ranged)
+	s.from, s.size, s.partial, err = backend.ParseObjectRange(a.Size, ranged)
 	return s, err
 }
 
 // header returns the Content-Range of an answer, if it has one.
-func (s span) header() *string {
+func (s span) header(size int64) *string {
 	if !s.partial || s.size == 0 {
 		return nil
 	}
-	return pointer(fmt.Sprintf("bytes %d-%d/%d", s.from, s.from+s.size-1, sizeOf(s.of)))
+	return pointer(fmt.Sprintf("bytes %d-%d/%d", s.from, s.from+s.size-1, size))
 }
 
 // GetObject returns an object or a range of it.
@@ -101,10 +101,7 @@ func (g *Gateway) open(ctx context.Context, s span) (io.ReadCloser, error) {
 	if s.size == 0 {
 		return http.NoBody, nil
 	}
-	if s.of.ID.IsDir() {
-		return io.NopCloser(bytes.NewReader(folderData(s.of)[s.from:][:s.size])), nil
-	}
-	r, err := g.c.Open(ctx, s.of.ID)
+	r, err := g.c.Open(ctx, s.InodeID)
 	if err != nil {
 		return nil, err
 	}

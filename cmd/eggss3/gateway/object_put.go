@@ -108,7 +108,7 @@ func (g *Gateway) PutObject(ctx context.Context, in s3response.PutObjectInput) (
 		return out, err
 	}
 	sum := checksumOf(a)
-	out = s3response.PutObjectOutput{ETag: etagOf(a), Size: new(sizeOf(a)), ChecksumType: sum.Type}
+	out = s3response.PutObjectOutput{ETag: etagOf(a), Size: &a.Size, ChecksumType: sum.Type}
 	sum.put(&out)
 	out.VersionID = g.versionPut(ctx, o.bucket, a)
 	return out, nil
@@ -136,11 +136,10 @@ func (g *Gateway) put(ctx context.Context, o *newObject) (a *client.Attr, err er
 		return nil, err
 	}
 	var held []byte
-	if o.at.folder {
-		if held, err = readFolderData(o.body); err != nil {
-			return nil, g.fail(err)
+	if o.at.folder || o.body.length <= heldBody && o.source == nil {
+		if o.at.folder && o.body.length > 0 {
+			return nil, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
 		}
-	} else if o.body.length <= heldBody && o.source == nil {
 		b := bytes.NewBuffer(make([]byte, 0, o.body.length+bytes.MinRead))
 		if _, err := b.ReadFrom(o.body); err != nil {
 			return nil, g.fail(err)
@@ -150,7 +149,7 @@ func (g *Gateway) put(ctx context.Context, o *newObject) (a *client.Attr, err er
 	for try := 0; ; try++ {
 		switch {
 		case o.at.folder:
-			a, err = g.putFolder(ctx, o, held)
+			a, err = g.putFolder(ctx, o)
 		case held != nil:
 			a, err = g.write(ctx, o, bytes.NewReader(held))
 		default:

@@ -169,10 +169,8 @@ func TestConflicts(t *testing.T) {
 		_, err := s.PutObject(s.ctx, putting(key, ""))
 		wantCode(t, err, code)
 	}
-	_, err := s.PutObject(s.ctx, putting("c/", strings.Repeat("x", maxFolderData+1)))
-	if codeOf(err) != "DirectoryObjectContainsData" {
-		t.Errorf("a directory with too many bytes: %v", err)
-	}
+	_, err := s.PutObject(s.ctx, putting("c/", "x"))
+	wantCode(t, err, s3err.ErrDirectoryObjectContainsData)
 	memcluster.Mkdir(t, s.c, s.bucket, "empty") // S3 does not know it
 	s.put("empty", "x")
 	if got := s.tree(); got != "a/ a/b empty" {

@@ -195,7 +195,7 @@ func (g *Gateway) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersi
 		tag, sum := etagOf(v.Attr), checksumOf(v.Attr)
 		when = v.Attr.Mtime.Std()
 		o := s3response.ObjectVersion{
-			Key: &v.key, VersionId: &v.id, IsLatest: &v.latest, LastModified: &when, ETag: &tag, Size: new(sizeOf(v.Attr)),
+			Key: &v.key, VersionId: &v.id, IsLatest: &v.latest, LastModified: &when, ETag: &tag, Size: &v.Attr.Size,
 			Owner: owner, StorageClass: types.ObjectVersionStorageClassStandard,
 		}
 		if sum.Value != "" {

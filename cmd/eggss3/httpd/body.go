@@ -25,16 +25,23 @@ var errTimeout = s3err.APIError{
 type body struct {
 	stream io.Reader
 	ended  bool
+	failed error // what follows cannot be told from the next request
 }
 
 func (b *body) Read(p []byte) (int, error) {
 	if b.ended {
 		return 0, io.EOF
 	}
+	if b.failed != nil {
+		return 0, b.failed
+	}
 	n, err := b.stream.Read(p)
 	b.ended = errors.Is(err, io.EOF)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = errTimeout
+	}
+	if !b.ended {
+		b.failed = err
 	}
 	return n, err
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strconv"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 )
@@ -14,7 +15,7 @@ import (
 // expectation and the body's length are hidden from it, and the connection answers when the handler first waits for
 // the body. A client whose request is refused then need not upload anything.
 
-// hiddenLength is the header that has the body's length meanwhile.
+// hiddenLength is the header that has the body's length meanwhile, and after a space the expectation as it was spelled.
 const hiddenLength = "Eggs-Expected-Length"
 
 const continueResponse = "HTTP/1.1 100 Continue\r\n\r\n"
@@ -26,9 +27,9 @@ var errNotInvited = errors.New("the client still waits for 100 Continue")
 func hideExpectation(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 	h.Del(hiddenLength)
 	n := h.ContentLength() // -1: in chunks, of which fasthttp reads none ahead
-	if (n > 0 || n == -1) && string(h.Peek(fasthttp.HeaderExpect)) == "100-continue" {
+	if expect := string(h.Peek(fasthttp.HeaderExpect)); (n > 0 || n == -1) && strings.EqualFold(expect, "100-continue") {
 		h.Del(fasthttp.HeaderExpect)
-		h.Set(hiddenLength, strconv.Itoa(n))
+		h.Set(hiddenLength, strconv.Itoa(n)+" "+expect)
 		if n > 0 {
 			h.SetContentLength(0)
 		}
@@ -38,15 +39,15 @@ func hideExpectation(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 
 // restoreExpectation undoes hideExpectation, and reports whether the request has an expectation.
 func restoreExpectation(h *fasthttp.RequestHeader) bool {
-	hidden := h.Peek(hiddenLength)
-	if len(hidden) == 0 {
+	length, expect, ok := strings.Cut(string(h.Peek(hiddenLength)), " ")
+	if !ok {
 		return false
 	}
-	if n, _ := strconv.Atoi(string(hidden)); n > 0 {
+	if n, _ := strconv.Atoi(length); n > 0 {
 		h.SetContentLength(n)
 	}
 	h.Del(hiddenLength)
-	h.Set(fasthttp.HeaderExpect, "100-continue") // it may be signed
+	h.Set(fasthttp.HeaderExpect, expect) // it may be signed
 	return true
 }
 

@@ -21,8 +21,8 @@ func TestContinueWhenRead(t *testing.T) {
 		serve(t, 10, func(f fixture) {
 			p := f.dial("")
 			defer p.Close()
-			for range 2 {
-				p.send(head("/all", header+expect))
+			for _, spelled := range []string{expect, strings.ToUpper(expect)} {
+				p.send(head("/all", header+spelled))
 				r, err := http.ReadResponse(p.r, nil)
 				require.NoError(f, err)
 				if r.StatusCode != http.StatusContinue {
@@ -60,7 +60,7 @@ func TestBodyWithoutContinue(t *testing.T) {
 	serve(t, 10, func(f fixture) {
 		p := f.dial("")
 		defer p.Close()
-		for _, header := range []string{expect, "\r\n" + hiddenLength + ": 3"} {
+		for _, header := range []string{expect, "\r\n" + hiddenLength + ": 3 100-continue"} {
 			if p.send(head("/all", "Content-Length: 5"+header) + "12345"); !f.want(p, "5 false") {
 				f.Errorf("%q: the connection is closed", header)
 			}

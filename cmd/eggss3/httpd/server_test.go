@@ -226,3 +226,14 @@ func TestTruncatedRequest(t *testing.T) {
 		t.Errorf("status %d", ctx.Response.StatusCode())
 	}
 }
+
+// What follows a broken chunk must not be served as a request.
+func TestBrokenChunkEndsConnection(t *testing.T) {
+	serve(t, 10, func(f fixture) {
+		p := f.dial(head("/all", "Transfer-Encoding: chunked") + "3\r\nabcX0\r\n\r\n" + empty)
+		defer p.Close()
+		if f.want(p, "3 false") {
+			f.Error("the connection stays open")
+		}
+	})
+}
