@@ -105,20 +105,8 @@ func (f delayedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 	if err != nil {
 		return nil, err
 	}
-	return tableFile{file, f.work}, nil
+	return newTableFile(file, f.work), nil
 }
 
 // Unwrap returns the file system beneath.
 func (f delayedFS) Unwrap() vfs.FS { return f.FS }
-
-// tableFile counts what is written to a table: a store that writes is slow, not stuck.
-type tableFile struct {
-	vfs.File
-	work *background
-}
-
-func (f tableFile) Write(b []byte) (int, error) {
-	n, err := f.File.Write(b)
-	f.work.wrote.Add(int64(n))
-	return n, err
-}
