@@ -188,6 +188,7 @@ func extend(status string) {
 func endLate(signals <-chan os.Signal) {
 	select {
 	case <-signals:
+		fmt.Fprintln(display.Stderr, "eggsnode: second signal, ending at once; nothing acknowledged is lost")
 	case <-time.After(closeTimeout):
 		fmt.Fprintln(display.Stderr, "eggsnode: closing takes too long, ending; nothing acknowledged is lost")
 	}

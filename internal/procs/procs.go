@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -40,6 +41,7 @@ type Process struct {
 	ready     chan struct{}
 	done      chan struct{}
 	err       error // of cmd.Wait; read it after done
+	stopping  sync.Once
 }
 
 // Start starts a node and does not wait until it is ready.
@@ -143,7 +145,7 @@ func (p *Process) WaitKey(ctx context.Context, file string, limit time.Duration)
 // Stop asks the node to stop and returns when it has ended. One that takes longer than limit is killed: then
 // stopped is false.
 func (p *Process) Stop(limit time.Duration) (stopped bool) {
-	p.Signal(syscall.SIGTERM)
+	p.stopping.Do(func() { p.Signal(syscall.SIGTERM) }) // a second signal would end it at once
 	select {
 	case <-p.done:
 		return true

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 )
 
 // node starts a shell script in place of eggsnode.
@@ -71,5 +72,16 @@ func TestStop(t *testing.T) {
 	}
 	if _, err := Start(Command{Path: "/nonexistent/eggsnode", Log: os.DevNull}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a binary that is not there: %v", err)
+	}
+}
+
+// TestStopSignalsOnce: a node ends with an error at a second signal, so a second Stop sends none.
+func TestStopSignalsOnce(t *testing.T) {
+	p := node(t, `trap 'trap "exit 1" TERM; echo stopping >&2' TERM; echo ready; while :; do sleep 0.01; done`)
+	require.NoError(t, p.WaitReady(t.Context()))
+	go p.Stop(time.Minute)
+	wait.Until(t, "the first signal arrives", func() bool { return strings.Contains(LogTail(p.log), "stopping") })
+	if p.Stop(200 * time.Millisecond) {
+		t.Errorf("the node has ended by itself: %v", p.Err())
 	}
 }
