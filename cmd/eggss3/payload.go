@@ -27,7 +27,8 @@ type payloadKey struct{}
 // a presigned URL, and refuses a body without a length. Such a body is safe only with its hash: fasthttp does not tell
 // the last chunk from a connection that is closed between two chunks.
 func keepPayload(ctx fiber.Ctx) error {
-	if name := operationOf(ctx).name; name != "PutObject" && name != "UploadPart" || ctx.Get("X-Amz-Copy-Source") != "" {
+	name := operationOf(ctx).name
+	if name != "PutObject" && name != "UploadPart" || ctx.Get("X-Amz-Copy-Source") != "" {
 		return ctx.Next()
 	}
 	sum, err := hex.DecodeString(ctx.Get("X-Amz-Content-Sha256"))

@@ -193,9 +193,18 @@ func (fs *FS) nodeAttr(ctx context.Context, node eggs.InodeID) (a client.Attr, e
 	} else if s := f.info(); s.unpublished || s.id == 0 {
 		a = f.currentAttr()
 	} else {
-		a, err = f.stat(ctx, s.id)
+		a, err = statVersion(ctx, f, s.id)
 	}
 	a.ID = node
+	return a, err
+}
+
+// statVersion returns the attributes of an open file's published version id, or the file's own if that was collected.
+func statVersion(ctx context.Context, f *file, id eggs.InodeID) (client.Attr, error) {
+	a, err := f.fs.client.Stat(ctx, id)
+	if eggs.KindOf(err) == eggs.NotExist {
+		return f.currentAttr(), nil
+	}
 	return a, err
 }
 

@@ -231,7 +231,7 @@ func (f *file) beginChange(by origin, e event) error {
 // beginVersion prepares attributes and content for the first change since the last publish. io is held.
 func (f *file) beginVersion(e event) error {
 	if s := f.info(); s.linked { // otherwise nobody will see its attributes
-		a, err := f.stat(f.fs.ctx, s.id)
+		a, err := statVersion(f.fs.ctx, f, s.id)
 		if err != nil {
 			return err
 		}
@@ -240,15 +240,6 @@ func (f *file) beginVersion(e event) error {
 	}
 	f.changes = spool.NewChanges(f.body.Size())
 	return f.mode().onFirstChange(e)
-}
-
-// stat returns the attributes of the published version id. An open file may outlive that, and then has its own.
-func (f *file) stat(ctx context.Context, id eggs.InodeID) (client.Attr, error) {
-	a, err := f.fs.client.Stat(ctx, id)
-	if eggs.KindOf(err) == eggs.NotExist {
-		return f.currentAttr(), nil
-	}
-	return a, err
 }
 
 // write writes for a process. appends: through a descriptor that writes to the end, wherever that is.
