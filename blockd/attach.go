@@ -49,11 +49,11 @@ func (s *Server) admit(d *service) {
 	s.work.Go(func() { s.scrub(d) })
 }
 
-// Unopened returns the paths of the disks whose directories could not be opened. Attach can try them again. A disk that
-// failed after it was opened is not among them.
+// Unopened returns the paths of the disks whose directories could not be opened, or could not be loaded for lack of
+// space, memory or descriptors. Attach can try them again. A disk that has failed otherwise is not among them.
 func (s *Server) Unopened() (paths []string) {
 	for _, d := range s.all() {
-		if d.diskDir == nil {
+		if d.unopened {
 			paths = append(paths, d.config.Path)
 		}
 	}
@@ -67,7 +67,7 @@ func (s *Server) Attach(dc DiskConfig) (eggs.DiskID, error) {
 	defer s.attaching.Unlock()
 	services := slices.Clone(s.all())
 	i := slices.IndexFunc(services, func(d *service) bool { return d.config.Path == dc.Path })
-	if i >= 0 && services[i].diskDir != nil {
+	if i >= 0 && !services[i].unopened {
 		return 0, &eggs.Error{Op: "blockd.Attach", Name: dc.Path, Kind: eggs.Exist, Err: errors.New(
 			"the node has already opened a disk at this path; restart the node to open it again")}
 	}

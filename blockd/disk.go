@@ -34,6 +34,8 @@ type service struct {
 	probe   probe
 	opened  time.Time
 
+	unopened bool // opening has failed, and Attach may try again
+
 	segments *segment.Store                 // nil when it could not be opened; the disk is gone then
 	scrubber atomic.Pointer[scrub.Scrubber] // nil until the disk scrubs itself
 
@@ -60,6 +62,7 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 		lost: map[eggs.BlockID]bool{}, queue: diskqueue.New(),
 		slots: newSlots(max(c.MaxRequests/2, 1)), // a disk that hangs must leave slots to the others
 	}
+	s.unopened = true
 	if dc.Refuse != nil {
 		s.setGone(dc.Refuse)
 		return s
@@ -75,12 +78,15 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 	if err = s.openSegments(c, cache); err == nil { // first, because the journal erases what they replay
 		err = s.load()
 	}
-	if err != nil {
+	if s.unopened = isShortage(err); err != nil {
 		s.setGone(err)
 		s.close()
 	}
 	return s
 }
+
+// isShortage reports whether err only says that space, memory or descriptors are short, which is no fault of the disk.
+func isShortage(err error) bool { return errors.Is(err, eggs.NoSpace) || errors.Is(err, eggs.Busy) }
 
 // load reads the journal and the directories.
 func (s *service) load() error {
@@ -119,8 +125,10 @@ func (s *service) load() error {
 		}
 		_ = s.marks.note(r, 2*maxTombstones) // the limit is for new ones
 	})
+	if isShortage(err) {
+		return err
+	}
 	if err != nil {
-		s.journal = nil
 		s.setReadOnly(err) // the erases before the damage still count
 	}
 	slices.SortFunc(erased, func(a, b eggs.BlockID) int { return cmp.Compare(listKey(a), listKey(b)) }) // fewer seeks

@@ -172,7 +172,7 @@ func TestJournalIsWrittenAgain(t *testing.T) {
 	r.stop()
 	ops = nil
 	r.start()
-	if got := strings.Join(ops, " "); got != "write sync" {
+	if got := strings.Join(ops, " "); got != "write truncate sync" {
 		t.Fatal(got)
 	}
 }

@@ -9,8 +9,6 @@ import (
 	"os"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
 )
@@ -84,7 +82,8 @@ type journal struct {
 	rewrite   uint64 // the count from which a rewrite may be worth it
 	least     uint64 // of rewrite: compactRecords, except in tests
 	allocated int64  // bytes allocated, as far as known
-	torn      bool   // a batch has found no space, and parts of it may follow the records
+	torn      bool   // a batch or the start has found no space, so other bytes may follow the records
+	tail      []byte // the end of the records as read at the start, until it is known to be durable
 	broken    error  // set after any other failure: nothing is appended any more
 }
 
@@ -129,7 +128,9 @@ func openJournal(f *disk.Dir, replay func(record)) (*journal, error) {
 	}
 	j := &journal{diskDir: f, file: file, count: good, rewrite: compactRecords, least: compactRecords}
 	if len(b) > recordBytes { // what a kill left unsynced becomes durable or goes
-		if err := j.recoverTail(b); err != nil {
+		j.tail = bytes.Clone(b[max(j.end()-tailBytes, 0):j.end()])
+		err := j.recoverTail()
+		if j.torn = errors.Is(err, eggs.NoSpace); err != nil && !j.torn { // if torn, the first batch tries again
 			file.Close()
 			return nil, err
 		}
@@ -140,15 +141,22 @@ func openJournal(f *disk.Dir, replay func(record)) (*journal, error) {
 // tailBytes is more than one batch has: a record of each connection.
 const tailBytes = 64 << 10
 
-// recoverTail makes what was read from the file durable, and removes what is after it. The end of the file is
-// written again first: after a sync that failed the kernel marks its pages as clean, and syncs nothing.
-func (j *journal) recoverTail(b []byte) error {
-	from := max(j.end()-tailBytes, 0)
-	err := j.diskDir.WriteAt(j.file, b[from:j.end()], from)
-	if err != nil && !errors.Is(err, eggs.NoSpace) { // a file system that writes elsewhere may be full
+// recoverTail makes the records durable, and removes what is after them. The tail is written again first: after a
+// sync that failed the kernel marks its pages as clean, and syncs nothing.
+func (j *journal) recoverTail() error {
+	if j.tail != nil {
+		if err := j.diskDir.WriteAt(j.file, j.tail, j.end()-int64(len(j.tail))); err != nil {
+			return err
+		}
+	}
+	if err := j.diskDir.Truncate(j.file, j.end()); err != nil {
 		return err
 	}
-	return j.cut()
+	if err := j.diskDir.Datasync(j.file); err != nil {
+		return err
+	}
+	j.tail = nil
+	return nil
 }
 
 // createJournal starts an empty one.
@@ -159,23 +167,10 @@ func createJournal(f *disk.Dir) error {
 // end is the size of the file with its durable records.
 func (j *journal) end() int64 { return recordBytes * int64(j.count+1) }
 
-// cut removes what is after the durable records.
-func (j *journal) cut() error {
-	err := j.file.Truncate(j.end())
-	if err != nil {
-		return j.ioError(err)
-	}
-	return j.diskDir.Datasync(j.file)
-}
-
-func (j *journal) ioError(err error) error {
-	return &eggs.Error{Op: "blockd.Journal", Name: j.file.Name(), Kind: eggs.IO, Err: err}
-}
-
 // fail ends the appends. Its error has Kind IO whatever the cause, so that the disk is reported as failed.
 func (j *journal) fail(err error) error {
 	if eggs.KindOf(err) != eggs.IO {
-		err = j.ioError(err)
+		err = &eggs.Error{Op: "blockd.Journal", Name: j.file.Name(), Kind: eggs.IO, Err: err}
 	}
 	j.broken = err
 	return err
@@ -213,7 +208,7 @@ func (j *journal) write(records []record) error {
 	switch j.torn = err != nil; {
 	case err == nil:
 		j.count += uint64(len(records))
-	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
+	case errors.Is(err, eggs.NoSpace):
 		return &eggs.Error{Op: "blockd.Journal", Kind: eggs.NoSpace, Err: err}
 	default:
 		return j.fail(err)
@@ -224,7 +219,7 @@ func (j *journal) write(records []record) error {
 func (j *journal) writeAndSync(records []record) error {
 	if j.torn {
 		j.allocated = 0
-		if err := j.cut(); err != nil {
+		if err := j.recoverTail(); err != nil {
 			return err
 		}
 	}

@@ -313,7 +313,7 @@ func TestPowerLoss(t *testing.T) {
 	cut := func(op, name string) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if h != nil && slices.Contains([]string{"sync", "write", "rename", "remove", "punch", "proof"}, op) {
+		if h != nil && slices.Contains([]string{"sync", "write", "truncate", "rename", "remove", "punch", "proof"}, op) {
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			for _, survives := range []float64{0, 0.5, 0.9, 1} {

@@ -204,3 +204,15 @@ func (f *Dir) WriteAt(file *os.File, b []byte, off int64) error {
 	}
 	return nil
 }
+
+// Truncate sets the size of a file opened with OpenFile. Even shrinking can fail with Kind NoSpace.
+func (f *Dir) Truncate(file *os.File, size int64) error {
+	err := f.faulty("truncate", file.Name())
+	if err == nil {
+		err = file.Truncate(size)
+	}
+	if err != nil {
+		return wrap("disk.Truncate", file.Name(), err)
+	}
+	return nil
+}

@@ -315,7 +315,14 @@ func (s *Store) loadSegment(g *segment) (err error) {
 		from = int(s.applied.Page)
 	}
 	// Neither a record nor a hole that a killed process has left may be relied on before it is durable.
-	if err := s.io(func() error { return s.change(g, s.dir.Datasync) }); err != nil {
+	sync := func() error { return s.change(g, s.dir.Datasync) }
+	if err = s.io(sync); errors.Is(err, eggs.NoSpace) {
+		err = s.io(sync) // the kernel has dropped the pages that found no space, and readSegment asks the disk
+	}
+	if eggs.KindOf(err) == eggs.Busy {
+		return err // says nothing about the disk, so Open may be tried again
+	}
+	if err != nil {
 		s.fail(&eggs.Error{Kind: eggs.IO, Err: err})
 	}
 	var entries []entry
