@@ -13,12 +13,12 @@ const (
 	millionLimit = 10 * time.Minute // to make the files: then those that there are count
 	enoughFiles  = 300_000          // with fewer, a server's own memory hides that of the files
 	trialFiles   = 10_000
-	settleCores  = 0.2         // CPU use of the three nodes below which they count as idle
+	settleCores  = 0.2         // CPU use of a cluster below which it counts as idle
 	settleLimit  = time.Minute // to wait for that
 )
 
-// million does the measurements of `make bench-large`: the create and stat rates in an empty cluster, with a tenth of
-// the files and with all, and how much memory of the servers a file takes.
+// million does the measurements of `make bench-large`: the create and stat rates with a tenth of the files and with
+// all, each against a new cluster, and how much memory of the servers a file takes.
 func (e *env) million(ctx context.Context) {
 	files := pick(e, 1_000_000, 50_000)
 	if n, err := strconv.Atoi(os.Getenv("BENCH_FILES")); err == nil && n > 0 {
@@ -31,17 +31,18 @@ func (e *env) million(ctx context.Context) {
 	}
 	defer c.close()
 	s := c.viaLibrary()
-	e.progressf("10,000 files in an empty cluster, %d times", e.trials)
-	stats := e.createTrials(ctx, c, "large.before", "creates of 10,000 empty files, 256 callers, in an empty cluster")
-	if stats == nil {
+	if _, err := e.work(ctx, s, e.createAndStat(trialFiles)...); err != nil { // so that the servers have their buffers
+		e.rep.fail(millionPart, "the first 10,000 files", "", err)
 		return
 	}
-	e.rep.add(Row{Key: "large.before.stat", Part: millionPart, What: "stats of these files", Unit: "/s", Values: stats})
 	before, added := memory(c.pids(), "VmRSS"), 0
 	for _, step := range []struct {
-		key, fillKey string
-		files        int
-	}{{"large.tenth", "large.tenth.fill", max(files/10, 1)}, {"large.after", "large.fill", files}} {
+		key, fillKey, emptyKey string
+		files                  int
+	}{
+		{"large.tenth", "large.tenth.fill", "large.tenth.before", max(files/10, 1)},
+		{"large.after", "large.fill", "large.before", files},
+	} {
 		n := e.addFiles(ctx, s, step.fillKey, step.key+".stat", max(step.files-added, 1))
 		if added += n; n == 0 {
 			return
@@ -49,7 +50,8 @@ func (e *env) million(ctx context.Context) {
 		if step.files == files {
 			e.memoryPerFile(before, memory(c.pids(), "VmRSS"), added)
 		}
-		e.createTrials(ctx, c, step.key, "creates of 10,000 more, beside "+thousands(int64(added))+" files")
+		e.compareCreates(ctx, c, step.key, step.emptyKey,
+			"creates of 10,000 more, beside "+thousands(int64(added))+" files")
 	}
 }
 
@@ -62,29 +64,51 @@ func (e *env) createAndStat(files int) []string {
 	}
 }
 
-// createTrials adds a row for the create rate. It returns the stat rate of each trial, or nil after a failure.
-func (e *env) createTrials(ctx context.Context, c *rig, key, label string) (stats []float64) {
-	row := Row{Key: key, Part: millionPart, What: label, Unit: "/s"}
-	for range e.trials {
-		settle(ctx, c.pids())
-		f, err := e.work(ctx, c.viaLibrary(), e.createAndStat(trialFiles)...)
-		if err != nil {
-			e.rep.fail(millionPart, label, key, err)
-			return nil
-		}
-		row.Values, stats = append(row.Values, f[0].Rate), append(stats, f[1].Rate)
-		row.Note = "CPU " + quantity(f[0].CPU, "ms") + " each in the last trial"
+// compareCreates adds rows for the create rate of c and of a new cluster, and for the stat rate of the new one. Their
+// trials alternate, because the speed of a virtual machine drifts by more than the difference that is measured.
+func (e *env) compareCreates(ctx context.Context, c *rig, key, emptyKey, label string) {
+	empty, err := e.cluster(ctx, 3)
+	if err != nil {
+		e.rep.fail(millionPart, label, key, err)
+		return
 	}
-	e.rep.add(row)
-	return stats
+	defer empty.close()
+	rows := []Row{
+		{Key: emptyKey, What: "creates of 10,000 empty files, 256 callers, in a new cluster"},
+		{Key: key, What: label},
+		{Key: emptyKey + ".stat", What: "stats of 10,000 files in the new cluster"},
+	}
+	for range e.trials {
+		for i, cluster := range []*rig{empty, c} {
+			settle(ctx, empty, c)
+			f, err := e.work(ctx, cluster.viaLibrary(), e.createAndStat(trialFiles)...)
+			if err != nil {
+				e.rep.fail(millionPart, label, key, err)
+				return
+			}
+			rows[i].Values = append(rows[i].Values, f[0].Rate)
+			rows[i].Note = "CPU " + quantity(f[0].CPU, "ms") + " each in the last trial"
+			if cluster == empty {
+				rows[2].Values = append(rows[2].Values, f[1].Rate)
+			}
+		}
+	}
+	for _, row := range rows {
+		row.Part, row.Unit = millionPart, "/s"
+		e.rep.add(row)
+	}
 }
 
 // settle waits until the nodes are idle. A trial takes half a second, and would otherwise measure how many compactions
 // the previous step has left. The rows of addFiles include compactions.
-func settle(ctx context.Context, pids []int) {
+func settle(ctx context.Context, clusters ...*rig) {
+	var pids []int
+	for _, c := range clusters {
+		pids = append(pids, c.pids()...)
+	}
 	for end := time.Now().Add(settleLimit); time.Now().Before(end); {
 		before := ticks(pids)
-		if !sleep(ctx, time.Second) || ticks(pids)-before < settleCores {
+		if !sleep(ctx, time.Second) || ticks(pids)-before < settleCores*float64(len(clusters)) {
 			return
 		}
 	}

@@ -103,11 +103,11 @@ var targets = []Target{
 	{Key: "failover.mount", Op: "≤", Limit: 0.6},
 	{Key: "failover.mounts", Op: "≤", Limit: 0.6},
 
-	{Key: "large.tenth", Op: "≥", Times: 0.8, Of: "large.before", Label: "at first"},
-	{Key: "large.after", Op: "≥", Times: 0.8, Of: "large.before", Label: "at first"},
+	{Key: "large.tenth", Op: "≥", Times: 0.8, Of: "large.tenth.before", Label: "a new cluster"},
+	{Key: "large.after", Op: "≥", Times: 0.8, Of: "large.before", Label: "a new cluster"},
 	{Key: "large.fill", Op: "≥", Times: 0.8, Of: "large.tenth.fill", Label: "the first tenth"},
-	{Key: "large.tenth.stat", Op: "≥", Times: 0.8, Of: "large.before.stat", Label: "at first"},
-	{Key: "large.after.stat", Op: "≥", Times: 0.8, Of: "large.before.stat", Label: "at first"},
+	{Key: "large.tenth.stat", Op: "≥", Times: 0.8, Of: "large.tenth.before.stat", Label: "a new cluster"},
+	{Key: "large.after.stat", Op: "≥", Times: 0.8, Of: "large.before.stat", Label: "a new cluster"},
 	{Key: "large.memory", Op: "<", Limit: 300},
 }
 
