@@ -38,6 +38,9 @@ func (s *service) addFiles(l *shardDir, n int64) {
 	}
 }
 
+// countRetry is the pause of the count while descriptors are short. Close waits for it.
+const countRetry = 100 * time.Millisecond
+
 // count counts the block files that were there at the start, in the background, and then saves the counts now and
 // then. It lists only directories that have changed since the counts were saved.
 func (s *service) count(stop <-chan struct{}, maySave func() bool) {
@@ -46,13 +49,18 @@ func (s *service) count(stop <-chan struct{}, maySave func() bool) {
 		binary.LittleEndian.Uint32(saved[end:]) != crc32.Checksum(saved[:end], castagnoli) {
 		saved = make([]byte, countsBytes)
 	}
-	for i := range s.shards {
+	for i := 0; i < len(s.shards); {
 		select {
 		case <-stop:
 			return
 		default:
 		}
-		if err := s.countShard(eggs.ShardID(i), saved[len(countsMagic)+16*i:]); err != nil {
+		switch err := s.countShard(eggs.ShardID(i), saved[len(countsMagic)+16*i:]); {
+		case err == nil:
+			i++
+		case eggs.KindOf(err) == eggs.Busy:
+			time.Sleep(countRetry)
+		default:
 			s.noteError(err)
 			return
 		}

@@ -78,15 +78,12 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 	if err = s.openSegments(c, cache); err == nil { // first, because the journal erases what they replay
 		err = s.load()
 	}
-	if s.unopened = isShortage(err); err != nil {
+	if s.unopened = disk.IsShortage(err); err != nil {
 		s.setGone(err)
 		s.close()
 	}
 	return s
 }
-
-// isShortage reports whether err only says that space, memory or descriptors are short, which is no fault of the disk.
-func isShortage(err error) bool { return errors.Is(err, eggs.NoSpace) || errors.Is(err, eggs.Busy) }
 
 // load reads the journal and the directories.
 func (s *service) load() error {
@@ -125,19 +122,28 @@ func (s *service) load() error {
 		}
 		_ = s.marks.note(r, 2*maxTombstones) // the limit is for new ones
 	})
-	if isShortage(err) {
+	if disk.IsShortage(err) {
 		return err
 	}
 	if err != nil {
 		s.setReadOnly(err) // the erases before the damage still count
 	}
 	slices.SortFunc(erased, func(a, b eggs.BlockID) int { return cmp.Compare(listKey(a), listKey(b)) }) // fewer seeks
-	for _, id := range erased {
-		if err := errors.Join(s.segments.Replay(id), s.removeFile(id)); err != nil && s.journal != nil {
-			return err
-		}
+	if err = s.replay(erased); errors.Is(err, eggs.NoSpace) {                                           // the other unlinks may have freed some
+		err = s.replay(erased)
 	}
-	return nil
+	if s.journal == nil {
+		return nil
+	}
+	return err
+}
+
+// replay repeats the unlinks of the journal, all of them even if one fails, and returns the first error.
+func (s *service) replay(erased []eggs.BlockID) (first error) {
+	for _, id := range erased {
+		first = cmp.Or(first, s.segments.Replay(id), s.removeFile(id))
+	}
+	return first
 }
 
 func shardOf(name string) (eggs.ShardID, bool) {

@@ -127,7 +127,8 @@
 // writing, or a damaged journal, takes no writes and serves what can still be read. A block that the disk can't read is
 // bad, as one with a wrong checksum is, and the disk continues; with the 64th such block it takes no more writes. Disks
 // reports the reason; a restart checks again. A full disk is no failure: puts are refused (Kind NoSpace) at the reserve
-// already. If it is too full to be opened, Server.Unopened lists it, and the node tries again.
+// already. If it is too full to be opened, Server.Unopened lists it, and the node tries again; until then it
+// counts as missing. The same holds while descriptors or memory are short.
 //
 // # Invariants
 //

@@ -2,8 +2,10 @@ package blockd
 
 import (
 	"errors"
+	"maps"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/disk"
 	"eggsfs/wire"
 )
 
@@ -92,18 +94,23 @@ func (s *service) live() ([]record, error) {
 	dirs := s.unlinked
 	s.unlinked = map[eggs.ShardID]bool{}
 	s.mu.Unlock()
+	var err error
 	for shard := range dirs {
-		if err := s.diskDir.SyncDir(dirOf(shard)); err != nil {
-			return nil, err
+		if err = s.diskDir.SyncDir(dirOf(shard)); err != nil {
+			s.mu.Lock()
+			maps.Copy(s.unlinked, dirs)
+			s.mu.Unlock()
+			break
 		}
 	}
-	switch err := s.segments.Checkpoint(); eggs.KindOf(err) {
-	case eggs.NoSpace, eggs.Busy, eggs.Unavailable:
+	if err == nil {
+		err = s.segments.Checkpoint()
+	}
+	if disk.IsShortage(err) || eggs.KindOf(err) == eggs.Unavailable {
 		return nil, errLater
-	default:
-		if err != nil {
-			return nil, err
-		}
+	}
+	if err != nil {
+		return nil, err
 	}
 	records := s.marks.records()
 	for _, id := range pending {

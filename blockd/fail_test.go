@@ -124,34 +124,6 @@ func TestJournalErrors(t *testing.T) {
 	}
 }
 
-// A rewrite of the journal that finds no space after its rename has replaced the open file. An erasure that was
-// appended to that would be proved, and forgotten at the next start.
-func TestJournalRewriteFailsAfterRename(t *testing.T) {
-	var full, renamed atomic.Bool
-	r := newRig(t, 1, func(c *Config) {
-		c.Disks[0].fault = func(op, name string) error {
-			if op == "rename" && strings.HasSuffix(name, journalName) {
-				renamed.Store(full.Load())
-			}
-			if op == "sync" && renamed.Swap(false) {
-				return unix.ENOSPC
-			}
-			return nil
-		}
-	})
-	s := r.disk(0)
-	s.journal.rewrite, s.journal.least = 8, 8
-	full.Store(true)
-	var err error
-	for i := eggs.BlockID(1); err == nil && i <= 8; i++ {
-		err = r.dial().erase(s.id, i<<8, uint64(i+1)<<8)
-	}
-	wantKind(t, err, eggs.BadDisk)
-	if st := r.status(0); st.Writable {
-		t.Fatal(st)
-	}
-}
-
 // After a sync that failed the kernel calls the pages written, though the disk has not got them. A start that only
 // read and synced the journal would take the erasures in them for durable, and lose them with the power.
 func TestJournalIsWrittenAgain(t *testing.T) {

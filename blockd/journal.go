@@ -84,6 +84,7 @@ type journal struct {
 	allocated int64  // bytes allocated, as far as known
 	torn      bool   // a batch or the start has found no space, so other bytes may follow the records
 	tail      []byte // the end of the records as read at the start, until it is known to be durable
+	replaced  bool   // a rewrite has replaced the open file, and the new one is not open yet
 	broken    error  // set after any other failure: nothing is appended any more
 }
 
@@ -149,6 +150,7 @@ func (j *journal) recoverTail() error {
 			return err
 		}
 	}
+	j.allocated = 0
 	if err := j.diskDir.Truncate(j.file, j.end()); err != nil {
 		return err
 	}
@@ -156,6 +158,7 @@ func (j *journal) recoverTail() error {
 		return err
 	}
 	j.tail = nil
+	j.reserve()
 	return nil
 }
 
@@ -208,8 +211,8 @@ func (j *journal) write(records []record) error {
 	switch j.torn = err != nil; {
 	case err == nil:
 		j.count += uint64(len(records))
-	case errors.Is(err, eggs.NoSpace):
-		return &eggs.Error{Op: "blockd.Journal", Kind: eggs.NoSpace, Err: err}
+	case disk.IsShortage(err):
+		return &eggs.Error{Op: "blockd.Journal", Err: err}
 	default:
 		return j.fail(err)
 	}
@@ -217,8 +220,12 @@ func (j *journal) write(records []record) error {
 }
 
 func (j *journal) writeAndSync(records []record) error {
+	if j.replaced {
+		if err := j.reopen(); err != nil {
+			return err
+		}
+	}
 	if j.torn {
-		j.allocated = 0
 		if err := j.recoverTail(); err != nil {
 			return err
 		}
@@ -227,9 +234,7 @@ func (j *journal) writeAndSync(records []record) error {
 	for _, r := range records {
 		out = r.append(out, j.count)
 	}
-	if j.allocated < j.end()+journalPrealloc/2 && disk.Reserve(j.file, j.end()+journalPrealloc) == nil {
-		j.allocated = j.end() + journalPrealloc
-	}
+	j.reserve()
 	if err := j.diskDir.WriteAt(j.file, out, j.end()); err != nil {
 		return err
 	}
@@ -257,32 +262,46 @@ func (j *journal) compact(live func() ([]record, error)) error {
 	for _, r := range records {
 		out = r.append(out, uint64(len(records))) // they become durable together
 	}
-	err = j.diskDir.WriteFile(journalName, out)
-	if errors.Is(err, eggs.NoSpace) && j.hasName() {
-		return nil // the old one is still there, and good
-	}
-	var file *os.File
-	if err == nil {
-		file, err = j.diskDir.OpenFile(journalName, os.O_RDWR)
-	}
-	if err != nil {
+	switch err := j.diskDir.WriteFile(journalName, out); {
+	case disk.IsShortage(err): // before or after its rename
+		unchanged, err := j.diskDir.HasName(j.file, journalName)
+		if err != nil {
+			return j.fail(err)
+		}
+		if unchanged {
+			j.rewrite = j.count + j.least/8
+			return nil
+		}
+	case err != nil:
 		return j.fail(err)
 	}
-	j.file.Close()
-	j.file, j.count, j.allocated = file, uint64(len(records)), 0
+	j.count, j.replaced = uint64(len(records)), true // both files have the last batch
+	if err := j.reopen(); err != nil && !disk.IsShortage(err) {
+		return j.fail(err)
+	}
 	return nil
 }
 
-// hasName reports whether the open file is still the journal. A rewrite can fail after its rename.
-func (j *journal) hasName() bool {
-	named, err := j.diskDir.OpenFile(journalName, os.O_RDONLY)
-	if err != nil {
-		return false
+// reopen changes to the file that a rewrite has put in place. Its name must be durable before anything is appended.
+func (j *journal) reopen() error {
+	if err := j.diskDir.SyncDir("."); err != nil {
+		return err
 	}
-	defer named.Close()
-	a, errNamed := named.Stat()
-	b, errOpen := j.file.Stat()
-	return errNamed == nil && errOpen == nil && os.SameFile(a, b)
+	file, err := j.diskDir.OpenFile(journalName, os.O_RDWR)
+	if err != nil {
+		return err
+	}
+	j.file.Close()
+	j.file, j.replaced, j.allocated = file, false, 0
+	j.reserve()
+	return nil
+}
+
+// reserve allocates space ahead of the records, if the file system has any.
+func (j *journal) reserve() {
+	if j.allocated < j.end()+journalPrealloc/2 && disk.Reserve(j.file, j.end()+journalPrealloc) == nil {
+		j.allocated = j.end() + journalPrealloc
+	}
 }
 
 func (j *journal) close() {

@@ -34,3 +34,9 @@ func wrap(op, name string, err error) error {
 	}
 	return &eggs.Error{Op: op, Name: name, Kind: kind, Err: err}
 }
+
+// IsShortage reports whether err only says that space, memory or descriptors are short, which is no fault of the disk.
+func IsShortage(err error) bool {
+	kind := eggs.KindOf(err)
+	return kind == eggs.NoSpace || kind == eggs.Busy
+}

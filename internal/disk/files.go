@@ -159,6 +159,16 @@ func (f *Dir) Stat(name string) (FileInfo, error) {
 	return FileInfo{Size: st.Size, Allocated: st.Blocks * 512, Written: eggs.Time(st.Mtim.Nano())}, nil
 }
 
+// HasName reports whether an open file has this name. It needs no descriptor.
+func (f *Dir) HasName(file *os.File, name string) (bool, error) {
+	var open, named unix.Stat_t
+	err := errors.Join(unix.Fstat(int(file.Fd()), &open), unix.Fstatat(f.fd, name, &named, unix.AT_SYMLINK_NOFOLLOW))
+	if err != nil {
+		return false, wrap("disk.HasName", f.at(name), err)
+	}
+	return open.Dev == named.Dev && open.Ino == named.Ino, nil
+}
+
 // WriteFile puts a small file in place, whole and durable, or leaves what was there.
 func (f *Dir) WriteFile(name string, data []byte) error {
 	t, err := f.Temp()

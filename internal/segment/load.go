@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/disk"
@@ -22,6 +23,8 @@ const (
 	maxUnflushed = 4 << 20
 	// maxFailures is at how many starts in a row a page must be unreadable to count as lost.
 	maxFailures = 3
+	// retryPause is the time between attempts to load while something is short. Close waits for it.
+	retryPause = 100 * time.Millisecond
 )
 
 // start reads the manifest, and loads the segments that it does not cover.
@@ -57,14 +60,44 @@ func (s *Store) start() error {
 
 // names lists and syncs a directory, which may be missing.
 func (s *Store) names(dir string) (names []string, err error) {
-	s.unlocked(func() { names, err = s.dir.Names(dir) })
+	err = s.retry(func() (err error) {
+		if s.unlocked(func() { names, err = s.dir.Names(dir) }); err != nil {
+			return err
+		}
+		// What a killed process has changed may not be durable. A disk that has failed is still read.
+		if err := s.io(func() error { return s.dir.SyncDir(dir) }); disk.IsShortage(err) {
+			return err
+		}
+		return nil
+	})
 	if errors.Is(err, eggs.NotExist) {
 		return nil, nil
 	}
-	if err == nil { // what a killed process has changed may not be durable
-		_ = s.io(func() error { return s.dir.SyncDir(dir) })
-	}
 	return names, err
+}
+
+// retry repeats a step of loading while space, memory or descriptors are short, since a load that fails leaves the
+// store unusable. Before loading has begun, Open fails instead.
+func (s *Store) retry(step func() error) error {
+	for first := true; ; first = false {
+		err := step()
+		switch {
+		case !disk.IsShortage(err) || s.loading == nil:
+			return err
+		case s.closed:
+			return errClosed
+		case first:
+			s.report("error", "small blocks are unavailable until loading can continue: %v", err)
+			s.releaseOpen()
+		}
+		s.unlocked(func() { time.Sleep(retryPause) })
+	}
+}
+
+// releaseOpen lets Open return although loading continues.
+func (s *Store) releaseOpen() {
+	close(s.loading)
+	s.loading = make(chan struct{})
 }
 
 func (s *Store) listSegments() error {
@@ -194,7 +227,10 @@ func (s *Store) repair(cause error) bool {
 		}
 		s.maintaining = true
 		// If the whole disk fails, the old index is better than what a rebuild would find.
-		if err := s.io(s.probe); err != nil {
+		if err := s.retry(func() error { return s.io(s.probe) }); err == errClosed {
+			s.finishLoading(err)
+			return
+		} else if err != nil {
 			s.fail(&eggs.Error{Kind: eggs.IO, Err: cause})
 			s.finishLoading(nil) // postponed erasures stay hidden, and no checkpoint lets the caller forget them
 			return
@@ -260,8 +296,7 @@ func (s *Store) unloaded() (todo []*segment) {
 func (s *Store) load() error {
 	err := s.loadSegments()
 	if err != nil && isDamage(err) {
-		close(s.loading) // Open does not wait for this
-		s.loading = make(chan struct{})
+		s.releaseOpen()
 		if err = s.discardIndex(err); err == nil {
 			err = s.loadSegments()
 		}
@@ -279,7 +314,9 @@ func (s *Store) loadSegments() error {
 		}
 		if len(s.mem) >= loadFactor*s.memLimit() {
 			if err := s.checkpoint(); err != nil && len(s.mem) > maxUnflushed {
-				return err
+				if err := s.retry(s.checkpoint); err != nil {
+					return err
+				}
 			}
 		}
 	}
@@ -316,19 +353,18 @@ func (s *Store) loadSegment(g *segment) (err error) {
 	}
 	// Neither a record nor a hole that a killed process has left may be relied on before it is durable.
 	sync := func() error { return s.change(g, s.dir.Datasync) }
-	if err = s.io(sync); errors.Is(err, eggs.NoSpace) {
-		err = s.io(sync) // the kernel has dropped the pages that found no space, and readSegment asks the disk
-	}
-	if eggs.KindOf(err) == eggs.Busy {
-		return err // says nothing about the disk, so Open may be tried again
-	}
-	if err != nil {
-		s.fail(&eggs.Error{Kind: eggs.IO, Err: err})
+	// A repeated sync may skip the pages that found no space, but readSegment asks the disk. Other errors break the
+	// store, which is still read.
+	if err := s.retry(func() error { return s.io(sync) }); err == errClosed {
+		return err
 	}
 	var entries []entry
 	var incomplete bool
 	var hidden []int
-	s.unlocked(func() { entries, incomplete, hidden, err = s.readSegment(g, from) })
+	err = s.retry(func() (err error) {
+		s.unlocked(func() { entries, incomplete, hidden, err = s.readSegment(g, from) })
+		return err
+	})
 	if err != nil {
 		return err
 	}

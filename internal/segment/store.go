@@ -193,7 +193,7 @@ func (s *Store) io(f func() error) (err error) {
 // fail breaks the store, unless err is nil or only says that space, memory or descriptors are short. A sync that has
 // failed may succeed the next time without having written anything, so nothing is retried.
 func (s *Store) fail(err error) {
-	if kind := eggs.KindOf(err); err == nil || kind == eggs.NoSpace || kind == eggs.Busy || s.broken != nil {
+	if err == nil || disk.IsShortage(err) || s.broken != nil {
 		return
 	}
 	s.broken = &eggs.Error{Op: "segment.Store", Kind: eggs.IO, Err: err}
