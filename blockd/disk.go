@@ -129,8 +129,8 @@ func (s *service) load() error {
 		s.setReadOnly(err) // the erases before the damage still count
 	}
 	slices.SortFunc(erased, func(a, b eggs.BlockID) int { return cmp.Compare(listKey(a), listKey(b)) }) // fewer seeks
-	if err = s.replay(erased); errors.Is(err, eggs.NoSpace) {                                           // the other unlinks may have freed some
-		err = s.replay(erased)
+	if err = s.replay(erased); errors.Is(err, eggs.NoSpace) {
+		err = s.replay(erased) // the other unlinks may have freed space
 	}
 	if s.journal == nil {
 		return nil
@@ -142,6 +142,9 @@ func (s *service) load() error {
 func (s *service) replay(erased []eggs.BlockID) (first error) {
 	for _, id := range erased {
 		first = cmp.Or(first, s.segments.Replay(id), s.removeFile(id))
+		if s.shards[id.Shard()].made { // an earlier unlink may not be durable
+			s.unlinked[id.Shard()] = true
+		}
 	}
 	return first
 }

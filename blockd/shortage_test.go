@@ -104,13 +104,13 @@ func eachShortage(t *testing.T, test func(*testing.T, *shortage)) {
 		unix.ENOSPC: {"write", "truncate", "sync", "rename", "remove", "punch"},
 		unix.EMFILE: {"open"},
 	} {
-		for from := int64(1); ; from++ {
-			s := &shortage{errno: errno, ops: ops, from: from}
-			t.Run(fmt.Sprint(unix.ErrnoName(errno), from), func(t *testing.T) {
+		for from := range int64(100) { // the limit ends the loop if -run selects no subtest
+			s := &shortage{errno: errno, ops: ops, from: from + 1}
+			t.Run(fmt.Sprint(unix.ErrnoName(errno), s.from), func(t *testing.T) {
 				s.t = t
 				test(t, s)
 			})
-			if s.calls.Load() < from {
+			if s.t != nil && s.calls.Load() < s.from {
 				break
 			}
 		}
@@ -145,7 +145,7 @@ func TestShortageDuringJournalRewrite(t *testing.T) {
 		for range 8 {
 			require.NoError(t, p.erase(d, 2, 0))
 		}
-		j.rewrite, j.least = 8, 8
+		forceRewrite(j)
 		s.during(func() {
 			for range 2 {
 				if err := p.erase(d, 5, 0); err != nil && !disk.IsShortage(err) {
@@ -153,11 +153,48 @@ func TestShortageDuringJournalRewrite(t *testing.T) {
 				}
 			}
 		})
-		if s.calls.Load() < s.from && j.count > 8 {
+		j.writing.Lock()
+		count := j.count
+		j.writing.Unlock()
+		if s.calls.Load() < s.from && count > 8 {
 			t.Fatal("the journal was not rewritten")
 		}
 		require.NoError(t, p.erase(d, 5, 0))
 		wantInService(t, r, d)
 		wantKind(t, r.dial().put(d, 5, pattern(5, pageSize)), eggs.Stale)
 	})
+}
+
+// forceRewrite has the journal rewritten from eight records on.
+func forceRewrite(j *journal) {
+	j.writing.Lock()
+	defer j.writing.Unlock()
+	j.rewrite, j.least = 8, 8
+}
+
+// A process that was killed, or an attempt to open that failed, leaves unlinks that are not durable. A rewrite must
+// sync their directories before it forgets the records.
+func TestRewriteSyncsEarlierUnlinks(t *testing.T) {
+	const id = eggs.BlockID(5)
+	var synced atomic.Bool
+	r := newRig(t, 1, inFiles, func(c *Config) {
+		c.Disks[0].fault = func(op, name string) error {
+			if op == "sync" && name == dirOf(id.Shard()) {
+				synced.Store(true)
+			}
+			return nil
+		}
+	})
+	d := r.disk(0).id
+	require.NoError(t, r.dial().put(d, id, pattern(id, pageSize)))
+	require.NoError(t, r.dial().erase(d, id, 0))
+	r.restart()
+	synced.Store(false)
+	forceRewrite(r.disk(0).journal)
+	for range 8 {
+		require.NoError(t, r.dial().erase(d, id+1, 0))
+	}
+	if !synced.Load() {
+		t.Fatal("the directory of the erased block was not synced")
+	}
 }

@@ -23,8 +23,12 @@ const (
 	maxUnflushed = 4 << 20
 	// maxFailures is at how many starts in a row a page must be unreadable to count as lost.
 	maxFailures = 3
-	// retryPause is the time between attempts to load while something is short. Close waits for it.
+	// retryPause is the least time between attempts to load while something is short. Close waits for it.
 	retryPause = 100 * time.Millisecond
+	// retryFactor is how many times longer than an attempt the pause is: a checkpoint that fails can take a second.
+	retryFactor = 10
+	// retryReport is how often the shortage is reported.
+	retryReport = time.Minute
 )
 
 // start reads the manifest, and loads the segments that it does not cover.
@@ -79,18 +83,24 @@ func (s *Store) names(dir string) (names []string, err error) {
 // retry repeats a step of loading while space, memory or descriptors are short, since a load that fails leaves the
 // store unusable. Before loading has begun, Open fails instead.
 func (s *Store) retry(step func() error) error {
-	for first := true; ; first = false {
+	var reported time.Time
+	for {
+		began := time.Now()
 		err := step()
-		switch {
-		case !disk.IsShortage(err) || s.loading == nil:
+		if !disk.IsShortage(err) || s.loading == nil {
 			return err
-		case s.closed:
-			return errClosed
-		case first:
+		}
+		if time.Since(reported) >= retryReport {
+			reported = time.Now()
 			s.report("error", "small blocks are unavailable until loading can continue: %v", err)
 			s.releaseOpen()
 		}
-		s.unlocked(func() { time.Sleep(retryPause) })
+		for left := retryFactor * time.Since(began); left >= 0 && !s.closed; left -= retryPause {
+			s.unlocked(func() { time.Sleep(retryPause) })
+		}
+		if s.closed {
+			return errClosed
+		}
 	}
 }
 
