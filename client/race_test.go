@@ -66,7 +66,6 @@ func TestDisksServedElsewhere(t *testing.T) {
 	id := put(t, c, eggs.Root, "f", want)
 	leadAll(w, 0)
 	away := w.Nodes[1:]
-	old := []string{away[0].Addr, away[1].Addr}
 	for _, n := range away {
 		n.Stop()
 	}
@@ -80,12 +79,9 @@ func TestDisksServedElsewhere(t *testing.T) {
 		read <- err
 	}()
 	time.Sleep(100 * time.Millisecond) // the length of the outage
-	for i, n := range away {
-		for n.Addr = "127.0.0.1:0"; ; n.Stop() {
-			if n.Start(); n.Addr != old[i] {
-				break
-			}
-		}
+	for _, n := range away {
+		n.Addr = "127.0.0.1:0" // a new port: the old one stays reserved
+		n.Start()
 	}
 	w.Publish()
 	must(t, <-read)

@@ -28,6 +28,7 @@ var Rules = []Rule{
 	{"internal/testing/patch", nil, "knows the source as text only"},
 	{"internal/testing/seed", nil, "randomness for the tests of every package"},
 	{"internal/testing/wait", nil, "polling for the tests of every package"},
+	{"internal/testing/ports", nil, "loopback ports for the tests of every package"},
 	{"internal/testing/require", nil, "one assertion for the tests of every package"},
 	{"internal/testing/bubble", nil, "a fake clock for the tests of every package"},
 	{"internal/testing/programs", nil, "builds the executables for tests"},
@@ -240,7 +241,7 @@ var Rules = []Rule{
 	},
 	{
 		"jepsen/...",
-		[]string{"client", "eggs", "internal/procs", "jepsen/..."},
+		[]string{"client", "eggs", "internal/procs", "internal/testing/ports", "jepsen/..."},
 		"a black box on the real binaries",
 	},
 }

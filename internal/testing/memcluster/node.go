@@ -2,15 +2,14 @@ package memcluster
 
 import (
 	"crypto/tls"
-	"fmt"
 	"net"
-	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/testing/ports"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -55,23 +54,26 @@ func (n *Node) start() {
 	n.w.wg.Go(func() { n.serveBlocks(blocks) })
 }
 
-// openPort listens at the node's address. It never takes an ephemeral port of the machine, which the kernel may give
-// to another socket while the node is stopped. The range is below that of the fault harness.
+// openPort listens at the node's address. On the machine's network, port 0 stands for a reserved port, which no other
+// test takes while the node is stopped.
 func (n *Node) openPort(cfg *tls.Config) (l *wire.Listener, err error) {
-	const first, ports = 6100, 2800
-	if n.w.Network != wire.Machine || n.Addr != "127.0.0.1:0" {
+	if n.w.Network != wire.Machine {
 		return wire.Listen(n.w.Network, n.Addr, cfg, true, nil)
 	}
-	for range ports {
-		addr := fmt.Sprint("127.0.0.1:", first+(int64(os.Getpid())*1009+portsTried.Add(1))%ports)
-		if l, err = wire.Listen(wire.Machine, addr, cfg, true, nil); eggs.KindOf(err) != eggs.InUse {
-			break
+	if n.Addr == "127.0.0.1:0" {
+		var release func()
+		if n.Addr, release, err = ports.Reserve(); err != nil {
+			return nil, err
 		}
+		n.w.TB.Cleanup(release)
 	}
+	// A child process that the test forked before Stop holds the old listener until its exec.
+	wait.Until(n.w.TB, "port "+n.Addr+" is free", func() bool {
+		l, err = wire.Listen(wire.Machine, n.Addr, cfg, true, nil)
+		return eggs.KindOf(err) != eggs.InUse
+	})
 	return l, err
 }
-
-var portsTried atomic.Int64
 
 func (n *Node) up() bool {
 	n.mu.Lock()
