@@ -98,6 +98,13 @@ func (m *FS) unmount() error {
 			break
 		}
 	}
+	// A mount namespace that any process created meanwhile has a copy of the mount, which keeps it in use. Removing
+	// the mount point detaches all copies.
+	if syscall.Rmdir(m.dir) == nil {
+		if err := os.Mkdir(m.dir, 0o755); err != nil {
+			return fmt.Errorf("lossy: unmount %s: %w", m.dir, err)
+		}
+	}
 	done := make(chan struct{})
 	go func() { m.server.Wait(); close(done) }()
 	select {

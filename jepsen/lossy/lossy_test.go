@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -463,5 +464,21 @@ func TestFullFolder(t *testing.T) {
 		if (st.Bavail == 0) != full || errors.Is(err, syscall.ENOSPC) != full {
 			t.Errorf("%s: %d blocks are free, a write returns %v", path, st.Bavail, err)
 		}
+	}
+}
+
+// TestPowerLossWithCopiedMount: a process in a new mount namespace, as "ip netns exec" starts one, has a copy of every
+// mount of the machine. The copy kept the file system in use, and the power loss failed.
+func TestPowerLossWithCopiedMount(t *testing.T) {
+	m, dir := mount(t)
+	put(t, dir+"/f", "not synced", false)
+	other := exec.Command("sleep", "60")
+	other.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	require.NoError(t, other.Start())
+	defer other.Wait()
+	defer other.Process.Kill()
+	lose(t, m, 0)
+	if _, err := os.Stat(dir + "/f"); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a file that was not synced: %v", err)
 	}
 }
