@@ -93,6 +93,7 @@ func Mount(c Config) (*Mounted, error) {
 	go f.cancelDying()
 	var deviceErr error
 	if f.requests.device, deviceErr = deviceOf(server); deviceErr == nil {
+		deviceErr = closeOnExec(f.requests.device)
 		go m.watchRequests()
 	}
 	go func() {

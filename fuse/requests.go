@@ -212,6 +212,16 @@ func deviceOf(server *gofuse.Server) (*os.File, error) {
 	return nil, errors.New("this version of go-fuse has no field Server.fuseFD.file")
 }
 
+// closeOnExec sets the flag that go-fuse omits after mount(2). A child that inherits the device keeps the connection
+// open after this process has died.
+func closeOnExec(device *os.File) error {
+	raw, err := device.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return raw.Control(func(fd uintptr) { syscall.CloseOnExec(int(fd)) })
+}
+
 // withoutLateReplies drops go-fuse's warning about a reply that the kernel no longer waits for.
 type withoutLateReplies struct{ io.Writer }
 

@@ -139,6 +139,18 @@ func TestWatchdogAbortsConnection(t *testing.T) {
 	}
 }
 
+// The watchdog inherited /dev/fuse. Where it could not abort the connection, a dead mount hung until it had exited.
+func TestWatchdogDoesNotHoldDevice(t *testing.T) {
+	d := startDaemon(t, "memory")
+	watchdog := d.watchdog()
+	if watchdog == 0 {
+		t.Fatalf("no watchdog:\n%s", d.log())
+	}
+	if fd, ok := deviceOf(watchdog); ok {
+		t.Errorf("the watchdog has /dev/fuse open as descriptor %d", fd)
+	}
+}
+
 // registered is a client that records whose registrations it ends in the file $EGGS_TEST_ENDED.
 type registered struct {
 	*fstest.Memory
@@ -207,16 +219,24 @@ func duplicateDevice(t *testing.T, pid int) int {
 	process, err := unix.PidfdOpen(pid, 0)
 	must(t, err)
 	defer unix.Close(process)
+	number, ok := deviceOf(pid)
+	if !ok {
+		t.Fatal("the daemon does not have /dev/fuse open")
+	}
+	fd, err := unix.PidfdGetfd(process, number, 0)
+	must(t, err)
+	t.Cleanup(func() { unix.Close(fd) })
+	return fd
+}
+
+// deviceOf returns a process's descriptor of /dev/fuse, if it has one.
+func deviceOf(pid int) (fd int, ok bool) {
 	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 	for _, link := range links {
 		if target, _ := os.Readlink(link); target == "/dev/fuse" {
-			number, _ := strconv.Atoi(filepath.Base(link))
-			fd, err := unix.PidfdGetfd(process, number, 0)
-			must(t, err)
-			t.Cleanup(func() { unix.Close(fd) })
-			return fd
+			fd, _ = strconv.Atoi(filepath.Base(link))
+			return fd, true
 		}
 	}
-	t.Fatal("the daemon does not have /dev/fuse open")
-	return -1
+	return 0, false
 }

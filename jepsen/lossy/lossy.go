@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -70,7 +71,20 @@ func (m *FS) mount() error {
 		return fmt.Errorf("lossy: mount at %s: %w", m.dir, err)
 	}
 	m.server = server
+	closeDevicesOnExec()
 	return nil
+}
+
+// closeDevicesOnExec sets the flag that go-fuse omits after mount(2). A node that inherits /dev/fuse keeps the
+// connection open after this process has died, and then hangs in it.
+func closeDevicesOnExec() {
+	links, _ := filepath.Glob("/proc/self/fd/*")
+	for _, link := range links {
+		if target, _ := os.Readlink(link); target == "/dev/fuse" {
+			fd, _ := strconv.Atoi(filepath.Base(link))
+			syscall.CloseOnExec(fd)
+		}
+	}
 }
 
 // Close unmounts, even if the mount is in use, and removes the store directory.

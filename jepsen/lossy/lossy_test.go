@@ -482,3 +482,14 @@ func TestPowerLossWithCopiedMount(t *testing.T) {
 		t.Errorf("a file that was not synced: %v", err)
 	}
 }
+
+// TestChildDoesNotHoldDevice: a node that had inherited /dev/fuse could not be killed once the harness had died, since
+// it waited for a connection that it kept open itself.
+func TestChildDoesNotHoldDevice(t *testing.T) {
+	mount(t)
+	out, err := exec.Command("ls", "-l", "/proc/self/fd/").Output()
+	require.NoError(t, err)
+	if bytes.Contains(out, []byte("/dev/fuse")) {
+		t.Errorf("descriptors of a child:\n%s", out)
+	}
+}
