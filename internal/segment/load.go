@@ -27,6 +27,8 @@ const (
 	retryPause = 100 * time.Millisecond
 	// retryFactor is how many times longer than an attempt the pause is: a checkpoint that fails can take a second.
 	retryFactor = 10
+	// maxRetryPause bounds the pause after an attempt that was stalled, so that loading resumes after a shortage.
+	maxRetryPause = 10 * time.Second
 	// retryReport is how often the shortage is reported.
 	retryReport = time.Minute
 )
@@ -95,7 +97,7 @@ func (s *Store) retry(step func() error) error {
 			s.report("error", "small blocks are unavailable until loading can continue: %v", err)
 			s.releaseOpen()
 		}
-		for left := retryFactor * time.Since(began); left >= 0 && !s.closed; left -= retryPause {
+		for left := min(retryFactor*time.Since(began), maxRetryPause); left >= 0 && !s.closed; left -= retryPause {
 			s.unlocked(func() { time.Sleep(retryPause) })
 		}
 		if s.closed {

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
@@ -188,4 +189,30 @@ func TestManyPostponedErasures(t *testing.T) {
 			t.Fatalf("the memtable had %d entries", largest)
 		}
 	})
+}
+
+// TestRetryAfterStall: the pause after an attempt is proportional to its duration, but a stall of a minute must not
+// keep small blocks unavailable for ten more.
+func TestRetryAfterStall(t *testing.T) {
+	for attempt, want := range map[time.Duration]time.Duration{
+		0: retryPause, time.Second / 2: 5 * time.Second, time.Minute: maxRetryPause,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &Store{options: Options{Report: func(_, _ string) {}}}
+			s.loading = make(chan struct{})
+			s.mu.Lock()
+			var failed time.Time
+			require.NoError(t, s.retry(func() error {
+				if !failed.IsZero() {
+					return nil
+				}
+				time.Sleep(attempt)
+				failed = time.Now()
+				return eggs.NoSpace
+			}))
+			if pause := time.Since(failed); pause < want || pause > want+retryPause {
+				t.Errorf("after an attempt of %v: a pause of %v, want %v", attempt, pause, want)
+			}
+		})
+	}
 }
