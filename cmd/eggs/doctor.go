@@ -78,7 +78,7 @@ func (o *options) examine(ctx context.Context) findings {
 	connections, clients := make([]findings, len(addrs)), make([]*client.Client, len(addrs))
 	var wg sync.WaitGroup
 	wg.Go(func() { machine = append(checkLimits("/proc"), checkFuse("/dev/fuse", "/etc/fuse.conf")...) })
-	wg.Go(func() { mounts = checkMounts(ctx, "/proc/self/mountinfo") })
+	wg.Go(func() { mounts = checkMounts(ctx, mountTable) })
 	wg.Go(func() {
 		var usable bool
 		key, usable = o.checkKey()

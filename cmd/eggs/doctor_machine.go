@@ -95,6 +95,9 @@ func allowsOther(conf string) bool {
 	return false
 }
 
+// mountTable lists the mounts that doctor checks. Tests replace it.
+var mountTable = "/proc/self/mountinfo"
+
 // checkMounts finds mounts of this machine that don't answer.
 func checkMounts(ctx context.Context, table string) findings {
 	f, err := os.Open(table)

@@ -14,6 +14,7 @@ import (
 // TestMain keeps a stall of the machine from failing a step of doctor, or adding a line to the output of a verb.
 func TestMain(m *testing.M) {
 	stepTimeout, firstAnswer, progressEvery, recallWait = wait.Limit, wait.Limit, wait.Limit, wait.Limit
+	mountTable = os.DevNull // a probe would make the mounts of other tests busy when they are unmounted
 	m.Run()
 }
 
