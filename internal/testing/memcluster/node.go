@@ -123,6 +123,8 @@ func (n *Node) Start() { n.start() }
 
 // restart breaks all connections.
 func (n *Node) restart() {
+	n.w.restarting.Lock()
+	defer n.w.restarting.Unlock()
 	n.Stop()
 	if n.w.ctx.Err() == nil {
 		n.start()

@@ -66,6 +66,8 @@ type World struct {
 	counts  map[wire.Method]int
 	states  map[eggs.DiskID]string // set by SetDisk
 	making  sync.Mutex
+
+	restarting sync.Mutex // held while a fault restarts a node
 }
 
 // New starts a cluster. It stops when the test ends.
@@ -144,6 +146,8 @@ func (w *World) enrol() {
 
 func (w *World) close() {
 	w.cancel()
+	w.restarting.Lock() // a restart in progress would open a port after the loop
+	defer w.restarting.Unlock()
 	for _, n := range w.Nodes {
 		n.Stop()
 	}
