@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"eggsfs/internal/testing/ports"
 	"time"
 )
 
@@ -36,6 +38,8 @@ type Network struct {
 	subnet byte   // 10.213.subnet.0/24
 	cuts   cutRules
 
+	releaseSubnet func()
+
 	mu      sync.Mutex
 	nodes   int
 	clients int
@@ -52,16 +56,8 @@ func NewNetwork() (*Network, error) {
 	seq := networks.Add(1)
 	n := &Network{prefix: fmt.Sprintf("ej%d%c", os.Getpid(), 'a'+rune(seq%26))}
 	n.cuts.rules = map[int]*nodeRules{}
-	taken, err := run("", "ip", "-o", "-4", "addr")
-	if err != nil {
+	if err := n.reserveSubnet(); err != nil {
 		return nil, err
-	}
-	n.subnet = byte(os.Getpid() + int(seq)*31)
-	for range 256 {
-		if !strings.Contains(taken, n.address(Host)+"/") {
-			break
-		}
-		n.subnet++
 	}
 	bridge := n.bridge()
 	if err := batch(
@@ -73,6 +69,24 @@ func NewNetwork() (*Network, error) {
 		return nil, err
 	}
 	return n, nil
+}
+
+// reserveSubnet chooses a subnet that no interface has, and that no other harness is about to use.
+func (n *Network) reserveSubnet() error {
+	taken, err := run("", "ip", "-o", "-4", "addr")
+	if err != nil {
+		return err
+	}
+	for i := range 256 {
+		n.subnet = byte(os.Getpid() + i)
+		if strings.Contains(taken, n.address(Host)+"/") {
+			continue
+		}
+		if n.releaseSubnet, err = ports.Lock(n.address(Host)); err == nil {
+			return nil
+		}
+	}
+	return errors.New("netns: all subnets of 10.213.0.0/16 are in use")
 }
 
 func (n *Network) bridge() string             { return n.prefix + "b" }
@@ -162,6 +176,7 @@ func (n *Network) Close() {
 		remove(firstClient + i)
 	}
 	_, _ = run("", "ip", "link", "del", n.bridge())
+	n.releaseSubnet()
 }
 
 // batch runs several ip commands in one process.

@@ -13,6 +13,7 @@ import (
 	"eggsfs/eggs"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/node"
+	"eggsfs/internal/testing/ports"
 	"eggsfs/internal/testing/require"
 	"eggsfs/internal/testing/wait"
 	"eggsfs/jepsen/promtool"
@@ -27,10 +28,12 @@ type cluster struct {
 
 func startCluster(t *testing.T) *cluster {
 	c := &cluster{t, t.TempDir(), map[string]*node.Node{}}
-	cfg := node.Config{
-		Data: c.data, Listen: "127.0.0.1:0", HTTP: "127.0.0.1:0", BlockServices: 3, GCInterval: time.Hour, ScrubRate: 1,
-	}
+	cfg := node.Config{Data: c.data, HTTP: "127.0.0.1:0", BlockServices: 3, GCInterval: time.Hour, ScrubRate: 1}
 	for _, name := range []string{"a", "b", "c"} {
+		addr, release, err := ports.Reserve() // the others keep dialing a stopped node
+		require.NoError(t, err)
+		t.Cleanup(release)
+		cfg.Listen = addr
 		n, err := node.Start(cfg)
 		require.NoError(t, err)
 		t.Cleanup(n.Close)

@@ -26,7 +26,7 @@ var (
 func Reserve() (addr string, release func(), err error) {
 	for range count {
 		addr = fmt.Sprint("127.0.0.1:", first+(start+tried.Add(1))%count)
-		if release, err = lock(addr); err != nil {
+		if release, err = Lock(addr); err != nil {
 			continue
 		}
 		if err = probe(addr); err == nil {
@@ -49,7 +49,8 @@ func Reserved(addr string) bool {
 // lockName is an abstract socket address. Like a port, it belongs to the network namespace and ends with its process.
 func lockName(addr string) string { return "@eggsfs-test-" + addr }
 
-func lock(addr string) (unlock func(), err error) {
+// Lock reserves an address or a subnet until unlock is called or this process exits. It fails if that is reserved.
+func Lock(addr string) (unlock func(), err error) {
 	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
