@@ -58,6 +58,7 @@ type rebalancer struct {
 	open     int                  // the most disks that were open since the fill became uneven
 	received map[eggs.DiskID]bool // in the last round
 	cursors  map[eggs.DiskID]*diskCursor
+	led      []eggs.ShardID // see noticeNewShards
 }
 
 // fillView is the fill of the disks according to one cluster map. It is not changed once it is made.
@@ -207,6 +208,9 @@ func (r *rebalancer) poll(ctx context.Context) {
 		r.mu.Unlock()
 		return
 	}
+	if r.open > 0 {
+		r.noticeNewShards()
+	}
 	v := r.look(ctx)
 	if r.learnWidth(ctx, v) {
 		v = r.look(ctx)
@@ -219,7 +223,7 @@ func (r *rebalancer) poll(ctx context.Context) {
 	}
 	if open := len(v.table.Open()); open > r.open {
 		r.reset()
-		r.open = open
+		r.open, r.led = open, r.shards()
 	}
 	if !r.mayMove(v) || !r.pause.Over(time.Now()) {
 		return
@@ -237,6 +241,21 @@ func (r *rebalancer) poll(ctx context.Context) {
 	if len(round.received) > 0 {
 		r.settle(ctx, round)
 	}
+}
+
+// noticeNewShards ends a pause when this node has become the leader of another shard with blocks. That no block could
+// move was true only of the shards that it led before.
+func (r *rebalancer) noticeNewShards() {
+	before := r.led
+	r.led = r.shards()
+	if !slices.ContainsFunc(r.led, func(id eggs.ShardID) bool { return !slices.Contains(before, id) }) {
+		return
+	}
+	r.pause = backoff.Pause{}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.fixed)
+	r.view.made, r.stuck = time.Time{}, false
 }
 
 // ended notes the result of a round. One that gained nothing is followed by a pause.

@@ -38,6 +38,7 @@ type fillWorld struct {
 	facts     atomic.Pointer[wire.Facts]
 	queries   atomic.Int64
 	held      atomic.Bool
+	idle      atomic.Bool        // the leaders lead a shard without files instead of their own
 	leaders   []*repair.Migrator // one for each shard with files
 }
 
@@ -113,11 +114,21 @@ func (f *fillWorld) start(shards []eggs.ShardID) {
 	background(f.t, gc.NewCollector(gc.Config{
 		Client: f.Client, Facts: f.facts.Load, Leads: func(id eggs.ShardID) bool { return slices.Contains(shards, id) },
 	}).Run)
+	empty := eggs.ShardID(0)
+	for slices.Contains(shards, empty) {
+		empty++
+	}
 	for _, shard := range shards {
+		leads := func(id eggs.ShardID) bool {
+			if f.idle.Load() {
+				return id == empty
+			}
+			return id == shard
+		}
 		m := repair.NewMigrator(repair.MigratorConfig{
 			Client: f, Rate: -1, Facts: f.facts.Load, Interval: 10 * time.Second, Seed: seed.Get(f.t)<<32 + uint64(shard),
 			Held:   f.held.Load,
-			Leads:  func(id eggs.ShardID) bool { return id == shard },
+			Leads:  leads,
 			Shapes: func(id eggs.ShardID) *wire.ColocatedSpans { return f.w.Shard(id).Shapes() },
 		})
 		f.leaders = append(f.leaders, m)
@@ -240,6 +251,19 @@ func TestRebalanceIsHeld(t *testing.T) {
 			if n := f.moved(); (n == 0) != held {
 				t.Errorf("held: %v; %d blocks have moved", held, n)
 			}
+		}
+	})
+}
+
+// TestRebalanceAfterElection: a node that found nothing to move paused for up to six hours, also after it had become
+// the leader of a shard with blocks on the fullest disks.
+func TestRebalanceAfterElection(t *testing.T) {
+	withFill(t, func(f *fillWorld) { f.idle.Store(true) }, func(f *fillWorld) {
+		f.await("STUCK")
+		time.Sleep(40 * time.Minute)
+		f.idle.Store(false)
+		if time.Sleep(time.Minute); f.moved() == 0 {
+			t.Error("no block has moved a minute after the election")
 		}
 	})
 }
