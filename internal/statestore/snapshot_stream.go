@@ -167,7 +167,8 @@ func openStream(r io.Reader) (*streamReader, error) {
 func (s *streamReader) read(b []byte) error {
 	if _, err := io.ReadFull(s.r, b); err != nil {
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
-			return fmt.Errorf("%w: the snapshot ends after %d pairs", eggs.Corrupt, s.pairs)
+			return fmt.Errorf("%w: the incoming snapshot ends after %d pairs: its transfer was interrupted, or its "+
+				"source is truncated", eggs.Corrupt, s.pairs)
 		}
 		return err
 	}
