@@ -74,6 +74,7 @@ func (e *diagnosis) run() {
 	e.missingDisks()
 	if len(needed) == 0 { // otherwise writes fail for another reason
 		e.diskSpace()
+		e.domainSpace()
 		e.narrowSpans()
 	}
 	e.nodeProblems()

@@ -191,6 +191,27 @@ func (e *diagnosis) enoughWritableDisks() bool {
 
 // disksFor counts the disks that can store a block of the largest spans of a class, and those that cannot.
 func (e *diagnosis) disksFor(k eggs.SpanClass) (have int, unusable shortage) {
+	for _, state := range e.diskStates(k) {
+		if unusable.add(state); state == diskOpen {
+			have++
+		}
+	}
+	return have, unusable
+}
+
+// diskState says whether a disk can store a block, or why not.
+type diskState int
+
+const (
+	diskOpen diskState = iota
+	diskDown
+	diskMissing
+	diskClosed
+	diskFull
+)
+
+// diskStates returns the member disks of a class, with their states for a block of its largest spans.
+func (e *diagnosis) diskStates(k eggs.SpanClass) map[*wire.DiskFact]diskState {
 	block := uint64(k.MaxSize) / uint64(max(k.Parity.D, 1))
 	statuses := map[uint64]*wire.DiskStatus{}
 	for _, n := range e.Nodes {
@@ -200,23 +221,38 @@ func (e *diagnosis) disksFor(k eggs.SpanClass) (have int, unusable shortage) {
 			}
 		}
 	}
+	states := make(map[*wire.DiskFact]diskState, len(e.facts.Disks))
 	for _, f := range e.facts.Disks {
 		n, d := e.node(f.Node), statuses[f.Id]
 		switch {
 		case f.Retired || n.GetLost() || n.GetRemoved() || k.Class != eggs.ClassAny && uint8(f.Class) != k.Class:
 		case d == nil && !e.up(f.Node):
-			unusable.down++
+			states[f] = diskDown
 		case d == nil && e.reports[f.Node] == nil:
-			have++ // other nodes can reach its node
+			states[f] = diskOpen // other nodes can reach its node
 		case d == nil:
-			unusable.missing++
+			states[f] = diskMissing
 		case f.NoWrite || f.Draining || n.GetDraining():
-			unusable.closed++
+			states[f] = diskClosed
 		case !d.Writable || d.Free < block:
-			unusable.full++
+			states[f] = diskFull
 		default:
-			have++
+			states[f] = diskOpen
 		}
 	}
-	return have, unusable
+	return states
+}
+
+// add counts a disk, unless it is open.
+func (s *shortage) add(state diskState) {
+	switch state {
+	case diskDown:
+		s.down++
+	case diskMissing:
+		s.missing++
+	case diskClosed:
+		s.closed++
+	case diskFull:
+		s.full++
+	}
 }
