@@ -10,9 +10,9 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"eggsfs/internal/testing/ports"
-	"time"
 )
 
 // Host is the endpoint of the clients: those that share the bridge's address, and those that AddClient makes.
