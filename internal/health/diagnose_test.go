@@ -244,7 +244,7 @@ func TestDiagnosis(t *testing.T) {
 			}
 		}, Unavailable, []string{"files over 128 KiB can't be written: 4+2 needs 6 disks … there are 1 (5 full)"}},
 		{"a disk drains and no other can take its blocks", 3, func(s scene) { s.facts.Disks[0].Draining = true }, Degraded, []string{
-			"there are 5 (1 draining or closed for writing) → cancel the drain, or add disks",
+			"there are 5 (1 draining or closed for writing) → cancel the drain or undo no-write, or add disks",
 		}},
 		{"the root asks for less", 3, func(s scene) {
 			s.kill(3)

@@ -112,7 +112,7 @@ func (s shortage) remedy() string {
 		all = append(all, "delete files and reclaim their space with 'eggs gc --now'")
 	}
 	if s.closed > 0 {
-		all = append(all, "cancel the drain")
+		all = append(all, "cancel the drain or undo no-write")
 	}
 	return strings.Join(append(all, "add disks"), ", or ")
 }

@@ -38,8 +38,8 @@ func (e *diagnosis) domainSpace() {
 		}
 		if survivesDomain(all, k.Parity) && !survivesDomain(open, k.Parity) {
 			e.problem(false, short.remedy()+"; the nodes then spread these files",
-				"new files don't survive the loss of a failure domain: too few domains have disks with free space "+
-					"for %s%s", k.Parity, short)
+				"new files don't survive the loss of a failure domain: too few domains have disks that take "+
+					"new blocks for %s%s", k.Parity, short)
 			return
 		}
 	}
