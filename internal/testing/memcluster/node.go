@@ -123,8 +123,7 @@ func (n *Node) Start() { n.start() }
 
 // restart breaks all connections.
 func (n *Node) restart() {
-	n.w.restarting.Lock()
-	defer n.w.restarting.Unlock()
+	defer n.w.lockRestarts()()
 	n.Stop()
 	if n.w.ctx.Err() == nil {
 		n.start()

@@ -67,7 +67,7 @@ type World struct {
 	states  map[eggs.DiskID]string // set by SetDisk
 	making  sync.Mutex
 
-	restarting sync.Mutex // held while a fault restarts a node
+	restarting chan struct{} // see lockRestarts
 }
 
 // New starts a cluster. It stops when the test ends.
@@ -93,7 +93,7 @@ func New(tb testing.TB, cfg Config) *World {
 	w := &World{
 		TB: tb, Key: cfg.Key, Cluster: cmp.Or(cfg.Cluster, 0xc1), Network: cfg.Network, state: state, keys: cfg.Keys,
 		changed: make(chan struct{}), calm: make(chan struct{}), groups: make(map[eggs.GroupID]*group),
-		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int),
+		disks: make(map[eggs.DiskID]*Disk), counts: make(map[wire.Method]int), restarting: make(chan struct{}, 1),
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	for i := range cfg.Nodes {
@@ -146,8 +146,7 @@ func (w *World) enrol() {
 
 func (w *World) close() {
 	w.cancel()
-	w.restarting.Lock() // a restart in progress would open a port after the loop
-	defer w.restarting.Unlock()
+	defer w.lockRestarts()() // a restart in progress would open a port after the loop
 	for _, n := range w.Nodes {
 		n.Stop()
 	}
@@ -155,6 +154,12 @@ func (w *World) close() {
 	if err := w.state.Close(); err != nil {
 		w.TB.Error(err)
 	}
+}
+
+// lockRestarts waits until no fault restarts a node. It uses a channel: waiting for a mutex stops a bubble's clock.
+func (w *World) lockRestarts() (unlock func()) {
+	w.restarting <- struct{}{}
+	return func() { <-w.restarting }
 }
 
 func (w *World) clock() eggs.Time {
