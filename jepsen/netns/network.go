@@ -56,7 +56,7 @@ func NewNetwork() (*Network, error) {
 	seq := networks.Add(1)
 	n := &Network{prefix: fmt.Sprintf("ej%d%c", os.Getpid(), 'a'+rune(seq%26))}
 	n.cuts.rules = map[int]*nodeRules{}
-	if err := n.reserveSubnet(); err != nil {
+	if err := n.reserveSubnet(os.Getpid() + int(seq)*31); err != nil {
 		return nil, err
 	}
 	bridge := n.bridge()
@@ -71,14 +71,15 @@ func NewNetwork() (*Network, error) {
 	return n, nil
 }
 
-// reserveSubnet chooses a subnet that no interface has, and that no other harness is about to use.
-func (n *Network) reserveSubnet() error {
+// reserveSubnet chooses a subnet that no interface has, and that no other harness is about to use. Successive
+// networks search from different subnets, since clients of the previous one may still be dialing.
+func (n *Network) reserveSubnet(first int) error {
 	taken, err := run("", "ip", "-o", "-4", "addr")
 	if err != nil {
 		return err
 	}
 	for i := range 256 {
-		n.subnet = byte(os.Getpid() + i)
+		n.subnet = byte(first + i)
 		if strings.Contains(taken, n.address(Host)+"/") {
 			continue
 		}
