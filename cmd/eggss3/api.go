@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 
 	"github.com/gofiber/fiber/v3"
@@ -38,11 +39,12 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 	}
 	b.Authorize = a.authorizeAction
 	options := []s3api.Option{
-		s3api.WithConcurrencyLimiter(0, s.maxRequests), s3api.WithMpMaxParts(maxParts), s3api.WithKeepAlive(),
+		s3api.WithConcurrencyLimiter(0, math.MaxInt32), s3api.WithMpMaxParts(maxParts), s3api.WithKeepAlive(),
 		s3api.WithQuiet(), s3api.WithHostStyle(s.domain),
 	}
 	for _, h := range []fiber.Handler{
-		identify(s.domain), m.count, limitText, controllers.WrapMiddleware(a.upgradeSignature, nil, nil),
+		m.admit(s.maxRequests), identify(s.domain), m.count, limitText,
+		controllers.WrapMiddleware(a.upgradeSignature, nil, nil),
 		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment, nameBadPeriod, keepPayload,
 		middlewares.SetDefaultValues(a.root, s.region), a.route,
 	} {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/gofiber/fiber/v3"
+	"github.com/versity/versitygw/s3api/utils"
+	"github.com/versity/versitygw/s3err"
 
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/metrics/expose"
@@ -42,12 +44,28 @@ func newMeter() *meter {
 	return m
 }
 
+// admit returns a middleware that refuses a request while limit requests are running. It replaces versitygw's limiter,
+// whose count is private, so that /readyz and the refusals depend on one number.
+func (m *meter) admit(limit int) fiber.Handler {
+	return func(ctx fiber.Ctx) error {
+		for {
+			running := m.running.Load()
+			if running >= int64(limit) {
+				err := s3err.GetAPIError(s3err.ErrSlowDown)
+				return ctx.Status(err.HTTPStatusCode).Send(err.XMLBody(utils.EnsureRequestIDs(ctx)))
+			}
+			if m.running.CompareAndSwap(running, running+1) {
+				defer m.running.Add(-1)
+				return ctx.Next()
+			}
+		}
+	}
+}
+
 // count is a middleware that counts a request.
 func (m *meter) count(ctx fiber.Ctx) error {
 	began, status := time.Now(), http.StatusInternalServerError
-	m.running.Add(1)
 	defer func() {
-		m.running.Add(-1)
 		t := m.by[operationOf(ctx).name]
 		t.took.Observe(time.Since(began))
 		outcome := 0

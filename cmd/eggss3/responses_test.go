@@ -136,7 +136,8 @@ func (s *server) testLifecycle(t *testing.T) {
 	s.expect(t, 404, "GET /missing?lifecycle", "").has(t, "NoSuchBucket")
 }
 
-// TestReadiness: /readyz said "ready" while every request was refused.
+// TestReadiness: /readyz said "ready" while every request was refused, and a moment before a request's slot was
+// free.
 func TestReadiness(t *testing.T) {
 	monitor := freeAddress(t)
 	s := startServer(t, "--http", monitor, "--max-requests", "1")
@@ -147,7 +148,7 @@ func TestReadiness(t *testing.T) {
 	fmt.Fprint(c, "POST /bkt HTTP/1.1\r\nHost: h\r\nContent-Length: 99999\r\n",
 		"Content-Type: multipart/form-data; boundary=b\r\n\r\n--b\r\nA: ", strings.Repeat("a", 9000))
 	wait.Until(t, "the gateway is not ready", func() bool { return !isReady() })
-	s.expect(t, 503, "GET /", "")
+	s.expect(t, 503, "GET /", "").has(t, "<Code>SlowDown<")
 	c.Close()
 	wait.Until(t, "the gateway is ready", isReady)
 	s.expect(t, 200, "GET /", "")
