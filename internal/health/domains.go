@@ -7,16 +7,22 @@ import (
 	"eggsfs/internal/safety"
 )
 
+// domains returns the failure domain of each node. A node without one is a domain of its own.
+func (e *diagnosis) domains() map[uint64]string {
+	domains := make(map[uint64]string, len(e.facts.Nodes))
+	for _, n := range e.facts.Nodes {
+		domains[n.Id] = cmp.Or(n.Domain, eggs.NodeID(n.Id).String())
+	}
+	return domains
+}
+
 // domainSpace reports when full or closed disks leave too few failure domains for the span policy. Shards count the
 // files that depend on one node, so this covers what they can't see: domains of several nodes.
 func (e *diagnosis) domainSpace() {
 	if e.diskShortage != "" || len(e.facts.MemberDisks()) < safety.SurvivingDomains {
 		return
 	}
-	domains, nodes, shared := map[uint64]string{}, map[string]uint64{}, false
-	for _, n := range e.facts.Nodes {
-		domains[n.Id] = cmp.Or(n.Domain, eggs.NodeID(n.Id).String())
-	}
+	domains, nodes, shared := e.domains(), map[string]uint64{}, false
 	for _, f := range e.facts.Disks {
 		if domain := domains[f.Node]; !f.Retired {
 			shared, nodes[domain] = shared || nodes[domain] != 0 && nodes[domain] != f.Node, f.Node

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/dustin/go-humanize"
@@ -78,10 +77,7 @@ func (e *diagnosis) layoutNotes() (notes []string) {
 // criticalDomain returns the failure domain without which the most groups have no majority, although they survive the
 // loss of any node.
 func (e *diagnosis) criticalDomain() (worst string, groups int) {
-	domains, critical := make(map[uint64]string), make(map[string]int)
-	for _, n := range e.facts.Nodes {
-		domains[n.Id] = cmp.Or(n.Domain, eggs.NodeID(n.Id).String())
-	}
+	domains, critical := e.domains(), make(map[string]int)
 	for _, g := range e.facts.Groups {
 		held := make(map[string]int)
 		for _, v := range g.Voters {
