@@ -48,7 +48,8 @@ func (s *settings) newServer(b backend, accounts auth.IAMService, m *meter) (*fa
 		refuseUnsupported(s.domain, s.region), keepOmitted, quietDeletes, applyAmendment, nameBadPeriod, keepPayload,
 		middlewares.SetDefaultValues(a.root, s.region), a.route,
 	} {
-		options = append(options, s3api.WithMiddleware("/", h))
+		// "/" would not match a path that consists of slashes, which fiber trims to an empty one.
+		options = append(options, s3api.WithMiddleware("/*", h))
 	}
 	utils.SetBucketNameValidationStrict(true)
 	server, err := s3api.New(b, a.root, s.region, accounts, nil, nil, nil, nil, options...)

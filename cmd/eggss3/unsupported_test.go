@@ -117,7 +117,7 @@ func (s *server) testRefused(t *testing.T) {
 			"DELETE /bkt/a?tagging&acl", "DELETE /bkt%2Fa?policy", "DELETE /a?policy\nHost: bkt.s3.test",
 			"DELETE /empty?metadataConfiguration", "DELETE /empty?versioning", "DELETE /empty/?versionId=1",
 			"DELETE /?acl\nHost: empty.s3.test", "PUT /new?abac", "GET /bkt?metadataTable", "GET /bkt?future",
-			"GET /?bucket-region=eu-west-1", "PUT /bkt?encryption",
+			"GET /?bucket-region=eu-west-1", "PUT /bkt?encryption", "GET //?future\nHost: bkt.s3.test",
 
 			"PUT /bkt/a\nx-amz-server-side-encryption: AES256", "PUT /bkt/a?x-amz-server-side-encryption=AES256",
 			"POST /bkt/a?uploads\nx-amz-server-side-encryption: aws:kms",
@@ -141,6 +141,7 @@ func (s *server) testRefused(t *testing.T) {
 			"DELETE /bkt/a\nx-amz-if-match-last-modified-time: Fri, 01 Jan 2100 00:00:00 GMT",
 			"PUT /bkt/a\nx-amz-object-lock-legal-hold: ON", "PUT /bkt/a\nx-amz-checksum-crc32: AAAAAQ==",
 			"PUT /bkt/a\nx-amz-checksum-future: AAAA", "DELETE /bkt/a?versionId=", "DELETE /bkt/a?tagging&versionId",
+			"DELETE //\nHost: empty.s3.test", "DELETE /%2F\nHost: empty.s3.test",
 		},
 		403: {"PUT /bkt/a\nx-amz-expected-bucket-owner: bob", copying + "x-amz-source-expected-bucket-owner: bob"},
 	} {
