@@ -8,6 +8,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/spool"
+	"eggsfs/internal/vfs"
 )
 
 // Config says what to mount where. Zero values mean the defaults.
@@ -80,7 +81,7 @@ const (
 	mib = 1 << 20
 
 	// maxWrite is the largest read or write the kernel sends: its own bound.
-	maxWrite = mib
+	maxWrite = vfs.MaxWrite
 	// defaultReadAhead keeps several of the largest reads in flight.
 	defaultReadAhead = 4 * mib
 )

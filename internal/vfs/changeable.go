@@ -3,7 +3,6 @@ package vfs
 import (
 	"context"
 	"errors"
-	"os"
 	"time"
 
 	"eggsfs/client"
@@ -11,10 +10,6 @@ import (
 	"eggsfs/internal/procfs"
 	"eggsfs/internal/spool"
 )
-
-// partialAppendTime is longer than the kernel takes from one request of a write(2) to the next, on a busy machine. It
-// delays a close only when another program's last line ends where a page ends.
-const partialAppendTime = time.Second
 
 // changeable is the mode of a file that may be changed in place. Each publish creates a version of the same file, which
 // may conflict with another mount's (conflict.go). file.io guards the fields.
@@ -25,11 +20,6 @@ type changeable struct {
 	overwrites    bool // the changes replace another mount's version whole
 	indeterminate []indeterminateCommit
 	declined      eggs.InodeID // the newest version, if the readers keep an older one (kept.go)
-
-	// The kernel splits a write(2) at the end of a page that it has not cached. So more of the same line may follow
-	// an append that fills the rest of a page.
-	partialBy *Handle
-	partialAt time.Time
 
 	lastCommit time.Time
 	commitTook time.Duration
@@ -51,13 +41,9 @@ func (f *changeable) onFirstChange(e event) error {
 }
 
 // placeWrite moves an append to the end of the file, if another mount has changed the size that the kernel knows.
-func (f *changeable) placeWrite(by origin, off, n int64, appends bool) (int64, bool) {
-	f.partialBy = nil
+func (f *changeable) placeWrite(by origin, off int64, appends bool) (int64, bool) {
 	if !appends || off != f.body.Size() && f.fs.procs.OverridesAppend(by.PID) {
 		return off, false
-	}
-	if page := int64(os.Getpagesize()); n < page && (off+n)%page == 0 {
-		f.partialBy, f.partialAt = by.h, time.Now()
 	}
 	if off != f.body.Size() {
 		f.inode.pages.stale.Store(true)
@@ -65,15 +51,10 @@ func (f *changeable) placeWrite(by origin, off, n int64, appends bool) (int64, b
 	return f.body.Size(), true
 }
 
-// midLine reports whether a publish now might include half of a line that another handle than h appends.
-func (f *changeable) midLine(h *Handle) bool {
-	return f.partialBy != nil && f.partialBy != h && time.Since(f.partialAt) < partialAppendTime
-}
-
 // inspectClose ignores mappings: each close publishes what was written, and the end of the mapping publishes the rest.
 func (f *changeable) inspectClose(h *Handle, pid uint32, start time.Time) (procfs.CloseInfo, bool) {
 	c, wait := f.inspect(h, pid, start, false)
-	return c, wait || f.midLine(h) && time.Since(start) < 2*partialAppendTime
+	return c, wait || f.midLine(h) && time.Since(start) < 2*splitWriteTime
 }
 
 // onClose publishes even if other programs have the file open, which they may for days. It treats a killed writer like

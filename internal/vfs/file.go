@@ -77,6 +77,7 @@ type data struct {
 	// How it was written. This is recorded for write-once files, too, since they may become changeable.
 	changes spool.Changes // since the last version
 	growth  growth
+	split   splitWrite
 
 	unclosed    int       // handles whose close may publish, and that are not closed yet
 	writable    []*Handle // the same, until their RELEASE
@@ -251,11 +252,12 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) er
 		if err := f.admitContent(f.sizeAfter(off, len(p), appends)); err != nil {
 			return err
 		}
+		defer f.split.record(by.h, off, int64(len(p)), appends) // afterwards, since the write may wait for the cluster
 	}
 	if err := f.beginChange(by, onWrite); err != nil {
 		return err
 	}
-	off, appends = f.mode().placeWrite(by, off, int64(len(p)), appends)
+	off, appends = f.mode().placeWrite(by, off, appends)
 	if err := f.resumeStream(off); err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ type mode interface {
 
 	// onFirstChange prepares the content for the first change since the last publish.
 	onFirstChange(e event) error
-	// placeWrite returns the offset at which a write of n bytes takes effect, and whether it appends.
-	placeWrite(by origin, off, n int64, appends bool) (int64, bool)
+	// placeWrite returns the offset at which a write takes effect, and whether it appends.
+	placeWrite(by origin, off int64, appends bool) (int64, bool)
 	// inspectClose finds out who closes the file, and whether a close that began at start has to wait.
 	inspectClose(h *Handle, pid uint32, start time.Time) (c procfs.CloseInfo, wait bool)
 	// onClose applies the publishing rule to a close(2) of a file with unpublished content.

@@ -157,12 +157,13 @@ func (f *changeable) publishLog() {
 	defer f.mode().dropStalePages(true)
 	f.io.Lock()
 	defer f.io.Unlock()
+	complete := f.state.unpublished() && f.isLog() && f.awaitWriteEnd()
 	if f.changeable.Load() != f { // it was renamed into a write-once directory since Poll listed it
 		return
 	}
-	isLog := f.isLog()
+	isLog := complete && f.isLog()
 	f.growth.recent = 0
-	if !isLog || !f.state.unpublished() || !f.info().linked || f.err != nil || f.midLine(nil) {
+	if !isLog || !f.state.unpublished() || !f.info().linked || f.err != nil {
 		return
 	}
 	resent := f.fs.sharer() == nil && f.body.Size() > logPart // otherwise a slow publish has only waited

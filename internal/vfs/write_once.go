@@ -21,7 +21,7 @@ func (f writeOnce) onFirstChange(event) error {
 	return nil
 }
 
-func (writeOnce) placeWrite(_ origin, off, _ int64, appends bool) (int64, bool) { return off, appends }
+func (writeOnce) placeWrite(_ origin, off int64, appends bool) (int64, bool) { return off, appends }
 
 func (f writeOnce) inspectClose(h *Handle, pid uint32, start time.Time) (procfs.CloseInfo, bool) {
 	return f.inspect(h, pid, start, f.mayBeMapped)

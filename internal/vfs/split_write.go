@@ -1,0 +1,72 @@
+package vfs
+
+import (
+	"os"
+	"time"
+)
+
+// MaxWrite is the size in bytes of the largest write request, which is the kernel's own limit.
+const MaxWrite = 1 << 20
+
+// splitWriteTime is longer than the kernel takes from one request of a write(2) to the next, on a busy machine. It
+// delays a publish only when the last write ends at a page boundary.
+const splitWriteTime = time.Second
+
+// splitWrite tracks whether more requests of the same write(2) may follow. The kernel ends a request at the end of a
+// page that it has not cached, and after MaxWrite bytes of pages. No request says that it is the last one. file.io
+// guards the fields.
+type splitWrite struct {
+	possible bool
+	next     chan struct{} // closed by the next request, if a poll waits for it
+
+	// The last request was an append of this handle that filled the rest of a page.
+	appender   *Handle
+	appendedAt time.Time
+}
+
+// record notes a request of n bytes that has been served. off is the offset that the kernel sent.
+func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
+	if s.next != nil {
+		close(s.next)
+	}
+	page := int64(os.Getpagesize())
+	*s = splitWrite{possible: (off+n)%page == 0 && (n < page || n > MaxWrite-page)}
+	if s.possible && appends && n < page {
+		s.appender, s.appendedAt = h, time.Now()
+	}
+}
+
+// midLine reports whether a publish now might include half of a line that another handle than h appends.
+func (f *changeable) midLine(h *Handle) bool {
+	s := &f.split
+	return s.appender != nil && s.appender != h && time.Since(s.appendedAt) < splitWriteTime
+}
+
+// awaitWriteEnd waits until no write(2) is incomplete, and reports false if one still may be after splitWriteTime. io
+// is held, and released while it waits.
+//
+// The time counts from now and not from the request, since the mount itself may have been stalled.
+func (f *changeable) awaitWriteEnd() bool {
+	timeout := time.After(splitWriteTime)
+	for first := true; f.split.possible; first = false {
+		if f.split.next == nil {
+			f.split.next = make(chan struct{})
+		}
+		next, expired := f.split.next, false
+		f.io.Unlock()
+		select {
+		case <-next:
+		case <-f.fs.ctx.Done():
+		case <-timeout:
+			expired = true
+		}
+		f.io.Lock()
+		if f.fs.ctx.Err() != nil {
+			return false
+		}
+		if expired {
+			return !f.split.possible || first && f.split.next == next // no request has followed
+		}
+	}
+	return true
+}
