@@ -96,8 +96,12 @@ func (f *changed) sort() {
 		if c.Outcome == history.OK {
 			at = c.End
 		}
+		// If c repeats earlier content, a read of that content does not show that c was published.
+		repeats := c.Size == 0 || slices.ContainsFunc(f.changes, func(v history.Event) bool {
+			return v.Begin < c.Begin && v.Sum == c.Sum && v.Size == c.Size
+		})
 		for _, r := range f.reads {
-			if r.Outcome == history.OK && r.Sum == c.Sum && r.Size == c.Size && r.Other != c.Other {
+			if !repeats && r.Outcome == history.OK && r.Sum == c.Sum && r.Size == c.Size && r.Other != c.Other {
 				at = min(at, r.End)
 			}
 		}

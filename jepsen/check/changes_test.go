@@ -80,6 +80,14 @@ func TestChanges(t *testing.T) {
 			op("change", 1, 2, 4, sum(1)), op("change", 1, 5, 9, sum(2), unknown), op("read", 1, 10, 11, sum(2)),
 			op("read", 1, 12, 13, sum(1)), op("final", 0, 20, 20, sum(1)),
 		}},
+		{"an intermediate step that changed nothing", "", []history.Event{
+			op("change", 1, 2, 4, sum(1)), op("read", 0, 5, 6, sum(1)), op("read", 2, 7, 8, sum(1)),
+			op("change", 2, 9, 19, sum(1), unknown), op("change", 2, 9, 19, sum(2)), op("final", 0, 20, 20, sum(2)),
+		}},
+		{"an intermediate step that left the file empty", "", []history.Event{
+			op("read", 0, 1, 2), op("read", 2, 3, 4),
+			op("change", 2, 9, 19, unknown), op("change", 2, 9, 19, sum(2)), op("final", 0, 20, 20, sum(2)),
+		}},
 		{"a change that failed half-way", "", []history.Event{
 			op("change", 1, 2, 4, sum(1)), op("change", 1, 5, 6, sum(2), half), op("final", 0, 20, 20, sum(9)),
 		}},
