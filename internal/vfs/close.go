@@ -99,6 +99,9 @@ func (f *file) countOpen(h *Handle) {
 		f.anyUnclosed.Store(f.unclosed > 0)
 	}
 	if h.publishes && !slices.Contains(f.writable, h) {
+		if f.unclosed == 1 {
+			f.growth.begun = time.Now()
+		}
 		f.writable = append(f.writable, h)
 		f.mappable.Store(f.mappable.Load() || h.mayMap())
 	}

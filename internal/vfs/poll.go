@@ -121,7 +121,7 @@ func (f *changeable) poll() {
 
 // growth tells a log from a copy. file.io guards it.
 type growth struct {
-	begun  time.Time // when the file was opened, or truncated to nothing
+	begun  time.Time // when the only writer opened the file, or it was truncated to nothing
 	recent int64     // bytes written since the last poll
 }
 
@@ -131,6 +131,11 @@ type growth struct {
 func (f *changeable) isLog() bool {
 	return (f.id == 0 || f.changes.AtEnd()) && f.growth.recent <= logPart && sharingFile{f.file}.hasCheapVersions() &&
 		(f.changes.Appends() || time.Since(f.growth.begun) >= pollInterval)
+}
+
+// isLogDue reports whether the file is a log with changes that can be published. io is held.
+func (f *changeable) isLogDue() bool {
+	return f.state.unpublished() && f.info().linked && f.err == nil && f.isLog()
 }
 
 // resumeStream prepares a write at off. A file that was published as a log and then turns out to be a large copy goes
@@ -157,13 +162,13 @@ func (f *changeable) publishLog() {
 	defer f.mode().dropStalePages(true)
 	f.io.Lock()
 	defer f.io.Unlock()
-	complete := f.state.unpublished() && f.isLog() && f.awaitWriteEnd()
+	complete := f.isLogDue() && f.awaitWriteEnd()
 	if f.changeable.Load() != f { // it was renamed into a write-once directory since Poll listed it
 		return
 	}
-	isLog := complete && f.isLog()
+	due := complete && f.isLogDue()
 	f.growth.recent = 0
-	if !isLog || !f.state.unpublished() || !f.info().linked || f.err != nil {
+	if !due {
 		return
 	}
 	resent := f.fs.sharer() == nil && f.body.Size() > logPart // otherwise a slow publish has only waited

@@ -32,6 +32,22 @@ func TestLogAfterBurst(t *testing.T) {
 	})
 }
 
+// TestCopyBesideReader: the interval for which a file without O_APPEND is watched begins when its writer opens it, also
+// if a reader has had it open for longer.
+func TestCopyBesideReader(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("out", "one\n")
+		m.open("out", unix.O_RDONLY)
+		time.Sleep(pollInterval)
+		m.writeAt(m.open("out", unix.O_RDWR), len("one\n"), "two\n")
+		m.Poll()
+		m.published("out", "one\n")
+		time.Sleep(pollInterval)
+		m.Poll()
+		m.published("out", "one\ntwo\n")
+	})
+}
+
 // TestLogAfterSlowPublish: a publish that has waited for the cluster does not delay the next one. A log was left
 // unpublished for twenty times as long as that wait.
 func TestLogAfterSlowPublish(t *testing.T) {

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"os"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,9 +14,10 @@ const MaxWrite = 1 << 20
 const splitWriteTime = time.Second
 
 // splitWrite tracks whether more requests of the same write(2) may follow. The kernel ends a request at the end of a
-// page that it has not cached, and after MaxWrite bytes of pages. No request says that it is the last one. file.io
-// guards the fields.
+// page that it has not cached, and after MaxWrite bytes of pages. No request says that it is the last one.
 type splitWrite struct {
+	queued atomic.Int32 // requests that wait for file.io, which guards the other fields
+
 	possible bool
 	next     chan struct{} // closed by the next request, if a poll waits for it
 
@@ -30,7 +32,7 @@ func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
 		close(s.next)
 	}
 	page := int64(os.Getpagesize())
-	*s = splitWrite{possible: (off+n)%page == 0 && (n < page || n > MaxWrite-page)}
+	s.next, s.appender, s.possible = nil, nil, (off+n)%page == 0 && (n < page || n > MaxWrite-page)
 	if s.possible && appends && n < page {
 		s.appender, s.appendedAt = h, time.Now()
 	}
@@ -39,7 +41,7 @@ func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
 // midLine reports whether a publish now might include half of a line that another handle than h appends.
 func (f *changeable) midLine(h *Handle) bool {
 	s := &f.split
-	return s.appender != nil && s.appender != h && time.Since(s.appendedAt) < splitWriteTime
+	return s.appender != nil && s.appender != h && (time.Since(s.appendedAt) < splitWriteTime || s.queued.Load() > 0)
 }
 
 // awaitWriteEnd waits until no write(2) is incomplete, and reports false if one still may be after splitWriteTime. io
@@ -64,8 +66,8 @@ func (f *changeable) awaitWriteEnd() bool {
 		if f.fs.ctx.Err() != nil {
 			return false
 		}
-		if expired {
-			return !f.split.possible || first && f.split.next == next // no request has followed
+		if expired { // a write is complete if no request has followed it for the whole time
+			return !f.split.possible || first && f.split.next == next && f.split.queued.Load() == 0
 		}
 	}
 	return true

@@ -3,6 +3,7 @@ package vfs
 import (
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,4 +62,25 @@ func TestPollDuringSplitWrite(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestCloseDuringStalledAppend: another program's close does not publish half of a line whose second request has been
+// waiting behind a slow cluster operation.
+func TestCloseDuringStalledAppend(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		writer, closer := m.open("log", toAppend), m.open("log", toAppend)
+		m.append(closer, "one\n")
+		first := strings.Repeat("a", os.Getpagesize()-len("one\n"))
+		m.ok(writer.Write(Caller{}, []byte(first), int64(len("one\n")), toAppend, false))
+
+		writer.file.io.Lock()
+		var requests sync.WaitGroup
+		requests.Go(func() { m.closeFile(closer) })
+		synctest.Wait()
+		requests.Go(func() { m.append(writer, "b\n") })
+		time.Sleep(3 * splitWriteTime)
+		writer.file.io.Unlock()
+		requests.Wait()
+		m.published("log", "one\n"+first+"b\n")
+	})
 }
