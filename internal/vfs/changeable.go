@@ -54,7 +54,7 @@ func (f *changeable) placeWrite(by origin, off int64, appends bool) (int64, bool
 // inspectClose ignores mappings: each close publishes what was written, and the end of the mapping publishes the rest.
 func (f *changeable) inspectClose(h *Handle, pid uint32, start time.Time) (procfs.CloseInfo, bool) {
 	c, wait := f.inspect(h, pid, start, false)
-	return c, wait || f.midLine(h) && time.Since(start) < 2*splitWriteTime
+	return c, wait || f.awaitsLineEnd(h, start)
 }
 
 // onClose publishes even if other programs have the file open, which they may for days. It treats a killed writer like
@@ -74,8 +74,12 @@ func (f *changeable) onClose(h *Handle, c procfs.CloseInfo) error {
 	return nil
 }
 
+func (f *changeable) delaysRelease(h *Handle, start time.Time) bool {
+	return h.publishes && h.changed > f.publishes && f.awaitsLineEnd(h, start)
+}
+
 func (f *changeable) onRelease(h *Handle) {
-	due := f.unclosed == 0 || h.changed > f.publishes && !f.midLine(h)
+	due := f.unclosed == 0 || h.changed > f.publishes
 	if h.publishes && due && f.err == nil && f.on(onRelease) {
 		_ = f.commit() // it logs a failure
 	}

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"eggsfs/internal/procfs"
@@ -30,14 +31,19 @@ func (f *file) flush(h *Handle, pid uint32) (err error) {
 			f.markLeft(h, pid, c.Held)
 			return f.mode().onClose(h, c)
 		}
-		f.io.Unlock() // the other process may want to close the file, too
-		time.Sleep(startTick)
-		f.io.Lock()
+		pause(&f.io)
 	}
 	if f.countClosed(h); f.err != nil && f.unclosed == 0 && !f.isChangeable() {
 		f.hideIncomplete()
 	}
 	return f.err
+}
+
+// pause releases io for a moment, so that other processes can write or close the file.
+func pause(io sync.Locker) {
+	io.Unlock()
+	time.Sleep(startTick)
+	io.Lock()
 }
 
 // hideIncomplete takes the name from a write-once file that lacks a write, so that it is gone when close(2) returns.
@@ -99,7 +105,7 @@ func (f *file) countOpen(h *Handle) {
 		f.anyUnclosed.Store(f.unclosed > 0)
 	}
 	if h.publishes && !slices.Contains(f.writable, h) {
-		if f.unclosed == 1 {
+		if f.unclosed == 1 || !f.state.unpublished() {
 			f.growth.begun = time.Now()
 		}
 		f.writable = append(f.writable, h)
@@ -111,6 +117,9 @@ func (f *file) countOpen(h *Handle) {
 func (f *file) release(h *Handle) {
 	f.io.Lock()
 	defer f.io.Unlock()
+	for start := time.Now(); f.mode().delaysRelease(h, start); {
+		pause(&f.io)
+	}
 	f.countClosed(h)
 	f.writable = slices.DeleteFunc(f.writable, func(x *Handle) bool { return x == h })
 	f.mappable.Store(slices.ContainsFunc(f.writable, (*Handle).mayMap))

@@ -246,15 +246,17 @@ func (f *file) beginVersion(e event) error {
 // write writes for a process. appends: through a descriptor that writes to the end, wherever that is.
 // writeback: of a mapping's pages, which are not refused, since no program would see the error.
 func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) error {
-	f.split.queued.Add(1)
+	if !writeback {
+		f.split.queued.Add(1)
+	}
 	f.io.Lock()
-	f.split.queued.Add(-1)
 	defer f.io.Unlock()
 	if !writeback {
+		f.split.queued.Add(-1)
+		defer f.split.record(by.h, off, int64(len(p)), appends) // afterwards, since the write may wait for the cluster
 		if err := f.admitContent(f.sizeAfter(off, len(p), appends)); err != nil {
 			return err
 		}
-		defer f.split.record(by.h, off, int64(len(p)), appends) // afterwards, since the write may wait for the cluster
 	}
 	if err := f.beginChange(by, onWrite); err != nil {
 		return err

@@ -21,7 +21,9 @@ type mode interface {
 	inspectClose(h *Handle, pid uint32, start time.Time) (c procfs.CloseInfo, wait bool)
 	// onClose applies the publishing rule to a close(2) of a file with unpublished content.
 	onClose(h *Handle, c procfs.CloseInfo) error
-	// onRelease applies it to the end of a handle.
+	// delaysRelease reports whether a release that began at start has to wait.
+	delaysRelease(h *Handle, start time.Time) bool
+	// onRelease applies the publishing rule to the end of a handle.
 	onRelease(h *Handle)
 	// onFsync makes unpublished content durable.
 	onFsync() error

@@ -121,7 +121,7 @@ func (f *changeable) poll() {
 
 // growth tells a log from a copy. file.io guards it.
 type growth struct {
-	begun  time.Time // when the only writer opened the file, or it was truncated to nothing
+	begun  time.Time // when a writer opened the file alone or without changes, or it was truncated to nothing
 	recent int64     // bytes written since the last poll
 }
 

@@ -229,3 +229,18 @@ func TestCopyAfterSlowPoll(t *testing.T) {
 		}
 	})
 }
+
+// TestCopyBesideIdleWriter: a new writer is watched for a whole interval, also if an unused handle has been open longer.
+func TestCopyBesideIdleWriter(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("out", "one\n")
+		m.open("out", unix.O_RDWR)
+		time.Sleep(pollInterval)
+		m.writeAt(m.open("out", unix.O_RDWR), 4, "two\n")
+		m.Poll()
+		m.published("out", "one\n")
+		time.Sleep(pollInterval)
+		m.Poll()
+		m.published("out", "one\ntwo\n")
+	})
+}

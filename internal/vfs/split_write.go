@@ -21,7 +21,7 @@ type splitWrite struct {
 	possible bool
 	next     chan struct{} // closed by the next request, if a poll waits for it
 
-	// The last request was an append of this handle that filled the rest of a page.
+	// The last request was an append of this handle, and more may follow.
 	appender   *Handle
 	appendedAt time.Time
 }
@@ -33,7 +33,7 @@ func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
 	}
 	page := int64(os.Getpagesize())
 	s.next, s.appender, s.possible = nil, nil, (off+n)%page == 0 && (n < page || n > MaxWrite-page)
-	if s.possible && appends && n < page {
+	if s.possible && appends {
 		s.appender, s.appendedAt = h, time.Now()
 	}
 }
@@ -42,6 +42,12 @@ func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
 func (f *changeable) midLine(h *Handle) bool {
 	s := &f.split
 	return s.appender != nil && s.appender != h && (time.Since(s.appendedAt) < splitWriteTime || s.queued.Load() > 0)
+}
+
+// awaitsLineEnd reports whether a close or release of h that began at start has to wait for another handle's append.
+// Requests after the first splitWriteTime do not extend the wait, or a large copy could delay it without limit.
+func (f *changeable) awaitsLineEnd(h *Handle, start time.Time) bool {
+	return f.midLine(h) && f.split.appendedAt.Sub(start) < splitWriteTime
 }
 
 // awaitWriteEnd waits until no write(2) is incomplete, and reports false if one still may be after splitWriteTime. io

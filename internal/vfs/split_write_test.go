@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,8 +71,7 @@ func TestCloseDuringStalledAppend(t *testing.T) {
 	runChangeable(t, func(m *testFS) {
 		writer, closer := m.open("log", toAppend), m.open("log", toAppend)
 		m.append(closer, "one\n")
-		first := strings.Repeat("a", os.Getpagesize()-len("one\n"))
-		m.ok(writer.Write(Caller{}, []byte(first), int64(len("one\n")), toAppend, false))
+		content := m.beginAppend(writer, "one\n", os.Getpagesize())
 
 		writer.file.io.Lock()
 		var requests sync.WaitGroup
@@ -81,6 +81,103 @@ func TestCloseDuringStalledAppend(t *testing.T) {
 		time.Sleep(3 * splitWriteTime)
 		writer.file.io.Unlock()
 		requests.Wait()
-		m.published("log", "one\n"+first+"b\n")
+		m.published("log", content+"b\n")
+	})
+}
+
+// beginAppend sends the first request of an append that the kernel splits at offset end, and returns the content so far.
+func (m *testFS) beginAppend(h *Handle, content string, end int) string {
+	m.t.Helper()
+	first := strings.Repeat("a", end-len(content))
+	m.ok(h.Write(Caller{}, []byte(first), int64(len(content)), toAppend, false))
+	return content + first
+}
+
+// TestCloseWaitsForAppend: a close waits for the rest of another program's append wherever the kernel has split it, also
+// if a slow cluster operation begins meanwhile.
+func TestCloseWaitsForAppend(t *testing.T) {
+	for name, c := range map[string]struct {
+		end   int
+		stall time.Duration
+	}{
+		"at a page":           {os.Getpagesize(), 2 * startTick},
+		"at the request size": {MaxWrite, 2 * startTick},
+		"stalled":             {os.Getpagesize(), 3 * splitWriteTime},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runChangeable(t, func(m *testFS) {
+				writer, closer := m.open("log", toAppend), m.open("log", toAppend)
+				m.append(closer, "one\n")
+				content := m.beginAppend(writer, "one\n", c.end)
+				var requests sync.WaitGroup
+				requests.Go(func() { m.closeFile(closer) })
+				synctest.Wait()
+				writer.file.io.Lock()
+				time.Sleep(2 * startTick) // the close is ahead of the write in the queue
+				requests.Go(func() { m.append(writer, "b\n") })
+				time.Sleep(c.stall)
+				writer.file.io.Unlock()
+				requests.Wait()
+				m.published("log", content+"b\n")
+			})
+		})
+	}
+}
+
+// TestCloseBesideLargeAppends: a close does not wait for the end of a copy whose requests all may be incomplete.
+func TestCloseBesideLargeAppends(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		writer, closer := m.open("log", toAppend), m.open("log", toAppend)
+		m.append(closer, "one\n")
+		content := m.beginAppend(writer, "one\n", MaxWrite)
+		var closed atomic.Bool
+		go func() {
+			m.closeFile(closer)
+			closed.Store(true)
+		}()
+		for range 4 {
+			time.Sleep(splitWriteTime * 3 / 5)
+			content = m.beginAppend(writer, content, len(content)+MaxWrite)
+		}
+		if !closed.Load() {
+			m.t.Error("the close is still waiting")
+		}
+	})
+}
+
+// TestUnmapDuringSplitAppend: the end of a mapping publishes its changes once another program's append is complete.
+func TestUnmapDuringSplitAppend(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("log", "one\n")
+		writer, mapping := m.open("log", toAppend), m.open("log", unix.O_RDWR)
+		m.ok(mapping.Flush(Caller{}, 0))
+		content := m.beginAppend(writer, "one\n", os.Getpagesize())
+		m.ok(mapping.Write(Caller{}, []byte("ONE\n"), 0, unix.O_RDWR, true))
+		var release sync.WaitGroup
+		release.Go(mapping.Release)
+		synctest.Wait()
+		m.append(writer, "b\n")
+		release.Wait()
+		m.published("log", "ONE\n"+content[len("one\n"):]+"b\n")
+	})
+}
+
+// TestPollDuringStalledWrite: a poll whose wait has expired does not publish ahead of a queued request.
+func TestPollDuringStalledWrite(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		writer := m.open("log", toAppend)
+		m.append(writer, "one\n")
+		m.Poll()
+		m.beginAppend(writer, "one\n", os.Getpagesize())
+		var requests sync.WaitGroup
+		requests.Go(m.Poll)
+		synctest.Wait()
+		writer.file.io.Lock()
+		time.Sleep(2 * splitWriteTime)
+		requests.Go(func() { m.append(writer, "b\n") })
+		synctest.Wait()
+		writer.file.io.Unlock()
+		requests.Wait()
+		m.published("log", "one\n")
 	})
 }

@@ -62,6 +62,8 @@ func (f writeOnce) onClose(h *Handle, c procfs.CloseInfo) error {
 	return nil
 }
 
+func (writeOnce) delaysRelease(*Handle, time.Time) bool { return false }
+
 func (f writeOnce) onRelease(h *Handle) {
 	if h.publishes && f.unclosed == 0 && f.err == nil && f.on(onRelease) {
 		_ = f.commit() // it logs a failure
