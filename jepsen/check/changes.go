@@ -18,6 +18,7 @@ const lingers = 30 * time.Second
 //
 //	append  Lines were appended, each by a write(2), and then published
 //	change  the file got this Sum and Size. Flag: it failed half-way, and nothing is known of the file from then on
+//	step    the file had this Sum and Size during the change that begins next, and may have been published like that
 //	read    the Lines of a log, or the Sum and Size of another file. Damage: bytes that nobody has written
 //	final   as read, after all faults and operations
 //
@@ -78,7 +79,7 @@ func (f *changed) sort() {
 			for _, id := range e.Lines {
 				f.lines[id] = e
 			}
-		case "change":
+		case "change", "step":
 			f.changes = append(f.changes, e)
 		case "read", "final":
 			absent := e.Outcome == history.Fail && e.Kind == "does not exist"
@@ -96,12 +97,13 @@ func (f *changed) sort() {
 		if c.Outcome == history.OK {
 			at = c.End
 		}
-		// If c repeats earlier content, a read of that content does not show that c was published.
+		// If c repeats earlier content, an earlier read of that content does not show that c was published.
 		repeats := c.Size == 0 || slices.ContainsFunc(f.changes, func(v history.Event) bool {
 			return v.Begin < c.Begin && v.Sum == c.Sum && v.Size == c.Size
 		})
 		for _, r := range f.reads {
-			if !repeats && r.Outcome == history.OK && r.Sum == c.Sum && r.Size == c.Size && r.Other != c.Other {
+			earlier := repeats && r.Begin < c.Begin
+			if !earlier && r.Outcome == history.OK && r.Sum == c.Sum && r.Size == c.Size && r.Other != c.Other {
 				at = min(at, r.End)
 			}
 		}
@@ -197,11 +199,12 @@ func (f *changed) place(r history.Event) (string, []history.Event) {
 		}
 		newer := -1
 		for i, c := range f.changes {
-			if c.Begin > v.End && f.seen[i] < r.Begin {
+			completes := v.Op == "step" && c.Op == "change" && c.Begin >= v.Begin
+			if (c.Begin > v.End || completes) && f.seen[i] < r.Begin {
 				newer = i
 			}
 		}
-		if newer < 0 || v.Outcome != history.OK {
+		if newer < 0 || v.Outcome != history.OK && v.Op != "step" {
 			return "", nil
 		}
 		why, with = "has an old version", []history.Event{v, f.changes[newer]}

@@ -82,11 +82,25 @@ func TestChanges(t *testing.T) {
 		}},
 		{"an intermediate step that changed nothing", "", []history.Event{
 			op("change", 1, 2, 4, sum(1)), op("read", 0, 5, 6, sum(1)), op("read", 2, 7, 8, sum(1)),
-			op("change", 2, 9, 19, sum(1), unknown), op("change", 2, 9, 19, sum(2)), op("final", 0, 20, 20, sum(2)),
+			op("step", 2, 9, 19, sum(1), unknown), op("change", 2, 9, 19, sum(2)), op("final", 0, 20, 20, sum(2)),
 		}},
 		{"an intermediate step that left the file empty", "", []history.Event{
 			op("read", 0, 1, 2), op("read", 2, 3, 4),
-			op("change", 2, 9, 19, unknown), op("change", 2, 9, 19, sum(2)), op("final", 0, 20, 20, sum(2)),
+			op("step", 2, 9, 19, unknown), op("change", 2, 9, 19, sum(2)), op("final", 0, 20, 20, sum(2)),
+		}},
+		{"an intermediate step that is read during its change", "", []history.Event{
+			op("change", 1, 2, 4, sum(1)), op("step", 2, 9, 19, sum(5), unknown), op("change", 2, 9, 19, sum(2)),
+			op("read", 1, 10, 11, sum(5)), op("read", 1, 18, 22, sum(5)), op("final", 0, 30, 30, sum(2)),
+		}},
+		{"an intermediate step that stays after a failed change", "", []history.Event{
+			op("step", 2, 9, 19, sum(5), unknown), op("change", 2, 9, 19, sum(2), unknown), op("final", 0, 30, 30, sum(5)),
+		}},
+		{"an intermediate step that stays after an acknowledged change", "old version", []history.Event{
+			op("step", 2, 9, 19, sum(5), unknown), op("change", 2, 9, 19, sum(2)), op("final", 0, 30, 30, sum(5)),
+		}},
+		{"repeated content, then old", "old version", []history.Event{
+			op("change", 1, 1, 2, sum(1)), op("change", 1, 3, 4, sum(2)), op("change", 1, 5, 19, sum(1)),
+			op("read", 2, 7, 8, sum(1)), op("read", 2, 9, 10, sum(2)), op("final", 0, 20, 20, sum(1)),
 		}},
 		{"a change that failed half-way", "", []history.Event{
 			op("change", 1, 2, 4, sum(1)), op("change", 1, 5, 6, sum(2), half), op("final", 0, 20, 20, sum(9)),

@@ -273,7 +273,7 @@ func (s *session) edit(f *place) {
 		})
 		if time.Since(opened) >= growingAfter {
 			for _, step := range steps[:len(steps)-1] {
-				step.Begin, step.Outcome = begin, history.Unknown
+				step.Op, step.Begin, step.Outcome = "step", begin, history.Unknown
 				s.e.Recorder.Add(step)
 			}
 		}
