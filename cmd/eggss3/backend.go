@@ -23,8 +23,11 @@ type omitted struct {
 
 type omittedKey struct{}
 
-// keepOmitted is a middleware that keeps these parts for the backend.
+// keepOmitted is a middleware that keeps these parts, and If-Range, for the backend.
 func keepOmitted(ctx fiber.Ctx) error {
+	if v := ctx.Get(fiber.HeaderIfRange); v != "" {
+		ctx.Locals(gateway.IfRangeKey{}, v)
+	}
 	if operationOf(ctx).name != "PutObject" {
 		return ctx.Next()
 	}

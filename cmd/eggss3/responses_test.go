@@ -166,6 +166,30 @@ func (s *server) testETagConditions(t *testing.T) {
 	s.expect(t, 200, "PUT /bkt/cond\nIf-None-Match: "+etag, "")
 }
 
+// testIfRange: a download that is resumed after the object was replaced gets all of the new object.
+func (s *server) testIfRange(t *testing.T) {
+	old := s.expect(t, 200, "PUT /bkt/resumed", "a longer object").header.Get("ETag")
+	s.expect(t, 200, "PUT /bkt/resumed", "abcdef")
+	current := s.expect(t, 200, "HEAD /bkt/resumed", "").header
+	for _, c := range []struct {
+		bytes, ifRange string
+		status         int
+		body           string
+	}{
+		{"4-", current.Get("ETag"), 206, "ef"},
+		{"4-", current.Get("Last-Modified"), 206, "ef"},
+		{"4-", old, 200, "abcdef"},
+		{"10-", old, 200, "abcdef"},
+		{"4-", "W/" + current.Get("ETag"), 200, "abcdef"},
+		{"4-", "Mon, 01 Jan 2001 00:00:00 GMT", 200, "abcdef"},
+	} {
+		request := "GET /bkt/resumed\nRange: bytes=" + c.bytes + "\nIf-Range: " + c.ifRange
+		if got := s.expect(t, c.status, request, "").body; got != c.body {
+			t.Errorf("%q: got %q, want %q", request, got, c.body)
+		}
+	}
+}
+
 // testObjectDetails covers the ACL of an object, the order of its tags, and the limit of DeleteObjects.
 func (s *server) testObjectDetails(t *testing.T) {
 	s.expect(t, 200, "PUT /bkt/details\nx-amz-tagging: e=&d=&c=&b=&a=", "")

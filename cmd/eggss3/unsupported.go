@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/xml"
 	"fmt"
@@ -35,6 +36,8 @@ var (
 	}
 	// guardedHeaders change the meaning of a write. Other headers, such as those of proxies, do not.
 	guardedHeaders = []string{"x-amz-*", "if-match", "if-none-match", "if-unmodified-since", "content-range"}
+	// noneMatchHeaders let a write proceed if their value is not understood as the ETag.
+	noneMatchHeaders = []string{"if-none-match", "x-amz-copy-source-if-none-match"}
 	// signatureFields authenticate a request, as headers, query parameters or form fields.
 	signatureFields = []string{
 		"x-amz-algorithm", "x-amz-content-sha256", "x-amz-credential", "x-amz-date", "x-amz-expires",
@@ -178,6 +181,9 @@ func checkWriteHeaders(ctx fiber.Ctx, o *operation) error {
 			if !isValidHeader(name, value) {
 				return invalidArgument("The value of the header %s is not valid.", name)
 			}
+			if matches(noneMatchHeaders, name) && !isOneStrongETag(ctx.Request().Header.PeekAll(name)) {
+				return notImplemented("several ETags or a weak one in the header %s", name)
+			}
 		case value == "":
 		case neutralValues[name] != nil:
 			allowed := strings.Join(neutralValues[name], ", ")
@@ -207,6 +213,11 @@ func isValidHeader(name, value string) bool {
 		return notHTTP == nil || notISO == nil
 	}
 	return true
+}
+
+// isOneStrongETag reports whether versitygw can compare a header. It takes the first value as a whole for the ETag.
+func isOneStrongETag(values [][]byte) bool {
+	return len(values) == 1 && !bytes.Contains(values[0], []byte(",")) && !bytes.HasPrefix(values[0], []byte("W/"))
 }
 
 // checkBucketConfiguration refuses the elements that versitygw drops from CreateBucket and PutBucketVersioning.

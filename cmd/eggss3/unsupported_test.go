@@ -35,7 +35,7 @@ func (s *server) newRequest(t *testing.T, request, body string) *http.Request {
 		if value = strings.TrimSpace(value); name == "Host" {
 			r.Host = value
 		} else {
-			r.Header.Set(name, value)
+			r.Header.Add(name, value)
 		}
 	}
 	return r
@@ -95,6 +95,7 @@ func TestRequests(t *testing.T) {
 	t.Run("fields with file names", s.testFieldsWithFilenames)
 	t.Run("fields after the file", s.testFieldsAfterFile)
 	t.Run("ETag conditions", s.testETagConditions)
+	t.Run("If-Range", s.testIfRange)
 	t.Run("object details", s.testObjectDetails)
 	t.Run("object lock", s.testObjectLock)
 	t.Run("public bucket", s.testPublicBucket)
@@ -134,6 +135,8 @@ func (s *server) testRefused(t *testing.T) {
 
 			"DELETE /bkt/a\nIf-None-Match: *", "PUT /bkt/a\nIf-Unmodified-Since: Mon, 01 Jan 2001 00:00:00 GMT",
 			"POST /bkt/a?uploads\nIf-None-Match: *", "DELETE /bkt/a?tagging\nIf-Match: x", "DELETE /empty\nIf-Match: x",
+			"PUT /bkt/a\nIf-None-Match: \"x\", \"y\"", "PUT /bkt/a\nIf-None-Match: W/\"x\"",
+			"PUT /bkt/a\nIf-None-Match: x\nIf-None-Match: *", copying + "x-amz-copy-source-if-none-match: x, y",
 		},
 		400: {
 			"DELETE /empty//", "PUT /bkt/a\nx-amz-copy-source:", "PUT /bkt/a\nIf-Match: \"\"",
@@ -156,6 +159,7 @@ func (s *server) testRefused(t *testing.T) {
 			}
 		}
 	}
+	s.expect(t, 501, "POST /bkt?delete", "<Delete><Object><Key>a</Key><IfFuture>1</IfFuture></Object></Delete>")
 	s.expect(t, 501, "PUT /empty?versioning",
 		"<VersioningConfiguration><Status>Enabled</Status><MfaDelete>Enabled</MfaDelete></VersioningConfiguration>")
 	s.expect(t, 501, "PUT /new",

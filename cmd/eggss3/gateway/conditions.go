@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net/http"
 	"strings"
 
 	"github.com/versity/versitygw/s3err"
@@ -46,4 +47,15 @@ func (c Conditions) check(old client.Entry) (guard, error) {
 // object that came between, and the client has to repeat its request.
 func (c Conditions) decidedByGuard() bool {
 	return c.IfMatch != nil && *c.IfMatch != "*" || value(c.IfNoneMatch) == "*"
+}
+
+// IfRangeKey is the context key of the header If-Range, for which the S3 input types have no field.
+type IfRangeKey struct{}
+
+// isValidatorOf reports whether the value of If-Range is exactly the ETag or the modification time of an object.
+func isValidatorOf(a *client.Attr, ifRange string) bool {
+	if t, err := http.ParseTime(ifRange); err == nil {
+		return t.Unix() == modified(a).Unix()
+	}
+	return strings.Trim(ifRange, `"`) == strings.Trim(etagOf(a), `"`)
 }

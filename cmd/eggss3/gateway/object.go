@@ -112,7 +112,11 @@ func (g *Gateway) head(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObj
 	}); err != nil {
 		return nil, span{}, withValidators(a, version, err)
 	}
-	s, err := spanOf(a, value(in.Range), in.PartNumber)
+	ranged := value(in.Range)
+	if ifRange, ok := ctx.Value(IfRangeKey{}).(string); ok && !isValidatorOf(a, ifRange) {
+		ranged = "" // or a resumed download would mix two objects
+	}
+	s, err := spanOf(a, ranged, in.PartNumber)
 	if err != nil {
 		return nil, span{}, err
 	}
