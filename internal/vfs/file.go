@@ -253,10 +253,11 @@ func (f *file) write(by origin, p []byte, off int64, appends, writeback bool) er
 	defer f.io.Unlock()
 	if !writeback {
 		f.split.queued.Add(-1)
-		defer f.split.record(by.h, off, int64(len(p)), appends) // afterwards, since the write may wait for the cluster
 		if err := f.admitContent(f.sizeAfter(off, len(p), appends)); err != nil {
+			f.split.end() // the error ends the write(2)
 			return err
 		}
+		defer f.split.record(by.h, off, int64(len(p)), appends) // afterwards, since the write may wait for the cluster
 	}
 	if err := f.beginChange(by, onWrite); err != nil {
 		return err
@@ -325,6 +326,7 @@ func (f *file) failWrite(err error) error {
 func (f *file) truncate(by origin, size int64) error {
 	f.io.Lock()
 	defer f.io.Unlock()
+	f.split.end() // the kernel does not truncate a file during a write(2)
 	e, was := onWrite, f.state
 	if size == 0 {
 		e = onTruncate

@@ -26,13 +26,19 @@ type splitWrite struct {
 	appendedAt time.Time
 }
 
-// record notes a request of n bytes that has been served. off is the offset that the kernel sent.
-func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
+// end notes that no write(2) is incomplete.
+func (s *splitWrite) end() {
 	if s.next != nil {
 		close(s.next)
 	}
+	s.next, s.appender, s.possible = nil, nil, false
+}
+
+// record notes a request of n bytes that has been served. off is the offset that the kernel sent.
+func (s *splitWrite) record(h *Handle, off, n int64, appends bool) {
+	s.end()
 	page := int64(os.Getpagesize())
-	s.next, s.appender, s.possible = nil, nil, (off+n)%page == 0 && (n < page || n > MaxWrite-page)
+	s.possible = (off+n)%page == 0 && (n < page || n > MaxWrite-page)
 	if s.possible && appends {
 		s.appender, s.appendedAt = h, time.Now()
 	}

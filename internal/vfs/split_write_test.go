@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
 )
 
 // pollBetween sends a write request, starts a poll, and calls rest once the poll has ended or waits. The file has been
@@ -179,5 +182,34 @@ func TestPollDuringStalledWrite(t *testing.T) {
 		writer.file.io.Unlock()
 		requests.Wait()
 		m.published("log", "one\n")
+	})
+}
+
+// TestRefusedWriteIsComplete: a program that retries a refused append does not delay the publish of its earlier lines.
+func TestRefusedWriteIsComplete(t *testing.T) {
+	page := os.Getpagesize()
+	runInCluster(t, client.Options{}, quotaOf(uint64(page-10), true), func(m *clusterFS) {
+		h := m.open("log", toAppend)
+		m.ok(h.Write(Caller{}, make([]byte, page-20), 0, toAppend, false))
+		m.fails("append", h.Write(Caller{}, make([]byte, 20), int64(page-20), toAppend, false), eggs.Quota)
+		h.file.io.Lock()
+		defer h.file.io.Unlock()
+		if h.file.split.possible {
+			t.Error("a poll would wait for the rest of the refused write")
+		}
+	})
+}
+
+// TestTruncateAfterAlignedAppend: truncate(2) does not wait for the rest of an append, which is complete by then.
+func TestTruncateAfterAlignedAppend(t *testing.T) {
+	runChangeable(t, func(m *testFS) {
+		m.appendLine("log", "one\n")
+		h := m.open("log", toAppend)
+		m.beginAppend(h, "one\n", os.Getpagesize())
+		start := time.Now()
+		m.ok(m.resizeNode(h.node, 0))
+		if waited := time.Since(start); waited > 0 {
+			m.t.Errorf("truncate waited for %v", waited)
+		}
 	})
 }
