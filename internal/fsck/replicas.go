@@ -159,9 +159,12 @@ func (r *replicas) compare(g uint32) {
 		}
 		r.differ[g] = difference{text, n}
 	}
-	if n == len(r.held[g]) || len(r.held[g]) == 1 {
+	switch {
+	case n == len(r.held[g]) || len(r.held[g]) == 1:
 		delete(r.left, g)
-	} else {
-		r.left[g] = 2 * (furthest - entry)
+	case furthest > entry: // twice as many entries as the group has applied since it reported its position
+		r.left[g] = 2 * (r.left[g] + furthest - entry)
+	default: // a replica has not reached the entry, so the group may have become idle
+		r.left[g] = 0
 	}
 }

@@ -42,3 +42,19 @@ func TestCompareWaitsForAllReplicas(t *testing.T) {
 		}
 	}
 }
+
+// TestCompareCatchesBusyGroup: a narrow miss must not make the next try ask for a nearer entry.
+func TestCompareCatchesBusyGroup(t *testing.T) {
+	const group, reported = 5, 100
+	r := &replicas{left: map[uint32]uint64{group: 0}, held: map[uint32][]eggs.NodeID{group: {1, 2}}}
+	// The group applies this many entries between its status and the request for a checksum.
+	for _, applied := range [replicaTries]uint64{4, 9, 4, 9, 4, 9} {
+		entry := reported + r.left[group]
+		hash := &wire.GroupHash{Group: group, Index: max(entry, reported+applied)}
+		r.entry, r.sums = map[uint32]uint64{group: entry}, map[uint32][]sum{group: {{hash, 1}, {hash, 2}}}
+		if r.compare(group); len(r.left) == 0 {
+			return
+		}
+	}
+	t.Errorf("the group was not compared in %d tries", replicaTries)
+}
