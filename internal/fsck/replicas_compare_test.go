@@ -48,7 +48,7 @@ func TestCompareCatchesBusyGroup(t *testing.T) {
 	const group, reported = 5, 100
 	r := &replicas{left: map[uint32]uint64{group: 0}, held: map[uint32][]eggs.NodeID{group: {1, 2}}}
 	// The group applies this many entries between its status and the request for a checksum.
-	for _, applied := range [replicaTries]uint64{4, 9, 4, 9, 4, 9} {
+	for _, applied := range [replicaTries]uint64{4, 9, 3, 3, 3, 3} {
 		entry := reported + r.left[group]
 		hash := &wire.GroupHash{Group: group, Index: max(entry, reported+applied)}
 		r.entry, r.sums = map[uint32]uint64{group: entry}, map[uint32][]sum{group: {{hash, 1}, {hash, 2}}}
