@@ -55,7 +55,7 @@ import (
 //   - Entries and records of earlier versions are understood forever; a log or a state may hold them.
 //   - A message's new field has the highest number yet. Older binaries ignore it. A sender that relies on it checks
 //     Hello.Common, or the cluster's version, first.
-const newest = 12
+const newest = 13
 
 // SmallFilesVersion is the first protocol version with segments.
 const SmallFilesVersion = 9
