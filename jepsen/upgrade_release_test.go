@@ -25,7 +25,11 @@ type release struct {
 	source, bin string // folders, when it is built
 }
 
-var releases = []release{{commit: "eeefd7c", protocol: 2}, {commit: "2cd27ce", protocol: 6}}
+var releases = []release{
+	{commit: "eeefd7c", protocol: 2},
+	{commit: "2cd27ce", protocol: 6},
+	{commit: "a12f85b", protocol: 12},
+}
 
 // TestUpgradeFromRelease: a cluster of the released binaries is upgraded node by node to those of this checkout, while
 // a writer and a reader work through mounts of the release. At each step, old and new mounts write files of all sorts
@@ -161,6 +165,7 @@ func (u *upgrade) step(name string) {
 const filesOfAllSorts = `mkdir -p '%[1]s/deep/er' && cd '%[1]s'
 	: >empty; echo x >byte; head -c 60000 /dev/urandom >inline; head -c 9000000 /dev/urandom >blocks
 	{ head -c 20M /dev/zero; echo middle; head -c 13M /dev/zero; } >zeros
+	cp blocks copy # shares its spans since protocol 12
 	ln -s deep/er link; ln -s /nowhere broken; echo x >deep/er/$(printf 'n%%.0s' $(seq 255)); echo x >'ä " new
 line'
 	setfattr -n user.note -v hello byte; chmod 640 byte; chown 12:34 byte; touch -d '2001-02-03 04:05:06.789' inline

@@ -138,11 +138,19 @@ func (p *peers) expectTaken(mounts []peer, path string) {
 
 func tryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
 
-// awaitSharedLocks waits until the new mounts have learnt the new protocol.
+// awaitSharedLocks waits until all mounts that support locks between mounts have learnt the new protocol.
 func (p *peers) awaitSharedLocks() {
-	wait.NoError(p.t, "locks hold between new mounts", func() error {
-		path := p.mkdir(p.current[0]) + "/lock"
-		a, b := p.create(p.current[0], path, 0), p.create(p.current[1], path, 0)
+	for _, other := range p.all[1:] {
+		if other.protocol >= sharingProtocol {
+			p.awaitSharedLock(p.current[0], other)
+		}
+	}
+}
+
+func (p *peers) awaitSharedLock(first, second peer) {
+	wait.NoError(p.t, fmt.Sprintf("a lock of mount %q excludes mount %q", first.name, second.name), func() error {
+		path := p.mkdir(first) + "/lock"
+		a, b := p.create(first, path, 0), p.create(second, path, 0)
 		defer a.Close()
 		defer b.Close()
 		require.NoError(p.t, tryLock(a))
@@ -228,7 +236,7 @@ func (p *peers) rmdir(now, other peer) {
 	wait.NoError(p.t, "rmdir of "+dir, func() error { return syscall.Rmdir(other.Dir + dir) })
 }
 
-// lock checks that a lock excludes only new mounts on a new cluster, and that it blocks nothing else.
+// lock checks that a lock excludes a mount only if that and the cluster support it, and that it blocks nothing else.
 func (p *peers) lock(now, other peer) {
 	dir := p.mkdir(now)
 	path := dir + "/lock"

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"io"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"net"
 	"time"
@@ -15,6 +16,8 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/auth"
+	"eggsfs/internal/registration"
+	"eggsfs/internal/share"
 	"eggsfs/wire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -39,6 +42,7 @@ func _(x *eggsfs.FS, value func() eggsfs.FS) {
 	is[func(name string, uid int, gid int) error](x.Chown)
 	is[func(name string, atime time.Time, mtime time.Time) error](x.Chtimes)
 	is[func() error](x.Close)
+	is[func(oldname string, newname string) error](x.Copy)
 	is[func(name string) (*eggsfs.Writer, error)](x.Create)
 	is[func(name string) (*eggsfs.Writer, error)](x.CreateExclusive)
 	is[func(link string) (string, error)](x.EvalSymlinks)
@@ -69,11 +73,20 @@ func _(x *eggsfs.Writer, value func() eggsfs.Writer) {
 
 func _() {
 	is[func(versions []client.Version, i int) bool](client.Continues)
+	is[func(ctx context.Context, r client.DirReader, dir eggs.InodeID) iter.Seq2[client.Entry, error]](client.Entries)
+	is[func(ctx context.Context, r client.DirReader, dir eggs.InodeID, limit int, attrs bool) iter.Seq2[[]client.Entry, error]](client.EntryPages)
+	is[*error](&client.ErrUnreportedLoss)
 	is[func() string](client.FindKeyFile)
 	is[func(versions []client.Version) (all []client.Version)](client.Finished)
+	is[func(st *client.ClusterStatus) (down []eggs.DiskID, gone []eggs.DiskID)](client.MissingDisks)
 	is[func(o client.Options) (*client.Client, error)](client.New)
 	is[func(ctx context.Context, cfg client.Config) (*client.Client, error)](client.Open)
+	is[func(id eggs.InodeID, got *wire.Spans) (spans []*client.BlockSpan, err error)](client.ParseBlockSpans)
+	is[func(s string) (client.ClientID, error)](client.ParseClientID)
 	is[func(text string) string](client.PlainCause)
+	is[func(path string) (client.KeyFileInfo, error)](client.ReadKeyFile)
+	is[func(ctx context.Context, c client.Operator, b *wire.BadBlock) error](client.ReportBad)
+	is[func(xattrs map[string][]byte) (n int)](client.XattrBytes)
 }
 
 func _(x *client.API, value func() client.API) {
@@ -135,6 +148,7 @@ func _(x *client.Attr, value func() client.Attr) {
 	is[*eggs.InodeID](&x.Owner)
 	is[*string](&x.Symlink)
 	is[*eggs.InodeID](&x.First)
+	is[*client.Lineage](&x.Lineage)
 	is[*map[string][]byte](&x.Xattrs)
 	is[*[]client.Hole](&x.Holes)
 	is[**wire.Policies](&x.Policies)
@@ -145,6 +159,10 @@ func _(x *client.Attr, value func() client.Attr) {
 	is[*eggs.Time](&x.LastTime)
 	is[*bool](&x.Released)
 	is[*bool](&x.Unfinished)
+	is[*eggs.Special](&x.Special)
+	is[*eggs.HardLink](&x.HardLink)
+	is[*uint64](&x.Links)
+	is[*bool](&x.Linking)
 	is[func() int64](x.Room)
 }
 
@@ -155,30 +173,52 @@ func _(x *client.BlockSpan, value func() client.BlockSpan) {
 	is[*eggs.Parity](&x.Parity)
 	is[*eggs.Parity](&x.Want)
 	is[*[]*wire.Certificate](&x.Blocks)
+	is[*[]uint64](&x.Damaged)
+	is[*bool](&x.Provisional)
+	is[func() []uint64](x.BlockIDs)
 	is[func() int64](x.BlockSize)
 	is[func() uint8](x.Class)
 	is[func() int64](x.WideBlockSize)
 }
 
+func _(x *client.Charge, value func() client.Charge) {
+	is[func(size int64)](x.Rebase)
+	is[func()](x.Release)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, size int64) error](x.Resize)
+	is[func(size int64)](x.Shrink)
+}
+
 func _(x *client.Client, value func() client.Client) {
+	is[func(ctx context.Context, dir eggs.InodeID, name string) ([]client.Version, error)](x.AllVersions)
 	is[func(t eggs.Time) client.API](x.At)
 	is[func(ctx context.Context, id eggs.InodeID, offset int64) (spans []*client.BlockSpan, next int64, err error)](x.BlockSpans)
 	is[func(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error)](x.CDC)
+	is[func(dir eggs.InodeID, name string) eggs.InodeID](x.CachedDir)
 	is[func(ctx context.Context, node eggs.NodeID, m wire.Method, req wire.Message, reply func() wire.Message) (wire.Message, error)](x.CallNode)
 	is[func(ctx context.Context, cert *wire.Certificate) error](x.CheckBlock)
+	is[func(ctx context.Context, dir eggs.InodeID) error](x.CheckLocks)
+	is[func(ctx context.Context) error](x.CheckObjectLocks)
 	is[func() (err error)](x.Close)
 	is[func(ctx context.Context) (*client.ClusterStatus, error)](x.ClusterStatus)
+	is[func(ctx context.Context) (all []client.ConnectedClient, unanswered map[eggs.NodeID]error, err error)](x.ConnectedClients)
+	is[func(ctx context.Context, down []eggs.DiskID, gone []eggs.DiskID) (*wire.Safety, []eggs.InodeID, error)](x.CountSafety)
 	is[func() client.Counters](x.Counters)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (client.Writer, error)](x.Create)
+	is[func(ctx context.Context, source *client.Attr, dir eggs.InodeID, name string, o client.CreateOptions) (client.Writer, error)](x.CreateCopy)
 	is[func(ctx context.Context) (*client.Cut, error)](x.Cut)
 	is[func(ctx context.Context, id eggs.InodeID) error](x.Discard)
+	is[func(ctx context.Context, id client.ClientID) error](x.EndRegistrations)
 	is[func(ctx context.Context, cert *wire.Certificate) (*wire.Proof, error)](x.EraseBlock)
 	is[func(ctx context.Context, s eggs.ShardID, disks []uint64, blocks []uint64) (erased int, err error)](x.EraseLeaked)
+	is[func(ctx context.Context, id client.ClientID, dir eggs.InodeID) (ended int, err error)](x.Evict)
 	is[func(ctx context.Context, dir eggs.InodeID, a string, b string) error](x.Exchange)
 	is[func() client.Fenced](x.Fenced)
+	is[func(ctx context.Context, src *share.Source, r share.Range, dir eggs.InodeID) (extents []share.Extent, more bool, err error)](x.FindExtents)
 	is[func(ctx context.Context, u client.UnfinishedFile, dir eggs.InodeID, name string, replace bool) (int64, error)](x.Finish)
+	is[func(ctx context.Context) error](x.Flush)
 	is[func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)](x.FreshPolicies)
 	is[func(ctx context.Context, node eggs.NodeID, q *wire.HashGroups, f func(*wire.GroupHash)) error](x.HashGroups)
+	is[func() client.ClientID](x.ID)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, parts []client.Part, o client.JoinOptions) (client.Attr, error)](x.Join)
 	is[func(ctx context.Context) ([]client.KeyInfo, error)](x.Keys)
 	is[func(ctx context.Context, d eggs.DiskID, after eggs.BlockID, limit int) (blocks []*wire.BlockInfo, end bool, err error)](x.ListBlocks)
@@ -186,11 +226,14 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, dir eggs.InodeID, name string) (client.Entry, error)](x.Lookup)
 	is[func(ctx context.Context, role string, name string, file string) (client.KeyInfo, error)](x.MakeKey)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, o client.CreateOptions) (client.Attr, error)](x.Mkdir)
+	is[func(ctx context.Context, m client.Move) error](x.Move)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, first eggs.InodeID) (_ bool, _ error)](x.Moved)
 	is[func(ctx context.Context, at string) (dir eggs.InodeID, name string, err error)](x.NameOf)
+	is[func() *client.Charge](x.NewCharge)
 	is[func(ctx context.Context, node eggs.NodeID) (*wire.NodeStatus, error)](x.NodeStatus)
 	is[func(ctx context.Context, id eggs.InodeID) (client.Reader, error)](x.Open)
 	is[func(ctx context.Context, dir eggs.InodeID, f func(versions []client.Version) error) error](x.Past)
+	is[func(ctx context.Context, dir eggs.InodeID) (string, error)](x.PathOf)
 	is[func() int](x.Pending)
 	is[func(ctx context.Context, dir eggs.InodeID) (eggs.Policies, error)](x.Policies)
 	is[func(dir eggs.InodeID)](x.Prepare)
@@ -199,36 +242,58 @@ func _(x *client.Client, value func() client.Client) {
 	is[func(ctx context.Context, dir eggs.InodeID) ([]client.Quota, error)](x.Quotas)
 	is[func(ctx context.Context, dir eggs.InodeID, after uint64, limit int, attrs bool) (entries []client.Entry, owner eggs.InodeID, end bool, err error)](x.ReadDir)
 	is[func(ctx context.Context, dir eggs.InodeID, from string, limit int) (entries []client.Entry, end bool, err error)](x.ReadDirByName)
+	is[func(ctx context.Context, dir eggs.InodeID, after uint64, limit int) (entries []client.Entry, owner eggs.InodeID, end bool, err error)](x.ReadDirFiles)
 	is[func(ctx context.Context, b *client.BlockSpan, want []int) (*client.Recovered, error)](x.RecoverBlocks)
+	is[func(ctx context.Context, dir eggs.InodeID, id client.ClientID) ([]*wire.Registration, error)](x.Registrations)
+	is[func(ctx context.Context, b *client.BlockSpan, t client.SpanTarget) error](x.Relabel)
 	is[func(ctx context.Context, dir eggs.InodeID) error](x.RemoveAll)
 	is[func(ctx context.Context, id eggs.InodeID, name string) error](x.RemoveXattr)
 	is[func(ctx context.Context, fromDir eggs.InodeID, from string, toDir eggs.InodeID, to string, noReplace bool) error](x.Rename)
+	is[func(ctx context.Context, dir eggs.InodeID, from string, to string, old eggs.InodeID) error](x.Replace)
 	is[func(ctx context.Context, b *client.BlockSpan, blocks map[int][]byte, avoid []eggs.DiskID) error](x.ReplaceBlocks)
+	is[func(ctx context.Context, b *client.BlockSpan, blocks map[int][]byte, disks []eggs.DiskID) error](x.ReplaceBlocksOn)
+	is[func(ctx context.Context, node eggs.NodeID, r *wire.ReplaceBlocks) (*wire.ReplaceBlocksReply, error)](x.RequestReplacement)
 	is[func(ctx context.Context, at string, o client.Restore) error](x.Restore)
 	is[func(ctx context.Context, target eggs.InodeID, dir eggs.InodeID, name string) error](x.ResurrectDir)
+	is[func(ctx context.Context, id eggs.InodeID) (client.Writer, error)](x.Retain)
 	is[func(ctx context.Context, name string) error](x.RevokeKey)
+	is[func(ctx context.Context, b *client.BlockSpan, t client.SpanTarget, perDomain int) error](x.Rewrite)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) error](x.Rmdir)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) error](x.RmdirPlain)
 	is[func(ctx context.Context, finish bool) (client.KeyRotation, error)](x.RotateKey)
 	is[func() *wire.Routes](x.Routes)
-	is[func(ctx context.Context, id eggs.InodeID, s client.SetAttr) (client.Attr, error)](x.SetAttr)
+	is[func(ctx context.Context, id eggs.InodeID, s client.SetAttr) (a client.Attr, err error)](x.SetAttr)
+	is[func(ctx context.Context, id eggs.InodeID, l eggs.HardLink) error](x.SetHardLink)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, ranges []client.LockRange) (*client.LockConflict, error)](x.SetLocks)
 	is[func(ctx context.Context, dir eggs.InodeID, p *wire.Policies, clear uint32) error](x.SetPolicy)
 	is[func(ctx context.Context, id eggs.InodeID, name string, value []byte, create bool, replace bool) error](x.SetXattr)
 	is[func(ctx context.Context, shard eggs.ShardID, verbs ...*wire.Verb) (*wire.ShardReply, error)](x.Shard)
+	is[func() bool](x.SharesLocks)
+	is[func() bool](x.SharesSpans)
 	is[func(ctx context.Context) (*client.Snapshot, error)](x.Snapshot)
+	is[func(ctx context.Context, dir eggs.InodeID, b *client.BlockSpan) (client.SpanTarget, error)](x.SpanTarget)
+	is[func() bool](x.Stalled)
 	is[func(ctx context.Context, id eggs.InodeID) (client.Attr, error)](x.Stat)
 	is[func(ctx context.Context) (client.StatFS, error)](x.StatFS)
+	is[func(ctx context.Context, dir eggs.InodeID) (client.StatFS, error)](x.StatFSIn)
 	is[func(ctx context.Context, ids []eggs.InodeID) ([]client.Attr, error)](x.StatMany)
 	is[func(ctx context.Context, dir eggs.InodeID) ([]client.Entry, error)](x.Subdirectories)
 	is[func(ctx context.Context, q *wire.SurveyGroup, restart func(), f func(*wire.Survey) error) error](x.SurveyNow)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, target string, o client.CreateOptions) (client.Attr, error)](x.Symlink)
 	is[func(ctx context.Context) error](x.Sync)
+	is[func(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, r client.LockRange) (*client.LockConflict, error)](x.TestLock)
+	is[func() time.Duration](x.Timeout)
 	is[func(ctx context.Context, dir eggs.InodeID, v client.Version, as string, replace bool) error](x.Undelete)
 	is[func(ctx context.Context, dir eggs.InodeID, each func(client.UnfinishedFile) error) error](x.Unfinished)
 	is[func(ctx context.Context, dir eggs.InodeID, name string, target eggs.InodeID) error](x.Unlink)
 	is[func(ctx context.Context, dir eggs.InodeID, name string) ([]client.Version, error)](x.Versions)
 	is[func(ctx context.Context, path string) (client.Attr, error)](x.Walk)
 	is[func(ctx context.Context, b *client.BlockSpan) error](x.Widen)
+}
+
+func _(x *client.ClientID, value func() client.ClientID) {
+	_ = (*uint64)(x)
+	is[func() string](value().String)
 }
 
 func _(x *client.ClusterStatus, value func() client.ClusterStatus) {
@@ -238,6 +303,10 @@ func _(x *client.ClusterStatus, value func() client.ClusterStatus) {
 	is[*[]eggs.NodeID](&x.Silent)
 	is[*[]*wire.Problem](&x.Problems)
 	is[*string](&x.Health)
+	is[**wire.Safety](&x.Safety)
+	is[*[]string](&x.Notes)
+	is[func() map[eggs.NodeID]string](x.Hosts)
+	is[func() *wire.Facts](x.NewestFacts)
 	is[func() bool](x.NoMajority)
 }
 
@@ -250,6 +319,23 @@ func _(x *client.Config, value func() client.Config) {
 	is[*wire.Network](&x.Network)
 	is[*bool](&x.Lease)
 	is[*bool](&x.WriteBehind)
+	is[*string](&x.MountPoint)
+}
+
+func _(x *client.ConnectedClient, value func() client.ConnectedClient) {
+	is[*string](&x.Address)
+	is[*string](&x.Host)
+	is[*string](&x.Program)
+	is[*int](&x.PID)
+	is[*string](&x.Version)
+	is[*string](&x.MountPoint)
+	is[*string](&x.KeyID)
+	is[*string](&x.KeyName)
+	is[*string](&x.Role)
+	is[*eggs.Time](&x.Since)
+	is[*eggs.Time](&x.LastRequest)
+	is[*int](&x.Count)
+	compares(x)
 }
 
 func _(x *client.Counters, value func() client.Counters) {
@@ -270,14 +356,50 @@ func _(x *client.CreateOptions, value func() client.CreateOptions) {
 	is[*uint32](&x.GID)
 	is[*eggs.Time](&x.Mtime)
 	is[*bool](&x.Exclusive)
+	is[*bool](&x.IfAbsent)
+	is[*eggs.Time](&x.FreeSince)
+	is[*bool](&x.Unregistered)
 	is[*eggs.InodeID](&x.Replaces)
+	is[*client.Writer](&x.Continues)
+	is[**client.Charge](&x.Charge)
+	is[*bool](&x.KeepOpen)
+	is[*eggs.ObjectLock](&x.ObjectLock)
+	is[*eggs.Time](&x.Origin)
+	is[*eggs.InodeID](&x.Beside)
+	is[*eggs.Special](&x.Special)
+	is[*eggs.HardLink](&x.HardLink)
 	compares(x)
 }
 
 func _(x *client.Cut, value func() client.Cut) {
+	compares(x)
 	is[func()](x.Close)
 	is[func(ctx context.Context, g eggs.GroupID, f func(*wire.Pairs) error) error](x.Copy)
+	is[func(ctx context.Context, g eggs.GroupID, read func() error) error](x.Retry)
 	is[func(ctx context.Context, q *wire.SurveyGroup, f func(*wire.Survey) error) error](x.Survey)
+}
+
+func _(x *client.Deferrer, value func() client.Deferrer) {
+	_ = (*interface {
+		Abort()
+		Attr() client.Attr
+		Close(ctx context.Context) (replaced eggs.InodeID, err error)
+		ID() eggs.InodeID
+		LinkErr() error
+		ReadAt(p []byte, off int64) (int, error)
+		Rename(name string)
+		SetAttr(s client.SetAttr)
+		SetXattrs(x map[string][]byte)
+		Size() int64
+		Unreserve()
+		Write(p []byte) (int, error)
+	})(x)
+}
+
+func _(x *client.DirReader, value func() client.DirReader) {
+	_ = (*interface {
+		ReadDir(ctx context.Context, dir eggs.InodeID, after uint64, limit int, attrs bool) (entries []client.Entry, owner eggs.InodeID, end bool, err error)
+	})(x)
 }
 
 func _(x *client.Doubter, value func() client.Doubter) {
@@ -292,6 +414,8 @@ func _(x *client.Entry, value func() client.Entry) {
 	is[*eggs.Time](&x.Time)
 	is[*uint64](&x.Cursor)
 	is[**client.Attr](&x.Attr)
+	is[*eggs.Time](&x.Origin)
+	is[*eggs.ObjectLock](&x.ObjectLock)
 	compares(x)
 }
 
@@ -317,12 +441,22 @@ func _(x *client.JoinOptions, value func() client.JoinOptions) {
 	is[*func(id eggs.InodeID) map[string][]byte](&x.Xattrs)
 }
 
+func _(x *client.KeyFileInfo, value func() client.KeyFileInfo) {
+	is[*string](&x.Path)
+	is[*string](&x.ID)
+	is[*string](&x.Role)
+	is[*string](&x.Name)
+	is[*bool](&x.Rotating)
+	compares(x)
+}
+
 func _(x *client.KeyInfo, value func() client.KeyInfo) {
 	is[*string](&x.ID)
 	is[*string](&x.Name)
 	is[*string](&x.Role)
 	is[*eggs.Time](&x.Made)
 	is[*eggs.Time](&x.Revoked)
+	is[*client.KeyState](&x.State)
 	compares(x)
 }
 
@@ -335,8 +469,76 @@ func _(x *client.KeyRotation, value func() client.KeyRotation) {
 	compares(x)
 }
 
+func _(x *client.KeyState, value func() client.KeyState) {
+	_ = (*string)(x)
+}
+
+func _(x *client.Lineage, value func() client.Lineage) {
+	is[*eggs.InodeID](&x.Emptied)
+	is[*eggs.InodeID](&x.Rewritten)
+	is[*eggs.InodeID](&x.LocalLocks)
+	compares(x)
+}
+
 func _(x *client.Local, value func() client.Local) {
 	_ = (*func(ctx context.Context, m wire.Method, req wire.Message) (wire.Message, error))(x)
+}
+
+func _(x *client.LockConflict, value func() client.LockConflict) {
+	is[*registration.LockRange](&x.LockRange)
+	is[*registration.ClientID](&x.Client)
+	is[*string](&x.Host)
+	compares(x)
+}
+
+func _(x *client.LockKind, value func() client.LockKind) {
+	_ = (*uint8)(x)
+}
+
+func _(x *client.LockRange, value func() client.LockRange) {
+	is[*uint64](&x.Start)
+	is[*uint64](&x.End)
+	is[*bool](&x.Write)
+	is[*uint32](&x.PID)
+	compares(x)
+}
+
+func _(x *client.Locker, value func() client.Locker) {
+	_ = (*interface {
+		CheckLocks(ctx context.Context, dir eggs.InodeID) error
+		SetLocks(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, ranges []client.LockRange) (*client.LockConflict, error)
+		SharesLocks() bool
+		TestLock(ctx context.Context, dir eggs.InodeID, name string, kind client.LockKind, r client.LockRange) (*client.LockConflict, error)
+	})(x)
+}
+
+func _(x *client.Move, value func() client.Move) {
+	is[*eggs.InodeID](&x.FromDir)
+	is[*eggs.InodeID](&x.ToDir)
+	is[*string](&x.From)
+	is[*string](&x.To)
+	is[*bool](&x.NoReplace)
+	is[*eggs.InodeID](&x.Replaces)
+	is[*eggs.ObjectLock](&x.ObjectLock)
+	compares(x)
+}
+
+func _(x *client.Mover, value func() client.Mover) {
+	_ = (*interface {
+		Abort()
+		Attr() client.Attr
+		Close(ctx context.Context) (replaced eggs.InodeID, err error)
+		Detach()
+		ID() eggs.InodeID
+		Move(ctx context.Context, dir eggs.InodeID, name string) error
+		ReadAt(p []byte, off int64) (int, error)
+		Rename(name string)
+		SetAttr(s client.SetAttr)
+		SetXattrs(x map[string][]byte)
+		Size() int64
+		Unreserve()
+		Write(p []byte) (int, error)
+	})(x)
 }
 
 func _(x *client.Operator, value func() client.Operator) {
@@ -446,6 +648,23 @@ func _(x *client.Recovered, value func() client.Recovered) {
 	is[func()](x.Release)
 }
 
+func _(x *client.Reserver, value func() client.Reserver) {
+	_ = (*interface {
+		Abort()
+		Attr() client.Attr
+		Close(ctx context.Context) (replaced eggs.InodeID, err error)
+		ID() eggs.InodeID
+		ReadAt(p []byte, off int64) (int, error)
+		Rename(name string)
+		Reserve(ctx context.Context, dir eggs.InodeID, name string) error
+		SetAttr(s client.SetAttr)
+		SetXattrs(x map[string][]byte)
+		Size() int64
+		Unreserve()
+		Write(p []byte) (int, error)
+	})(x)
+}
+
 func _(x *client.Restore, value func() client.Restore) {
 	is[*eggs.Time](&x.At)
 	is[*string](&x.As)
@@ -492,9 +711,20 @@ func _(x *client.SetAttr, value func() client.SetAttr) {
 }
 
 func _(x *client.Snapshot, value func() client.Snapshot) {
+	compares(x)
 	is[func()](x.Close)
 	is[func(ctx context.Context, g eggs.GroupID, f func(*wire.Pairs) error) error](x.Copy)
+	is[func(ctx context.Context, g eggs.GroupID, read func() error) error](x.Retry)
 	is[func(ctx context.Context, q *wire.SurveyGroup, f func(*wire.Survey) error) error](x.Survey)
+}
+
+func _(x *client.SpanTarget, value func() client.SpanTarget) {
+	is[*eggs.Parity](&x.Parity)
+	is[*uint8](&x.Class)
+	is[*bool](&x.ByDefault)
+	compares(x)
+	is[func() int64](value().BlockSize)
+	is[func(b *client.BlockSpan) bool](value().Matches)
 }
 
 func _(x *client.StatFS, value func() client.StatFS) {
@@ -509,7 +739,15 @@ func _(x *client.Succession, value func() client.Succession) {
 	is[*eggs.InodeID](&x.Follows)
 	is[*eggs.InodeID](&x.Replaces)
 	is[*bool](&x.New)
+	is[*bool](&x.Exclusive)
+	is[*bool](&x.MayDefer)
+	is[*client.Lineage](&x.Base)
+	is[*bool](&x.Empties)
+	is[*bool](&x.Rewrites)
+	is[*bool](&x.SharedLocks)
+	is[*uint64](&x.Number)
 	compares(x)
+	is[func(id eggs.InodeID) client.Lineage](value().Lineage)
 }
 
 func _(x *client.Successor, value func() client.Successor) {
@@ -570,6 +808,7 @@ func _(x *client.Version, value func() client.Version) {
 	is[**client.Attr](&x.Attr)
 	is[*eggs.Time](&x.Until)
 	is[*bool](&x.Last)
+	is[*eggs.ObjectLock](&x.ObjectLock)
 	compares(x)
 	is[func() bool](value().Removed)
 	is[func() bool](value().Unfinished)
@@ -607,6 +846,7 @@ func _() {
 	is[*string](&eggs.BuildVersion)
 	is[func(name string) error](eggs.CheckName)
 	is[func(domains int, disks int) eggs.Policies](eggs.DefaultPolicies)
+	is[func(disks []int) eggs.SpanPolicy](eggs.DefaultSpans)
 	is[func(op string, kind eggs.Kind, text string) *eggs.Error](eggs.E)
 	is[func(err error) eggs.Kind](eggs.KindOf)
 	is[func(s eggs.ShardID, counter uint64) eggs.BlockID](eggs.MakeBlockID)
@@ -665,6 +905,14 @@ func _(x *eggs.GroupID, value func() eggs.GroupID) {
 	is[func() string](value().String)
 }
 
+func _(x *eggs.HardLink, value func() eggs.HardLink) {
+	is[*uint64](&x.Number)
+	is[*bool](&x.Shared)
+	is[*eggs.InodeID](&x.Partner)
+	compares(x)
+	is[func(version eggs.InodeID) eggs.HardLink](value().Next)
+}
+
 func _(x *eggs.InlinePolicy, value func() eggs.InlinePolicy) {
 	is[*uint32](&x.MaxSize)
 	compares(x)
@@ -706,6 +954,17 @@ func _(x *eggs.NodeID, value func() eggs.NodeID) {
 	is[func() string](value().String)
 }
 
+func _(x *eggs.ObjectLock, value func() eggs.ObjectLock) {
+	is[*eggs.Time](&x.Until)
+	is[*bool](&x.Compliance)
+	is[*bool](&x.LegalHold)
+	compares(x)
+	is[func() eggs.ObjectLock](value().Bypassed)
+	is[func(now eggs.Time) bool](value().Protects)
+	is[func() string](value().String)
+	is[func(old eggs.ObjectLock, now eggs.Time) bool](value().Weakens)
+}
+
 func _(x *eggs.Parity, value func() eggs.Parity) {
 	is[*uint8](&x.D)
 	is[*uint8](&x.P)
@@ -722,6 +981,7 @@ func _(x *eggs.Policies, value func() eggs.Policies) {
 	is[*eggs.StripePolicy](&x.Stripe)
 	is[*eggs.InlinePolicy](&x.Inline)
 	is[*eggs.FilesPolicy](&x.Files)
+	is[*eggs.VersionsPolicy](&x.Versions)
 }
 
 func _(x *eggs.ShardID, value func() eggs.ShardID) {
@@ -757,6 +1017,13 @@ func _(x *eggs.SpanPolicy, value func() eggs.SpanPolicy) {
 	_ = (*[]eggs.SpanClass)(x)
 }
 
+func _(x *eggs.Special, value func() eggs.Special) {
+	is[*uint32](&x.Type)
+	is[*uint32](&x.Device)
+	compares(x)
+	is[func() bool](value().Valid)
+}
+
 func _(x *eggs.StripePolicy, value func() eggs.StripePolicy) {
 	is[*uint32](&x.CellSize)
 	compares(x)
@@ -775,8 +1042,15 @@ func _(x *eggs.Usage, value func() eggs.Usage) {
 	compares(x)
 }
 
+func _(x *eggs.VersionsPolicy, value func() eggs.VersionsPolicy) {
+	is[*bool](&x.Deletable)
+	compares(x)
+}
+
 func _() {
 	is[func(b []byte, m wire.Message) ([]byte, error)](wire.AppendBlockFrame)
+	is[*map[int32]string](&wire.BlockRequest_Priority_name)
+	is[*map[string]int32](&wire.BlockRequest_Priority_value)
 	is[*map[int32]string](&wire.ChangeMembers_Change_name)
 	is[*map[string]int32](&wire.ChangeMembers_Change_value)
 	is[func(cluster uint32, least uint32, most uint32) error](wire.CheckCluster)
@@ -789,23 +1063,93 @@ func _() {
 	is[*protoreflect.FileDescriptor](&wire.File_wire_common_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_cut_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_node_proto)
+	is[*protoreflect.FileDescriptor](&wire.File_wire_registration_proto)
 	is[*protoreflect.FileDescriptor](&wire.File_wire_shard_proto)
+	is[func(ctx context.Context) bool](wire.Guarded)
+	is[*map[int32]string](&wire.ListUnsafe_Class_name)
+	is[*map[string]int32](&wire.ListUnsafe_Class_value)
 	is[func(network wire.Network, addr string, cfg *tls.Config, plainBlocks bool, logger *slog.Logger) (*wire.Listener, error)](wire.Listen)
 	is[func(l *eggs.Location) *wire.Location](wire.LocationOf)
 	is[func(w *wire.Location) eggs.Location](wire.LocationToEggs)
 	is[*wire.Network](&wire.Machine)
 	is[*uint32](&wire.MaxVersion)
 	is[*uint32](&wire.MinVersion)
+	is[*map[int32]string](&wire.NameLocks_Kind_name)
+	is[*map[string]int32](&wire.NameLocks_Kind_value)
 	is[func(cluster eggs.ClusterID, node eggs.NodeID, software string) *wire.Hello](wire.NewHello)
 	is[func(cfg wire.ServerConfig) *wire.Server](wire.NewServer)
+	is[func(edges []*wire.SnapshotEdge) []int](wire.NewerVersions)
+	is[func(l eggs.ObjectLock) *wire.ObjectLock](wire.ObjectLockOf)
 	is[func(p eggs.Policies) *wire.Policies](wire.PoliciesOf)
+	is[*map[int32]string](&wire.PutCluster_Rebalance_name)
+	is[*map[string]int32](&wire.PutCluster_Rebalance_value)
 	is[func(r io.Reader, m wire.Message) error](wire.ReadBlockFrame)
+	is[*map[int32]string](&wire.RebalanceStatus_State_name)
+	is[*map[string]int32](&wire.RebalanceStatus_State_value)
+	is[*map[int32]string](&wire.RecallReason_name)
+	is[*map[string]int32](&wire.RecallReason_value)
+	is[*map[int32]string](&wire.Register_Delegation_name)
+	is[*map[string]int32](&wire.Register_Delegation_value)
 	is[func(s *eggs.Span, state wire.SpanState) *wire.Span](wire.SpanOf)
 	is[*map[int32]string](&wire.SpanState_name)
 	is[*map[string]int32](&wire.SpanState_value)
 	is[func(w *wire.Span) eggs.Span](wire.SpanToEggs)
+	is[func(ctx context.Context, g wire.Guard) context.Context](wire.WithGuard)
 	is[func(w io.Writer, m wire.Message) error](wire.WriteBlockFrame)
 	is[func(cluster uint32) uint32](wire.Writes)
+}
+
+func _(x *wire.AddDeleteMarker, value func() wire.AddDeleteMarker) {
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetDir)
+	is[func() string](x.GetName)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.AddDisk, value func() wire.AddDisk) {
+	is[*string](&x.Path)
+	is[*uint32](&x.Class)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetClass)
+	is[func() string](x.GetPath)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.AddDiskReply, value func() wire.AddDiskReply) {
+	is[**wire.Error](&x.Error)
+	is[**wire.DiskStatus](&x.Disk)
+	is[*[]string](&x.Warnings)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.DiskStatus](x.GetDisk)
+	is[func() *wire.Error](x.GetError)
+	is[func() []string](x.GetWarnings)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
 func _(x *wire.AddInline, value func() wire.AddInline) {
@@ -820,6 +1164,25 @@ func _(x *wire.AddInline, value func() wire.AddInline) {
 	is[func() []byte](x.GetData)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetOffset)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.AddLeasedSpan, value func() wire.AddLeasedSpan) {
+	is[**wire.InitiateSpan](&x.Span)
+	is[*uint64](&x.Lease)
+	is[*[]*wire.Proof](&x.Proofs)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetLease)
+	is[func() []*wire.Proof](x.GetProofs)
+	is[func() *wire.InitiateSpan](x.GetSpan)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -854,6 +1217,21 @@ func _(x *wire.AdoptSpan, value func() wire.AdoptSpan) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.AssessSpans, value func() wire.AssessSpans) {
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Attr, value func() wire.Attr) {
 	is[*uint64](&x.Id)
 	is[*uint32](&x.Mode)
@@ -873,6 +1251,8 @@ func _(x *wire.Attr, value func() wire.Attr) {
 	is[*uint64](&x.LastOwner)
 	is[*int64](&x.LastTime)
 	is[*bool](&x.Released)
+	is[*bool](&x.Linking)
+	is[*uint64](&x.Links)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetAtime)
 	is[func() int64](x.GetCtime)
@@ -880,6 +1260,8 @@ func _(x *wire.Attr, value func() wire.Attr) {
 	is[func() uint64](x.GetId)
 	is[func() uint64](x.GetLastOwner)
 	is[func() int64](x.GetLastTime)
+	is[func() bool](x.GetLinking)
+	is[func() uint64](x.GetLinks)
 	is[func() uint32](x.GetMode)
 	is[func() int64](x.GetMtime)
 	is[func() uint64](x.GetOwner)
@@ -918,6 +1300,29 @@ func _(x *wire.Attrs, value func() wire.Attrs) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.BackupStatus, value func() wire.BackupStatus) {
+	is[*string](&x.Dir)
+	is[*int64](&x.IntervalNs)
+	is[*int64](&x.Last)
+	is[*string](&x.Error)
+	is[*bool](&x.Overdue)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetDir)
+	is[func() string](x.GetError)
+	is[func() int64](x.GetIntervalNs)
+	is[func() int64](x.GetLast)
+	is[func() bool](x.GetOverdue)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.BadBlock, value func() wire.BadBlock) {
 	is[*uint64](&x.File)
 	is[*uint64](&x.Offset)
@@ -928,6 +1333,23 @@ func _(x *wire.BadBlock, value func() wire.BadBlock) {
 	is[func() uint64](x.GetDisk)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetOffset)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.BeginLink, value func() wire.BeginLink) {
+	is[*uint64](&x.File)
+	is[*uint64](&x.Size)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetSize)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -984,13 +1406,17 @@ func _(x *wire.BlockReply, value func() wire.BlockReply) {
 	is[*uint32](&x.Bytes)
 	is[*[]*wire.BlockInfo](&x.Blocks)
 	is[*bool](&x.End)
+	is[*bool](&x.Queued)
+	is[*bool](&x.Admitted)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAdmitted)
 	is[func() []*wire.BlockInfo](x.GetBlocks)
 	is[func() uint32](x.GetBytes)
 	is[func() bool](x.GetEnd)
 	is[func() *wire.Error](x.GetError)
 	is[func() uint32](x.GetFirstPage)
 	is[func() *wire.Proof](x.GetProof)
+	is[func() bool](x.GetQueued)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1004,12 +1430,14 @@ func _(x *wire.BlockReply, value func() wire.BlockReply) {
 
 func _(x *wire.BlockRequest, value func() wire.BlockRequest) {
 	_ = &x.Op
+	is[*wire.BlockRequest_Priority](&x.Priority)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.CheckBlock](x.GetCheck)
 	is[func() *wire.EraseBlock](x.GetErase)
 	is[func() *wire.GetBlock](x.GetGet)
 	is[func() *wire.ListBlocks](x.GetList)
 	_ = x.GetOp
+	is[func() wire.BlockRequest_Priority](x.GetPriority)
 	is[func() *wire.PutBlock](x.GetPut)
 	is[func() *wire.PutZeros](x.GetZeros)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -1055,6 +1483,16 @@ func _(x *wire.BlockRequest_List, value func() wire.BlockRequest_List) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.BlockRequest_Priority, value func() wire.BlockRequest_Priority) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.BlockRequest_Priority](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
 func _(x *wire.BlockRequest_Put, value func() wire.BlockRequest_Put) {
 	is[**wire.PutBlock](&x.Put)
 	compares(x)
@@ -1071,6 +1509,42 @@ func _(x *wire.BlockRequest_Zeros, value func() wire.BlockRequest_Zeros) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.BlocksLeased, value func() wire.BlocksLeased) {
+	is[*[]*wire.Certificate](&x.Certificates)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.Certificate](x.GetCertificates)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.BlocksOnDisk, value func() wire.BlocksOnDisk) {
+	is[*uint64](&x.Disk)
+	is[*uint64](&x.File)
+	is[*uint64](&x.Offset)
+	is[*bool](&x.All)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAll)
+	is[func() uint64](x.GetDisk)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetOffset)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Browse, value func() wire.Browse) {
 	is[*uint64](&x.Dir)
 	is[*string](&x.Name)
@@ -1078,13 +1552,17 @@ func _(x *wire.Browse, value func() wire.Browse) {
 	is[*uint32](&x.Limit)
 	is[*uint64](&x.Holder)
 	is[*bool](&x.Exclusive)
+	is[*uint64](&x.Client)
+	is[*bool](&x.Spans)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
+	is[func() uint64](x.GetClient)
 	is[func() uint64](x.GetDir)
 	is[func() bool](x.GetExclusive)
 	is[func() uint64](x.GetHolder)
 	is[func() uint32](x.GetLimit)
 	is[func() string](x.GetName)
+	is[func() bool](x.GetSpans)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1126,10 +1604,12 @@ func _(x *wire.CdcAnswer, value func() wire.CdcAnswer) {
 	is[**wire.CdcStatAnswer](&x.Stat)
 	is[**wire.Faults](&x.Check)
 	is[*[]*wire.KeyFact](&x.Keys)
+	is[**wire.FactsDelta](&x.FactsDelta)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Faults](x.GetCheck)
 	is[func() *wire.Error](x.GetError)
 	is[func() *wire.Facts](x.GetFacts)
+	is[func() *wire.FactsDelta](x.GetFactsDelta)
 	is[func() []*wire.KeyFact](x.GetKeys)
 	is[func() uint64](x.GetParent)
 	is[func() *wire.CdcStatAnswer](x.GetStat)
@@ -1255,7 +1735,9 @@ func _(x *wire.CdcReply, value func() wire.CdcReply) {
 	is[*int64](&x.Time)
 	is[*uint64](&x.Replaced)
 	is[*uint64](&x.Version)
+	is[*bool](&x.Delegated)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDelegated)
 	is[func() *wire.Error](x.GetError)
 	is[func() uint64](x.GetId)
 	is[func() uint64](x.GetReplaced)
@@ -1280,10 +1762,15 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	_ = &x.Op
 	is[*uint64](&x.IfVersion)
 	is[*uint64](&x.Holder)
+	is[*uint64](&x.Client)
+	is[*[]*wire.RegistrationId](&x.Registrations)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetClient)
+	is[func() *wire.DeleteVersion](x.GetDeleteVersion)
 	is[func() *wire.HardUnlink](x.GetHardUnlink)
 	is[func() uint64](x.GetHolder)
 	is[func() uint64](x.GetIfVersion)
+	is[func() *wire.LinkFile](x.GetLinkFile)
 	is[func() uint64](x.GetLowest)
 	is[func() *wire.Mkdir](x.GetMkdir)
 	_ = x.GetOp
@@ -1293,6 +1780,7 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	is[func() *wire.PutKey](x.GetPutKey)
 	is[func() *wire.PutNode](x.GetPutNode)
 	is[func() *wire.PutReplicas](x.GetPutReplicas)
+	is[func() []*wire.RegistrationId](x.GetRegistrations)
 	is[func() *wire.RemoveNode](x.GetRemoveNode)
 	is[func() *wire.RenameDirectory](x.GetRenameDirectory)
 	is[func() *wire.RenameFile](x.GetRenameFile)
@@ -1300,6 +1788,7 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	is[func() *wire.Rmdir](x.GetRmdir)
 	is[func() uint64](x.GetSequence)
 	is[func() uint64](x.GetSession)
+	is[func() *wire.SetObjectLock](x.GetSetObjectLock)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1311,8 +1800,24 @@ func _(x *wire.CdcRequest, value func() wire.CdcRequest) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.CdcRequest_DeleteVersion, value func() wire.CdcRequest_DeleteVersion) {
+	is[**wire.DeleteVersion](&x.DeleteVersion)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.CdcRequest_HardUnlink, value func() wire.CdcRequest_HardUnlink) {
 	is[**wire.HardUnlink](&x.HardUnlink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.CdcRequest_LinkFile, value func() wire.CdcRequest_LinkFile) {
+	is[**wire.LinkFile](&x.LinkFile)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1415,6 +1920,14 @@ func _(x *wire.CdcRequest_Rmdir, value func() wire.CdcRequest_Rmdir) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.CdcRequest_SetObjectLock, value func() wire.CdcRequest_SetObjectLock) {
+	is[**wire.SetObjectLock](&x.SetObjectLock)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.CdcStat, value func() wire.CdcStat) {
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -1486,9 +1999,11 @@ func _(x *wire.CdcTransaction, value func() wire.CdcTransaction) {
 	is[*uint64](&x.Id)
 	is[*uint64](&x.Spare)
 	is[*bool](&x.Spoilt)
+	is[*bool](&x.OneStep)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetBegun)
 	is[func() uint64](x.GetId)
+	is[func() bool](x.GetOneStep)
 	is[func() *wire.CdcRequest](x.GetRequest)
 	is[func() uint64](x.GetSpare)
 	is[func() bool](x.GetSpoilt)
@@ -1510,12 +2025,14 @@ func _(x *wire.Certificate, value func() wire.Certificate) {
 	is[*uint32](&x.Crc)
 	is[*uint64](&x.Mark)
 	is[*[]byte](&x.Mac)
+	is[*bool](&x.Open)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBlock)
 	is[func() uint32](x.GetCrc)
 	is[func() uint64](x.GetDisk)
 	is[func() []byte](x.GetMac)
 	is[func() uint64](x.GetMark)
+	is[func() bool](x.GetOpen)
 	is[func() uint32](x.GetSize)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -1690,9 +2207,80 @@ func _(x *wire.CheckShard, value func() wire.CheckShard) {
 func _(x *wire.Choice, value func() wire.Choice) {
 	is[*[]uint64](&x.Disks)
 	is[**wire.Error](&x.Error)
+	is[*bool](&x.Deliberate)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDeliberate)
 	is[func() []uint64](x.GetDisks)
 	is[func() *wire.Error](x.GetError)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ClientConnection, value func() wire.ClientConnection) {
+	is[*string](&x.Address)
+	is[*string](&x.Software)
+	is[**wire.Process](&x.Process)
+	is[*uint64](&x.Key)
+	is[*string](&x.KeyName)
+	is[*string](&x.Role)
+	is[*int64](&x.Since)
+	is[*int64](&x.LastRequest)
+	is[*bool](&x.Watches)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetAddress)
+	is[func() uint64](x.GetKey)
+	is[func() string](x.GetKeyName)
+	is[func() int64](x.GetLastRequest)
+	is[func() *wire.Process](x.GetProcess)
+	is[func() string](x.GetRole)
+	is[func() int64](x.GetSince)
+	is[func() string](x.GetSoftware)
+	is[func() bool](x.GetWatches)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ColocatedSpans, value func() wire.ColocatedSpans) {
+	is[**wire.NarrowSpans](&x.Spans)
+	is[*[]uint32](&x.Shapes)
+	is[*[]uint64](&x.Counts)
+	is[*bool](&x.Incomplete)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetCounts)
+	is[func() bool](x.GetIncomplete)
+	is[func() []uint32](x.GetShapes)
+	is[func() *wire.NarrowSpans](x.GetSpans)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.CompleteFile, value func() wire.CompleteFile) {
+	is[*uint64](&x.File)
+	is[*[]byte](&x.Cookie)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCookie)
+	is[func() uint64](x.GetFile)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1724,6 +2312,7 @@ func _(x *wire.Conn, value func() wire.Conn) {
 	is[func()](x.Close)
 	is[func() <-chan struct{}](x.Done)
 	is[func() error](x.Err)
+	is[func() bool](x.Evicted)
 	is[func() *wire.Hello](x.Peer)
 	is[func() int](x.Pending)
 	is[func(p []byte) (int, error)](value().Read)
@@ -1799,13 +2388,36 @@ func _(x *wire.CopyGroup, value func() wire.CopyGroup) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.CountSafety, value func() wire.CountSafety) {
+	is[*[]uint64](&x.Down)
+	is[*[]uint64](&x.Gone)
+	is[*uint64](&x.After)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() []uint64](x.GetDown)
+	is[func() []uint64](x.GetGone)
+	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.CreateDirectory, value func() wire.CreateDirectory) {
 	is[*uint64](&x.Id)
 	is[*uint64](&x.Owner)
 	is[*uint32](&x.Mode)
 	is[*uint32](&x.Uid)
 	is[*uint32](&x.Gid)
+	is[**wire.Delegate](&x.Delegate)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Delegate](x.GetDelegate)
 	is[func() uint32](x.GetGid)
 	is[func() uint64](x.GetId)
 	is[func() uint32](x.GetMode)
@@ -1832,16 +2444,62 @@ func _(x *wire.CreateEdge, value func() wire.CreateEdge) {
 	is[**wire.Usage](&x.Usage)
 	is[*bool](&x.FromBelow)
 	is[*string](&x.From)
+	is[**wire.ObjectLock](&x.ObjectLock)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetFrom)
 	is[func() bool](x.GetFromBelow)
 	is[func() bool](x.GetLock)
 	is[func() string](x.GetName)
+	is[func() *wire.ObjectLock](x.GetObjectLock)
 	is[func() bool](x.GetReplaceFile)
 	is[func() uint64](x.GetReplaced)
 	is[func() uint64](x.GetTarget)
 	is[func() *wire.Usage](x.GetUsage)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Delegate, value func() wire.Delegate) {
+	is[*uint64](&x.Number)
+	is[**wire.Process](&x.Process)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetNumber)
+	is[func() *wire.Process](x.GetProcess)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.DeleteVersion, value func() wire.DeleteVersion) {
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[**wire.EdgeRef](&x.Edge)
+	is[*int64](&x.Newest)
+	is[**wire.EdgeRef](&x.Latest)
+	is[*bool](&x.Restore)
+	is[*bool](&x.BypassGovernance)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetBypassGovernance)
+	is[func() uint64](x.GetDir)
+	is[func() *wire.EdgeRef](x.GetEdge)
+	is[func() *wire.EdgeRef](x.GetLatest)
+	is[func() string](x.GetName)
+	is[func() int64](x.GetNewest)
+	is[func() bool](x.GetRestore)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1873,6 +2531,35 @@ func _(x *wire.Dirs, value func() wire.Dirs) {
 	is[func() bool](x.GetEnd)
 	is[func() []uint64](x.GetIds)
 	is[func() uint64](x.GetNext)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.DiskBlocks, value func() wire.DiskBlocks) {
+	is[*[]*wire.BadBlock](&x.Linked)
+	is[*[]uint64](&x.Damaged)
+	is[*[]uint64](&x.Transient)
+	is[*uint64](&x.Omitted)
+	is[*uint64](&x.NextBlock)
+	is[*bool](&x.End)
+	is[*uint64](&x.File)
+	is[*uint64](&x.Offset)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetDamaged)
+	is[func() bool](x.GetEnd)
+	is[func() uint64](x.GetFile)
+	is[func() []*wire.BadBlock](x.GetLinked)
+	is[func() uint64](x.GetNextBlock)
+	is[func() uint64](x.GetOffset)
+	is[func() uint64](x.GetOmitted)
+	is[func() []uint64](x.GetTransient)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -1945,15 +2632,23 @@ func _(x *wire.DiskStatus, value func() wire.DiskStatus) {
 	is[*bool](&x.Writable)
 	is[*uint64](&x.Node)
 	is[**wire.DiskWork](&x.Work)
+	is[*string](&x.Device)
+	is[*int64](&x.Opened)
+	is[*bool](&x.NoInodes)
+	is[**wire.ScrubStatus](&x.Scrub)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetBlocks)
 	is[func() uint64](x.GetCapacity)
 	is[func() uint32](x.GetClass)
+	is[func() string](x.GetDevice)
 	is[func() string](x.GetError)
 	is[func() uint64](x.GetFree)
 	is[func() uint64](x.GetId)
+	is[func() bool](x.GetNoInodes)
 	is[func() uint64](x.GetNode)
+	is[func() int64](x.GetOpened)
 	is[func() string](x.GetPath)
+	is[func() *wire.ScrubStatus](x.GetScrub)
 	is[func() *wire.DiskWork](x.GetWork)
 	is[func() bool](x.GetWritable)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -2009,6 +2704,25 @@ func _(x *wire.Durations, value func() wire.Durations) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.EdgeRef, value func() wire.EdgeRef) {
+	is[*int64](&x.Time)
+	is[*uint64](&x.Target)
+	is[*bool](&x.Owned)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetOwned)
+	is[func() uint64](x.GetTarget)
+	is[func() int64](x.GetTime)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.EdgeSeen, value func() wire.EdgeSeen) {
 	is[*uint64](&x.Target)
 	is[*int64](&x.Time)
@@ -2032,6 +2746,44 @@ func _(x *wire.EdgeSeen, value func() wire.EdgeSeen) {
 
 func _(x *wire.Empty, value func() wire.Empty) {
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.EndBlockLease, value func() wire.EndBlockLease) {
+	is[*uint64](&x.Lease)
+	is[*uint32](&x.Unsent)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetLease)
+	is[func() uint32](x.GetUnsent)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.EndLink, value func() wire.EndLink) {
+	is[*uint64](&x.File)
+	is[*bool](&x.Refused)
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetDir)
+	is[func() uint64](x.GetFile)
+	is[func() string](x.GetName)
+	is[func() bool](x.GetRefused)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2075,12 +2827,18 @@ func _(x *wire.Entry, value func() wire.Entry) {
 	is[*bool](&x.Past)
 	is[*bool](&x.Unleased)
 	is[*bool](&x.Locked)
+	is[**wire.Spans](&x.Spans)
+	is[*int64](&x.Origin)
+	is[**wire.ObjectLock](&x.ObjectLock)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.Attr](x.GetAttr)
 	is[func() uint64](x.GetHash)
 	is[func() bool](x.GetLocked)
 	is[func() string](x.GetName)
+	is[func() *wire.ObjectLock](x.GetObjectLock)
+	is[func() int64](x.GetOrigin)
 	is[func() bool](x.GetPast)
+	is[func() *wire.Spans](x.GetSpans)
 	is[func() uint64](x.GetTarget)
 	is[func() int64](x.GetTime)
 	is[func() bool](x.GetUnleased)
@@ -2176,6 +2934,84 @@ func _(x *wire.Event, value func() wire.Event) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Evict, value func() wire.Evict) {
+	is[*uint64](&x.Client)
+	is[*uint64](&x.Dir)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetClient)
+	is[func() uint64](x.GetDir)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Evicted, value func() wire.Evicted) {
+	is[*uint32](&x.Registrations)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetRegistrations)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Extent, value func() wire.Extent) {
+	is[*uint64](&x.Offset)
+	is[*uint64](&x.Size)
+	is[*uint64](&x.Holder)
+	is[*uint64](&x.HolderOffset)
+	is[*uint64](&x.HolderBytes)
+	is[*bool](&x.Nameless)
+	is[*[]*wire.SpanClass](&x.Layouts)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetHolder)
+	is[func() uint64](x.GetHolderBytes)
+	is[func() uint64](x.GetHolderOffset)
+	is[func() []*wire.SpanClass](x.GetLayouts)
+	is[func() bool](x.GetNameless)
+	is[func() uint64](x.GetOffset)
+	is[func() uint64](x.GetSize)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Extents, value func() wire.Extents) {
+	is[*[]*wire.Extent](&x.Extents)
+	is[**wire.Attr](&x.Attr)
+	is[*bool](&x.More)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Attr](x.GetAttr)
+	is[func() []*wire.Extent](x.GetExtents)
+	is[func() bool](x.GetMore)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Facts, value func() wire.Facts) {
 	is[*uint64](&x.Cluster)
 	is[*uint32](&x.Replicas)
@@ -2186,16 +3022,43 @@ func _(x *wire.Facts, value func() wire.Facts) {
 	is[*int64](&x.RetireAfterNs)
 	is[*uint32](&x.Protocol)
 	is[*int64](&x.Policies)
+	is[*bool](&x.NoRebalance)
+	is[func() eggs.SpanPolicy](x.DefaultSpans)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCluster)
 	is[func() []*wire.DiskFact](x.GetDisks)
 	is[func() []*wire.PutReplicas](x.GetGroups)
+	is[func() bool](x.GetNoRebalance)
 	is[func() []*wire.NodeFact](x.GetNodes)
 	is[func() int64](x.GetPolicies)
 	is[func() uint32](x.GetProtocol)
 	is[func() uint32](x.GetReplicas)
 	is[func() int64](x.GetRetireAfterNs)
 	is[func() uint64](x.GetVersion)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func() (perDomain []int)](x.MemberDisks)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.FactsDelta, value func() wire.FactsDelta) {
+	is[*[]byte](&x.Digest)
+	is[*[]byte](&x.Base)
+	is[*[]uint32](&x.NodeEdits)
+	is[*[]uint32](&x.DiskEdits)
+	is[*[]uint32](&x.GroupEdits)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetBase)
+	is[func() []byte](x.GetDigest)
+	is[func() []uint32](x.GetDiskEdits)
+	is[func() []uint32](x.GetGroupEdits)
+	is[func() []uint32](x.GetNodeEdits)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2330,8 +3193,35 @@ func _(x *wire.GetBlock, value func() wire.GetBlock) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
-func _(x *wire.GetFacts, value func() wire.GetFacts) {
+func _(x *wire.GetExtents, value func() wire.GetExtents) {
+	is[*uint64](&x.File)
+	is[*[]byte](&x.Cookie)
+	is[*[]uint64](&x.Offsets)
+	is[*[]uint64](&x.Sizes)
+	is[*bool](&x.Layouts)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCookie)
+	is[func() uint64](x.GetFile)
+	is[func() bool](x.GetLayouts)
+	is[func() []uint64](x.GetOffsets)
+	is[func() []uint64](x.GetSizes)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.GetFacts, value func() wire.GetFacts) {
+	is[*bool](&x.Deltas)
+	is[*[]byte](&x.Base)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetBase)
+	is[func() bool](x.GetDeltas)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2344,7 +3234,13 @@ func _(x *wire.GetFacts, value func() wire.GetFacts) {
 }
 
 func _(x *wire.GetNodeStatus, value func() wire.GetNodeStatus) {
+	is[*bool](&x.GroupsOnly)
+	is[**wire.GetFacts](&x.Facts)
+	is[*[]byte](&x.Members)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.GetFacts](x.GetFacts)
+	is[func() bool](x.GetGroupsOnly)
+	is[func() []byte](x.GetMembers)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2376,11 +3272,19 @@ func _(x *wire.GetSpans, value func() wire.GetSpans) {
 	is[*uint64](&x.Offset)
 	is[*uint64](&x.Length)
 	is[*[]byte](&x.Cookie)
+	is[*uint32](&x.NeighborBits)
+	is[*[]uint64](&x.Disks)
+	is[*uint32](&x.AtLeast)
+	is[*bool](&x.Own)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint32](x.GetAtLeast)
 	is[func() []byte](x.GetCookie)
+	is[func() []uint64](x.GetDisks)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetLength)
+	is[func() uint32](x.GetNeighborBits)
 	is[func() uint64](x.GetOffset)
+	is[func() bool](x.GetOwn)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2492,12 +3396,48 @@ func _(x *wire.HashGroups, value func() wire.HashGroups) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Heartbeat, value func() wire.Heartbeat) {
+	is[*uint64](&x.Client)
+	is[*[]uint32](&x.Shards)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetClient)
+	is[func() []uint32](x.GetShards)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.HeartbeatReply, value func() wire.HeartbeatReply) {
+	is[*[]uint32](&x.Shards)
+	is[*[]*wire.RegistrationState](&x.Registrations)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.RegistrationState](x.GetRegistrations)
+	is[func() []uint32](x.GetShards)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Held, value func() wire.Held) {
 	is[*uint64](&x.Cut)
 	is[*[]uint32](&x.Groups)
+	is[*[]uint64](&x.Indexes)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCut)
 	is[func() []uint32](x.GetGroups)
+	is[func() []uint64](x.GetIndexes)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2516,6 +3456,8 @@ func _(x *wire.Hello, value func() wire.Hello) {
 	is[*uint64](&x.Node)
 	is[*string](&x.Software)
 	is[**wire.Error](&x.Error)
+	is[**wire.Process](&x.Process)
+	is[*int64](&x.Start)
 	is[func(peer *wire.Hello) uint32](x.Common)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCluster)
@@ -2523,7 +3465,9 @@ func _(x *wire.Hello, value func() wire.Hello) {
 	is[func() uint32](x.GetMaxVersion)
 	is[func() uint32](x.GetMinVersion)
 	is[func() uint64](x.GetNode)
+	is[func() *wire.Process](x.GetProcess)
 	is[func() string](x.GetSoftware)
+	is[func() int64](x.GetStart)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2537,8 +3481,12 @@ func _(x *wire.Hello, value func() wire.Hello) {
 
 func _(x *wire.HoldViews, value func() wire.HoldViews) {
 	is[*[]uint32](&x.Groups)
+	is[*[]uint64](&x.Indexes)
+	is[*bool](&x.Flushed)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetFlushed)
 	is[func() []uint32](x.GetGroups)
+	is[func() []uint64](x.GetIndexes)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2618,16 +3566,20 @@ func _(x *wire.InitiateSpan, value func() wire.InitiateSpan) {
 	is[*uint32](&x.WantD)
 	is[*uint32](&x.WantP)
 	is[*uint64](&x.After)
+	is[*bool](&x.ByDefault)
+	is[*[]uint64](&x.Disks)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetAfter)
 	is[func() []uint64](x.GetApart)
 	is[func() []uint64](x.GetBlacklist)
 	is[func() []uint32](x.GetBlockCrcs)
+	is[func() bool](x.GetByDefault)
 	is[func() uint32](x.GetCellSize)
 	is[func() uint32](x.GetClass)
 	is[func() []byte](x.GetCookie)
 	is[func() uint32](x.GetCrc)
 	is[func() uint32](x.GetD)
+	is[func() []uint64](x.GetDisks)
 	is[func() uint64](x.GetFile)
 	is[func() uint64](x.GetOffset)
 	is[func() uint32](x.GetP)
@@ -2749,12 +3701,14 @@ func _(x *wire.KeyFact, value func() wire.KeyFact) {
 	is[*string](&x.Role)
 	is[*int64](&x.Made)
 	is[*int64](&x.Revoked)
+	is[*string](&x.Signer)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetId)
 	is[func() int64](x.GetMade)
 	is[func() string](x.GetName)
 	is[func() int64](x.GetRevoked)
 	is[func() string](x.GetRole)
+	is[func() string](x.GetSigner)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2810,6 +3764,33 @@ func _(x *wire.Lease, value func() wire.Lease) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.LeaseBlocks, value func() wire.LeaseBlocks) {
+	is[*uint32](&x.Count)
+	is[*uint32](&x.D)
+	is[*uint32](&x.P)
+	is[*uint32](&x.Class)
+	is[*uint32](&x.BlockSize)
+	is[*[]uint64](&x.Blacklist)
+	is[*bool](&x.ByDefault)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetBlacklist)
+	is[func() uint32](x.GetBlockSize)
+	is[func() bool](x.GetByDefault)
+	is[func() uint32](x.GetClass)
+	is[func() uint32](x.GetCount)
+	is[func() uint32](x.GetD)
+	is[func() uint32](x.GetP)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.LeaseIds, value func() wire.LeaseIds) {
 	is[*uint32](&x.Count)
 	is[func() ([]byte, []int)](x.Descriptor)
@@ -2829,10 +3810,35 @@ func _(x *wire.LeaveDirectory, value func() wire.LeaveDirectory) {
 	is[*uint64](&x.Dir)
 	is[*int64](&x.Until)
 	is[*int64](&x.Ctime)
+	is[*int64](&x.Due)
+	is[*uint64](&x.Basis)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetBasis)
 	is[func() int64](x.GetCtime)
 	is[func() uint64](x.GetDir)
+	is[func() int64](x.GetDue)
 	is[func() int64](x.GetUntil)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Lineage, value func() wire.Lineage) {
+	is[*[]uint64](&x.Ancestors)
+	is[*[]string](&x.Addresses)
+	is[*[]uint64](&x.Disks)
+	is[*bool](&x.Drill)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []string](x.GetAddresses)
+	is[func() []uint64](x.GetAncestors)
+	is[func() []uint64](x.GetDisks)
+	is[func() bool](x.GetDrill)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2854,7 +3860,15 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[*uint64](&x.Replaces)
 	is[*int64](&x.Ctime)
 	is[*uint64](&x.Follows)
+	is[*bool](&x.AssumesFree)
+	is[*bool](&x.KeepReserved)
+	is[*bool](&x.Archive)
+	is[**wire.ObjectLock](&x.ObjectLock)
+	is[*int64](&x.Origin)
+	is[*uint64](&x.Size)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetArchive)
+	is[func() bool](x.GetAssumesFree)
 	is[func() []byte](x.GetCookie)
 	is[func() int64](x.GetCtime)
 	is[func() uint64](x.GetDir)
@@ -2862,8 +3876,12 @@ func _(x *wire.LinkFile, value func() wire.LinkFile) {
 	is[func() uint64](x.GetFollows)
 	is[func() int64](x.GetFreeSince)
 	is[func() bool](x.GetIfAbsent)
+	is[func() bool](x.GetKeepReserved)
 	is[func() string](x.GetName)
+	is[func() *wire.ObjectLock](x.GetObjectLock)
+	is[func() int64](x.GetOrigin)
 	is[func() uint64](x.GetReplaces)
+	is[func() uint64](x.GetSize)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2900,6 +3918,55 @@ func _(x *wire.ListBlocks, value func() wire.ListBlocks) {
 	is[func() uint64](x.GetAfter)
 	is[func() uint64](x.GetDisk)
 	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListClients, value func() wire.ListClients) {
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListClientsReply, value func() wire.ListClientsReply) {
+	is[*[]*wire.ClientConnection](&x.Connections)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []*wire.ClientConnection](x.GetConnections)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListColocated, value func() wire.ListColocated) {
+	is[*uint32](&x.Shape)
+	is[*uint64](&x.After)
+	is[*uint64](&x.AfterOffset)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() uint64](x.GetAfterOffset)
+	is[func() uint32](x.GetLimit)
+	is[func() uint32](x.GetShape)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -2981,6 +4048,27 @@ func _(x *wire.ListNarrow, value func() wire.ListNarrow) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ListRegistrations, value func() wire.ListRegistrations) {
+	is[*uint64](&x.Dir)
+	is[*uint64](&x.Client)
+	is[**wire.RegistrationId](&x.After)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.RegistrationId](x.GetAfter)
+	is[func() uint64](x.GetClient)
+	is[func() uint64](x.GetDir)
+	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.ListSnapshots, value func() wire.ListSnapshots) {
 	is[*uint64](&x.Dir)
 	is[*uint64](&x.After)
@@ -3027,6 +4115,35 @@ func _(x *wire.ListTransient, value func() wire.ListTransient) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListUnsafe, value func() wire.ListUnsafe) {
+	is[*wire.ListUnsafe_Class](&x.Class)
+	is[*uint64](&x.After)
+	is[*uint32](&x.Limit)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetAfter)
+	is[func() wire.ListUnsafe_Class](x.GetClass)
+	is[func() uint32](x.GetLimit)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ListUnsafe_Class, value func() wire.ListUnsafe_Class) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.ListUnsafe_Class](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
 }
 
 func _(x *wire.ListUsage, value func() wire.ListUsage) {
@@ -3077,6 +4194,25 @@ func _(x *wire.Location, value func() wire.Location) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.LockConflict, value func() wire.LockConflict) {
+	is[*uint64](&x.Client)
+	is[**wire.Process](&x.Process)
+	is[**wire.LockRange](&x.Range)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetClient)
+	is[func() *wire.Process](x.GetProcess)
+	is[func() *wire.LockRange](x.GetRange)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.LockDirectory, value func() wire.LockDirectory) {
 	is[*uint64](&x.Dir)
 	is[func() ([]byte, []int)](x.Descriptor)
@@ -3102,6 +4238,42 @@ func _(x *wire.LockEdge, value func() wire.LockEdge) {
 	is[func() *wire.Usage](x.GetEnters)
 	is[func() string](x.GetName)
 	is[func() uint64](x.GetTarget)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.LockRange, value func() wire.LockRange) {
+	is[*uint64](&x.Start)
+	is[*uint64](&x.End)
+	is[*bool](&x.Write)
+	is[*uint32](&x.Pid)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetEnd)
+	is[func() uint32](x.GetPid)
+	is[func() uint64](x.GetStart)
+	is[func() bool](x.GetWrite)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.LocksSet, value func() wire.LocksSet) {
+	is[**wire.LockConflict](&x.Conflict)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.LockConflict](x.GetConflict)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3151,14 +4323,37 @@ func _(x *wire.MakeTransient, value func() wire.MakeTransient) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.MarkDamaged, value func() wire.MarkDamaged) {
+	is[*uint64](&x.File)
+	is[*uint64](&x.Offset)
+	is[*[]uint64](&x.Damaged)
+	is[*[]uint64](&x.Intact)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetDamaged)
+	is[func() uint64](x.GetFile)
+	is[func() []uint64](x.GetIntact)
+	is[func() uint64](x.GetOffset)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.MemberStatus, value func() wire.MemberStatus) {
 	is[*uint64](&x.Id)
 	is[*string](&x.Address)
 	is[*string](&x.State)
 	is[*int64](&x.Since)
 	is[*bool](&x.TcpOnly)
+	is[*int64](&x.Epoch)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
+	is[func() int64](x.GetEpoch)
 	is[func() uint64](x.GetId)
 	is[func() int64](x.GetSince)
 	is[func() string](x.GetState)
@@ -3222,7 +4417,9 @@ func _(x *wire.Mkdir, value func() wire.Mkdir) {
 	is[*uint32](&x.Mode)
 	is[*uint32](&x.Uid)
 	is[*uint32](&x.Gid)
+	is[**wire.Delegate](&x.Delegate)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Delegate](x.GetDelegate)
 	is[func() uint64](x.GetDir)
 	is[func() uint32](x.GetGid)
 	is[func() uint32](x.GetMode)
@@ -3237,6 +4434,35 @@ func _(x *wire.Mkdir, value func() wire.Mkdir) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.NameLocks, value func() wire.NameLocks) {
+	is[*string](&x.Name)
+	is[*wire.NameLocks_Kind](&x.Kind)
+	is[*[]*wire.LockRange](&x.Ranges)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() wire.NameLocks_Kind](x.GetKind)
+	is[func() string](x.GetName)
+	is[func() []*wire.LockRange](x.GetRanges)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.NameLocks_Kind, value func() wire.NameLocks_Kind) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.NameLocks_Kind](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
 }
 
 func _(x *wire.NamesOrdered, value func() wire.NamesOrdered) {
@@ -3293,10 +4519,12 @@ func _(x *wire.NodeFact, value func() wire.NodeFact) {
 	is[*bool](&x.Removed)
 	is[*int64](&x.RemovedAt)
 	is[*uint32](&x.Protocol)
+	is[*string](&x.Host)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
 	is[func() string](x.GetDomain)
 	is[func() bool](x.GetDraining)
+	is[func() string](x.GetHost)
 	is[func() uint64](x.GetId)
 	is[func() int64](x.GetJoined)
 	is[func() bool](x.GetLost)
@@ -3337,8 +4565,16 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[*uint64](&x.NarrowSpans)
 	is[*[]*wire.Minute](&x.Minutes)
 	is[**wire.Work](&x.Work)
+	is[**wire.Safety](&x.Safety)
+	is[*string](&x.Host)
+	is[**wire.Lineage](&x.Lineage)
+	is[**wire.BackupStatus](&x.Backup)
+	is[**wire.FactsDelta](&x.FactsDelta)
+	is[*bool](&x.MembersOmitted)
+	is[**wire.RebalanceStatus](&x.Rebalance)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetAddress)
+	is[func() *wire.BackupStatus](x.GetBackup)
 	is[func() *wire.CdcStatAnswer](x.GetCdc)
 	is[func() uint64](x.GetCluster)
 	is[func() float64](x.GetCpuSeconds)
@@ -3346,18 +4582,44 @@ func _(x *wire.NodeStatus, value func() wire.NodeStatus) {
 	is[func() string](x.GetDomain)
 	is[func() []*wire.Event](x.GetEvents)
 	is[func() *wire.Facts](x.GetFacts)
+	is[func() *wire.FactsDelta](x.GetFactsDelta)
 	is[func() []*wire.GroupStatus](x.GetGroups)
+	is[func() string](x.GetHost)
 	is[func() string](x.GetHttp)
 	is[func() uint64](x.GetId)
+	is[func() *wire.Lineage](x.GetLineage)
 	is[func() []*wire.MemberStatus](x.GetMembers)
+	is[func() bool](x.GetMembersOmitted)
 	is[func() uint64](x.GetMemory)
 	is[func() []*wire.Minute](x.GetMinutes)
 	is[func() uint64](x.GetNarrowSpans)
 	is[func() []*wire.Problem](x.GetProblems)
 	is[func() bool](x.GetReady)
+	is[func() *wire.RebalanceStatus](x.GetRebalance)
+	is[func() *wire.Safety](x.GetSafety)
 	is[func() int64](x.GetStarted)
 	is[func() string](x.GetVersion)
 	is[func() *wire.Work](x.GetWork)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ObjectLock, value func() wire.ObjectLock) {
+	is[*int64](&x.Until)
+	is[*bool](&x.Compliance)
+	is[*bool](&x.LegalHold)
+	is[func() eggs.ObjectLock](x.AsObjectLock)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetCompliance)
+	is[func() bool](x.GetLegalHold)
+	is[func() int64](x.GetUntil)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3433,6 +4695,13 @@ func _(x *wire.Pairs, value func() wire.Pairs) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Peer, value func() wire.Peer) {
+	is[*net.Conn](&x.Conn)
+	is[**wire.Hello](&x.Hello)
+	is[*time.Time](&x.Since)
+	is[*map[wire.Method]time.Time](&x.LastRequests)
+}
+
 func _(x *wire.Ping, value func() wire.Ping) {
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -3453,6 +4722,7 @@ func _(x *wire.Policies, value func() wire.Policies) {
 	is[**wire.InlinePolicy](&x.Inline)
 	is[**wire.QuotaPolicy](&x.Quota)
 	is[**wire.FilesPolicy](&x.Files)
+	is[**wire.VersionsPolicy](&x.Versions)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() *wire.FilesPolicy](x.GetFiles)
 	is[func() *wire.InlinePolicy](x.GetInline)
@@ -3460,6 +4730,7 @@ func _(x *wire.Policies, value func() wire.Policies) {
 	is[func() *wire.SnapshotPolicy](x.GetSnapshot)
 	is[func() *wire.SpanPolicy](x.GetSpan)
 	is[func() *wire.StripePolicy](x.GetStripe)
+	is[func() *wire.VersionsPolicy](x.GetVersions)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3474,8 +4745,10 @@ func _(x *wire.Policies, value func() wire.Policies) {
 
 func _(x *wire.Pong, value func() wire.Pong) {
 	is[*int64](&x.Clock)
+	is[*int64](&x.Held)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() int64](x.GetClock)
+	is[func() int64](x.GetHeld)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3495,6 +4768,29 @@ func _(x *wire.Problem, value func() wire.Problem) {
 	is[func() string](x.GetDoing)
 	is[func() bool](x.GetUnavailable)
 	is[func() string](x.GetWhat)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Process, value func() wire.Process) {
+	is[*uint64](&x.Id)
+	is[*string](&x.Host)
+	is[*string](&x.Program)
+	is[*uint32](&x.Pid)
+	is[*[]byte](&x.MountPoint)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetHost)
+	is[func() uint64](x.GetId)
+	is[func() []byte](x.GetMountPoint)
+	is[func() uint32](x.GetPid)
+	is[func() string](x.GetProgram)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3545,9 +4841,13 @@ func _(x *wire.PutCluster, value func() wire.PutCluster) {
 	is[*uint32](&x.Replicas)
 	is[*int64](&x.RetireAfterNs)
 	is[*int64](&x.Policies)
+	is[**wire.Lineage](&x.Lineage)
+	is[*wire.PutCluster_Rebalance](&x.Rebalance)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetId)
+	is[func() *wire.Lineage](x.GetLineage)
 	is[func() int64](x.GetPolicies)
+	is[func() wire.PutCluster_Rebalance](x.GetRebalance)
 	is[func() uint32](x.GetReplicas)
 	is[func() int64](x.GetRetireAfterNs)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
@@ -3559,6 +4859,16 @@ func _(x *wire.PutCluster, value func() wire.PutCluster) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.PutCluster_Rebalance, value func() wire.PutCluster_Rebalance) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.PutCluster_Rebalance](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
 }
 
 func _(x *wire.PutDisk, value func() wire.PutDisk) {
@@ -3730,15 +5040,50 @@ func _(x *wire.ReadDir, value func() wire.ReadDir) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.RebalanceStatus, value func() wire.RebalanceStatus) {
+	is[*wire.RebalanceStatus_State](&x.State)
+	is[*string](&x.Reason)
+	is[*uint64](&x.Moved)
+	is[*float64](&x.Fullest)
+	is[*float64](&x.Emptiest)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() float64](x.GetEmptiest)
+	is[func() float64](x.GetFullest)
+	is[func() uint64](x.GetMoved)
+	is[func() string](x.GetReason)
+	is[func() wire.RebalanceStatus_State](x.GetState)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RebalanceStatus_State, value func() wire.RebalanceStatus_State) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.RebalanceStatus_State](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
 func _(x *wire.Recall, value func() wire.Recall) {
 	is[*uint32](&x.Group)
 	is[*uint64](&x.Term)
 	is[*uint64](&x.Number)
 	is[*[]uint64](&x.Inodes)
+	is[**wire.RegistrationState](&x.Registration)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint32](x.GetGroup)
 	is[func() []uint64](x.GetInodes)
 	is[func() uint64](x.GetNumber)
+	is[func() *wire.RegistrationState](x.GetRegistration)
 	is[func() uint64](x.GetTerm)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -3751,10 +5096,166 @@ func _(x *wire.Recall, value func() wire.Recall) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.RecallReason, value func() wire.RecallReason) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.RecallReason](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
 func _(x *wire.RecountUsage, value func() wire.RecountUsage) {
 	is[*uint64](&x.Dir)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetDir)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Register, value func() wire.Register) {
+	is[**wire.RegistrationId](&x.Id)
+	is[*bool](&x.Create)
+	is[**wire.Process](&x.Process)
+	is[*wire.Register_Delegation](&x.Delegation)
+	is[*[]*wire.ReservedName](&x.Reserve)
+	is[*[]string](&x.Writing)
+	is[*[]string](&x.Release)
+	is[*[]*wire.NameLocks](&x.Locks)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetCreate)
+	is[func() wire.Register_Delegation](x.GetDelegation)
+	is[func() *wire.RegistrationId](x.GetId)
+	is[func() []*wire.NameLocks](x.GetLocks)
+	is[func() *wire.Process](x.GetProcess)
+	is[func() []string](x.GetRelease)
+	is[func() []*wire.ReservedName](x.GetReserve)
+	is[func() []string](x.GetWriting)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Register_Delegation, value func() wire.Register_Delegation) {
+	_ = (*int32)(x)
+	is[func() protoreflect.EnumDescriptor](value().Descriptor)
+	is[func() *wire.Register_Delegation](value().Enum)
+	is[func() ([]byte, []int)](value().EnumDescriptor)
+	is[func() protoreflect.EnumNumber](value().Number)
+	is[func() string](value().String)
+	is[func() protoreflect.EnumType](value().Type)
+}
+
+func _(x *wire.Registered, value func() wire.Registered) {
+	is[*bool](&x.Delegated)
+	is[*[]string](&x.Taken)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDelegated)
+	is[func() []string](x.GetTaken)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Registration, value func() wire.Registration) {
+	is[**wire.RegistrationId](&x.Id)
+	is[**wire.Process](&x.Process)
+	is[*int64](&x.Since)
+	is[*bool](&x.Delegated)
+	is[*[]string](&x.Reserved)
+	is[*[]string](&x.Writing)
+	is[*[]*wire.NameLocks](&x.Locks)
+	is[*uint32](&x.SilentSeconds)
+	is[*wire.RecallReason](&x.Recall)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDelegated)
+	is[func() *wire.RegistrationId](x.GetId)
+	is[func() []*wire.NameLocks](x.GetLocks)
+	is[func() *wire.Process](x.GetProcess)
+	is[func() wire.RecallReason](x.GetRecall)
+	is[func() []string](x.GetReserved)
+	is[func() uint32](x.GetSilentSeconds)
+	is[func() int64](x.GetSince)
+	is[func() []string](x.GetWriting)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RegistrationId, value func() wire.RegistrationId) {
+	is[*uint64](&x.Dir)
+	is[*uint64](&x.Client)
+	is[*uint64](&x.Number)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetClient)
+	is[func() uint64](x.GetDir)
+	is[func() uint64](x.GetNumber)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RegistrationState, value func() wire.RegistrationState) {
+	is[*uint64](&x.Dir)
+	is[*uint64](&x.Number)
+	is[*bool](&x.Delegated)
+	is[*wire.RecallReason](&x.Recall)
+	is[*bool](&x.Evicting)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDelegated)
+	is[func() uint64](x.GetDir)
+	is[func() bool](x.GetEvicting)
+	is[func() uint64](x.GetNumber)
+	is[func() wire.RecallReason](x.GetRecall)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Registrations, value func() wire.Registrations) {
+	is[*[]*wire.Registration](&x.Registrations)
+	is[*bool](&x.End)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetEnd)
+	is[func() []*wire.Registration](x.GetRegistrations)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -3941,11 +5442,15 @@ func _(x *wire.Rename, value func() wire.Rename) {
 	is[*uint64](&x.Target)
 	is[*bool](&x.Exchange)
 	is[*uint64](&x.Replaces)
+	is[*bool](&x.AssumesFree)
+	is[**wire.ObjectLock](&x.ObjectLock)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAssumesFree)
 	is[func() uint64](x.GetDir)
 	is[func() bool](x.GetExchange)
 	is[func() string](x.GetFrom)
 	is[func() bool](x.GetNoReplace)
+	is[func() *wire.ObjectLock](x.GetObjectLock)
 	is[func() uint64](x.GetReplaces)
 	is[func() uint64](x.GetTarget)
 	is[func() string](x.GetTo)
@@ -3995,11 +5500,13 @@ func _(x *wire.RenameFile, value func() wire.RenameFile) {
 	is[*string](&x.To)
 	is[*bool](&x.NoReplace)
 	is[*bool](&x.FromBelow)
+	is[**wire.ObjectLock](&x.ObjectLock)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() string](x.GetFrom)
 	is[func() bool](x.GetFromBelow)
 	is[func() uint64](x.GetFromDir)
 	is[func() bool](x.GetNoReplace)
+	is[func() *wire.ObjectLock](x.GetObjectLock)
 	is[func() uint64](x.GetTarget)
 	is[func() string](x.GetTo)
 	is[func() uint64](x.GetToDir)
@@ -4037,6 +5544,54 @@ func _(x *wire.RenewKeyReply, value func() wire.RenewKeyReply) {
 	is[func() []byte](x.GetAuthority)
 	is[func() []byte](x.GetCertificate)
 	is[func() *wire.Error](x.GetError)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ReplaceBlocks, value func() wire.ReplaceBlocks) {
+	is[*uint64](&x.File)
+	is[*uint64](&x.Offset)
+	is[*[]uint64](&x.Old)
+	is[*[]uint32](&x.Positions)
+	is[*[]uint64](&x.Disks)
+	is[*[]uint64](&x.Avoid)
+	is[*bool](&x.Repair)
+	is[*bool](&x.Widen)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetAvoid)
+	is[func() []uint64](x.GetDisks)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetOffset)
+	is[func() []uint64](x.GetOld)
+	is[func() []uint32](x.GetPositions)
+	is[func() bool](x.GetRepair)
+	is[func() bool](x.GetWiden)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ReplaceBlocksReply, value func() wire.ReplaceBlocksReply) {
+	is[**wire.Error](&x.Error)
+	is[*bool](&x.Unreadable)
+	is[*[]uint32](&x.Bad)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint32](x.GetBad)
+	is[func() *wire.Error](x.GetError)
+	is[func() bool](x.GetUnreadable)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4101,6 +5656,23 @@ func _(x *wire.Reserve, value func() wire.Reserve) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ReservedName, value func() wire.ReservedName) {
+	is[*string](&x.Name)
+	is[*int64](&x.FreeSince)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() int64](x.GetFreeSince)
+	is[func() string](x.GetName)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.RestoreOwner, value func() wire.RestoreOwner) {
 	is[*uint64](&x.Dir)
 	is[*uint64](&x.Owner)
@@ -4121,13 +5693,17 @@ func _(x *wire.RestoreOwner, value func() wire.RestoreOwner) {
 func _(x *wire.Result, value func() wire.Result) {
 	_ = &x.Result
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.BlocksLeased](x.GetBlocksLeased)
 	is[func() *wire.Constructed](x.GetConstructed)
 	is[func() *wire.EdgeSeen](x.GetEdgeSeen)
 	is[func() *wire.Empty](x.GetEmpty)
+	is[func() *wire.Evicted](x.GetEvicted)
 	is[func() *wire.IdsLeased](x.GetIdsLeased)
 	is[func() *wire.Linked](x.GetLinked)
+	is[func() *wire.LocksSet](x.GetLocksSet)
 	is[func() *wire.NamesOrdered](x.GetNamesOrdered)
 	is[func() *wire.OwnerRemoved](x.GetOwnerRemoved)
+	is[func() *wire.Registered](x.GetRegistered)
 	_ = x.GetResult
 	is[func() *wire.SessionOpened](x.GetSessionOpened)
 	is[func() *wire.SpanCondemned](x.GetSpanCondemned)
@@ -4143,6 +5719,14 @@ func _(x *wire.Result, value func() wire.Result) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Result_BlocksLeased, value func() wire.Result_BlocksLeased) {
+	is[**wire.BlocksLeased](&x.BlocksLeased)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
 }
 
 func _(x *wire.Result_Constructed, value func() wire.Result_Constructed) {
@@ -4169,6 +5753,14 @@ func _(x *wire.Result_Empty, value func() wire.Result_Empty) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Result_Evicted, value func() wire.Result_Evicted) {
+	is[**wire.Evicted](&x.Evicted)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Result_IdsLeased, value func() wire.Result_IdsLeased) {
 	is[**wire.IdsLeased](&x.IdsLeased)
 	compares(x)
@@ -4185,6 +5777,14 @@ func _(x *wire.Result_Linked, value func() wire.Result_Linked) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Result_LocksSet, value func() wire.Result_LocksSet) {
+	is[**wire.LocksSet](&x.LocksSet)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Result_NamesOrdered, value func() wire.Result_NamesOrdered) {
 	is[**wire.NamesOrdered](&x.NamesOrdered)
 	compares(x)
@@ -4195,6 +5795,14 @@ func _(x *wire.Result_NamesOrdered, value func() wire.Result_NamesOrdered) {
 
 func _(x *wire.Result_OwnerRemoved, value func() wire.Result_OwnerRemoved) {
 	is[**wire.OwnerRemoved](&x.OwnerRemoved)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Result_Registered, value func() wire.Result_Registered) {
+	is[**wire.Registered](&x.Registered)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4249,6 +5857,31 @@ func _(x *wire.ResurrectDirectory, value func() wire.ResurrectDirectory) {
 	is[func() uint64](x.GetDir)
 	is[func() string](x.GetName)
 	is[func() uint64](x.GetTarget)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RewriteSpan, value func() wire.RewriteSpan) {
+	is[*uint64](&x.File)
+	is[*uint64](&x.Offset)
+	is[*uint64](&x.Scratch)
+	is[*[]byte](&x.Cookie)
+	is[*[]uint64](&x.Old)
+	is[*bool](&x.ByDefault)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetByDefault)
+	is[func() []byte](x.GetCookie)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetOffset)
+	is[func() []uint64](x.GetOld)
+	is[func() uint64](x.GetScratch)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4339,16 +5972,109 @@ func _(x *wire.Routes, value func() wire.Routes) {
 	is[*uint32](&x.MemberDisks)
 	is[*uint32](&x.MemberDomains)
 	is[*string](&x.Key)
+	is[**wire.SpanPolicy](&x.DefaultSpans)
+	is[*uint32](&x.Protocol)
+	is[*[]byte](&x.Layout)
+	is[**wire.RoutesDelta](&x.Delta)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint64](x.GetCluster)
+	is[func() *wire.SpanPolicy](x.GetDefaultSpans)
+	is[func() *wire.RoutesDelta](x.GetDelta)
 	is[func() []*wire.RouteDisk](x.GetDisks)
 	is[func() string](x.GetKey)
+	is[func() []byte](x.GetLayout)
 	is[func() []uint64](x.GetLeaders)
 	is[func() uint32](x.GetMemberDisks)
 	is[func() uint32](x.GetMemberDomains)
 	is[func() []*wire.RouteNode](x.GetNodes)
+	is[func() uint32](x.GetProtocol)
 	is[func() []uint64](x.GetTerms)
 	is[func() uint64](x.GetVersion)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func(perDomain []int)](x.SetDefaults)
+	is[func(f *wire.Facts)](x.SetDefaultsFrom)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.RoutesDelta, value func() wire.RoutesDelta) {
+	is[*uint64](&x.Base)
+	is[*[]byte](&x.BaseLayout)
+	is[*[]uint32](&x.NodeEdits)
+	is[*[]uint32](&x.DiskEdits)
+	is[*[]uint32](&x.Groups)
+	is[*[]uint32](&x.Down)
+	is[*[]uint64](&x.Free)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetBase)
+	is[func() []byte](x.GetBaseLayout)
+	is[func() []uint32](x.GetDiskEdits)
+	is[func() []uint32](x.GetDown)
+	is[func() []uint64](x.GetFree)
+	is[func() []uint32](x.GetGroups)
+	is[func() []uint32](x.GetNodeEdits)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.Safety, value func() wire.Safety) {
+	is[**wire.Tally](&x.Lost)
+	is[**wire.Tally](&x.Unavailable)
+	is[**wire.Tally](&x.Degraded)
+	is[**wire.Tally](&x.BelowPolicy)
+	is[**wire.Tally](&x.AtRisk)
+	is[**wire.Tally](&x.Crowded)
+	is[**wire.Tally](&x.Provisional)
+	is[*uint32](&x.Shards)
+	is[*uint32](&x.Incomplete)
+	is[*uint64](&x.Reported)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.Tally](x.GetAtRisk)
+	is[func() *wire.Tally](x.GetBelowPolicy)
+	is[func() *wire.Tally](x.GetCrowded)
+	is[func() *wire.Tally](x.GetDegraded)
+	is[func() uint32](x.GetIncomplete)
+	is[func() *wire.Tally](x.GetLost)
+	is[func() *wire.Tally](x.GetProvisional)
+	is[func() uint64](x.GetReported)
+	is[func() uint32](x.GetShards)
+	is[func() *wire.Tally](x.GetUnavailable)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.SafetyPage, value func() wire.SafetyPage) {
+	is[**wire.Safety](&x.Safety)
+	is[*bool](&x.End)
+	is[*uint64](&x.Next)
+	is[*[]uint64](&x.Unreadable)
+	is[*bool](&x.Assess)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetAssess)
+	is[func() bool](x.GetEnd)
+	is[func() uint64](x.GetNext)
+	is[func() *wire.Safety](x.GetSafety)
+	is[func() []uint64](x.GetUnreadable)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4377,11 +6103,31 @@ func _(x *wire.Scrap, value func() wire.Scrap) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ScrubStatus, value func() wire.ScrubStatus) {
+	is[*int64](&x.OldestNs)
+	is[*bool](&x.Overdue)
+	is[*string](&x.Error)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() string](x.GetError)
+	is[func() int64](x.GetOldestNs)
+	is[func() bool](x.GetOverdue)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Server, value func() wire.Server) {
 	is[func()](x.Close)
 	is[func(why func(net.Conn) error)](x.End)
 	is[func(m wire.Method, h wire.Handler)](x.Handle)
 	is[func(m wire.Method, h wire.StreamHandler)](x.HandleStream)
+	is[func() []wire.Peer](x.Peers)
 	is[func(l net.Listener) error](x.Serve)
 	is[func(conn net.Conn)](x.ServeConn)
 }
@@ -4394,8 +6140,11 @@ func _(x *wire.ServerConfig, value func() wire.ServerConfig) {
 	is[*time.Duration](&x.Ping)
 	is[*int](&x.MaxCalls)
 	is[*int](&x.MaxInFlight)
-	is[*int](&x.MaxConns)
 	is[*time.Duration](&x.CloseWait)
+	is[*int](&x.MaxConns)
+	is[*int](&x.MaxClientCalls)
+	is[*int](&x.MaxClientBytes)
+	is[*[]wire.Method](&x.Background)
 }
 
 func _(x *wire.SessionOpened, value func() wire.SessionOpened) {
@@ -4433,6 +6182,48 @@ func _(x *wire.SetAttr, value func() wire.SetAttr) {
 	is[func() int64](x.GetMtime)
 	is[func() uint32](x.GetSet)
 	is[func() uint32](x.GetUid)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.SetLocks, value func() wire.SetLocks) {
+	is[**wire.RegistrationId](&x.Id)
+	is[**wire.NameLocks](&x.Locks)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.RegistrationId](x.GetId)
+	is[func() *wire.NameLocks](x.GetLocks)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.SetObjectLock, value func() wire.SetObjectLock) {
+	is[*uint64](&x.Dir)
+	is[*string](&x.Name)
+	is[**wire.EdgeRef](&x.Edge)
+	is[**wire.ObjectLock](&x.Old)
+	is[**wire.ObjectLock](&x.Lock)
+	is[*bool](&x.Release)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetDir)
+	is[func() *wire.EdgeRef](x.GetEdge)
+	is[func() *wire.ObjectLock](x.GetLock)
+	is[func() string](x.GetName)
+	is[func() *wire.ObjectLock](x.GetOld)
+	is[func() bool](x.GetRelease)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4514,21 +6305,28 @@ func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	_ = &x.Answer
 	is[func() ([]byte, []int)](x.Descriptor)
 	_ = x.GetAnswer
+	is[func() *wire.DiskBlocks](x.GetBlocksOnDisk)
 	is[func() *wire.Browsed](x.GetBrowse)
 	is[func() *wire.Faults](x.GetCheckShard)
+	is[func() *wire.SafetyPage](x.GetCountSafety)
 	is[func() *wire.Error](x.GetError)
 	is[func() *wire.DiskFiles](x.GetFilesOnDisk)
+	is[func() *wire.Extents](x.GetGetExtents)
 	is[func() *wire.Spans](x.GetGetSpans)
+	is[func() *wire.ColocatedSpans](x.GetListColocated)
 	is[func() *wire.Dirs](x.GetListDirs)
 	is[func() *wire.Files](x.GetListFiles)
 	is[func() *wire.NarrowSpans](x.GetListNarrow)
+	is[func() *wire.Registrations](x.GetListRegistrations)
 	is[func() *wire.SnapshotEdges](x.GetListSnapshots)
 	is[func() *wire.TransientFiles](x.GetListTransient)
+	is[func() *wire.Files](x.GetListUnsafe)
 	is[func() *wire.ChangedDirs](x.GetListUsage)
 	is[func() *wire.Entry](x.GetLookup)
 	is[func() *wire.Entries](x.GetReadDir)
 	is[func() *wire.ShardStatAnswer](x.GetShardStat)
 	is[func() *wire.Attrs](x.GetStat)
+	is[func() *wire.LocksSet](x.GetTestLock)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4538,6 +6336,14 @@ func _(x *wire.ShardAnswer, value func() wire.ShardAnswer) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ShardAnswer_BlocksOnDisk, value func() wire.ShardAnswer_BlocksOnDisk) {
+	is[**wire.DiskBlocks](&x.BlocksOnDisk)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
 }
 
 func _(x *wire.ShardAnswer_Browse, value func() wire.ShardAnswer_Browse) {
@@ -4556,6 +6362,14 @@ func _(x *wire.ShardAnswer_CheckShard, value func() wire.ShardAnswer_CheckShard)
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardAnswer_CountSafety, value func() wire.ShardAnswer_CountSafety) {
+	is[**wire.SafetyPage](&x.CountSafety)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardAnswer_FilesOnDisk, value func() wire.ShardAnswer_FilesOnDisk) {
 	is[**wire.DiskFiles](&x.FilesOnDisk)
 	compares(x)
@@ -4564,8 +6378,24 @@ func _(x *wire.ShardAnswer_FilesOnDisk, value func() wire.ShardAnswer_FilesOnDis
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardAnswer_GetExtents, value func() wire.ShardAnswer_GetExtents) {
+	is[**wire.Extents](&x.GetExtents)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardAnswer_GetSpans, value func() wire.ShardAnswer_GetSpans) {
 	is[**wire.Spans](&x.GetSpans)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardAnswer_ListColocated, value func() wire.ShardAnswer_ListColocated) {
+	is[**wire.ColocatedSpans](&x.ListColocated)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4596,6 +6426,14 @@ func _(x *wire.ShardAnswer_ListNarrow, value func() wire.ShardAnswer_ListNarrow)
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardAnswer_ListRegistrations, value func() wire.ShardAnswer_ListRegistrations) {
+	is[**wire.Registrations](&x.ListRegistrations)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardAnswer_ListSnapshots, value func() wire.ShardAnswer_ListSnapshots) {
 	is[**wire.SnapshotEdges](&x.ListSnapshots)
 	compares(x)
@@ -4606,6 +6444,14 @@ func _(x *wire.ShardAnswer_ListSnapshots, value func() wire.ShardAnswer_ListSnap
 
 func _(x *wire.ShardAnswer_ListTransient, value func() wire.ShardAnswer_ListTransient) {
 	is[**wire.TransientFiles](&x.ListTransient)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardAnswer_ListUnsafe, value func() wire.ShardAnswer_ListUnsafe) {
+	is[**wire.Files](&x.ListUnsafe)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4652,6 +6498,14 @@ func _(x *wire.ShardAnswer_Stat, value func() wire.ShardAnswer_Stat) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardAnswer_TestLock, value func() wire.ShardAnswer_TestLock) {
+	is[**wire.LocksSet](&x.TestLock)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardEntry, value func() wire.ShardEntry) {
 	is[*int64](&x.Clock)
 	is[**wire.ShardRequest](&x.Request)
@@ -4663,12 +6517,22 @@ func _(x *wire.ShardEntry, value func() wire.ShardEntry) {
 	is[*bool](&x.Leases)
 	is[*[]uint64](&x.Behind)
 	is[*[]uint64](&x.NotBehind)
+	is[*[]uint64](&x.Disks)
+	is[*[]uint64](&x.Nodes)
+	is[*[]*wire.RegistrationId](&x.Evict)
+	is[*[]uint64](&x.Contended)
+	is[*[]uint64](&x.Domains)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []uint64](x.GetBehind)
 	is[func() []*wire.Choice](x.GetChoices)
 	is[func() int64](x.GetClock)
+	is[func() []uint64](x.GetContended)
 	is[func() []uint32](x.GetDenied)
+	is[func() []uint64](x.GetDisks)
+	is[func() []uint64](x.GetDomains)
+	is[func() []*wire.RegistrationId](x.GetEvict)
 	is[func() bool](x.GetLeases)
+	is[func() []uint64](x.GetNodes)
 	is[func() []uint64](x.GetNotBehind)
 	is[func() *wire.ShardRequest](x.GetRequest)
 	is[func() uint64](x.GetTerm)
@@ -4690,16 +6554,22 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	_ = &x.Query
 	is[*uint64](&x.Holder)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.BlocksOnDisk](x.GetBlocksOnDisk)
 	is[func() *wire.Browse](x.GetBrowse)
 	is[func() *wire.CheckShard](x.GetCheckShard)
+	is[func() *wire.CountSafety](x.GetCountSafety)
 	is[func() *wire.FilesOnDisk](x.GetFilesOnDisk)
+	is[func() *wire.GetExtents](x.GetGetExtents)
 	is[func() *wire.GetSpans](x.GetGetSpans)
 	is[func() uint64](x.GetHolder)
+	is[func() *wire.ListColocated](x.GetListColocated)
 	is[func() *wire.ListDirs](x.GetListDirs)
 	is[func() *wire.ListFiles](x.GetListFiles)
 	is[func() *wire.ListNarrow](x.GetListNarrow)
+	is[func() *wire.ListRegistrations](x.GetListRegistrations)
 	is[func() *wire.ListSnapshots](x.GetListSnapshots)
 	is[func() *wire.ListTransient](x.GetListTransient)
+	is[func() *wire.ListUnsafe](x.GetListUnsafe)
 	is[func() *wire.ListUsage](x.GetListUsage)
 	is[func() *wire.Lookup](x.GetLookup)
 	_ = x.GetQuery
@@ -4708,6 +6578,7 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[func() uint32](x.GetShard)
 	is[func() *wire.ShardStat](x.GetShardStat)
 	is[func() *wire.Stat](x.GetStat)
+	is[func() *wire.TestLock](x.GetTestLock)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -4717,6 +6588,14 @@ func _(x *wire.ShardQuery, value func() wire.ShardQuery) {
 	is[func() (n int)](x.SizeVT)
 	is[func() string](x.String)
 	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.ShardQuery_BlocksOnDisk, value func() wire.ShardQuery_BlocksOnDisk) {
+	is[**wire.BlocksOnDisk](&x.BlocksOnDisk)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
 }
 
 func _(x *wire.ShardQuery_Browse, value func() wire.ShardQuery_Browse) {
@@ -4735,6 +6614,14 @@ func _(x *wire.ShardQuery_CheckShard, value func() wire.ShardQuery_CheckShard) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardQuery_CountSafety, value func() wire.ShardQuery_CountSafety) {
+	is[**wire.CountSafety](&x.CountSafety)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardQuery_FilesOnDisk, value func() wire.ShardQuery_FilesOnDisk) {
 	is[**wire.FilesOnDisk](&x.FilesOnDisk)
 	compares(x)
@@ -4743,8 +6630,24 @@ func _(x *wire.ShardQuery_FilesOnDisk, value func() wire.ShardQuery_FilesOnDisk)
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardQuery_GetExtents, value func() wire.ShardQuery_GetExtents) {
+	is[**wire.GetExtents](&x.GetExtents)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardQuery_GetSpans, value func() wire.ShardQuery_GetSpans) {
 	is[**wire.GetSpans](&x.GetSpans)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardQuery_ListColocated, value func() wire.ShardQuery_ListColocated) {
+	is[**wire.ListColocated](&x.ListColocated)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4775,6 +6678,14 @@ func _(x *wire.ShardQuery_ListNarrow, value func() wire.ShardQuery_ListNarrow) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardQuery_ListRegistrations, value func() wire.ShardQuery_ListRegistrations) {
+	is[**wire.ListRegistrations](&x.ListRegistrations)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardQuery_ListSnapshots, value func() wire.ShardQuery_ListSnapshots) {
 	is[**wire.ListSnapshots](&x.ListSnapshots)
 	compares(x)
@@ -4785,6 +6696,14 @@ func _(x *wire.ShardQuery_ListSnapshots, value func() wire.ShardQuery_ListSnapsh
 
 func _(x *wire.ShardQuery_ListTransient, value func() wire.ShardQuery_ListTransient) {
 	is[**wire.ListTransient](&x.ListTransient)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.ShardQuery_ListUnsafe, value func() wire.ShardQuery_ListUnsafe) {
+	is[**wire.ListUnsafe](&x.ListUnsafe)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -4839,6 +6758,14 @@ func _(x *wire.ShardQuery_Stat, value func() wire.ShardQuery_Stat) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.ShardQuery_TestLock, value func() wire.ShardQuery_TestLock) {
+	is[**wire.TestLock](&x.TestLock)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.ShardReply, value func() wire.ShardReply) {
 	is[**wire.Error](&x.Error)
 	is[*[]*wire.Result](&x.Results)
@@ -4872,11 +6799,15 @@ func _(x *wire.ShardRequest, value func() wire.ShardRequest) {
 	is[*[]*wire.ShardRequest](&x.Steps)
 	is[*uint64](&x.Holder)
 	is[*bool](&x.Answered)
+	is[*uint64](&x.Client)
+	is[*[]*wire.RegistrationId](&x.Registrations)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetAnswered)
+	is[func() uint64](x.GetClient)
 	is[func() *wire.Fence](x.GetFence)
 	is[func() uint64](x.GetHolder)
 	is[func() uint64](x.GetLowest)
+	is[func() []*wire.RegistrationId](x.GetRegistrations)
 	is[func() uint64](x.GetSequence)
 	is[func() uint64](x.GetSession)
 	is[func() uint32](x.GetShard)
@@ -4939,6 +6870,33 @@ func _(x *wire.ShardStatAnswer, value func() wire.ShardStatAnswer) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.ShareSpans, value func() wire.ShareSpans) {
+	is[*uint64](&x.File)
+	is[*[]byte](&x.Cookie)
+	is[*uint64](&x.Offset)
+	is[*uint64](&x.Source)
+	is[*[]byte](&x.SourceCookie)
+	is[*uint64](&x.SourceOffset)
+	is[*uint64](&x.Size)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []byte](x.GetCookie)
+	is[func() uint64](x.GetFile)
+	is[func() uint64](x.GetOffset)
+	is[func() uint64](x.GetSize)
+	is[func() uint64](x.GetSource)
+	is[func() []byte](x.GetSourceCookie)
+	is[func() uint64](x.GetSourceOffset)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.SnapshotEdge, value func() wire.SnapshotEdge) {
 	is[*string](&x.Name)
 	is[*uint64](&x.Target)
@@ -4946,9 +6904,15 @@ func _(x *wire.SnapshotEdge, value func() wire.SnapshotEdge) {
 	is[*bool](&x.Owned)
 	is[*bool](&x.Current)
 	is[*bool](&x.Thin)
+	is[*int64](&x.Origin)
+	is[**wire.ObjectLock](&x.ObjectLock)
+	is[*bool](&x.Hidden)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() bool](x.GetCurrent)
+	is[func() bool](x.GetHidden)
 	is[func() string](x.GetName)
+	is[func() *wire.ObjectLock](x.GetObjectLock)
+	is[func() int64](x.GetOrigin)
 	is[func() bool](x.GetOwned)
 	is[func() uint64](x.GetTarget)
 	is[func() bool](x.GetThin)
@@ -4970,8 +6934,12 @@ func _(x *wire.SnapshotEdges, value func() wire.SnapshotEdges) {
 	is[*uint64](&x.Next)
 	is[*int64](&x.Now)
 	is[**wire.Attr](&x.Dir)
+	is[*int64](&x.Due)
+	is[*uint64](&x.Basis)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetBasis)
 	is[func() *wire.Attr](x.GetDir)
+	is[func() int64](x.GetDue)
 	is[func() []*wire.SnapshotEdge](x.GetEdges)
 	is[func() bool](x.GetEnd)
 	is[func() uint64](x.GetNext)
@@ -5014,12 +6982,16 @@ func _(x *wire.Span, value func() wire.Span) {
 	is[*uint32](&x.Class)
 	is[*uint32](&x.WantD)
 	is[*uint32](&x.WantP)
+	is[*[]uint64](&x.Damaged)
+	is[*bool](&x.Provisional)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() uint32](x.GetClass)
 	is[func() uint32](x.GetCrc)
+	is[func() []uint64](x.GetDamaged)
 	is[func() []byte](x.GetInline)
 	is[func() []*wire.Location](x.GetLocations)
 	is[func() uint64](x.GetOffset)
+	is[func() bool](x.GetProvisional)
 	is[func() uint64](x.GetSize)
 	is[func() wire.SpanState](x.GetState)
 	is[func() uint32](x.GetWantD)
@@ -5119,7 +7091,13 @@ func _(x *wire.Spans, value func() wire.Spans) {
 	is[*[]*wire.Span](&x.Spans)
 	is[*uint64](&x.Size)
 	is[*[]*wire.Certificate](&x.Read)
+	is[*[]*wire.Spans](&x.Neighbors)
+	is[*uint64](&x.File)
+	is[*uint64](&x.Next)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetFile)
+	is[func() []*wire.Spans](x.GetNeighbors)
+	is[func() uint64](x.GetNext)
 	is[func() []*wire.Certificate](x.GetRead)
 	is[func() uint64](x.GetSize)
 	is[func() []*wire.Span](x.GetSpans)
@@ -5182,11 +7160,14 @@ func _(x *wire.Survey, value func() wire.Survey) {
 	is[*[]*wire.SurveyName](&x.Names)
 	is[*[]uint64](&x.DirSums)
 	is[*[]uint64](&x.LinkSums)
+	is[*[]uint64](&x.Holders)
+	is[*[]uint64](&x.Sharers)
 	is[func() ([]byte, []int)](x.Descriptor)
 	is[func() []uint64](x.GetDirSums)
 	is[func() []uint64](x.GetDirs)
 	is[func() []*wire.Fault](x.GetFaults)
 	is[func() uint64](x.GetFiles)
+	is[func() []uint64](x.GetHolders)
 	is[func() []uint64](x.GetLinkDirs)
 	is[func() []byte](x.GetLinkKinds)
 	is[func() []uint64](x.GetLinkSums)
@@ -5195,6 +7176,7 @@ func _(x *wire.Survey, value func() wire.Survey) {
 	is[func() []*wire.SurveyName](x.GetNames)
 	is[func() uint64](x.GetNextBlock)
 	is[func() []uint64](x.GetOwners)
+	is[func() []uint64](x.GetSharers)
 	is[func() []*wire.SurveySpan](x.GetSpans)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5343,6 +7325,42 @@ func _(x *wire.SymlinkMade, value func() wire.SymlinkMade) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Tally, value func() wire.Tally) {
+	is[*uint64](&x.Files)
+	is[*uint64](&x.Bytes)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetBytes)
+	is[func() uint64](x.GetFiles)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
+func _(x *wire.TestLock, value func() wire.TestLock) {
+	is[*uint64](&x.Dir)
+	is[*uint64](&x.Client)
+	is[**wire.NameLocks](&x.Locks)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() uint64](x.GetClient)
+	is[func() uint64](x.GetDir)
+	is[func() *wire.NameLocks](x.GetLocks)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.TransientFile, value func() wire.TransientFile) {
 	is[*uint64](&x.Id)
 	is[*int64](&x.Deadline)
@@ -5372,7 +7390,9 @@ func _(x *wire.TransientFiles, value func() wire.TransientFiles) {
 	is[*[]*wire.TransientFile](&x.Files)
 	is[*int64](&x.Now)
 	is[*bool](&x.End)
+	is[*[]uint64](&x.BlockLeases)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() []uint64](x.GetBlockLeases)
 	is[func() bool](x.GetEnd)
 	is[func() []*wire.TransientFile](x.GetFiles)
 	is[func() int64](x.GetNow)
@@ -5499,6 +7519,23 @@ func _(x *wire.UnlockEdge, value func() wire.UnlockEdge) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Unregister, value func() wire.Unregister) {
+	is[**wire.RegistrationId](&x.Id)
+	is[*bool](&x.IfEmpty)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.RegistrationId](x.GetId)
+	is[func() bool](x.GetIfEmpty)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
+}
+
 func _(x *wire.Usage, value func() wire.Usage) {
 	is[*uint64](&x.Files)
 	is[*uint64](&x.Directories)
@@ -5540,24 +7577,36 @@ func _(x *wire.UsageReported, value func() wire.UsageReported) {
 func _(x *wire.Verb, value func() wire.Verb) {
 	_ = &x.Verb
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() *wire.AddDeleteMarker](x.GetAddDeleteMarker)
 	is[func() *wire.AddInline](x.GetAddInline)
+	is[func() *wire.AddLeasedSpan](x.GetAddLeasedSpan)
 	is[func() *wire.AdoptSpan](x.GetAdoptSpan)
+	is[func() *wire.AssessSpans](x.GetAssessSpans)
+	is[func() *wire.BeginLink](x.GetBeginLink)
 	is[func() *wire.CertifySpan](x.GetCertifySpan)
+	is[func() *wire.CompleteFile](x.GetCompleteFile)
 	is[func() *wire.CondemnSpan](x.GetCondemnSpan)
 	is[func() *wire.Construct](x.GetConstruct)
 	is[func() *wire.CreateDirectory](x.GetCreateDirectory)
 	is[func() *wire.CreateEdge](x.GetCreateEdge)
+	is[func() *wire.DeleteVersion](x.GetDeleteVersion)
+	is[func() *wire.EndBlockLease](x.GetEndBlockLease)
+	is[func() *wire.EndLink](x.GetEndLink)
+	is[func() *wire.Evict](x.GetEvict)
 	is[func() *wire.InitiateSpan](x.GetInitiateSpan)
 	is[func() *wire.JoinFile](x.GetJoinFile)
+	is[func() *wire.LeaseBlocks](x.GetLeaseBlocks)
 	is[func() *wire.LeaseIds](x.GetLeaseIds)
 	is[func() *wire.LeaveDirectory](x.GetLeaveDirectory)
 	is[func() *wire.LinkFile](x.GetLinkFile)
 	is[func() *wire.LockDirectory](x.GetLockDirectory)
 	is[func() *wire.LockEdge](x.GetLockEdge)
 	is[func() *wire.MakeTransient](x.GetMakeTransient)
+	is[func() *wire.MarkDamaged](x.GetMarkDamaged)
 	is[func() *wire.OpenSession](x.GetOpenSession)
 	is[func() *wire.OrderNames](x.GetOrderNames)
 	is[func() *wire.RecountUsage](x.GetRecountUsage)
+	is[func() *wire.Register](x.GetRegister)
 	is[func() *wire.Release](x.GetRelease)
 	is[func() *wire.ReleaseDirectory](x.GetReleaseDirectory)
 	is[func() *wire.RemoveDirectory](x.GetRemoveDirectory)
@@ -5570,11 +7619,15 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.ReportUsage](x.GetReportUsage)
 	is[func() *wire.Reserve](x.GetReserve)
 	is[func() *wire.RestoreOwner](x.GetRestoreOwner)
+	is[func() *wire.RewriteSpan](x.GetRewriteSpan)
 	is[func() *wire.Scrap](x.GetScrap)
 	is[func() *wire.SetAttr](x.GetSetAttr)
+	is[func() *wire.SetLocks](x.GetSetLocks)
+	is[func() *wire.SetObjectLock](x.GetSetObjectLock)
 	is[func() *wire.SetOwner](x.GetSetOwner)
 	is[func() *wire.SetPolicy](x.GetSetPolicy)
 	is[func() *wire.SetXattr](x.GetSetXattr)
+	is[func() *wire.ShareSpans](x.GetShareSpans)
 	is[func() *wire.SwapSpan](x.GetSwapSpan)
 	is[func() *wire.Symlink](x.GetSymlink)
 	is[func() *wire.UncreateDirectory](x.GetUncreateDirectory)
@@ -5582,6 +7635,7 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func() *wire.Unlink](x.GetUnlink)
 	is[func() *wire.UnlockDirectory](x.GetUnlockDirectory)
 	is[func() *wire.UnlockEdge](x.GetUnlockEdge)
+	is[func() *wire.Unregister](x.GetUnregister)
 	is[func() *wire.UsageReported](x.GetUsageReported)
 	_ = x.GetVerb
 	is[func() *wire.WidenSpan](x.GetWidenSpan)
@@ -5596,8 +7650,24 @@ func _(x *wire.Verb, value func() wire.Verb) {
 	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
+func _(x *wire.Verb_AddDeleteMarker, value func() wire.Verb_AddDeleteMarker) {
+	is[**wire.AddDeleteMarker](&x.AddDeleteMarker)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_AddInline, value func() wire.Verb_AddInline) {
 	is[**wire.AddInline](&x.AddInline)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_AddLeasedSpan, value func() wire.Verb_AddLeasedSpan) {
+	is[**wire.AddLeasedSpan](&x.AddLeasedSpan)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5612,8 +7682,32 @@ func _(x *wire.Verb_AdoptSpan, value func() wire.Verb_AdoptSpan) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_AssessSpans, value func() wire.Verb_AssessSpans) {
+	is[**wire.AssessSpans](&x.AssessSpans)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_BeginLink, value func() wire.Verb_BeginLink) {
+	is[**wire.BeginLink](&x.BeginLink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_CertifySpan, value func() wire.Verb_CertifySpan) {
 	is[**wire.CertifySpan](&x.CertifySpan)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_CompleteFile, value func() wire.Verb_CompleteFile) {
+	is[**wire.CompleteFile](&x.CompleteFile)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5652,6 +7746,38 @@ func _(x *wire.Verb_CreateEdge, value func() wire.Verb_CreateEdge) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_DeleteVersion, value func() wire.Verb_DeleteVersion) {
+	is[**wire.DeleteVersion](&x.DeleteVersion)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_EndBlockLease, value func() wire.Verb_EndBlockLease) {
+	is[**wire.EndBlockLease](&x.EndBlockLease)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_EndLink, value func() wire.Verb_EndLink) {
+	is[**wire.EndLink](&x.EndLink)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_Evict, value func() wire.Verb_Evict) {
+	is[**wire.Evict](&x.Evict)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_InitiateSpan, value func() wire.Verb_InitiateSpan) {
 	is[**wire.InitiateSpan](&x.InitiateSpan)
 	compares(x)
@@ -5662,6 +7788,14 @@ func _(x *wire.Verb_InitiateSpan, value func() wire.Verb_InitiateSpan) {
 
 func _(x *wire.Verb_JoinFile, value func() wire.Verb_JoinFile) {
 	is[**wire.JoinFile](&x.JoinFile)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_LeaseBlocks, value func() wire.Verb_LeaseBlocks) {
+	is[**wire.LeaseBlocks](&x.LeaseBlocks)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5716,6 +7850,14 @@ func _(x *wire.Verb_MakeTransient, value func() wire.Verb_MakeTransient) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_MarkDamaged, value func() wire.Verb_MarkDamaged) {
+	is[**wire.MarkDamaged](&x.MarkDamaged)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_OpenSession, value func() wire.Verb_OpenSession) {
 	is[**wire.OpenSession](&x.OpenSession)
 	compares(x)
@@ -5734,6 +7876,14 @@ func _(x *wire.Verb_OrderNames, value func() wire.Verb_OrderNames) {
 
 func _(x *wire.Verb_RecountUsage, value func() wire.Verb_RecountUsage) {
 	is[**wire.RecountUsage](&x.RecountUsage)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_Register, value func() wire.Verb_Register) {
+	is[**wire.Register](&x.Register)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5836,6 +7986,14 @@ func _(x *wire.Verb_RestoreOwner, value func() wire.Verb_RestoreOwner) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_RewriteSpan, value func() wire.Verb_RewriteSpan) {
+	is[**wire.RewriteSpan](&x.RewriteSpan)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_Scrap, value func() wire.Verb_Scrap) {
 	is[**wire.Scrap](&x.Scrap)
 	compares(x)
@@ -5846,6 +8004,22 @@ func _(x *wire.Verb_Scrap, value func() wire.Verb_Scrap) {
 
 func _(x *wire.Verb_SetAttr, value func() wire.Verb_SetAttr) {
 	is[**wire.SetAttr](&x.SetAttr)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_SetLocks, value func() wire.Verb_SetLocks) {
+	is[**wire.SetLocks](&x.SetLocks)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_SetObjectLock, value func() wire.Verb_SetObjectLock) {
+	is[**wire.SetObjectLock](&x.SetObjectLock)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5870,6 +8044,14 @@ func _(x *wire.Verb_SetPolicy, value func() wire.Verb_SetPolicy) {
 
 func _(x *wire.Verb_SetXattr, value func() wire.Verb_SetXattr) {
 	is[**wire.SetXattr](&x.SetXattr)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.Verb_ShareSpans, value func() wire.Verb_ShareSpans) {
+	is[**wire.ShareSpans](&x.ShareSpans)
 	compares(x)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
@@ -5932,6 +8114,14 @@ func _(x *wire.Verb_UnlockEdge, value func() wire.Verb_UnlockEdge) {
 	is[func() (n int)](x.SizeVT)
 }
 
+func _(x *wire.Verb_Unregister, value func() wire.Verb_Unregister) {
+	is[**wire.Unregister](&x.Unregister)
+	compares(x)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (n int)](x.SizeVT)
+}
+
 func _(x *wire.Verb_UsageReported, value func() wire.Verb_UsageReported) {
 	is[**wire.UsageReported](&x.UsageReported)
 	compares(x)
@@ -5946,6 +8136,21 @@ func _(x *wire.Verb_WidenSpan, value func() wire.Verb_WidenSpan) {
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (n int)](x.SizeVT)
+}
+
+func _(x *wire.VersionsPolicy, value func() wire.VersionsPolicy) {
+	is[*bool](&x.Deletable)
+	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDeletable)
+	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
+	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
+	is[func() (dAtA []byte, err error)](x.MarshalVT)
+	is[func()](x.ProtoMessage)
+	is[func() protoreflect.Message](x.ProtoReflect)
+	is[func()](x.Reset)
+	is[func() (n int)](x.SizeVT)
+	is[func() string](x.String)
+	is[func(dAtA []byte) error](x.UnmarshalVT)
 }
 
 func _(x *wire.Wake, value func() wire.Wake) {
@@ -5970,7 +8175,11 @@ func _(x *wire.WatchRecalls, value func() wire.WatchRecalls) {
 }
 
 func _(x *wire.WatchRoutes, value func() wire.WatchRoutes) {
+	is[*bool](&x.Deltas)
+	is[*[]byte](&x.Layout)
 	is[func() ([]byte, []int)](x.Descriptor)
+	is[func() bool](x.GetDeltas)
+	is[func() []byte](x.GetLayout)
 	is[func(dAtA []byte) (int, error)](x.MarshalToSizedBufferVT)
 	is[func(dAtA []byte) (int, error)](x.MarshalToVT)
 	is[func() (dAtA []byte, err error)](x.MarshalVT)
@@ -6037,7 +8246,16 @@ func _(x *wire.Work, value func() wire.Work) {
 var constants = []constant{
 	{"client.DefaultTimeout", client.DefaultTimeout, time.Duration(30000000000)},
 	{"client.Degraded", client.Degraded, string("degraded")},
+	{"client.Fcntl", client.Fcntl, registration.LockKind(1)},
+	{"client.Flock", client.Flock, registration.LockKind(0)},
 	{"client.Healthy", client.Healthy, string("healthy")},
+	{"client.KeyExpired", client.KeyExpired, client.KeyState("expired")},
+	{"client.KeyExpiring", client.KeyExpiring, client.KeyState("expiring")},
+	{"client.KeyRevoked", client.KeyRevoked, client.KeyState("revoked")},
+	{"client.KeyUnknown", client.KeyUnknown, client.KeyState("unknown")},
+	{"client.KeyValid", client.KeyValid, client.KeyState("valid")},
+	{"client.MaxChangeableXattrBytes", client.MaxChangeableXattrBytes, int(4060)},
+	{"client.NoTimeout", client.NoTimeout, time.Duration(3153600000000000000)},
 	{"client.PolicyKeep", client.PolicyKeep, time.Duration(5000000000)},
 	{"client.Unavailable", client.Unavailable, string("unavailable")},
 	{"client.UnfinishedLife", client.UnfinishedLife, eggs.Time(7200000000000)},
@@ -6053,6 +8271,7 @@ var constants = []constant{
 	{"eggs.Conflict", eggs.Conflict, eggs.Kind(14)},
 	{"eggs.Corrupt", eggs.Corrupt, eggs.Kind(21)},
 	{"eggs.CrossDir", eggs.CrossDir, eggs.Kind(9)},
+	{"eggs.Evicted", eggs.Evicted, eggs.Kind(33)},
 	{"eggs.Exist", eggs.Exist, eggs.Kind(2)},
 	{"eggs.Expired", eggs.Expired, eggs.Kind(16)},
 	{"eggs.FirstNameHash", eggs.FirstNameHash, int(16)},
@@ -6066,9 +8285,10 @@ var constants = []constant{
 	{"eggs.KindFile", eggs.KindFile, eggs.InodeKind(2)},
 	{"eggs.KindNone", eggs.KindNone, eggs.InodeKind(0)},
 	{"eggs.KindSymlink", eggs.KindSymlink, eggs.InodeKind(3)},
-	{"eggs.Kinds", eggs.Kinds, int(33)},
+	{"eggs.Kinds", eggs.Kinds, int(34)},
 	{"eggs.Locked", eggs.Locked, eggs.Kind(15)},
 	{"eggs.Loop", eggs.Loop, eggs.Kind(10)},
+	{"eggs.ManyPartners", eggs.ManyPartners, eggs.InodeID(1)},
 	{"eggs.MaxBlock", eggs.MaxBlock, int(134217728)},
 	{"eggs.MaxInline", eggs.MaxInline, int(65536)},
 	{"eggs.MaxName", eggs.MaxName, int(255)},
@@ -6090,6 +8310,7 @@ var constants = []constant{
 	{"eggs.Permission", eggs.Permission, eggs.Kind(13)},
 	{"eggs.Quota", eggs.Quota, eggs.Kind(32)},
 	{"eggs.ReadOnly", eggs.ReadOnly, eggs.Kind(8)},
+	{"eggs.RetentionEnded", eggs.RetentionEnded, string("the retention period has ended")},
 	{"eggs.Root", eggs.Root, eggs.InodeID(2305843009213693953)},
 	{"eggs.Shards", eggs.Shards, int(256)},
 	{"eggs.Stale", eggs.Stale, eggs.Kind(26)},
@@ -6097,6 +8318,10 @@ var constants = []constant{
 	{"eggs.ThinTo", eggs.ThinTo, time.Duration(60000000000)},
 	{"eggs.Timeout", eggs.Timeout, eggs.Kind(19)},
 	{"eggs.TooLarge", eggs.TooLarge, eggs.Kind(12)},
+	{"eggs.TypeBlockDevice", eggs.TypeBlockDevice, int(24576)},
+	{"eggs.TypeCharDevice", eggs.TypeCharDevice, int(8192)},
+	{"eggs.TypeFIFO", eggs.TypeFIFO, int(4096)},
+	{"eggs.TypeSocket", eggs.TypeSocket, int(49152)},
 	{"eggs.Unavailable", eggs.Unavailable, eggs.Kind(18)},
 	{"eggs.Unsupported", eggs.Unsupported, eggs.Kind(28)},
 	{"eggs.Version", eggs.Version, eggs.Kind(24)},
@@ -6105,17 +8330,32 @@ var constants = []constant{
 	{"wire.ALPNGossip", wire.ALPNGossip, string("eggs-gossip/1")},
 	{"wire.ALPNRPC", wire.ALPNRPC, string("eggs-rpc/1")},
 	{"wire.ALPNRaft", wire.ALPNRaft, string("eggs-raft/1")},
+	{"wire.BlockRequest_CLIENT", wire.BlockRequest_CLIENT, wire.BlockRequest_Priority(0)},
+	{"wire.BlockRequest_REPAIR", wire.BlockRequest_REPAIR, wire.BlockRequest_Priority(1)},
+	{"wire.BlockRequest_SCRUB", wire.BlockRequest_SCRUB, wire.BlockRequest_Priority(2)},
 	{"wire.ChangeMembers_ADD_LEARNER", wire.ChangeMembers_ADD_LEARNER, wire.ChangeMembers_Change(0)},
 	{"wire.ChangeMembers_PROMOTE", wire.ChangeMembers_PROMOTE, wire.ChangeMembers_Change(1)},
 	{"wire.ChangeMembers_REMOVE", wire.ChangeMembers_REMOVE, wire.ChangeMembers_Change(2)},
 	{"wire.ChangeMembers_TRANSFER", wire.ChangeMembers_TRANSFER, wire.ChangeMembers_Change(3)},
+	{"wire.DefaultMaxConns", wire.DefaultMaxConns, int(32768)},
 	{"wire.DefaultPing", wire.DefaultPing, time.Duration(2000000000)},
+	{"wire.HeartbeatInterval", wire.HeartbeatInterval, time.Duration(5000000000)},
+	{"wire.LargeClusterVersion", wire.LargeClusterVersion, int(10)},
 	{"wire.LinkCurrent", wire.LinkCurrent, int(0)},
 	{"wire.LinkLocked", wire.LinkLocked, int(2)},
 	{"wire.LinkPast", wire.LinkPast, int(1)},
+	{"wire.ListUnsafe_CROWDED", wire.ListUnsafe_CROWDED, wire.ListUnsafe_Class(1)},
+	{"wire.ListUnsafe_DAMAGED", wire.ListUnsafe_DAMAGED, wire.ListUnsafe_Class(0)},
 	{"wire.MaxBlockFrame", wire.MaxBlockFrame, int(65536)},
 	{"wire.MaxBody", wire.MaxBody, int(16777216)},
 	{"wire.MaxHello", wire.MaxHello, int(4096)},
+	{"wire.MaxLeaseBlocks", wire.MaxLeaseBlocks, int(192)},
+	{"wire.MaxLeaseSlots", wire.MaxLeaseSlots, int(32)},
+	{"wire.MaxLockRanges", wire.MaxLockRanges, int(1024)},
+	{"wire.MaxOpenBlock", wire.MaxOpenBlock, int(4194304)},
+	{"wire.MaxRegisteredNames", wire.MaxRegisteredNames, int(4096)},
+	{"wire.MaxRegistrations", wire.MaxRegistrations, int(1024)},
+	{"wire.MethodAddDisk", wire.MethodAddDisk, wire.Method(21)},
 	{"wire.MethodCdc", wire.MethodCdc, wire.Method(3)},
 	{"wire.MethodCdcQuery", wire.MethodCdcQuery, wire.Method(4)},
 	{"wire.MethodChangeKey", wire.MethodChangeKey, wire.Method(18)},
@@ -6123,19 +8363,44 @@ var constants = []constant{
 	{"wire.MethodCopyGroup", wire.MethodCopyGroup, wire.Method(13)},
 	{"wire.MethodEraseLeaked", wire.MethodEraseLeaked, wire.Method(14)},
 	{"wire.MethodHashGroups", wire.MethodHashGroups, wire.Method(15)},
+	{"wire.MethodHeartbeat", wire.MethodHeartbeat, wire.Method(22)},
 	{"wire.MethodHoldViews", wire.MethodHoldViews, wire.Method(11)},
 	{"wire.MethodHostGroup", wire.MethodHostGroup, wire.Method(7)},
 	{"wire.MethodKeepLeases", wire.MethodKeepLeases, wire.Method(17)},
+	{"wire.MethodListClients", wire.MethodListClients, wire.Method(20)},
 	{"wire.MethodNodeStatus", wire.MethodNodeStatus, wire.Method(6)},
 	{"wire.MethodPing", wire.MethodPing, wire.Method(9)},
 	{"wire.MethodQuiet", wire.MethodQuiet, wire.Method(10)},
 	{"wire.MethodRenewKey", wire.MethodRenewKey, wire.Method(19)},
+	{"wire.MethodReplaceBlocks", wire.MethodReplaceBlocks, wire.Method(23)},
 	{"wire.MethodShard", wire.MethodShard, wire.Method(1)},
 	{"wire.MethodShardQuery", wire.MethodShardQuery, wire.Method(2)},
 	{"wire.MethodSurveyGroup", wire.MethodSurveyGroup, wire.Method(12)},
 	{"wire.MethodWatchRecalls", wire.MethodWatchRecalls, wire.Method(16)},
 	{"wire.MethodWatchRoutes", wire.MethodWatchRoutes, wire.Method(5)},
+	{"wire.MinHDDBlock", wire.MinHDDBlock, int(983040)},
+	{"wire.NameLocks_FLOCK", wire.NameLocks_FLOCK, wire.NameLocks_Kind(0)},
+	{"wire.NameLocks_POSIX", wire.NameLocks_POSIX, wire.NameLocks_Kind(1)},
+	{"wire.ObjectLockVersion", wire.ObjectLockVersion, int(11)},
 	{"wire.PlainBlockMagic", wire.PlainBlockMagic, string("EGGSBLK1")},
+	{"wire.PutCluster_OFF", wire.PutCluster_OFF, wire.PutCluster_Rebalance(2)},
+	{"wire.PutCluster_ON", wire.PutCluster_ON, wire.PutCluster_Rebalance(1)},
+	{"wire.PutCluster_UNSET", wire.PutCluster_UNSET, wire.PutCluster_Rebalance(0)},
+	{"wire.RebalanceStatus_MOVING", wire.RebalanceStatus_MOVING, wire.RebalanceStatus_State(0)},
+	{"wire.RebalanceStatus_OFF", wire.RebalanceStatus_OFF, wire.RebalanceStatus_State(1)},
+	{"wire.RebalanceStatus_STUCK", wire.RebalanceStatus_STUCK, wire.RebalanceStatus_State(3)},
+	{"wire.RebalanceStatus_WAITING", wire.RebalanceStatus_WAITING, wire.RebalanceStatus_State(2)},
+	{"wire.RecallReason_RECALL_DELEGATION", wire.RecallReason_RECALL_DELEGATION, wire.RecallReason(1)},
+	{"wire.RecallReason_RECALL_NONE", wire.RecallReason_RECALL_NONE, wire.RecallReason(0)},
+	{"wire.RecallReason_RECALL_REMOVAL", wire.RecallReason_RECALL_REMOVAL, wire.RecallReason(2)},
+	{"wire.Register_KEEP", wire.Register_KEEP, wire.Register_Delegation(0)},
+	{"wire.Register_RETURN", wire.Register_RETURN, wire.Register_Delegation(2)},
+	{"wire.Register_WANT", wire.Register_WANT, wire.Register_Delegation(1)},
+	{"wire.RegistrationOverdue", wire.RegistrationOverdue, time.Duration(30000000000)},
+	{"wire.RegistrationTrust", wire.RegistrationTrust, time.Duration(20000000000)},
+	{"wire.RegistrationVersion", wire.RegistrationVersion, int(8)},
+	{"wire.SharingVersion", wire.SharingVersion, int(12)},
+	{"wire.SmallFilesVersion", wire.SmallFilesVersion, int(9)},
 	{"wire.SpanState_CLEAN", wire.SpanState_CLEAN, wire.SpanState(0)},
 	{"wire.SpanState_CONDEMNED", wire.SpanState_CONDEMNED, wire.SpanState(2)},
 	{"wire.SpanState_DIRTY", wire.SpanState_DIRTY, wire.SpanState(1)},
