@@ -25,7 +25,7 @@ type service struct {
 	diskDir *disk.Dir // nil when it could not be opened
 	id      eggs.DiskID
 	volume  *volume
-	journal *journal // nil when it is damaged
+	journal *journal // nil when it is damaged or can't be written
 	marks   marks
 	blocks  atomic.Int64 // in files
 	slots   *slots
@@ -75,6 +75,9 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 		return s
 	}
 	s.diskDir, s.id, s.opened = f, f.Identity().Disk, time.Now()
+	if err := f.WriteError(); err != nil {
+		s.setReadOnly(err)
+	}
 	if err = s.openSegments(c, cache); err == nil { // first, because the journal erases what they replay
 		err = s.load()
 	}
@@ -85,8 +88,18 @@ func openService(c Config, dc DiskConfig, cache *segment.Cache, report func(leve
 	return s
 }
 
-// load reads the journal and the directories.
-func (s *service) load() error {
+// readOnlyAfter makes the disk read-only if err, from a step of opening it, is a failure of the disk. It returns err if
+// that is a shortage, after which the disk is opened again.
+func (s *service) readOnlyAfter(err error) error {
+	if err != nil && !disk.IsShortage(err) {
+		s.setReadOnly(err)
+		return nil
+	}
+	return err
+}
+
+// createLayout creates the journal and the directory of the blocks, if the disk is new.
+func (s *service) createLayout() error {
 	_, err := s.diskDir.Stat(journalName)
 	if errors.Is(err, eggs.NotExist) {
 		if _, err := s.diskDir.Stat(blocksName); errors.Is(err, eggs.NotExist) {
@@ -95,7 +108,12 @@ func (s *service) load() error {
 			}
 		}
 	}
-	if err := s.diskDir.Mkdir(blocksName); err != nil {
+	return s.diskDir.Mkdir(blocksName)
+}
+
+// load reads the journal and the directories. A disk that can't be written is loaded all the same.
+func (s *service) load() error {
+	if err := s.readOnlyAfter(s.createLayout()); err != nil {
 		return err
 	}
 	names, err := s.diskDir.Names(blocksName)
@@ -103,7 +121,7 @@ func (s *service) load() error {
 		return err
 	}
 	if len(names) > 0 { // a kill may have left the last ones unsynced
-		if err := s.diskDir.SyncDir(blocksName); err != nil {
+		if err := s.readOnlyAfter(s.diskDir.SyncDir(blocksName)); err != nil {
 			return err
 		}
 	}
@@ -122,20 +140,17 @@ func (s *service) load() error {
 		}
 		_ = s.marks.note(r, 2*maxTombstones) // the limit is for new ones
 	})
-	if disk.IsShortage(err) {
+	if err := s.readOnlyAfter(err); err != nil { // the erases before any damage still count
 		return err
-	}
-	if err != nil {
-		s.setReadOnly(err) // the erases before the damage still count
 	}
 	slices.SortFunc(erased, func(a, b eggs.BlockID) int { return cmp.Compare(listKey(a), listKey(b)) }) // fewer seeks
 	if err = s.replay(erased); errors.Is(err, eggs.NoSpace) {
 		err = s.replay(erased) // the other unlinks may have freed space
 	}
-	if s.journal == nil {
+	if s.serving(true) != nil {
 		return nil
 	}
-	return err
+	return s.readOnlyAfter(err)
 }
 
 // replay repeats the unlinks of the journal, all of them even if one fails, and returns the first error.
@@ -262,14 +277,16 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		if scrubber := s.scrubber.Load(); scrubber != nil {
 			st.Scrub = scrubber.Status()
 		}
-		err = s.readOnly
+		if s.readOnly != nil {
+			st.ReadOnly = s.readOnly.Error()
+		}
 	}
 	s.mu.Unlock()
 	if err == nil && silent > stall {
 		err = fmt.Errorf("the disk has not answered for %s", silent.Truncate(time.Second))
 	}
 	// A disk that is slow to answer can still be read; new blocks go elsewhere long before it is given up.
-	st.Writable = err == nil && silent < maxSilence && !loading
+	st.Writable = err == nil && st.ReadOnly == "" && silent < maxSilence && !loading
 	if err != nil {
 		st.Error = err.Error()
 	}

@@ -124,11 +124,14 @@
 // # Failing disks
 //
 // A disk that is pulled, unmounted, emptied or swapped is not served any more. A disk with an input/output error while
-// writing, or a damaged journal, takes no writes and serves what can still be read. A block that the disk can't read is
-// bad, as one with a wrong checksum is, and the disk continues; with the 64th such block it takes no more writes. Disks
-// reports the reason; a restart checks again. A full disk is no failure: puts are refused (Kind NoSpace) at the reserve
-// already. If it is too full to be opened, Server.Unopened lists it, and the node tries again; until then it
-// counts as missing. The same holds while descriptors or memory are short.
+// writing, a read-only file system or a damaged journal is read-only: it refuses puts and erases, and serves what can
+// still be read. A block that the disk can't read is bad, as one with a wrong checksum is, and the disk continues; the
+// 64th such block makes it read-only. Disks reports the reason, in Error if the disk is not served and in ReadOnly
+// otherwise; a restart checks again.
+//
+// A full disk is no failure: puts are refused (Kind NoSpace) at the reserve already. If it is too full to be opened,
+// Server.Unopened lists it, and the node tries again; until then it counts as missing. The same holds while descriptors
+// or memory are short.
 //
 // # Invariants
 //

@@ -212,7 +212,7 @@ func TestDamagedJournal(t *testing.T) {
 			}
 			r.start()
 			p = r.dial()
-			if st := r.status(0); st.Writable || !strings.Contains(st.Error, "erased") {
+			if st := r.status(0); st.Writable || st.Error != "" || !strings.Contains(st.ReadOnly, "erased") {
 				t.Fatal(st)
 			}
 			wantKind(t, p.put(d, 2, pattern(2, pageSize)), eggs.BadDisk)

@@ -80,7 +80,7 @@ func TestIOErrors(t *testing.T) {
 			f.set("", "", nil)
 			wantKind(t, p.put(bad, 3, data), eggs.BadDisk) // it does not come back by itself
 			st := r.status(0)
-			if st.Writable || !strings.Contains(st.Error, "input/output error") || events.Load() == 0 {
+			if st.Writable || st.Error != "" || !strings.Contains(st.ReadOnly, "input/output error") || events.Load() == 0 {
 				t.Fatal(st)
 			}
 			require.NoError(t, p.put(good, 2, data))

@@ -200,7 +200,7 @@ func TestDeletedSegment(t *testing.T) {
 	d := r.disk(0).id
 	require.NoError(t, r.dial().put(d, 1, pattern(1, pageSize)))
 	require.NoError(t, os.Remove(r.segmentFiles()[0]))
-	if st := r.measured()[0]; st.Writable || !strings.Contains(st.Error, "segments/") {
+	if st := r.measured()[0]; st.Writable || !strings.Contains(st.ReadOnly, "segments/") {
 		t.Fatal(st)
 	}
 	r.restart()

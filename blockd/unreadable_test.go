@@ -82,7 +82,7 @@ func TestDyingDisk(t *testing.T) {
 		wantKind(t, p.check(d, id<<8, pageSize, 0), eggs.Corrupt)
 	}
 	st := r.status(0)
-	if st.Writable || !strings.Contains(st.Error, "64 blocks or more are unreadable") {
+	if st.Writable || st.Error != "" || !strings.Contains(st.ReadOnly, "64 blocks or more are unreadable") {
 		t.Fatal(st)
 	}
 	wantKind(t, p.put(d, 1000, pattern(1000, pageSize)), eggs.BadDisk)

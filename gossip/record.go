@@ -151,7 +151,8 @@ func appendDisk(b []byte, d *DiskInfo) []byte {
 	b = appendUint(b, 3, d.Capacity)
 	b = appendUint(b, 4, d.Free)
 	b = appendUint(b, 5, boolInt(d.Writable))
-	return appendUint(b, 6, uint64(d.Load))
+	b = appendUint(b, 6, uint64(d.Load))
+	return appendUint(b, 7, boolInt(d.ReadOnly))
 }
 
 func decodeDisk(b []byte) (DiskInfo, error) {
@@ -170,6 +171,8 @@ func decodeDisk(b []byte) (DiskInfo, error) {
 			d.Writable = v != 0
 		case 6:
 			d.Load = uint32(v)
+		case 7:
+			d.ReadOnly = v != 0
 		}
 		return nil
 	})

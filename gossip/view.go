@@ -33,6 +33,7 @@ type DiskInfo struct {
 	Free     uint64 // bytes, less the reserve
 	Writable bool
 	Load     uint32 // requests under way
+	ReadOnly bool   // it has failed, and can only be read
 }
 
 // State is whether a member answers.

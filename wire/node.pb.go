@@ -1526,10 +1526,13 @@ type DiskStatus struct {
 	Node     uint64                 `protobuf:"fixed64,9,opt,name=node,proto3" json:"node,omitempty"`
 	Work     *DiskWork              `protobuf:"bytes,10,opt,name=work,proto3" json:"work,omitempty"` // in a node's status only
 	// Since version 7.
-	Device        string       `protobuf:"bytes,11,opt,name=device,proto3" json:"device,omitempty"`                      // equal for disks of one node that share a device; empty for simulated disks
-	Opened        int64        `protobuf:"varint,12,opt,name=opened,proto3" json:"opened,omitempty"`                     // when the node opened it
-	NoInodes      bool         `protobuf:"varint,13,opt,name=no_inodes,json=noInodes,proto3" json:"no_inodes,omitempty"` // its file system has no free inodes, so free is 0
-	Scrub         *ScrubStatus `protobuf:"bytes,14,opt,name=scrub,proto3" json:"scrub,omitempty"`                        // absent while the disk does not scrub itself. Since version 10
+	Device   string       `protobuf:"bytes,11,opt,name=device,proto3" json:"device,omitempty"`                      // equal for disks of one node that share a device; empty for simulated disks
+	Opened   int64        `protobuf:"varint,12,opt,name=opened,proto3" json:"opened,omitempty"`                     // when the node opened it
+	NoInodes bool         `protobuf:"varint,13,opt,name=no_inodes,json=noInodes,proto3" json:"no_inodes,omitempty"` // its file system has no free inodes, so free is 0
+	Scrub    *ScrubStatus `protobuf:"bytes,14,opt,name=scrub,proto3" json:"scrub,omitempty"`                        // absent while the disk does not scrub itself. Since version 10
+	// Since version 13.
+	ReadOnly      string `protobuf:"bytes,15,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`        // why a disk that is served can neither write nor erase blocks
+	LostBlocks    bool   `protobuf:"varint,16,opt,name=lost_blocks,json=lostBlocks,proto3" json:"lost_blocks,omitempty"` // it has lost blocks, and has not yet told the shards which
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1660,6 +1663,20 @@ func (x *DiskStatus) GetScrub() *ScrubStatus {
 		return x.Scrub
 	}
 	return nil
+}
+
+func (x *DiskStatus) GetReadOnly() string {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return ""
+}
+
+func (x *DiskStatus) GetLostBlocks() bool {
+	if x != nil {
+		return x.LostBlocks
+	}
+	return false
 }
 
 // ScrubStatus is how far a disk is with verifying its blocks.
@@ -3416,7 +3433,7 @@ const file_wire_node_proto_rawDesc = "" +
 	"\aapplied\x18\x06 \x01(\x04R\aapplied\x12\x16\n" +
 	"\x06voters\x18\a \x03(\x06R\x06voters\x12\x1a\n" +
 	"\blearners\x18\b \x03(\x06R\blearners\x12\x18\n" +
-	"\achanged\x18\t \x01(\x04R\achanged\"\xf8\x02\n" +
+	"\achanged\x18\t \x01(\x04R\achanged\"\xb6\x03\n" +
 	"\n" +
 	"DiskStatus\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
@@ -3433,7 +3450,10 @@ const file_wire_node_proto_rawDesc = "" +
 	"\x06device\x18\v \x01(\tR\x06device\x12\x16\n" +
 	"\x06opened\x18\f \x01(\x03R\x06opened\x12\x1b\n" +
 	"\tno_inodes\x18\r \x01(\bR\bnoInodes\x12,\n" +
-	"\x05scrub\x18\x0e \x01(\v2\x16.eggs.wire.ScrubStatusR\x05scrub\"Z\n" +
+	"\x05scrub\x18\x0e \x01(\v2\x16.eggs.wire.ScrubStatusR\x05scrub\x12\x1b\n" +
+	"\tread_only\x18\x0f \x01(\tR\breadOnly\x12\x1f\n" +
+	"\vlost_blocks\x18\x10 \x01(\bR\n" +
+	"lostBlocks\"Z\n" +
 	"\vScrubStatus\x12\x1b\n" +
 	"\toldest_ns\x18\x01 \x01(\x03R\boldestNs\x12\x18\n" +
 	"\aoverdue\x18\x02 \x01(\bR\aoverdue\x12\x14\n" +

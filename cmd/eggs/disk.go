@@ -34,7 +34,7 @@ type diskRow struct {
 	Host     string `json:"host,omitempty"`
 	Path     string `json:"path,omitempty"`
 	Class    string `json:"class"`
-	State    string `json:"state"` // ok, no-write, draining, drained, not served or retired
+	State    string `json:"state"` // ok, no-write, read-only, draining, drained, not served or retired
 	Capacity uint64 `json:"capacity_bytes"`
 	Free     uint64 `json:"free_bytes"`
 	Blocks   uint64 `json:"blocks"`
@@ -59,6 +59,9 @@ func (m *members) diskRow(f *wire.DiskFact) diskRow {
 	if b := m.failed[f.Id]; s == nil && b != nil && !f.Retired {
 		r.Path, r.Why = b.Path, client.PlainCause(b.Error)
 	}
+	if s.GetReadOnly() != "" && !f.Retired {
+		r.Why = client.PlainCause(s.ReadOnly)
+	}
 	since := int64(0)
 	switch {
 	case f.Retired:
@@ -69,6 +72,8 @@ func (m *members) diskRow(f *wire.DiskFact) diskRow {
 		r.State = "drained"
 	case f.Draining:
 		r.State = "draining"
+	case s.ReadOnly != "":
+		r.State = "read-only"
 	case f.NoWrite:
 		r.State = "no-write"
 	}
@@ -92,8 +97,8 @@ func diskListCommand(o *options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use: "list", Short: "list disks with their state and block count", Args: args(cobra.NoArgs),
-		Long: `list shows every disk: its node, its state (ok, no-write, draining, drained, not served) and
-the blocks on it. --all includes retired disks.
+		Long: `list shows every disk: its node, its state (ok, no-write, read-only, draining, drained, not
+served) and the blocks on it. --all includes retired disks.
 
 ` + exitCodes,
 		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *members, _ []string) error {

@@ -155,7 +155,7 @@ func statusNodes(st *client.ClusterStatus) []statusNode {
 			}
 			n.Holds, n.Disks = len(s.Groups), len(s.Disks)
 			for _, d := range s.Disks {
-				if d.Error != "" {
+				if d.Error != "" || d.ReadOnly != "" {
 					n.DisksBad++
 				}
 				n.Capacity += d.Capacity

@@ -47,6 +47,8 @@ type Dir struct {
 	fault    func(op, name string) error
 	temps    atomic.Uint64
 
+	writeErr error // see WriteError
+
 	reads, writes timed
 
 	syncMu sync.Mutex
@@ -108,8 +110,15 @@ func (f *Dir) open(o Options) error {
 		return &eggs.Error{Op: op, Name: f.path, Err: err}
 	}
 	f.identity = id
-	return f.emptyTemps()
+	if err = f.emptyTemps(); IsShortage(err) {
+		return err
+	}
+	f.writeErr = err
+	return nil
 }
+
+// WriteError returns the error with which Open failed to write to the directory, or nil. Such a disk can still be read.
+func (f *Dir) WriteError() error { return f.writeErr }
 
 // Close unlocks the directory.
 func (f *Dir) Close() error { return f.dir.Close() }

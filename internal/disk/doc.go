@@ -4,7 +4,7 @@
 // # The directory
 //
 //	identity    which disk this is, see below
-//	tmp/        files that are being written; emptied at every Open
+//	tmp/        files that are being written; emptied at every Open, unless the disk is read-only
 //	...         what the owner of the Dir puts there
 //
 // A directory is formatted when it is empty (lost+found and what an interrupted

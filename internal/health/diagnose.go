@@ -57,7 +57,7 @@ type diagnosis struct {
 
 	facts   *wire.Facts                   // the newest version that any node has
 	reports map[uint64]*wire.NodeStatus   // by node
-	servers map[uint64]uint64             // by disk: the node that serves it
+	served  map[uint64]*wire.DiskStatus   // the disks that a node serves
 	gossip  map[uint64]*wire.MemberStatus // silent nodes, as the others see them
 	lacking map[uint32][]uint64           // by group: the voters that respond but have no replica
 }
@@ -105,11 +105,11 @@ func (e *diagnosis) index() {
 	e.facts = &wire.Facts{}
 	e.reports = make(map[uint64]*wire.NodeStatus, len(e.Nodes))
 	e.gossip = make(map[uint64]*wire.MemberStatus)
-	e.servers = make(map[uint64]uint64)
+	e.served = make(map[uint64]*wire.DiskStatus)
 	for _, n := range e.Nodes {
 		for _, d := range n.Disks {
-			if d.Error == "" && e.servers[d.Id] == 0 {
-				e.servers[d.Id] = n.Id
+			if d.Error == "" && e.served[d.Id] == nil {
+				e.served[d.Id] = d
 			}
 		}
 		e.reports[n.Id] = n
@@ -304,7 +304,7 @@ func (e *diagnosis) remedy(id uint64, needed map[uint64]bool) string {
 	var silent int64
 	disks := 0
 	for _, d := range e.facts.Disks {
-		if d.Node == id && !d.Retired && e.servers[d.Id] == 0 {
+		if d.Node == id && !d.Retired && e.served[d.Id] == nil {
 			disks++
 			silent = max(silent, d.SilentSince)
 		}

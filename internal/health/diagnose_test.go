@@ -227,6 +227,9 @@ func TestDiagnosis(t *testing.T) {
 		{"one disk of six is full", 3, func(s scene) { s.disk(1, 0).Free = 1 << 20 }, Degraded, []string{
 			"there are 5 (1 full) → 'eggs gc --now', or add disks",
 		}},
+		{"one disk of six is read-only", 3, func(s scene) {
+			s.disk(1, 0).Writable, s.disk(1, 0).ReadOnly = false, "input/output error"
+		}, Degraded, []string{"there are 5 (1 read-only) → repair the read-only disks, or add disks"}},
 		{"spans wait to be widened", 3, func(s scene) { s.Nodes[0].NarrowSpans, s.Nodes[1].NarrowSpans = 7, 5 }, Degraded, []string{
 			"12 spans of files have fewer blocks than their policy asks for → at full width",
 		}},

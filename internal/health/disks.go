@@ -60,7 +60,7 @@ func (e *diagnosis) missingDisks() {
 		}
 	}
 	for _, f := range e.facts.Disks {
-		if f.Retired || reported[f.Id] || e.reports[f.Node] == nil || e.servers[f.Id] != 0 {
+		if f.Retired || reported[f.Id] || e.reports[f.Node] == nil || e.served[f.Id] != nil {
 			continue
 		}
 		if unidentified[f.Node] > 0 {
@@ -80,7 +80,7 @@ func (e *diagnosis) missing(f *wire.DiskFact, disk string, node uint64, why stri
 }
 
 // shortage counts the disks that a span cannot use, by reason.
-type shortage struct{ down, missing, closed, full int }
+type shortage struct{ down, missing, readOnly, closed, full int }
 
 func (s shortage) String() string {
 	var all []string
@@ -90,6 +90,7 @@ func (s shortage) String() string {
 	}{
 		{s.down, "on nodes that are down"},
 		{s.missing, "not served"},
+		{s.readOnly, "read-only"},
 		{s.closed, "draining or closed for writing"},
 		{s.full, "full"},
 	} {
@@ -107,6 +108,9 @@ func (s shortage) remedy() string {
 	var all []string
 	if s.down+s.missing > 0 {
 		all = append(all, "restore the missing disks")
+	}
+	if s.readOnly > 0 {
+		all = append(all, "repair the read-only disks")
 	}
 	if s.full > 0 {
 		all = append(all, "delete files and reclaim their space with 'eggs gc --now'")
@@ -179,7 +183,7 @@ func (e *diagnosis) spanPolicy() eggs.SpanPolicy {
 func (e *diagnosis) enoughWritableDisks() bool {
 	open, need := 0, 0
 	for _, f := range e.facts.Disks {
-		if !f.Retired && !f.Draining && !f.NoWrite && e.servers[f.Id] != 0 {
+		if d := e.served[f.Id]; !f.Retired && !f.Draining && !f.NoWrite && d != nil && d.ReadOnly == "" {
 			open++
 		}
 	}
@@ -206,6 +210,7 @@ const (
 	diskOpen diskState = iota
 	diskDown
 	diskMissing
+	diskReadOnly
 	diskClosed
 	diskFull
 )
@@ -213,17 +218,9 @@ const (
 // diskStates returns the member disks of a class, with their states for a block of its largest spans.
 func (e *diagnosis) diskStates(k eggs.SpanClass) map[*wire.DiskFact]diskState {
 	block := uint64(k.MaxSize) / uint64(max(k.Parity.D, 1))
-	statuses := map[uint64]*wire.DiskStatus{}
-	for _, n := range e.Nodes {
-		for _, d := range n.Disks {
-			if d.Error == "" {
-				statuses[d.Id] = d
-			}
-		}
-	}
 	states := make(map[*wire.DiskFact]diskState, len(e.facts.Disks))
 	for _, f := range e.facts.Disks {
-		n, d := e.node(f.Node), statuses[f.Id]
+		n, d := e.node(f.Node), e.served[f.Id]
 		switch {
 		case f.Retired || n.GetLost() || n.GetRemoved() || k.Class != eggs.ClassAny && uint8(f.Class) != k.Class:
 		case d == nil && !e.up(f.Node):
@@ -232,6 +229,8 @@ func (e *diagnosis) diskStates(k eggs.SpanClass) map[*wire.DiskFact]diskState {
 			states[f] = diskOpen // other nodes can reach its node
 		case d == nil:
 			states[f] = diskMissing
+		case d.ReadOnly != "":
+			states[f] = diskReadOnly
 		case f.NoWrite || f.Draining || n.GetDraining():
 			states[f] = diskClosed
 		case !d.Writable || d.Free < block:
@@ -250,6 +249,8 @@ func (s *shortage) add(state diskState) {
 		s.down++
 	case diskMissing:
 		s.missing++
+	case diskReadOnly:
+		s.readOnly++
 	case diskClosed:
 		s.closed++
 	case diskFull:

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,6 +60,9 @@ func (n *Node) tryAddDisk(ctx context.Context, r *wire.AddDisk, reply *wire.AddD
 	switch {
 	case reply.Disk.Error != "":
 		return addDiskError(path, eggs.BadDisk, "the disk was added, but accepts no blocks: "+reply.Disk.Error)
+	case reply.Disk.ReadOnly != "":
+		return cmp.Or(n.enrolDisk(ctx, facts, reply.Disk), addDiskError(path, eggs.BadDisk,
+			"the disk was added and can be read, but accepts no blocks: "+reply.Disk.ReadOnly))
 	case factOfDisk(facts, uint64(id)).GetRetired():
 		reply.Warnings = append(reply.Warnings, fmt.Sprintf("disk %s is retired: its blocks can be read, but it "+
 			"gets no new ones", id))

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"eggsfs/blockd"
+	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/gossip"
 	"eggsfs/wire"
 )
 
@@ -165,6 +167,34 @@ func (n *Node) announceDisk(id eggs.DiskID, path string) {
 	n.events.add("info", fmt.Sprintf("disk %s at %s is now served", id, path))
 	n.gossip.Update()
 	n.enrolAgain()
+}
+
+// diskInfo returns what gossip says about a disk that is served. A read-only disk has no space: none of it can be
+// filled, and rebalancing would free none.
+func diskInfo(d *wire.DiskStatus) gossip.DiskInfo {
+	info := gossip.DiskInfo{
+		ID: eggs.DiskID(d.Id), Class: uint8(d.Class), Writable: d.Writable, ReadOnly: d.ReadOnly != "",
+	}
+	if !info.ReadOnly {
+		info.Capacity, info.Free = d.Capacity, d.Free
+	}
+	return info
+}
+
+// readOnlyProblems reports the read-only disks that are not retired.
+func readOnlyProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
+	for _, d := range st.Disks {
+		if d.ReadOnly == "" || d.Error != "" || factOfDisk(st.Facts, d.Id).GetRetired() {
+			continue
+		}
+		id := shortDisk(d.Id)
+		all = append(all, &wire.Problem{
+			What: fmt.Sprintf("disk %s (%s) of node %s is read-only: %s", d.Path, id, me, client.PlainCause(d.ReadOnly)),
+			Doing: "its blocks are still read, but it takes no new ones and erases none; repair it and restart the " +
+				"node, or run 'eggs disk drain " + id + "' and then 'eggs disk retire " + id + "'",
+		})
+	}
+	return all
 }
 
 // inodeProblems reports the disks that have no free inodes, for which 'df' still shows free space.

@@ -168,3 +168,24 @@ func TestLaterCopyOfDiskIsWithdrawn(t *testing.T) {
 		t.Errorf("disks: %v", now)
 	}
 }
+
+// TestReadOnlyDiskIsAnnounced: a disk that takes no writes was left out of gossip, so that nobody could read it.
+func TestReadOnlyDiskIsAnnounced(t *testing.T) {
+	dir := t.TempDir()
+	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/a"}}}
+	usedDataDir(t, cfg)
+	require.NoError(t, os.WriteFile(dir+"/a/erased", []byte("a damaged journal"), 0o644))
+	n := withDisks(t, cfg)
+	st := &wire.NodeStatus{Disks: n.blocks.Disks()}
+	want := gossip.DiskInfo{ID: eggs.DiskID(st.Disks[0].Id), ReadOnly: true}
+	if got := n.nodeInfo().Disks; len(got) != 1 || got[0] != want {
+		t.Errorf("announced %+v, want %+v", got, want)
+	}
+	if got := readOnlyProblems("n", st); len(got) != 1 || !strings.Contains(got[0].What, "is read-only: ") {
+		t.Errorf("problems: %v", got)
+	}
+	st.Facts = &wire.Facts{Disks: []*wire.DiskFact{{Id: st.Disks[0].Id, Retired: true}}}
+	if got := readOnlyProblems("n", st); got != nil {
+		t.Errorf("problems of a retired disk: %v", got)
+	}
+}

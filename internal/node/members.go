@@ -208,9 +208,7 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 		if n.cfg.TestDiskSpace != nil {
 			n.cfg.TestDiskSpace(d)
 		}
-		info.Disks = append(info.Disks, gossip.DiskInfo{
-			ID: eggs.DiskID(d.Id), Class: uint8(d.Class), Capacity: d.Capacity, Free: d.Free, Writable: d.Writable,
-		})
+		info.Disks = append(info.Disks, diskInfo(d))
 	}
 	return info
 }

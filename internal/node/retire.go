@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -33,6 +34,8 @@ type silentDisks struct {
 	since  eggs.Time // when this node began to lead the coordinator
 	// unserved is since when this leader has seen a disk served by no living node.
 	unserved map[uint64]eggs.Time
+	// readOnly is since when this leader has seen a disk that is served for reading only.
+	readOnly map[uint64]eggs.Time
 	need     int // disks that a span needs
 }
 
@@ -46,8 +49,9 @@ type diskDecision struct {
 
 // The bits of PutDisk.mask.
 const (
-	maskRetired = 4
-	maskSilent  = 16
+	maskDiskDraining = 2
+	maskRetired      = 4
+	maskSilent       = 16
 )
 
 // retireAfter is how long a disk may be silent; negative: no limit.
@@ -58,8 +62,8 @@ func retireAfter(f *wire.Facts) time.Duration {
 	return time.Duration(f.GetRetireAfterNs())
 }
 
-// decide returns the next decision about a silent disk, nil when there is none. blocked says why a disk that is due is
-// not retired, or "".
+// decide returns the next decision about a silent or read-only disk, nil when there is none. blocked says why a disk
+// that is due is not retired, or "".
 //
 // It retires no disk
 //
@@ -70,6 +74,9 @@ func retireAfter(f *wire.Facts) time.Duration {
 func (s *silentDisks) decide() (v *diskDecision, blocked string) {
 	after := retireAfter(s.facts)
 	if v := s.mark(after); v != nil || after < 0 {
+		return v, ""
+	}
+	if v := s.drainReadOnly(after); v != nil {
 		return v, ""
 	}
 	var due []*wire.DiskFact
@@ -110,6 +117,42 @@ func (s *silentDisks) decide() (v *diskDecision, blocked string) {
 		}, ""
 	}
 	return nil, blocked
+}
+
+// drainReadOnly returns the decision to drain a disk that has been read-only for a time, if the other disks are enough
+// for a span. Such a disk is likely to fail altogether. It is not retired, because a drain can be cancelled.
+func (s *silentDisks) drainReadOnly(after time.Duration) *diskDecision {
+	for _, d := range s.facts.GetDisks() {
+		since, ok := s.readOnly[d.Id]
+		if !ok || d.Retired || d.Draining || s.now-since < eggs.Time(after) || s.usable() < s.need {
+			continue
+		}
+		return &diskDecision{
+			disk: &wire.DiskFact{Id: d.Id, Draining: true}, mask: maskDiskDraining, level: "warn",
+			text: fmt.Sprintf("disk %s of node %s is being drained: it has been read-only for %s",
+				shortDisk(d.Id), eggs.NodeID(d.Node).String()[:8], age(s.now, int64(since))),
+		}
+	}
+	return nil
+}
+
+// observe notes which nodes are alive, and which disks they serve.
+func (s *silentDisks) observe(view *gossip.View) {
+	readOnly := map[uint64]eggs.Time{}
+	for _, nv := range view.Nodes {
+		if nv.State != gossip.Alive {
+			continue
+		}
+		s.alive[uint64(nv.ID)] = true
+		for _, d := range nv.Disks {
+			id := uint64(d.ID)
+			if s.served[id] = true; d.ReadOnly {
+				readOnly[id] = cmp.Or(s.readOnly[id], s.now)
+			}
+		}
+	}
+	clear(s.readOnly)
+	maps.Copy(s.readOnly, readOnly)
 }
 
 func age(now eggs.Time, since int64) time.Duration {
@@ -178,7 +221,7 @@ func (s *silentDisks) members() (seen, all int) {
 // usable counts the disks that take new blocks.
 func (s *silentDisks) usable() (n int) {
 	for _, d := range s.facts.GetDisks() {
-		if s.served[d.Id] && !d.Retired && !d.Draining && !d.NoWrite {
+		if s.served[d.Id] && s.readOnly[d.Id] == 0 && !d.Retired && !d.Draining && !d.NoWrite {
 			n++
 		}
 	}
@@ -196,10 +239,10 @@ func (s *silentDisks) recentlyRetired(domain string, after time.Duration) *wire.
 	return nil
 }
 
-// retire watches for disks that no living node serves, while this node leads the CDC. It starts when the node serves.
+// retire watches for silent and read-only disks while this node leads the CDC. It starts when the node serves.
 func (n *Node) retire(ctx context.Context) {
 	var since eggs.Time // when we began to lead
-	unserved := map[uint64]eggs.Time{}
+	unserved, readOnly := map[uint64]eggs.Time{}, map[uint64]eggs.Time{}
 	wasBlocked := ""
 	pause := retireEvery
 	for {
@@ -213,12 +256,13 @@ func (n *Node) retire(ctx context.Context) {
 		if g == nil || !g.Leads() {
 			since = 0
 			clear(unserved)
+			clear(readOnly)
 			continue
 		}
 		if since == 0 {
 			since = n.clock()
 		}
-		v, blocked, err := n.silent(ctx, since, unserved)
+		v, blocked, err := n.silent(ctx, since, unserved, readOnly)
 		if err == nil && v != nil {
 			err = n.recordDecision(ctx, v)
 		}
@@ -234,7 +278,7 @@ func (n *Node) retire(ctx context.Context) {
 }
 
 // silent returns the next decision, with the version of the facts from which it was made.
-func (n *Node) silent(ctx context.Context, since eggs.Time, unserved map[uint64]eggs.Time) (
+func (n *Node) silent(ctx context.Context, since eggs.Time, unserved, readOnly map[uint64]eggs.Time) (
 	*diskDecision, string, error,
 ) {
 	facts, err := n.queryFacts(ctx)
@@ -243,17 +287,9 @@ func (n *Node) silent(ctx context.Context, since eggs.Time, unserved map[uint64]
 	}
 	s := &silentDisks{
 		facts: facts, served: map[uint64]bool{}, alive: map[uint64]bool{uint64(n.id): true},
-		now: n.clock(), since: since, unserved: unserved,
+		now: n.clock(), since: since, unserved: unserved, readOnly: readOnly,
 	}
-	for _, nv := range n.gossip.View().Nodes {
-		if nv.State != gossip.Alive {
-			continue
-		}
-		s.alive[uint64(nv.ID)] = true
-		for _, d := range nv.Disks {
-			s.served[uint64(d.ID)] = true
-		}
-	}
+	s.observe(n.gossip.View())
 	p, err := n.client.Policies(ctx, eggs.Root)
 	if err != nil {
 		return nil, "", err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"eggsfs/eggs"
+	"eggsfs/gossip"
 	"eggsfs/wire"
 )
 
@@ -43,6 +44,8 @@ func (s *silentDisks) run(t *testing.T) (retired []uint64, blocked string) {
 		switch v.mask {
 		case maskSilent:
 			d.SilentSince = v.disk.SilentSince
+		case maskDiskDraining:
+			d.Draining = v.disk.Draining
 		case maskRetired:
 			if v.disk.Why == "" || v.text == "" {
 				t.Error("a disk is retired without words")
@@ -129,4 +132,29 @@ func TestRetireGuards(t *testing.T) {
 	if r, _ := s.run(t); len(r) != 2 {
 		t.Errorf("by one that has looked for a minute: %v", r)
 	}
+}
+
+// TestReadOnlyDiskIsDrained: a disk that stays read-only is drained if the others can take its blocks, and is never
+// retired.
+func TestReadOnlyDiskIsDrained(t *testing.T) {
+	s := newSilentDisks(2)
+	s.readOnly = map[uint64]eggs.Time{}
+	after := func(d time.Duration, readOnly bool, want bool) {
+		t.Helper()
+		s.pass(d)
+		s.observe(&gossip.View{Nodes: []gossip.NodeView{{
+			NodeInfo: gossip.NodeInfo{ID: 1, Disks: []gossip.DiskInfo{{ID: 100, ReadOnly: readOnly}}}, State: gossip.Alive,
+		}}})
+		if retired, _ := s.run(t); retired != nil || factOfDisk(s.facts, 100).Draining != want {
+			t.Fatalf("retired %v; %v", retired, factOfDisk(s.facts, 100))
+		}
+	}
+	after(0, true, false)
+	after(50*time.Minute, false, false)
+	after(time.Minute, true, false)
+	after(50*time.Minute, true, false)
+	s.need = 4
+	after(time.Hour, true, false)
+	s.need = 3
+	after(0, true, true)
 }
