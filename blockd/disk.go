@@ -267,6 +267,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	var silent time.Duration
 	if s.serving(false) == nil {
 		space, silent = s.probeDisk(probeTimeout)
+		st.LostBlocks = s.segments.HasLosses()
 	}
 	s.mu.Lock()
 	err := s.gone

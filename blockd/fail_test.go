@@ -185,7 +185,11 @@ func TestDiskVanishes(t *testing.T) {
 		do   func(dir string) error
 	}{
 		{"pulled", func(dir string) error { return os.Rename(dir, dir+".old") }},
-		{"emptied", os.RemoveAll},
+		{"emptied", func(dir string) error {
+			for os.RemoveAll(dir) != nil { // until it notices, the disk may write its index
+			}
+			return nil
+		}},
 		{"swapped", func(dir string) error {
 			return errors.Join(os.Rename(dir, dir+".old"), os.Mkdir(dir, 0o755))
 		}},

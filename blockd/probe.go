@@ -58,7 +58,11 @@ func (s *service) probeNow(r *probeRun) {
 	}
 	busy := eggs.KindOf(err) == eggs.Busy
 	if err == nil {
+		s.segments.CheckFiles()
 		s.segments.Tick()
+		if scrubber := s.scrubber.Load(); scrubber != nil && s.segments.HasLosses() {
+			scrubber.NoteLoss()
+		}
 	} else if !busy {
 		s.setGone(err)
 	}

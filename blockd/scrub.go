@@ -27,7 +27,8 @@ type ScrubConfig struct {
 	// Enabled reports whether disks may scrub themselves and save their counts. Once true it stays so. nil means no.
 	Enabled func() bool
 	Shards  scrub.Shards
-	Rate    int64 // bytes/s of all disks together; 0: each finds its own; negative: no limit
+	Start   <-chan struct{} // closed when Shards may be used; nil: at once
+	Rate    int64           // bytes/s of all disks together; 0: each finds its own; negative: no limit
 
 	TestPause time.Duration
 }
@@ -47,6 +48,14 @@ func (s *Server) scrub(d *service) {
 		NodeRate: c.Rate, TestPause: c.TestPause,
 	})
 	d.scrubber.Store(scrubber)
+	if c.Start != nil {
+		select {
+		case <-c.Start:
+		case <-s.stop:
+			return
+		}
+	}
+	d.probeDisk(0) // it reports the losses of the start
 	scrubber.Run(s.ctx)
 }
 
@@ -140,6 +149,8 @@ func (d scrubbed) Usage() scrub.Usage {
 		Spinning: s.config.Class == eggs.ClassHDD, Disks: len(d.server.byID),
 	}
 }
+
+func (d scrubbed) Losses() (settle func()) { return d.s.segments.Losses() }
 
 func (d scrubbed) Load() ([]byte, error) { return d.s.diskDir.ReadFile(scrubName, scrub.MaxState) }
 

@@ -191,7 +191,8 @@ func TestSmallBlocksFillADisk(t *testing.T) {
 	}
 }
 
-// TestDeletedSegment: puts into a file that somebody has deleted must not go on being proved.
+// TestDeletedSegment: puts into a file that somebody has deleted must not go on being proved. Only its blocks are
+// lost: the disk once stopped serving.
 func TestDeletedSegment(t *testing.T) {
 	if !inSegments {
 		return
@@ -200,12 +201,13 @@ func TestDeletedSegment(t *testing.T) {
 	d := r.disk(0).id
 	require.NoError(t, r.dial().put(d, 1, pattern(1, pageSize)))
 	require.NoError(t, os.Remove(r.segmentFiles()[0]))
-	if st := r.measured()[0]; st.Writable || !strings.Contains(st.ReadOnly, "segments/") {
+	if st := r.measured()[0]; !st.Writable || !st.LostBlocks {
 		t.Fatal(st)
 	}
+	require.NoError(t, r.dial().put(d, 2, pattern(2, pageSize)))
 	r.restart()
 	wantKind(t, r.dial().check(d, 1, pageSize, 0), eggs.NotExist)
-	require.NoError(t, r.dial().put(d, 1, pattern(1, pageSize)))
+	require.NoError(t, r.dial().check(d, 2, pageSize, 0))
 }
 
 // TestLongJournalDuringRebuild: the disk is served even if its journal has more erases than may wait for the index.

@@ -16,8 +16,29 @@ func scrubConfig(n *Node) blockd.ScrubConfig {
 	}
 	return blockd.ScrubConfig{
 		Enabled: func() bool { return n.writes() >= wire.LargeClusterVersion },
-		Shards:  n.client, Rate: n.cfg.ScrubRate, TestPause: n.cfg.TestScrubPause,
+		Shards:  n.client, Start: n.serving, Rate: n.cfg.ScrubRate, TestPause: n.cfg.TestScrubPause,
 	}
+}
+
+// lossProblems reports the disks that have lost blocks which the shards don't count as damaged yet.
+func lossProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
+	for _, d := range st.Disks {
+		if !d.LostBlocks || d.Error != "" {
+			continue
+		}
+		p := &wire.Problem{
+			What:  fmt.Sprintf("disk %s (%s) of node %s has lost blocks", d.Path, shortDisk(d.Id), me),
+			Doing: "the node finds the files that had them, and they are rebuilt from parity",
+		}
+		switch {
+		case d.Scrub == nil:
+			p.Doing = "'eggs scrub' finds the files that had them, and rebuilds them from parity"
+		case d.Scrub.Error != "":
+			p.Doing += "; it retries after this error: " + d.Scrub.Error
+		}
+		all = append(all, p)
+	}
+	return all
 }
 
 // scrubProblems reports the disks whose scrub is overdue. Those of a node mostly share the cause, so it is one problem.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -51,6 +52,50 @@ func TestDisksScrubThemselves(t *testing.T) {
 	wait.Until(t, "each disk reports its scrub", func() bool {
 		return !slices.ContainsFunc(n.nodeStatus().Disks, func(d *wire.DiskStatus) bool { return d.Scrub == nil })
 	})
+}
+
+// TestLostSegmentIsRebuilt: the blocks of a segment file that disappears, while the node runs or before a start, are
+// rebuilt without a read or a scrub pass. The node reports a problem meanwhile.
+func TestLostSegmentIsRebuilt(t *testing.T) {
+	n := startNode(t, Config{BlockServices: 4})
+	w, err := n.client.Create(t.Context(), eggs.Root, "f", client.CreateOptions{Mode: 0o644})
+	require.NoError(t, err)
+	_, err = w.Write(bytes.Repeat([]byte("eggs"), 10_000))
+	require.NoError(t, err)
+	_, err = w.Close(t.Context())
+	require.NoError(t, errors.Join(err, n.client.Sync(t.Context())))
+	span := func() *client.BlockSpan {
+		spans, _, err := n.client.BlockSpans(t.Context(), w.ID(), 0)
+		require.NoError(t, err)
+		return spans[0]
+	}
+	for i, stopped := range []bool{false, true} {
+		lost := span().Blocks[i]
+		segments := filepath.Join(servedDisk(n.nodeStatus(), lost.Disk).Path, "segments")
+		if stopped {
+			n.Close()
+		}
+		require.NoError(t, os.RemoveAll(segments))
+		if stopped {
+			n, err = Start(n.cfg)
+			require.NoError(t, err)
+			t.Cleanup(n.Close)
+		}
+		wait.Until(t, "the loss is an event", func() bool {
+			return slices.ContainsFunc(n.nodeStatus().Events, func(e *wire.Event) bool {
+				return e.Level == "error" && strings.Contains(e.Text, "segment files are missing")
+			})
+		})
+		wait.Until(t, "the node is ready", n.isReady.Load)
+		wait.Until(t, "the block is replaced", func() bool {
+			problems := n.nodeStatus().Problems
+			replaced := !slices.Contains(span().BlockIDs(), lost.Block)
+			if !replaced && len(problems) == 0 {
+				t.Fatal("the node reports no problem before the repair")
+			}
+			return replaced && len(problems) == 0
+		})
+	}
 }
 
 // TestScrubProblems: overdue disks are one problem of their node, unless they are retired.

@@ -65,6 +65,9 @@ type comparison struct {
 	corrupt map[eggs.BlockID]bool // the shard's blocks of state.Bad
 	due     bool                  // the shard is in state.Due
 	all     bool
+
+	next   eggs.BlockID // the shard's next block id when the comparison began
+	absent eggs.BlockID // the lowest block of a transient file that the disk lacks; 0: none
 }
 
 func (s *Scrubber) newComparison(shard eggs.ShardID) *comparison {
@@ -119,12 +122,15 @@ func (c *comparison) compare(ctx context.Context) (fits bool, err error) {
 		if err == nil && first { // after the answer, whose blocks were written before it
 			held, err = c.list(c.shard)
 			listed, limit = make([]bool, len(held)), eggs.BlockID(page.NextBlock)
+			c.next = limit
 		}
 		if err != nil {
 			return false, err
 		}
 		for _, id := range page.Transient {
-			has(id)
+			if !has(id) && (c.absent == 0 || eggs.BlockID(id) < c.absent) {
+				c.absent = eggs.BlockID(id)
+			}
 		}
 		for _, b := range page.Linked {
 			marked := slices.Contains(page.Damaged, b.Block)

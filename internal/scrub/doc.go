@@ -22,6 +22,12 @@
 // mark. Bad blocks that no linked file has are ignored. If the disk can't read its list of a shard's blocks, the
 // comparison verifies each block that the shard expects.
 //
+// # Losses
+//
+// A disk that knows of a loss, such as a missing segment file, is compared in full with every shard at once, without
+// reading its blocks. A lost block of a file that is not linked yet can't be marked. So the comparisons are repeated
+// every minute until block leases have ended, and for as long as a shard lists such a block; a restart ends that.
+//
 // # State, version 1
 //
 // One line of JSON (the type state), and one with the CRC32C of that line in 8 hexadecimal digits. It is saved every

@@ -78,6 +78,8 @@ func (d *spindle) Verify(_ eggs.BlockID, size uint32) error {
 	return nil
 }
 
+func (d *spindle) Losses() func() { return nil }
+
 func (d *spindle) Usage() Usage {
 	n := d.perShard * eggs.Shards * d.scale / 8
 	return Usage{Spinning: true, Disks: 36, Cost: diskqueue.Cost{

@@ -29,6 +29,8 @@ type world struct {
 	saved    []byte
 	down     bool // the shards
 	unlisted bool // the disk's list of testShard is damaged
+	lost     bool // the disk knows of a loss
+	writing  []uint64
 	verified int
 	lists    int // of testShard, in full
 	reports  []uint64
@@ -76,6 +78,22 @@ func (w *world) Verify(id eggs.BlockID, _ uint32) error {
 
 func (w *world) Usage() Usage { return Usage{Disks: 2} }
 
+func (w *world) Losses() func() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.lost {
+		return nil
+	}
+	return func() { w.change(func() { w.lost = false }) }
+}
+
+// change calls f while no scrubber uses the world.
+func (w *world) change(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
 func (w *world) Load() ([]byte, error) {
 	if w.saved == nil {
 		return nil, eggs.NotExist
@@ -109,6 +127,7 @@ func (w *world) Query(_ context.Context, q *wire.ShardQuery) (*wire.ShardAnswer,
 		if all {
 			w.lists++
 		}
+		page.Transient = w.writing
 		for id, marked := range w.linked {
 			if marked {
 				page.Damaged = append(page.Damaged, uint64(id))
@@ -273,5 +292,40 @@ func TestClockWasAhead(t *testing.T) {
 		if w.run(time.Hour, 0); w.verified != 1 {
 			t.Errorf("%d reads", w.verified)
 		}
+	})
+}
+
+// TestKnownLoss: the blocks of a loss that the disk knows of are marked at once, and not by the next pass. The loss is
+// settled only when every shard has answered. A block of a file under construction is marked when that is linked.
+func TestKnownLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(4)
+		s, stop := start(Config{Disk: w, Shards: w, Queue: diskqueue.New()})
+		defer stop()
+		after := func(d time.Duration, lost bool, marked ...eggs.BlockID) {
+			t.Helper()
+			time.Sleep(d)
+			w.change(func() {
+				got := maps.Clone(w.linked)
+				maps.DeleteFunc(got, func(_ eggs.BlockID, marked bool) bool { return !marked })
+				if w.lost != lost || !slices.Equal(slices.Sorted(maps.Keys(got)), marked) {
+					t.Errorf("the loss is pending: %t; marked: %v", w.lost, got)
+				}
+			})
+		}
+		after(time.Hour, false)
+		w.change(func() {
+			delete(w.intact, block(1))
+			delete(w.intact, block(2))
+			delete(w.linked, block(2))
+			w.writing, w.lost, w.down = []uint64{uint64(block(2))}, true, true
+		})
+		s.NoteLoss()
+		after(2*time.Second, true)
+		w.change(func() { w.down = false })
+		after(5*time.Second, false, block(1))
+		after(time.Hour, false, block(1))
+		w.change(func() { w.writing, w.linked[block(2)] = nil, false })
+		after(2*retryPause, false, block(1), block(2))
 	})
 }

@@ -38,6 +38,8 @@ type Disk interface {
 	// Verify reads a whole block from the medium. Kinds: Corrupt, NotExist.
 	Verify(id eggs.BlockID, size uint32) error
 	Usage() Usage
+	// Losses returns nil unless the disk knows that it has lost blocks. settle is called when their shards know which.
+	Losses() (settle func())
 
 	// Load returns what was last given to Save. Kind NotExist if that is nothing.
 	Load() ([]byte, error)
@@ -75,6 +77,7 @@ type Stats struct {
 type Scrubber struct {
 	cfg  Config
 	wake chan struct{} // a comparison is due
+	loss chan struct{} // the disk may have lost blocks
 
 	blocks, bytes, bad, passes atomic.Uint64
 
@@ -85,6 +88,7 @@ type Scrubber struct {
 	saved              time.Time
 	dirty              bool
 	reading, comparing failure
+	searching          failure // for lost blocks
 }
 
 // failure is the last error of an activity that has not succeeded since some time.
@@ -95,7 +99,7 @@ type failure struct {
 
 // New loads the state of a disk's scrub. Run continues it.
 func New(cfg Config) *Scrubber {
-	s := &Scrubber{cfg: cfg, wake: make(chan struct{}, 1), saved: time.Now()}
+	s := &Scrubber{cfg: cfg, wake: make(chan struct{}, 1), loss: make(chan struct{}, 1), saved: time.Now()}
 	b, err := cfg.Disk.Load()
 	if err == nil {
 		s.state, err = decodeState(b)
@@ -121,7 +125,7 @@ func (s *Scrubber) Status() *wire.ScrubStatus {
 	defer s.mu.Unlock()
 	oldest := s.state.oldest()
 	st := &wire.ScrubStatus{OldestNs: int64(oldest), Overdue: oldest > Overdue}
-	for _, f := range []failure{s.comparing, s.reading} {
+	for _, f := range []failure{s.comparing, s.reading, s.searching} {
 		if f.err != nil {
 			st.Error, st.Overdue = f.err.Error(), st.Overdue || time.Since(f.since) > maxFailing
 		}
@@ -142,12 +146,13 @@ func (s *Scrubber) note(f *failure, err error) {
 // Run scrubs pass after pass until ctx ends.
 func (s *Scrubber) Run(ctx context.Context) {
 	defer s.save()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { s.lossLoop(ctx) })
 	if !s.pause(ctx, retryPause) {
 		return
 	}
 	s.setRate()
-	var wg sync.WaitGroup
-	defer wg.Wait()
 	wg.Go(func() { s.compareLoop(ctx) })
 	for s.awaitPass(ctx) {
 		err := s.readShard(ctx)

@@ -96,6 +96,13 @@
 // A missing or damaged index is rebuilt in the background, also when a request finds the damage. Meanwhile erasures are
 // queued, and other requests fail with Kind Unavailable.
 //
+// # Lost segments
+//
+// Open notices a missing file that the manifest lists with live records, and CheckFiles one that is deleted later. Its
+// blocks are then not found, and the store goes on with the others. The manifest keeps listing the segment until the
+// caller has settled the loss (see Store.Losses). A new segment is added to the manifest when the store is idle or
+// closed; if it is lost in a crash before that, only the scrub finds its blocks missing.
+//
 // # Invariants
 //
 //	S1  a put succeeds after its record, the segment's name and format 2 of the identity are durable

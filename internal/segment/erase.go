@@ -152,7 +152,7 @@ func (s *Store) syncGarbage() (err error) {
 func (s *Store) isActive(g *segment) bool { return s.active != nil && s.active.segment == g }
 
 func (s *Store) isEmpty(g *segment) bool {
-	return g.live == 0 && g.doomed == 0 && !g.rescan && !s.isActive(g) && s.segments[g.number] == g
+	return g.live == 0 && g.doomed == 0 && !g.rescan && !s.isActive(g) && s.has(g)
 }
 
 // noteEmpty has a segment removed if nothing is left in it.
@@ -206,7 +206,7 @@ func (s *Store) removeEmpty() error {
 
 // drop forgets a segment whose file is gone.
 func (s *Store) drop(g *segment) {
-	if s.segments[g.number] != g {
+	if !s.has(g) {
 		return
 	}
 	delete(s.segments, g.number)
@@ -241,7 +241,8 @@ func (s *Store) startTidy() {
 }
 
 // Tick must be called every few seconds. It repeats what has failed for lack of space. If there was no put since the
-// last call, it frees an empty active segment and the parts of the index that are obsolete.
+// last call, it frees an empty active segment and the parts of the index that are obsolete, and adds new segments to
+// the manifest.
 func (s *Store) Tick() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -251,16 +252,9 @@ func (s *Store) Tick() {
 	idle := !s.used && len(s.queue) == 0
 	s.used, s.stalled = false, false
 	s.wanted = s.wanted || len(s.doomed) > 0 || idle && (len(s.obsolete) > 0 || len(s.segments) == 0 && len(s.runs) > 0)
-	switch t := s.active; {
-	case t == nil:
-	case idle && t.live == 0:
+	s.wanted = s.wanted || idle && s.unlisted()
+	if t := s.active; t != nil && idle && (t.live == 0 || !s.has(t.segment)) {
 		s.retire(false)
-	default: // puts into a file that somebody has deleted would succeed
-		var err error
-		s.unlocked(func() { _, err = s.dir.Stat(t.name()) })
-		if s.active == t {
-			s.fail(err)
-		}
 	}
 	s.startTidy()
 }

@@ -30,6 +30,7 @@ type index struct {
 	applied position // the records before it are in the index, or doomed
 	unsaved int      // pages that a replay would read
 	dirty   bool     // the manifest is out of date
+	saved   uint32   // the manifest knows the segments below this number
 
 	// incomplete means that a segment must be scanned again. Every erasure then leaves a tombstone, and none is
 	// dropped, so that the scan does not bring an erased block back.
@@ -101,6 +102,7 @@ func (s *Store) replace(old, e entry) bool {
 		g.live--
 		s.blocks.Add(-1)
 	}
+	s.releaseMissing(old)
 	return g != nil
 }
 
@@ -136,6 +138,9 @@ func (s *Store) memLimit() int {
 func (s *Store) behind(n int) bool {
 	return len(s.mem) >= n*s.memLimit() || s.unsaved >= n*s.options.SegmentBytes/pageSize
 }
+
+// unlisted reports whether the manifest lacks a segment, whose loss the next Open could not notice.
+func (s *Store) unlisted() bool { return s.next > max(s.saved, 1) }
 
 // Checkpoint makes all erasures so far durable. It fails with Kind Unavailable while the index is being rebuilt; after
 // that error, NoSpace and Busy, a later call may succeed.
@@ -190,6 +195,10 @@ func (s *Store) checkpoint() error {
 		}
 		m.segments = append(m.segments, info)
 	}
+	for number, lost := range s.missing {
+		// If the file is put back, it may have records that were never loaded.
+		m.segments = append(m.segments, segmentInfo{Number: number, Live: uint16(lost.live), Rescan: 1})
+	}
 	unsaved := s.unsaved
 	s.frozen, s.mem, s.unsaved, s.dirty = s.mem, map[uint64]entry{}, 0, false
 	err := s.syncGarbage()
@@ -207,6 +216,7 @@ func (s *Store) checkpoint() error {
 		s.unsaved, s.dirty = s.unsaved+unsaved, true
 		return err
 	}
+	s.saved = m.Next
 	s.startMerge()
 	return nil
 }

@@ -148,13 +148,21 @@ func (s *Store) readIndex() (err error) {
 		}
 	})
 	s.runs = runs
+	if m != nil { // also if a run is damaged
+		s.next = max(s.next, m.Next)
+		for _, info := range m.segments {
+			if s.segments[info.Number] == nil {
+				s.noteMissing(info.Number, int32(info.Live))
+			}
+		}
+	}
 	if m == nil && errors.Is(err, eggs.NotExist) { // there was no checkpoint yet, or the index was deleted
 		return s.sweepIndex()
 	}
 	if err != nil {
 		return err
 	}
-	s.next, s.applied = max(s.next, m.Next), m.Applied
+	s.saved, s.applied = m.Next, m.Applied
 	unknown := maps.Clone(s.segments)
 	for _, info := range m.segments {
 		delete(unknown, info.Number)
@@ -204,6 +212,7 @@ func (s *Store) discardIndex(cause error) error {
 			surplus = append(surplus, p)
 		}
 	}
+	known := s.segments
 	s.reset()
 	if err := s.sweepIndex(); err != nil {
 		return err
@@ -213,6 +222,12 @@ func (s *Store) discardIndex(cause error) error {
 	}
 	s.dirty = true
 	err := s.listSegments()
+	for number, g := range known {
+		if err == nil && s.segments[number] == nil {
+			s.noteMissing(number, g.live)
+		}
+	}
+	maps.DeleteFunc(s.missing, func(number uint32, _ *missingSegment) bool { return s.segments[number] != nil })
 	for _, p := range surplus {
 		if s.segments[p.segment] != nil {
 			s.doom(p, 0)
@@ -404,6 +419,7 @@ func (s *Store) noteScan(g *segment, incomplete bool, hidden []int) {
 		return
 	}
 	g.failures = min(g.failures+1, maxFailures)
+	s.hidden++
 	if g.failures == maxFailures && len(hidden) > 0 {
 		var err error
 		for _, page := range hidden {

@@ -95,6 +95,7 @@ func TestInexactHoles(t *testing.T) {
 	r := newRig(t, Options{})
 	r.put(1, 2)
 	r.stop(true)
+	r.removeIndex()
 	file, err := os.OpenFile(r.files("segments/*")[0], os.O_WRONLY, 0)
 	require.NoError(t, err)
 	_, err = file.WriteAt(make([]byte, 2*pageSize), 0)

@@ -136,7 +136,7 @@ func (s *Store) makeRoom(pages int) error {
 		return s.errLoading()
 	case s.broken != nil:
 		return s.broken
-	case s.active != nil && s.hasRoom(s.active, 1, pages):
+	case s.active != nil && s.has(s.active.segment) && s.hasRoom(s.active, 1, pages):
 		return nil
 	}
 	s.retire(true)
@@ -199,6 +199,13 @@ func (s *Store) commit() int {
 			if old, p.err = s.locate(e.key); p.err != nil && s.repair(p.err) {
 				p.err = s.errLoading()
 			}
+		}
+		if !s.has(t.segment) {
+			p.err = &eggs.Error{
+				Op: "segment.Put", Name: s.dir.Path() + "/" + t.name(), Kind: eggs.Unavailable,
+				Err: errors.New("the file was deleted"),
+			}
+			continue
 		}
 		if p.err != nil { // the record may be complete, and must not turn up after the block was erased
 			doomed = append(doomed, s.doom(e.place, 0))

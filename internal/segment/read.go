@@ -98,11 +98,7 @@ func (s *Store) checkRead(id eggs.BlockID, g *segment, p place, buf []byte, err 
 	case errors.Is(err, eggs.NotExist):
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.isActive(g) {
-			s.fail(err)
-		} else if s.loading == nil { // otherwise the loader may be using it
-			s.drop(g)
-		}
+		s.lose(g)
 		return Block{}, ErrNotFound
 	case err != nil:
 		return Block{}, err

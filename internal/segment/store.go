@@ -64,6 +64,7 @@ type Store struct {
 	appender
 	garbage
 	tasks
+	losses
 
 	broken   error // why nothing is written any more
 	unusable error // why the index is incomplete for good
@@ -94,11 +95,15 @@ func Open(dir *disk.Dir, o Options) (*Store, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reset()
-	s.postponed = map[uint64]bool{}
+	s.postponed, s.missing = map[uint64]bool{}, map[uint32]*missingSegment{}
 	o.Cache.stores.Add(1)
 	_, err := dir.Stat(segmentsDir)
 	if errors.Is(err, eggs.NotExist) {
 		if _, err = dir.Stat(indexDir); errors.Is(err, eggs.NotExist) {
+			if dir.Identity().Segments {
+				s.hidden++
+				s.report("error", "the directories %s and %s are missing; any small blocks are lost", segmentsDir, indexDir)
+			}
 			return s, nil
 		}
 	}
@@ -144,7 +149,7 @@ func (s *Store) close(save bool) {
 	}
 	save = save && s.broken == nil
 	s.retire(save)
-	if save && (s.unsaved >= cheapReplay || len(s.obsolete) > 0 || len(s.punched) > 0) {
+	if save && (s.unsaved >= cheapReplay || len(s.obsolete) > 0 || len(s.punched) > 0 || s.unlisted()) {
 		_ = s.checkpoint() // Failed has the error
 	}
 	s.unusable, s.broken = errClosed, errClosed

@@ -1,0 +1,119 @@
+package scrub
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/backoff"
+)
+
+const (
+	// parallelShards is how many shards are compared at a time after a loss. Each lost block takes a commit.
+	parallelShards = 8
+	// leaseTime is how long after it was written a leased block may still be added to a file, with a margin.
+	leaseTime = 3 * time.Minute
+)
+
+// NoteLoss tells the scrubber that Disk.Losses may have something to deal with. It does not wait.
+func (s *Scrubber) NoteLoss() {
+	select {
+	case s.loss <- struct{}{}:
+	default:
+	}
+}
+
+// lossLoop finds the blocks that the disk has lost, whenever it knows of a loss, until ctx ends.
+func (s *Scrubber) lossLoop(ctx context.Context) {
+	var search *lossSearch // of the last loss
+	var again <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-again:
+			search.followUp(ctx)
+		case <-s.loss:
+			settle := s.cfg.Disk.Losses()
+			if settle == nil {
+				continue
+			}
+			search = &lossSearch{Scrubber: s, began: time.Now(), watched: map[eggs.ShardID]eggs.BlockID{}}
+			if !search.compareAll(ctx) {
+				return
+			}
+			settle()
+		}
+		if again = nil; len(search.watched) > 0 {
+			again = time.After(retryPause)
+		}
+	}
+}
+
+// lossSearch finds the blocks of one loss.
+type lossSearch struct {
+	*Scrubber
+	began time.Time
+	// watched has the shards that may yet link a file with a lost block, and an id above those of their lost blocks.
+	watched map[eggs.ShardID]eggs.BlockID
+}
+
+// compareAll compares the disk in full with every shard. It returns false if ctx ends before all have succeeded.
+func (l *lossSearch) compareAll(ctx context.Context) bool {
+	var left []eggs.ShardID
+	for i := range eggs.Shards {
+		left = append(left, eggs.ShardID(i))
+	}
+	for pause := comparePause; len(left) > 0; pause = min(2*pause, retryPause) {
+		err := l.compareEach(ctx, slices.Clone(left), true, func(c *comparison) {
+			l.watched[c.shard] = c.next
+			left = slices.DeleteFunc(left, func(shard eggs.ShardID) bool { return shard == c.shard })
+		})
+		if l.note(&l.searching, err); err == nil {
+			pause = comparePause // a status that has asked a shard before its marks must still see the loss
+		}
+		if !backoff.Sleep(ctx, pause) {
+			return false
+		}
+	}
+	return true
+}
+
+// followUp compares the watched shards again. Blocks of files under construction, and leased ones, can be marked only
+// when their files are linked.
+func (l *lossSearch) followUp(ctx context.Context) {
+	leasesEnded := time.Since(l.began) >= leaseTime
+	_ = l.compareEach(ctx, slices.Sorted(maps.Keys(l.watched)), false, func(c *comparison) { // failed ones stay
+		if leasesEnded && (c.absent == 0 || c.absent >= l.watched[c.shard]) {
+			delete(l.watched, c.shard)
+		}
+	})
+}
+
+// compareEach compares the disk with shards, and calls done, one call at a time, for each comparison that succeeds. It
+// returns the first error.
+func (l *lossSearch) compareEach(ctx context.Context, shards []eggs.ShardID, all bool, done func(*comparison)) error {
+	var mu sync.Mutex
+	var group errgroup.Group
+	group.SetLimit(parallelShards)
+	for _, shard := range shards {
+		group.Go(func() error {
+			c := l.newComparison(shard)
+			c.all = c.all || all
+			if err := c.run(ctx); err != nil {
+				return fmt.Errorf("comparing with shard %d: %w", shard, err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			done(c)
+			return nil
+		})
+	}
+	return group.Wait()
+}
