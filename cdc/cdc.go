@@ -135,7 +135,7 @@ func (c *CDC) leading(ctx context.Context) (*engine, error) {
 
 // Do runs one request and returns its reply, which may be a refusal. An error of kind NotLeader, Unavailable or Busy
 // means that nothing was done, and Indeterminate that it may have been. The same request, sent again to the present
-// leader, finds its transaction or its answer.
+// leader, finds its transaction or its answer. Other errors are those of Reject.
 func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error) {
 	if e := validate(r); e != nil {
 		return &wire.CdcReply{Error: e}, nil
@@ -160,7 +160,7 @@ func (c *CDC) Do(ctx context.Context, r *wire.CdcRequest) (*wire.CdcReply, error
 		if no, err := c.checkVersionsPolicy(ctx, r); err != nil {
 			return nil, err
 		} else if no != nil {
-			return &wire.CdcReply{Error: no}, nil
+			return c.Reject(ctx, r, no.AsError())
 		}
 		if isTransaction(r) {
 			if err := c.pause.wait(ctx); err != nil {

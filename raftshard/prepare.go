@@ -328,7 +328,7 @@ func (s *Shard) sessionAnswer(g *lazyView, req *wire.ShardRequest) *wire.ShardRe
 	return reply
 }
 
-// prepare makes the entry of a request, or returns its answer: the remembered one, or a refusal.
+// prepare makes the entry of a request, or returns its remembered answer.
 func (s *Shard) prepare(
 	ctx context.Context, t *leaseTable, req *wire.ShardRequest,
 ) (*wire.ShardReply, []byte, error) {
@@ -351,8 +351,8 @@ func (s *Shard) prepare(
 		return nil, nil, err
 	}
 	if p.guarded { // the cluster's own key may destroy anything
-		if refusal, err := p.checkJoins(); refusal != nil || err != nil {
-			return refusal, nil, err
+		if err := p.checkJoins(); err != nil {
+			return nil, nil, err
 		}
 	}
 	p.run()

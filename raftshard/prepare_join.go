@@ -6,15 +6,15 @@ import (
 	"eggsfs/wire"
 )
 
-// checkJoins refuses a request whose JoinFile verbs could bypass a snapshot policy. An error means that the leader
-// could not decide.
+// checkJoins rejects a request whose JoinFile verbs could bypass a snapshot policy. As with Reject, that is an error
+// and not a reply.
 //
 // JoinFile moves content into a file under construction, which no policy protects: Scrap or its deadline destroys it.
 // So the same request must link that file in the same directory, or the directory must keep nothing. Only its own
 // policy counts, since a shard does not know what a directory inherits. The S3 gateway sets one on each upload.
 //
 // The leader checks this, and not Apply, because replicas of earlier releases would apply the entry.
-func (p *preparation) checkJoins() (refusal *wire.ShardReply, err error) {
+func (p *preparation) checkJoins() error {
 	allowed := uint64(0) // the directory that passed last; a request usually names only one
 	for i, v := range p.req.Verbs {
 		j := v.GetJoinFile()
@@ -24,17 +24,17 @@ func (p *preparation) checkJoins() (refusal *wire.ShardReply, err error) {
 		if checkKeepsNothing(p.view.reader(), j) != nil {
 			view, err := p.fresh() // a new leader may not have applied the policy yet
 			if err != nil {
-				return nil, err
+				return err
 			}
 			err = checkKeepsNothing(view, j)
 			view.Close()
 			if err != nil {
-				return &wire.ShardReply{Error: wire.ErrorOf(&eggs.Error{Op: "raftshard.JoinFile", Err: err})}, nil
+				return &eggs.Error{Op: "raftshard.JoinFile", Err: err}
 			}
 		}
 		allowed = j.Dir
 	}
-	return nil, nil
+	return nil
 }
 
 // linksJoined reports whether the verbs that follow a JoinFile link its file in the same directory. A link that follows

@@ -69,7 +69,8 @@ func TestJoinRespectsSnapshotPolicy(t *testing.T) {
 			index := b.g.mem.Index()
 			all := append(verbs{constructVerb, {Verb: &wire.Verb_JoinFile{JoinFile: join}}}, c.after...)
 			r, err := b.s.Do(ctx, b.request(all...))
-			if err != nil || eggs.Kind(r.Error.GetKind()) != c.want {
+			if rejected := c.want == eggs.Permission; rejected && eggs.KindOf(err) != c.want ||
+				!rejected && (err != nil || eggs.Kind(r.Error.GetKind()) != c.want) {
 				t.Fatalf("got %v, %v; want kind %q", r.GetError().AsError(), err, c.want)
 			}
 			if c.want == eggs.Permission && b.g.mem.Index() != index {

@@ -89,7 +89,7 @@ func (r *requests) count(ctx context.Context, method int, took time.Duration, re
 		}
 		kind = eggs.Kind(refusal.Kind)
 		name := methods[method].name
-		if kind == eggs.NoSpace && refusal.Op != noDataSpace && (name == "initiate_span" || name == "lease_blocks") {
+		if kind == eggs.NoSpace && (name == "initiate_span" || name == "lease_blocks") {
 			return // too few disks have space for the span, and the client makes a narrower one
 		}
 	} else if err == nil {

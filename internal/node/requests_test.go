@@ -12,15 +12,17 @@ import (
 // TestNarrowSpansAreNoFailure: while a node is down its disks are missing for wide spans. Clients are refused each time,
 // and write narrower ones. That once raised the alert that requests fail, with no request that had failed for a program.
 func TestNarrowSpansAreNoFailure(t *testing.T) {
-	for op, failed := range map[string]uint64{"node.Choose": 0, noDataSpace: 1} {
-		for _, verb := range []*wire.Verb{{Verb: &wire.Verb_InitiateSpan{}}, {Verb: &wire.Verb_LeaseBlocks{}}} {
-			var r requests
-			method := methodOf(&wire.ShardRequest{Verbs: []*wire.Verb{verb}})
-			reply := &wire.ShardReply{Error: wire.ErrorOf(eggs.E(op, eggs.NoSpace, ""))}
-			r.count(t.Context(), method, time.Second, reply, nil)
-			if got := r.failed[method].Load(); got != failed {
-				t.Errorf("%s refuses %s: %d failures", op, methods[method].name, got)
-			}
+	for _, verb := range []*wire.Verb{{Verb: &wire.Verb_InitiateSpan{}}, {Verb: &wire.Verb_LeaseBlocks{}}} {
+		var r requests
+		method := methodOf(&wire.ShardRequest{Verbs: []*wire.Verb{verb}})
+		reply := &wire.ShardReply{Error: wire.ErrorOf(eggs.E("node.Choose", eggs.NoSpace, ""))}
+		r.count(t.Context(), method, time.Second, reply, nil)
+		if got := r.failed[method].Load(); got != 0 {
+			t.Errorf("too few disks for %s: %d failures", methods[method].name, got)
+		}
+		r.count(t.Context(), method, time.Second, nil, eggs.E(noDataSpace, eggs.NoSpace, ""))
+		if got := r.failed[method].Load(); got != 1 {
+			t.Errorf("no space in the data folder for %s: %d failures", methods[method].name, got)
 		}
 	}
 }

@@ -125,7 +125,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 			return nil, err
 		}
 		if err := n.refuseWithoutSpace(eggs.GroupID(r.Shard), shardGrows(r)); err != nil {
-			return &wire.ShardReply{Error: wire.ErrorOf(err)}, nil
+			return answered(s.Reject(ctx, r, err))
 		}
 		return answered(s.Do(ctx, r))
 	case *wire.ShardQuery:
@@ -140,7 +140,7 @@ func (n *Node) answer(ctx context.Context, m wire.Method, req wire.Message) (wir
 			return nil, n.notHere(eggs.CDCGroup)
 		}
 		if err := n.refuseWithoutSpace(eggs.CDCGroup, r.GetMkdir() != nil); err != nil {
-			return &wire.CdcReply{Error: wire.ErrorOf(err)}, nil
+			return answered(c.Reject(ctx, r, err))
 		}
 		return answered(c.Do(ctx, r))
 	case *wire.CdcQuery:

@@ -24,6 +24,7 @@
 //	BadSession           Indeterminate if an earlier attempt may have been applied;
 //	                     otherwise retry with a new session and a new number
 //	Locked               a recorded result: back off, then retry with a new number
+//	any other error      rejected: Indeterminate if an earlier attempt may have been applied
 //	deadline exceeded    Timeout if certainly not applied, otherwise Indeterminate
 //
 // With NoTimeout only the caller's context ends a call. Such a client logs when calls have waited for 30 s, and when

@@ -166,6 +166,15 @@ func TimeoutError(ctx context.Context, sent bool, last error) error {
 	return e
 }
 
+// rejection returns the error of a call whose last attempt failed for good without a reply of the group, as when the
+// key was revoked. That says nothing about earlier attempts. sent says that one of them may have been applied.
+func rejection(sent bool, err error) error {
+	if sent {
+		return &eggs.Error{Kind: eggs.Indeterminate, Err: err}
+	}
+	return err
+}
+
 // Query sends a request that is safe to repeat until a leader replies or Config.Timeout expires. Most requests succeed
 // at once, so the deadline is set only before a second attempt.
 func (c *Client) Query(ctx context.Context, g eggs.GroupID, m wire.Method, req wire.Message,
@@ -279,7 +288,7 @@ func (c *Client) deliver(ctx context.Context, r *retrier, ch *Change, s *Session
 			s.touch()
 			return msg, false, err
 		case !Retryable(kind):
-			return nil, false, err
+			return nil, false, rejection(sent, err)
 		}
 		sent = sent || kind == eggs.Indeterminate
 		if r.wait(ctx, err) != nil {
@@ -303,7 +312,7 @@ func (c *Client) CallIdempotent(ctx context.Context, g eggs.GroupID, m wire.Meth
 		}
 		kind := eggs.KindOf(err)
 		if !Retryable(kind) {
-			return nil, err
+			return nil, rejection(maybeApplied, err)
 		}
 		maybeApplied = maybeApplied || kind == eggs.Indeterminate
 		if r.wait(ctx, err) != nil {
