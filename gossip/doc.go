@@ -56,7 +56,8 @@
 // A silent node is suspected within about half a second and declared dead 1.2 s after two
 // others missed it (2.4 s when only one can tell). With more than ten members these times are multiplied
 // by the decimal logarithm of their number. Dead nodes, and members of the Roster that left or were never met, are
-// dialed again, at most one every reconnectEvery, so that a healed partition merges automatically.
+// dialed again, at most one every reconnectEvery, so that a healed partition merges automatically. The seeds take turns
+// with them, so that members that have moved meet, too.
 //
 // # Traffic
 //

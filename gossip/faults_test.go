@@ -204,7 +204,7 @@ func TestLogBridge(t *testing.T) {
 
 // BenchmarkIdle measures what three idle nodes cost; the target is under 1 % of a core each.
 func BenchmarkIdle(b *testing.B) {
-	three(b, cluster{wire.Machine, newKey(b)})
+	three(b, cluster{net: wire.Machine, key: newKey(b)})
 	time.Sleep(time.Second)
 	cpu := func() time.Duration {
 		var u syscall.Rusage

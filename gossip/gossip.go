@@ -41,6 +41,7 @@ type Config struct {
 	Node      eggs.NodeID
 	Cluster   eggs.ClusterID // must be known: a newcomer learns it from a hello
 	Advertise string         // HOST:PORT of this node
+	Seeds     []string       // HOST:PORT to dial while members are missing; names may lead elsewhere later
 	Keys      [][]byte       // auth.Key.GossipKeys: the one to seal with first
 	Dial      func(ctx context.Context, addr string) (net.Conn, error)
 	UDP       net.PacketConn   // closed by Close

@@ -27,11 +27,14 @@ import (
 type cluster struct {
 	net wire.Network
 	key *auth.Key
+
+	seeds   []string
+	resolve func(addr string) string // nil: addresses have no names
 }
 
 // newCluster returns a cluster without nodes, on a network in memory. The test runs in a bubble.
 func newCluster(t testing.TB) cluster {
-	return cluster{memnet.New(1).Host("127.0.0.1"), newKey(t)}
+	return cluster{net: memnet.New(1).Host("127.0.0.1"), key: newKey(t)}
 }
 
 func newKey(t testing.TB) *auth.Key {
@@ -123,9 +126,12 @@ func start(t testing.TB, c cluster, id eggs.NodeID, clusterID eggs.ClusterID) *p
 		logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
 	p.g, err = Open(Config{
-		Node: id, Cluster: clusterID, Advertise: p.addr, Keys: c.key.GossipKeys(),
+		Node: id, Cluster: clusterID, Advertise: p.addr, Keys: c.key.GossipKeys(), Seeds: c.seeds,
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 			p.dials.Add(1)
+			if c.resolve != nil {
+				addr = c.resolve(addr)
+			}
 			if !p.reaches(addr) {
 				return nil, eggs.E("test.Dial", eggs.Unavailable, "cut")
 			}
@@ -302,7 +308,7 @@ func TestOtherClustersAreRefused(t *testing.T) {
 		if n, err := b.g.Join(context.Background(), []string{a.addr}); n != 0 || err == nil {
 			t.Errorf("another cluster joined: %d, %v", n, err)
 		}
-		c := start(t, cluster{ours.net, newKey(t)}, 3, 0)
+		c := start(t, cluster{net: ours.net, key: newKey(t)}, 3, 0)
 		n, err := c.g.Join(context.Background(), []string{a.addr})
 		if n != 0 || !errors.Is(err, eggs.Permission) ||
 			!bytes.Contains([]byte(err.Error()), []byte(auth.NotThisKey)) {

@@ -111,6 +111,8 @@ func (g *Gossip) reconnect() {
 // someMissing returns the address of a member that is not alive or was never met, or "" if there is none or it is the
 // turn of other members. A member that left is dialed only while the roster has it: when it returns it joins a few
 // members, and the broadcast to the others may be lost. An address that a living member has taken over is not dialed.
+//
+// A missing member may have moved, so the seeds take turns with it. Without a roster any member may be missing.
 func (g *Gossip) someMissing() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -130,7 +132,16 @@ func (g *Gossip) someMissing() string {
 			missing = append(missing, m.view.Addr)
 		}
 	}
+	var seeds []string
+	if len(missing) > 0 || len(g.roster.Members) == 0 {
+		seeds = slices.DeleteFunc(slices.Clone(g.cfg.Seeds), func(addr string) bool {
+			return living[addr] || slices.Contains(missing, addr)
+		})
+	}
 	missing = slices.DeleteFunc(missing, func(addr string) bool { return living[addr] })
+	if len(seeds) > 0 {
+		missing = append(missing, seeds[rand.IntN(len(seeds))])
+	}
 	if len(missing) == 0 || !g.roster.Decides && rand.IntN(max(len(living), 1)) >= reconnecters*len(missing) {
 		return ""
 	}

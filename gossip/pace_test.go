@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -53,7 +54,7 @@ func idleRate(t *testing.T, members, disks int) (rate int) {
 	const reportEvery = 3 * time.Second
 	bubble.Run(t, func(t *testing.T) {
 		network := memnet.New(1)
-		c := cluster{network.Host("127.0.0.1"), newKey(t)}
+		c := cluster{net: network.Host("127.0.0.1"), key: newKey(t)}
 		a, b := start(t, c, 1, 0), start(t, c, 2, 0)
 		b.join(a)
 		for _, p := range []*peer{a, b} {
@@ -208,6 +209,35 @@ func TestDroppedFirstRecordIsFetched(t *testing.T) {
 		wait.Until(t, "the disks are back", func() bool { return alive(2)(a.g.View()) })
 		if took := time.Since(begin); took > 3*reconnectEvery {
 			t.Errorf("fetched after %v", took)
+		}
+	})
+}
+
+// TestSeedsAreDialedWhileMembersAreMissing: nodes that had moved together never met if the name of their seed led to the
+// right address only later, and at first to the node itself. Once all have met, the seeds are left alone.
+func TestSeedsAreDialedWhileMembersAreMissing(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const seed = "seed:3447"
+		var target atomic.Pointer[peer]
+		c := newCluster(t)
+		other := start(t, c, 2, 0)
+		c.seeds, c.resolve = []string{seed}, func(addr string) string {
+			if addr == seed {
+				return target.Load().addr
+			}
+			return addr
+		}
+		p := start(t, c, 1, 0)
+		target.Store(p)
+		p.g.SetRoster(Roster{Members: map[eggs.NodeID]string{1: "127.0.0.1:1", 2: "127.0.0.1:2"}})
+		_, err := p.g.Join(t.Context(), c.seeds)
+		require.NoError(t, err)
+		time.Sleep(10 * reconnectEvery)
+
+		target.Store(other)
+		p.sees(20*reconnectEvery, "the other node", alive(2))
+		if addr := p.g.someMissing(); addr != "" {
+			t.Errorf("%s is dialed although no member is missing", addr)
 		}
 	})
 }

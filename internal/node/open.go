@@ -111,7 +111,7 @@ func (n *Node) openGossip() error {
 	n.gossip, err = gossip.Open(gossip.Config{
 		Node: n.id, Cluster: n.identity.cluster(), Advertise: n.identity.advertised(), Keys: n.key.GossipKeys(),
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) { return n.dial(ctx, addr, wire.ALPNGossip) },
-		UDP:  n.udp, Self: n.nodeInfo, Clock: n.clock, SameID: n.suspects.announced, Logger: n.log,
+		UDP:  n.udp, Self: n.nodeInfo, Clock: n.clock, SameID: n.suspects.announced, Logger: n.log, Seeds: n.cfg.Join,
 	})
 	if err != nil {
 		return err
