@@ -1,6 +1,7 @@
 package display
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/testing/require"
@@ -65,6 +67,8 @@ func TestErrorText(t *testing.T) {
 		{&eggs.Error{Op: "client.Read", Inode: eggs.Root, Kind: eggs.IsDir}, "inode 2000000000000001: is a directory"},
 		{&eggs.Error{Op: "client.Lookup", Name: "a\nb", Kind: eggs.Busy}, `$'a\nb': busy`},
 		{&fs.PathError{Op: "open", Path: "\x1b", Err: syscall.EIO}, `open $'\033': input/output error`},
+		{fmt.Errorf("cannot mount: %w", context.Canceled), "cannot mount: interrupted"},
+		{&eggs.Error{Op: "client.Read", Kind: eggs.Timeout, Err: context.DeadlineExceeded}, "timed out"},
 		{errors.New("report.PDF: not a regular file"), "report.PDF: not a regular file"},
 	} {
 		if got := ErrorText(x.err); got != x.want {
@@ -113,5 +117,15 @@ func TestFoldDisks(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
+	}
+}
+
+// TestDuration: a day was printed as 24h0m0s. The text can be given to a flag again.
+func TestDuration(t *testing.T) {
+	for _, text := range []string{"24h", "1h30m", "10m", "1h0m10s", "1m30s", "10s", "500ms", "0s"} {
+		d, err := time.ParseDuration(text)
+		if got := Duration(d); err != nil || got != text {
+			t.Errorf("%s is printed as %s (%v)", text, got, err)
+		}
 	}
 }

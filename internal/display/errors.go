@@ -1,6 +1,7 @@
 package display
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -39,6 +40,12 @@ func ErrorText(err error) string {
 		return e.Op + " " + Quote(e.Path) + ": " + ErrorText(e.Err)
 	case *os.LinkError:
 		return e.Op + " " + Quote(e.Old) + " " + Quote(e.New) + ": " + ErrorText(e.Err)
+	}
+	switch err {
+	case context.Canceled:
+		return "interrupted"
+	case context.DeadlineExceeded:
+		return eggs.Timeout.String()
 	}
 	text, causes := err.Error(), []error{errors.Unwrap(err)}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {

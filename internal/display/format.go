@@ -2,6 +2,7 @@ package display
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -26,6 +27,18 @@ func Class(class uint32) string {
 		return "flash"
 	}
 	return "any"
+}
+
+// Duration formats a duration as time.ParseDuration reads it, without trailing units that are zero: 24h, 1h30m.
+func Duration(d time.Duration) string {
+	text := d.String()
+	if strings.HasSuffix(text, "m0s") {
+		text = strings.TrimSuffix(text, "0s")
+	}
+	if strings.HasSuffix(text, "h0m") {
+		text = strings.TrimSuffix(text, "0m")
+	}
+	return text
 }
 
 // Age formats a duration in at most two units.
