@@ -32,6 +32,8 @@ type Schedule struct {
 	Dir      string        `json:"dir"`
 	Interval time.Duration `json:"interval_ns"`
 	Keep     int           `json:"keep"` // automatic backups of this cluster in Dir
+	// MountPoint is that of Dir's file system when it was last seen, or "". The Scheduler does not use it.
+	MountPoint string `json:"mount_point,omitempty"`
 }
 
 // Source is a running cluster. Online is the real one.
@@ -48,6 +50,9 @@ type Source interface {
 // Scheduler makes one node's automatic backups. It takes its state from the folder, so a restart does not shift the
 // schedule, and nodes that share a folder share the work.
 type Scheduler struct {
+	// CheckFolder, if set before Run, is called before each use of the folder. Its error is the backup's.
+	CheckFolder func() error
+
 	schedule Schedule
 	source   Source
 	cluster  eggs.ClusterID
@@ -115,6 +120,11 @@ func (s *Scheduler) Status() *wire.BackupStatus {
 
 // round makes a backup if one is due, and then prunes.
 func (s *Scheduler) round(ctx context.Context) error {
+	if s.CheckFolder != nil {
+		if err := s.CheckFolder(); err != nil {
+			return err
+		}
+	}
 	files, err := s.list()
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"eggsfs/internal/backup"
+	"eggsfs/internal/display"
 	"eggsfs/internal/metrics"
 	"eggsfs/wire"
 )
@@ -21,6 +22,9 @@ const (
 	minBackupInterval = time.Second
 	// backupsOff, as the directory, turns them off.
 	backupsOff = "off"
+	// backupStopTime is how long a stopping node waits for a backup to remove its temporary file. A longer wait means
+	// that the folder's file system hangs.
+	backupStopTime = 2 * time.Second
 )
 
 func (c *Config) checkBackups() error {
@@ -59,7 +63,8 @@ func (id *identity) rememberBackups(c *Config) error {
 // addBackupSettings adds the schedule to remembered settings, by the names of the flags.
 func (id *identity) addBackupSettings(m map[string]string) {
 	if s := id.Backup; s != nil {
-		m["backup-dir"], m["backup-interval"], m["backup-keep"] = s.Dir, s.Interval.String(), strconv.Itoa(s.Keep)
+		m["backup-dir"], m["backup-keep"] = s.Dir, strconv.Itoa(s.Keep)
+		m["backup-interval"] = display.Duration(s.Interval)
 	}
 }
 
@@ -68,19 +73,43 @@ func (n *Node) openBackups() error {
 	if s := n.identity.Backup; s != nil {
 		source := backup.Online{Client: n.client, Clock: func() time.Time { return n.clock().Std() }, Temp: s.Dir}
 		n.backups = backup.NewScheduler(*s, source, n.identity.cluster(), n.id, n.events.add)
+		remember := func(mountPoint string) error {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			if err := n.ctx.Err(); err != nil { // the data folder may have another owner by now; see runBackups
+				return err
+			}
+			s.MountPoint = mountPoint
+			return n.identity.save(n.cfg.Data)
+		}
+		n.backups.CheckFolder = (&backupVolume{
+			dir: s.Dir, data: n.cfg.Data, mountPoint: s.MountPoint, remember: remember, event: n.events.add,
+		}).check
 	}
 	return nil
 }
 
-// runBackups makes automatic backups from when the node is ready.
+// runBackups makes automatic backups from when the node is ready. It returns after ctx has ended even if the scheduler
+// hangs in a system call.
 func (n *Node) runBackups(ctx context.Context) {
 	if n.backups == nil {
 		return
 	}
 	select {
 	case <-n.ready:
-		n.backups.Run(ctx)
 	case <-ctx.Done():
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		n.backups.Run(ctx)
+	}()
+	<-ctx.Done()
+	select {
+	case <-done:
+	case <-time.After(backupStopTime):
+		n.log.Warn("stopping although the backup folder does not respond", "dir", n.backupStatus().Dir)
 	}
 }
 
@@ -107,13 +136,13 @@ func (n *Node) measureBackups(to metrics.Sink) {
 func backupProblem(node string, b *wire.BackupStatus, now time.Time) *wire.Problem {
 	last := "there is none in " + b.GetDir()
 	if b.GetLast() != 0 {
-		last = fmt.Sprintf("the last one in %s is %s old", b.Dir, now.Sub(time.Unix(0, b.Last)).Round(time.Second))
+		last = fmt.Sprintf("the last one in %s is %s old", b.Dir, display.Age(now.Sub(time.Unix(0, b.Last))))
 	}
 	switch {
 	case b.GetError() != "":
 		return &wire.Problem{
 			What:  fmt.Sprintf("automatic backups of node %s fail: %s", node, b.Error),
-			Doing: last + "; the node retries every minute: check that the folder is writable and has free space",
+			Doing: last + "; the node retries every minute: check that the folder is mounted, writable and not full",
 		}
 	case b.GetOverdue():
 		return &wire.Problem{
