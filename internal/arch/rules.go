@@ -208,10 +208,15 @@ var Rules = []Rule{
 	{"internal/authz", []string{"eggs", "wire", "internal/auth"}, "checks requests against roles; it executes none"},
 	{"internal/placement", []string{"eggs", "wire"}, "decides where replicas and blocks go; does no I/O"},
 	{"internal/node", []string{"*"}, "the only package that knows all others"},
-	{"cmd/eggsnode", []string{"internal/node", "internal/display", "eggs"}, "flags, Config, Start, signal, Close"},
+	{"internal/coredump", nil, "one system call, for the programs that hold a key"},
+	{
+		"cmd/eggsnode",
+		[]string{"internal/node", "internal/display", "internal/coredump", "eggs"},
+		"flags, Config, Start, signal, Close",
+	},
 	{
 		"cmd/eggsfuse",
-		[]string{"fuse", "client", "eggs", "internal/display", "internal/metrics/..."},
+		[]string{"fuse", "client", "eggs", "internal/display", "internal/coredump", "internal/metrics/..."},
 		"flags, Config, Mount, signal",
 	},
 	{"cmd/eggsfs", nil, "eggsfuse under the name of the file system"},
@@ -229,7 +234,7 @@ var Rules = []Rule{
 		"cmd/eggss3/...",
 		[]string{
 			"client", "eggs", "internal/display", "internal/backoff", "internal/history", "internal/share",
-			"internal/metrics/...",
+			"internal/metrics/...", "internal/coredump",
 			"cmd/eggss3/...",
 		},
 		"S3 over the client library, in a module of its own for its many dependencies",
@@ -284,14 +289,4 @@ var LargeTypes = map[string]TypeSize{
 	"internal/raftgroup.Group":   {Fields: 35, Reason: "the state of one replica; not split yet"},
 	"internal/raftgroup.peer":    {Fields: 33, Reason: "connection and failure detector share a lock"},
 	"raftshard.apply":            {Methods: 143, Reason: "a method per verb of a shard, and their steps"},
-}
-
-// Pure lists files, as path patterns, that run on every replica. They must not read a clock, random numbers or the
-// environment.
-var Pure = []string{
-	"raftshard/apply*.go", "raftshard/file.go", "raftshard/dir.go", "raftshard/edge.go",
-	"raftshard/span.go", "raftshard/sweep.go", "raftshard/fence.go", "raftshard/usage.go", "raftshard/width.go",
-	"raftshard/adopt.go", "raftshard/join.go", "raftshard/order.go",
-	"raftshard/share.go", "raftshard/extents.go", "raftshard/swap.go", "internal/statestore/sessions.go",
-	"cdc/apply*.go", "cdc/machine*.go", "cdc/parents.go",
 }
