@@ -47,7 +47,7 @@
 #reserve: 1 GiB
 
 # interval between garbage collection runs
-#gc-interval: 1m0s
+#gc-interval: 1m
 
 # repair bandwidth per node, in bytes per second; 0: no limit; by default each disk limits its share
 #repair-rate: 64 MiB
@@ -59,7 +59,7 @@
 #backup-dir: /mnt/safe
 
 # time between automatic backups
-#backup-interval: 1h0m0s
+#backup-interval: 1h
 
 # number of automatic backups to keep
 #backup-keep: 24

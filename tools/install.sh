@@ -51,7 +51,7 @@ for u in eggsnode.service eggsfuse@.service eggss3.service; do
   sed "s|@BIN@|$prefix/bin|; s|/etc/eggsfs|$etc/eggsfs|" "packaging/$u" >"$tmp/unit"
   put 644 "$tmp/unit" "$units/$u"
 done
-sed "s|/etc/eggsfs|$etc/eggsfs|" packaging/eggsfs-generator >"$tmp/generator"
+sed "s|@BIN@|$prefix/bin|; s|/etc/eggsfs|$etc/eggsfs|" packaging/eggsfs-generator >"$tmp/generator"
 put 755 "$tmp/generator" "$prefix/lib/systemd/system-generators/eggsfs-generator"
 for f in packaging/prometheus/*; do put 644 "$f" "$prefix/share/eggsfs/prometheus/$(basename "$f")"; done
 # All of docs, since the runbook links to the guides. The alerts' runbook_url is relative to this folder.

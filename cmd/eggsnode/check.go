@@ -76,13 +76,13 @@ func valuesOf(c *node.Config) map[string]string {
 	v := map[string]string{
 		"data": c.Data, "listen": c.Listen, "advertise": c.Advertise, "http": c.HTTP, "join": strings.Join(c.Join, ","),
 		"key-file": c.KeyFile, "failure-domain": c.FailureDomain, "block-tls": c.BlockTLS, "pprof": c.Pprof,
-		"reserve": sizeText(c.Reserve), "gc-interval": c.GCInterval.String(),
+		"reserve": sizeText(c.Reserve), "gc-interval": display.Duration(c.GCInterval),
 		"repair-rate": rateText(c.RepairRate), "scrub-rate": rateText(c.ScrubRate), "test-clock-file": c.TestClockFile,
 		"unsafe-test-knobs": strconv.FormatBool(c.UnsafeTestKnobs), "roles": node.RolesText(c.Roles),
 	}
 	v["backup-dir"] = c.BackupDir
 	if c.BackupInterval != 0 {
-		v["backup-interval"] = c.BackupInterval.String()
+		v["backup-interval"] = display.Duration(c.BackupInterval)
 	}
 	if c.BackupKeep != 0 {
 		v["backup-keep"] = strconv.Itoa(c.BackupKeep)

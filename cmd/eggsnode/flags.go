@@ -72,19 +72,20 @@ func addFlags(f *pflag.FlagSet) {
 	addRestoreFlags(f)
 	add("string", "block-tls", "", "TLS for blocks: auto (all but loopback), on, off (default auto)")
 	add("string", "reserve", "1 GiB", "free space reserved on each disk for the Raft log and metadata")
-	add("duration", "gc-interval", "1m0s", "interval between garbage collection runs")
+	add("duration", "gc-interval", "1m", "interval between garbage collection runs")
 	add("string", "repair-rate", "",
 		"repair bandwidth per node, in bytes per second; 0: no limit; by default each disk limits its share")
 	add("string", "scrub-rate", "", "scrub bandwidth per node for detecting bit rot, in bytes per second; 0: no limit "+
 		"(default: each disk is read within a month)")
 	add("string", "backup-dir", "", `existing folder for automatic backups of all metadata; "off" for none`)
-	add("duration", "backup-interval", node.DefaultBackupInterval.String(), "time between automatic backups")
+	add("duration", "backup-interval", display.Duration(node.DefaultBackupInterval), "time between automatic backups")
 	add("int", "backup-keep", strconv.Itoa(node.DefaultBackupKeep), "number of automatic backups to keep")
 	add("string", "pprof", "", "HOST:PORT for Go's profiler (default: none)")
 	add("string", "test-clock-file", "", "for tests: file with the clock offset, in ns")
 	add("bool", "unsafe-test-knobs", "", "for tests: allow settings that can lose data")
 	f.Lookup("unsafe-test-knobs").NoOptDefVal = "true"
-	for _, name := range []string{"test-clock-file", "unsafe-test-knobs"} {
+	f.Bool("print-paths", false, "for eggsfs-generator: print the paths of the data folder and the disks, and exit")
+	for _, name := range []string{"test-clock-file", "unsafe-test-knobs", "print-paths"} {
 		if err := f.MarkHidden(name); err != nil {
 			panic(err) // the name is not one of those above
 		}
@@ -129,15 +130,11 @@ func (s *settings) config() (node.Config, error) {
 			cfg.BlockServices = 0
 		}
 	}
-	for _, text := range r.disks() {
-		d, err := node.ParseDisk(text)
-		if err != nil {
-			return cfg, err
-		}
-		cfg.Disks = append(cfg.Disks, d)
+	var err error
+	if cfg.Disks, err = r.disks(); err != nil {
+		return cfg, err
 	}
 	if roles := r.words("roles"); len(roles) > 0 {
-		var err error
 		if cfg.Roles, err = node.ParseRoles(strings.ToLower(strings.Join(roles, ","))); err != nil {
 			return cfg, err
 		}
@@ -149,7 +146,6 @@ func (s *settings) config() (node.Config, error) {
 	if r.err != nil {
 		return cfg, r.err
 	}
-	var err error
 	if cfg.Logger, err = newLogger(os.Stderr, r.word("log-format"), r.word("log-level")); err != nil {
 		return cfg, err
 	}

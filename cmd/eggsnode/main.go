@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/coredump"
 	"eggsfs/internal/display"
 	"eggsfs/internal/node"
 )
@@ -55,6 +56,9 @@ func main() {
 	}
 	addFlags(cmd.Flags())
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if only, _ := cmd.Flags().GetBool("print-paths"); only {
+			return printPaths(os.Stdout, cmd.Flags())
+		}
 		cfg, set, err := readConfig(cmd.Flags())
 		if err != nil {
 			code = exitUsage
@@ -70,6 +74,9 @@ func main() {
 		backup, _ := cmd.Flags().GetString("restore")
 		if err := dropRoot(&cfg, backup); err != nil {
 			return err
+		}
+		if err := coredump.Disable(); err != nil {
+			cfg.Logger.Warn("a crash may write the key into a core dump", "err", err)
 		}
 		if err := action(cmd.Flags())(cfg); err != nil {
 			code = exitCode(err)

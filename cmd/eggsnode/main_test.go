@@ -26,6 +26,65 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// serve runs the test binary as a node until it is ready. stop sends SIGTERM, and expects exit code 0.
+func serve(t *testing.T, cmd *exec.Cmd) (stop func()) {
+	t.Helper()
+	cmd.Env = append(os.Environ(), asNode+"=1")
+	cmd.Stderr = os.Stderr
+	out, err := cmd.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, cmd.Start())
+	late := time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() })
+	lines := bufio.NewScanner(out)
+	for lines.Scan() && !strings.Contains(lines.Text(), "ready") {
+	}
+	return func() {
+		defer late.Stop()
+		_ = cmd.Process.Signal(syscall.SIGTERM)
+		if err := cmd.Wait(); err != nil {
+			t.Error("a node that was asked to stop:", err)
+		}
+	}
+}
+
+// TestHungBackupVolume: a node neither started nor stopped while the file system of --backup-dir hung.
+func TestHungBackupVolume(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("mounting needs root")
+	}
+	device, err := syscall.Open("/dev/fuse", syscall.O_RDWR|syscall.O_CLOEXEC, 0) // nobody answers its requests
+	require.NoError(t, err)
+	defer syscall.Close(device)
+	volume := t.TempDir()
+	options := fmt.Sprintf("fd=%d,rootmode=40000,user_id=0,group_id=0", device)
+	require.NoError(t, syscall.Mount("hung", volume, "fuse", 0, options))
+	defer func() { require.NoError(t, syscall.Unmount(volume, syscall.MNT_DETACH)) }()
+	serve(t, exec.Command(os.Args[0], "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--http", "off",
+		"--block-services", "0", "--backup-dir", volume+"/safe"))()
+}
+
+// TestNoCoreDump: the unit's LimitCORE=0 does not apply to a handler in kernel.core_pattern, which got the cluster key.
+// The kernel gives the files in /proc/PID to root if it would not dump the process.
+func TestNoCoreDump(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("starting a process as another user needs root")
+	}
+	const nobody = 65534
+	data, err := os.MkdirTemp("", "eggsnode") // the parent of t.TempDir is private
+	require.NoError(t, err)
+	defer os.RemoveAll(data)
+	require.NoError(t, os.Chown(data, nobody, nobody))
+	cmd := exec.Command("/proc/self/exe", "--data", data, "--listen", "127.0.0.1:0", "--http", "off",
+		"--block-services", "0")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+	defer serve(t, cmd)()
+	var st syscall.Stat_t
+	require.NoError(t, syscall.Stat(fmt.Sprintf("/proc/%d/environ", cmd.Process.Pid), &st))
+	if st.Uid != 0 {
+		t.Error("the node is dumpable")
+	}
+}
+
 // TestTimerSlack: a node executes itself again, once, with the same pid, arguments and environment, and then serves
 // with the timer slack that keeps Go's runtime from taking a seventh of its CPU time. It also serves when
 // another program has the port of its status page.
@@ -37,22 +96,7 @@ func TestTimerSlack(t *testing.T) {
 	require.NoError(t, err)
 	defer taken.Close()
 	cmd := exec.Command(os.Args[0], "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--http", taken.Addr().String())
-	cmd.Env = append(os.Environ(), asNode+"=1")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	defer func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		if err := cmd.Wait(); err != nil {
-			t.Error("a node that was asked to stop:", err)
-		}
-	}()
-	late := time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() })
-	defer late.Stop()
-	lines := bufio.NewScanner(out)
-	for lines.Scan() && !strings.Contains(lines.Text(), "ready") {
-	}
+	defer serve(t, cmd)()
 	got, err := os.ReadFile(fmt.Sprintf("/proc/%d/timerslack_ns", cmd.Process.Pid))
 	require.NoError(t, err)
 	if want := fmt.Sprintln(timerSlack.Nanoseconds()); string(got) != want {

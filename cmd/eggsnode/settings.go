@@ -13,6 +13,15 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+// Limits of the configuration file.
+const (
+	// maxFileBytes is far more than a node with a thousand disks needs, and stops at /dev/zero.
+	maxFileBytes = 1 << 20
+	// maxKeys counts the keys of nested maps, once for each alias. It is several for each setting, and stops at a map
+	// that contains itself.
+	maxKeys = 256
+)
+
 // setting is the value that was given for one flag, as a flag, in the environment or in the file.
 type setting struct {
 	from  string   // for people: "--join", "EGGS_JOIN", "node.yaml:3"
@@ -34,10 +43,14 @@ type settings struct {
 	// odd has a message for each unknown variable that looks like a setting, and for each value that has no effect.
 	// They prevent a first start. A later one logs them, so that a node which ran with them still starts.
 	odd []string
+
+	keys int // read from the file so far
 }
 
 // onlyFlags can't be set by the environment or the file: they say what to do now.
-var onlyFlags = []string{"config", "restore", "restore-drill", "restore-ignore", "export", "check", "help", "version"}
+var onlyFlags = []string{
+	"config", "restore", "restore-drill", "restore-ignore", "export", "check", "print-paths", "help", "version",
+}
 
 // readSettings reads the flags, the environment and the file.
 func readSettings(f *pflag.FlagSet, environ []string) (*settings, error) {
@@ -160,9 +173,17 @@ func unquote(v string) string {
 
 // readFile reads a YAML file in UTF-8 or, with a byte-order mark, in UTF-16.
 func (s *settings) readFile(path string) error {
-	b, err := os.ReadFile(path)
+	f, err := os.Open(path)
 	if err != nil {
 		return err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err != nil {
+		return err
+	}
+	if len(b) > maxFileBytes {
+		return fmt.Errorf("larger than %d bytes", maxFileBytes)
 	}
 	var doc, more yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(b))
@@ -188,6 +209,10 @@ func (s *settings) readFile(path string) error {
 func (s *settings) readMap(m *yaml.Node, above string, at func(*yaml.Node) string) error {
 	for i := 0; i+1 < len(m.Content); i += 2 {
 		key, v := m.Content[i], resolve(m.Content[i+1])
+		if s.keys++; s.keys > maxKeys {
+			return fmt.Errorf("line %d: more than %d keys; does an alias refer to a map that contains it?",
+				key.Line, maxKeys)
+		}
 		words := above + key.Value
 		name := s.find(words)
 		if name == "" && v.Kind == yaml.MappingNode {

@@ -166,6 +166,8 @@ func TestSettingsRefused(t *testing.T) {
 		{"restore: x", "", "", []string{"only", "as a flag"}},
 		{"listen: a:1\nLISTEN: b:2", "", "", []string{"line 2", "n.yaml:1"}},
 		{"http: off\n---\nlisten: a:1", "", "", []string{"second document"}},
+		{"log: &log\n  more: *log", "", "", []string{"line 2", "alias"}},
+		{"#" + strings.Repeat(" ", 1<<20), "", "", []string{"larger than 1048576 bytes"}},
 		{"listen = a:1", "", "", []string{"line 1", "listen: 10.0.0.1:3447"}},
 		{"", "EGGS_DISKS=/d1", "", []string{"EGGS_DISKS", "EGGS_DISK?"}},
 	} {
@@ -178,12 +180,12 @@ func TestSettingsRefused(t *testing.T) {
 		}
 		_, _, err := given(t, x.yaml, environ, args)
 		if err == nil {
-			t.Errorf("%q %q %q: accepted", x.yaml, x.env, x.flag)
+			t.Errorf("%.80q %q %q: accepted", x.yaml, x.env, x.flag)
 			continue
 		}
 		for _, w := range x.words {
 			if !strings.Contains(err.Error(), w) {
-				t.Errorf("%q %q %q: %q does not say %q", x.yaml, x.env, x.flag, err, w)
+				t.Errorf("%.80q %q %q: %q does not say %q", x.yaml, x.env, x.flag, err, w)
 			}
 		}
 	}
@@ -282,7 +284,7 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	for name, want := range map[string][]string{
-		"listen": {"10.0.0.1:3447", "--listen"}, "gc-interval": {"2m0s", "EGGS_GC_INTERVAL"},
+		"listen": {"10.0.0.1:3447", "--listen"}, "gc-interval": {"2m", "EGGS_GC_INTERVAL"},
 		"roles": {"meta,block,upkeep", "default"}, "scrub-rate": {"by", "disk", "default"},
 		"A": strings.Fields("start joins the cluster of a:3447."),
 	} {

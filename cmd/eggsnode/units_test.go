@@ -36,7 +36,7 @@ func installUnits(t *testing.T, settings map[string]string) (dir string) {
 	}
 	require.NoError(t, err)
 	generator := exec.Command("../../packaging/eggsfs-generator", dir, dir, dir)
-	generator.Env = append(os.Environ(), "EGGSFS_SETTINGS="+etc)
+	generator.Env = append(os.Environ(), "EGGSFS_SETTINGS="+etc, "EGGSFS_BIN="+bin, asNode+"=1")
 	if out, err := generator.CombinedOutput(); err != nil || len(out) > 0 {
 		t.Fatalf("the generator: %v\n%s", err, out)
 	}
@@ -97,6 +97,26 @@ func TestUnitOrder(t *testing.T) {
 	} {
 		if got := get(c.unit, c.property); slices.Contains(got, c.value) != c.want {
 			t.Errorf("%s has %s=%q; want %q among them: %v", c.unit, c.property, got, c.value, c.want)
+		}
+	}
+}
+
+// TestGeneratorReadsDisksAsTheNode: the generator had a YAML parser of its own, which missed notations that the node
+// accepts. The node then started before the mount, and formatted a new disk on the root file system.
+func TestGeneratorReadsDisksAsTheNode(t *testing.T) {
+	for _, yaml := range []string{
+		"disk:\n  - path: /mnt/d1\n    class: hdd\n  - path: /mnt/d2/\n",
+		"disk: [{path: /mnt/d1}, {path: /mnt/d2}]",
+		"disk: /mnt/d1 /mnt/d2",
+		"Disk: /mnt/d1:/mnt/d2",
+		utf16Of("disk: [/mnt/d1, mnt/d2]"),
+	} {
+		dir := installUnits(t, map[string]string{"eggsnode.yaml": yaml})
+		b, err := os.ReadFile(filepath.Join(dir, "eggsnode.service.d/50-eggsfs.conf"))
+		require.NoError(t, err)
+		const want = "After=mnt-d1.mount\nAfter=mnt.mount\nAfter=mnt-d2.mount\nAfter=mnt.mount\n"
+		if _, got, _ := strings.Cut(string(b), "[Unit]\n"); got != want {
+			t.Errorf("for %q the generator writes\n%swant\n%s", yaml, got, want)
 		}
 	}
 }

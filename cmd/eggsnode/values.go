@@ -75,12 +75,15 @@ func (r *reader) refuse(name, text, want string) {
 }
 
 // path returns a path. "~/" is the home directory, which no shell replaces in a file or behind "=",
-// unless a directory of that name is there.
+// unless a directory of that name is there. Other paths are not accessed, since their file system may hang.
 func (r *reader) path(name string) string { return home(r.text(name)) }
 
 func home(path string) string {
 	rest, ok := strings.CutPrefix(path, "~/")
-	if _, err := os.Lstat(path); !ok || err == nil {
+	if !ok {
+		return path
+	}
+	if _, err := os.Lstat(path); err == nil {
 		return path
 	}
 	if h, err := os.UserHomeDir(); err == nil {
@@ -210,9 +213,21 @@ func (r *reader) words(name string) (all []string) {
 // nextPath is where another path begins in a text that holds several.
 var nextPath = regexp.MustCompile(`[\s:;]+(/)`)
 
-// disks returns "PATH[,class=…]" for each disk. One text may hold several, with commas, colons or
+// disks returns the disks that were given.
+func (r *reader) disks() (all []node.Disk, err error) {
+	for _, text := range r.diskTexts() {
+		d, err := node.ParseDisk(text)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, d)
+	}
+	return all, nil
+}
+
+// diskTexts returns "PATH[,class=…]" for each disk. One text may hold several, with commas, colons or
 // blanks between them; a part with "=" belongs to the path before it.
-func (r *reader) disks() (all []string) {
+func (r *reader) diskTexts() (all []string) {
 	s := r.given["disk"]
 	if s == nil {
 		return nil
