@@ -43,16 +43,44 @@ func (f *FS) MkdirAll(name string, perm fs.FileMode) error {
 	case !errors.Is(err, eggs.NotExist) && !errors.Is(err, eggs.NotDir) || name == ".":
 		return f.fail("mkdir", name, err)
 	}
-	if err := f.MkdirAll(path.Dir(name), perm); err != nil {
-		return err
+	dir, err := f.findDir(".")
+	if err != nil {
+		return f.fail("mkdir", ".", err)
 	}
-	err = f.mkdir(name, perm)
-	if errors.Is(err, eggs.Exist) { // created concurrently, or a dangling symlink
-		if a, err = f.find(name, true); err == nil && !a.ID.IsDir() {
-			err = eggs.NotDir
+	for end := range len(name) + 1 {
+		if end < len(name) && name[end] != '/' {
+			continue
+		}
+		if dir, err = f.ensureDir(dir, name[:end], perm); err != nil {
+			return f.fail("mkdir", name[:end], err)
 		}
 	}
-	return f.fail("mkdir", name, err)
+	return nil
+}
+
+// ensureDir returns the directory that a name leads to, and makes it if it is missing. parent is the directory that the
+// name is in, so that only a symlink needs a walk from the root.
+func (f *FS) ensureDir(parent eggs.InodeID, name string, perm fs.FileMode) (eggs.InodeID, error) {
+	e, err := f.c.Lookup(f.ctx, parent, path.Base(name))
+	switch {
+	case errors.Is(err, eggs.NotExist):
+		a, err := f.c.Mkdir(f.ctx, parent, path.Base(name), options(perm))
+		if !errors.Is(err, eggs.Exist) { // otherwise it was created concurrently
+			return a.ID, err
+		}
+	case err != nil || e.Target.IsDir():
+		return e.Target, err
+	}
+	return f.findDir(name)
+}
+
+// findDir returns the directory that a name leads to.
+func (f *FS) findDir(name string) (eggs.InodeID, error) {
+	a, err := f.find(name, true)
+	if err == nil && !a.ID.IsDir() {
+		err = eggs.NotDir
+	}
+	return a.ID, err
 }
 
 // Symlink makes newname a symlink to oldname. It does not check whether oldname exists.

@@ -267,3 +267,20 @@ func TestManyEntries(t *testing.T) {
 		t.Errorf("piece by piece there are %d", len(seen))
 	}
 }
+
+// TestMkdirAllIsLinear: MkdirAll walked from the root again for each component, so its queries were quadratic in the
+// depth.
+func TestMkdirAllIsLinear(t *testing.T) {
+	const depth = 40
+	w := memcluster.New(t, memcluster.Config{})
+	fsys := eggsfs.New(w.Client())
+	must(t, fsys.Mkdir("dir", 0o755), fsys.Symlink("dir", "link"))
+	deep := strings.Repeat("/d", depth)
+	before := w.Count(wire.MethodShardQuery)
+	must(t, fsys.MkdirAll("link"+deep, 0o755))
+	if queries := w.Count(wire.MethodShardQuery) - before; queries > 5*depth {
+		t.Errorf("%d queries for %d directories", queries, depth)
+	}
+	_, err := fsys.ReadDir("dir" + deep)
+	must(t, err)
+}
