@@ -21,6 +21,7 @@ if [ -d "$out/.git" ] && [ -n "$(git -C "$out" status --porcelain)" ]; then
   exit 2
 fi
 from=$(git describe --always)
+echo "Exporting $from to $out as $module"
 mkdir -p "$out"
 find "$out" -mindepth 1 -maxdepth 1 ! -name .git -exec rm -rf {} +
 git archive HEAD | tar -x -C "$out"
@@ -42,7 +43,9 @@ NEW=$module FOLDERS=${folders%|} perl -pi -e '
     my $path = "$ENV{NEW}/$1"; sprintf "B\\x%02xZ\\x%02x%s", length($path) + 2, length($path), $path}e;
 ' $(git -C "$OLDPWD" ls-files '*.go' '*.proto' '*.md' '*.sh' '*go.mod' Makefile)
 
+echo "Compiling and vetting $module. The first time this takes minutes"
 go vet ./...
+echo "Compiling and vetting the S3 gateway"
 go vet -C cmd/eggss3 ./...
 git add -A
 git diff --cached --quiet || git commit -q -m "EggsFS $from"
