@@ -15,7 +15,7 @@ import (
 	"eggsfs/internal/display"
 )
 
-// doctorTime bounds everything that doctor does. Each check has a shorter time of its own.
+// doctorTime bounds the checks of the cluster. Each check has a shorter time of its own.
 const doctorTime = 10 * time.Second
 
 // The states of a finding.
@@ -47,6 +47,7 @@ func doctorCommand(o *options) *cobra.Command {
 address in --cluster, step by step; the nodes' advertised addresses and gossip connectivity;
 clocks and versions; full disks; and, on this machine, resource limits of nodes, FUSE prerequisites
 and hung mounts. It is read-only, takes a few seconds and works even if the cluster is unreachable.
+If the cluster answers, nodes and mounts with the addresses of other clusters are left out.
 Each line starts with ok, WARN or FAIL, and advice follows below it. -q omits the ok lines.
 
 Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
@@ -71,32 +72,30 @@ Exit codes: 0 no check failed, 1 a check failed, 2 usage.`,
 	return cmd
 }
 
-// examine runs all checks concurrently.
+// examine runs all checks. Those of this machine need to know the cluster's addresses first.
 func (o *options) examine(ctx context.Context) findings {
-	var key, cluster, machine, mounts findings
+	var cluster findings
 	addrs := strings.Split(o.cluster, ",")
 	connections, clients := make([]findings, len(addrs)), make([]*client.Client, len(addrs))
+	key, usable := o.checkKey()
 	var wg sync.WaitGroup
-	wg.Go(func() { machine = append(checkLimits("/proc"), checkFuse("/dev/fuse", "/etc/fuse.conf")...) })
-	wg.Go(func() { mounts = checkMounts(ctx, mountTable) })
-	wg.Go(func() {
-		var usable bool
-		key, usable = o.checkKey()
-		var each sync.WaitGroup
-		for i, addr := range addrs {
-			each.Go(func() { connections[i], clients[i] = o.checkConnection(ctx, addr, usable) })
+	for i, addr := range addrs {
+		wg.Go(func() { connections[i], clients[i] = o.checkConnection(ctx, addr, usable) })
+	}
+	wg.Wait()
+	var own clusterAddresses
+	for _, c := range clients {
+		if c == nil {
+			continue
 		}
-		each.Wait()
-		for _, c := range clients {
-			if c == nil {
-				continue
-			}
-			if cluster == nil {
-				cluster = checkCluster(ctx, c)
-			}
-			c.Close()
+		defer c.Close()
+		if own == nil {
+			wg.Go(func() { cluster = checkCluster(ctx, c) })
+			own = addressesOf(c.Routes(), addrs)
 		}
-	})
+	}
+	machine := slices.Concat(checkLimits("/proc", own), checkFuse("/dev/fuse", "/etc/fuse.conf"),
+		checkMounts(mountTable, own))
 	wg.Wait()
 	all := key
 	for _, w := range connections {
@@ -107,7 +106,7 @@ func (o *options) examine(ctx context.Context) findings {
 			all = append(all, f)
 		}
 	}
-	return slices.Concat(all, cluster, machine, mounts)
+	return slices.Concat(all, cluster, machine)
 }
 
 // printFindings prints what was found. It returns the exit code 1 if something fails.

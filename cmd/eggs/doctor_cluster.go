@@ -190,7 +190,8 @@ func checkClock(nodes []clockAnswer) (all findings) {
 			side = "behind"
 		}
 		all.add(warns, "compare 'date' here and on the nodes, and set the clock that is wrong: chronyc makestep, or "+
-			"systemctl restart systemd-timesyncd", "the clock of this machine is %s %s the cluster's", off.Abs(), side)
+			"systemctl restart systemd-timesyncd", "the clock of this machine is %s %s the cluster's",
+			display.Duration(off.Abs()), side)
 		return all
 	}
 	all.add(fine, "", "the clock of this machine agrees with the cluster's")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -24,8 +23,8 @@ const (
 	mountTime    = 2 * time.Second // a healthy mount responds at once, also while the cluster does not
 )
 
-// checkLimits looks at the nodes that run on this machine, as far as this user may.
-func checkLimits(proc string) (all findings) {
+// checkLimits looks at the cluster's nodes that run on this machine, as far as this user may.
+func checkLimits(proc string, own clusterAddresses) (all findings) {
 	names, _ := filepath.Glob(proc + "/[0-9]*/comm") // none without /proc
 	for _, name := range names {
 		if comm, err := os.ReadFile(name); err != nil || string(comm) != "eggsnode\n" {
@@ -36,14 +35,17 @@ func checkLimits(proc string) (all findings) {
 		if err != nil {
 			continue // it has ended
 		}
-		limit := openFilesLimit(limits)
-		open, _ := os.ReadDir(dir + "/fd") // none if it is another user's
 		node := "eggsnode (process " + filepath.Base(dir) + ")"
+		if addrs := addressFlags(dir); own.excludes(addrs) {
+			all.add(fine, "", "%s is not checked: %s is not an address of this cluster", node, addrs[0])
+			continue
+		}
+		limit, open := openFilesLimit(limits), openFiles(dir)
 		do := "raise the limit: LimitNOFILE=65536 in its systemd unit, or 'ulimit -n 65536' before its start"
 		switch {
 		case limit == 0:
-		case len(open) > limit*3/4:
-			all.add(fails, do, "%s has %d open files of the %d that it may have", node, len(open), limit)
+		case open > limit*3/4:
+			all.add(fails, do, "%s has %d open files of the %d that it may have", node, open, limit)
 		case limit < minOpenFiles:
 			all.add(warns, do, "%s may have %d open files only", node, limit)
 		default:
@@ -51,6 +53,33 @@ func checkLimits(proc string) (all findings) {
 		}
 	}
 	return all
+}
+
+// addressFlags returns the values of --listen and --advertise on the command line of the process with this directory in
+// /proc. It returns none if the listen address is set elsewhere.
+func addressFlags(dir string) (addrs []string) {
+	line, _ := os.ReadFile(dir + "/cmdline") // empty if it has ended
+	words := strings.FieldsFunc(string(line), func(c rune) bool { return c == 0 || c == '=' })
+	for _, flag := range []string{"--listen", "--advertise"} {
+		i := slices.Index(words, flag)
+		if i < 0 || i+1 == len(words) {
+			break
+		}
+		addrs = append(addrs, words[i+1])
+	}
+	return addrs
+}
+
+// openFiles counts the open files of the process with this directory in /proc, or returns 0 if it can't. Only root can
+// list those of a node, but since Linux 6.2 the size of their directory is their number.
+func openFiles(dir string) int {
+	if open, err := os.ReadDir(dir + "/fd"); err == nil {
+		return len(open)
+	}
+	if info, err := os.Stat(dir + "/fd"); err == nil {
+		return int(info.Size())
+	}
+	return 0
 }
 
 // openFilesLimit returns the limit that a process has now, from its /proc/PID/limits. It is 0 when there is none.
@@ -98,8 +127,8 @@ func allowsOther(conf string) bool {
 // mountTable lists the mounts that doctor checks. Tests replace it.
 var mountTable = "/proc/self/mountinfo"
 
-// checkMounts finds mounts of this machine that don't answer.
-func checkMounts(ctx context.Context, table string) findings {
+// checkMounts finds the cluster's mounts on this machine that don't answer.
+func checkMounts(table string, own clusterAddresses) findings {
 	f, err := os.Open(table)
 	if err != nil {
 		return nil
@@ -109,7 +138,15 @@ func checkMounts(ctx context.Context, table string) findings {
 	each := make([]findings, len(mounts))
 	var wg sync.WaitGroup
 	for i, m := range mounts {
-		wg.Go(func() { each[i] = checkMount(ctx, m.Mountpoint) })
+		wg.Go(func() {
+			// The source is ADDR[,ADDR…][/SUBDIR], unless the option fsname has replaced it.
+			if addrs, _, _ := strings.Cut(m.Source, "/"); own.excludes(strings.Split(addrs, ",")) {
+				each[i].add(fine, "", "the mount at %s is not checked: %s is not an address of this cluster",
+					quoted(m.Mountpoint), addrs)
+			} else {
+				each[i] = checkMount(m.Mountpoint)
+			}
+		})
 	}
 	wg.Wait()
 	return slices.Concat(each...)
@@ -117,7 +154,7 @@ func checkMounts(ctx context.Context, table string) findings {
 
 // checkMount calls statfs on a mount. A child process makes the call, because a process that is blocked on a hung mount
 // can't be killed.
-func checkMount(ctx context.Context, point string) (all findings) {
+func checkMount(point string) (all findings) {
 	unmount := fmt.Sprintf("fusermount3 -uz %s, then mount it again; the daemon's log says more", shellWord(point))
 	ask := exec.Command("stat", "-f", "--", point)
 	if err := ask.Start(); err != nil {
@@ -142,7 +179,6 @@ func checkMount(ctx context.Context, point string) (all findings) {
 			all.add(fine, "", "the mount at %s answers", quoted(point))
 		}
 	case <-time.After(mountTime):
-	case <-ctx.Done():
 	}
 	if len(all) == 0 {
 		_ = ask.Process.Kill() // it ends when the mount does

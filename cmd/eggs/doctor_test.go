@@ -159,7 +159,7 @@ func TestDoctorOfMachine(t *testing.T) {
 		))
 	}
 	want := "warn eggsnode (process 7) may have 1024 open files only\nok eggsnode (process 9) may have 65536 open files\n"
-	if got := doctored(checkLimits(dir)); got != want {
+	if got := doctored(checkLimits(dir, nil)); got != want {
 		t.Errorf("limits:\n%s", got)
 	}
 	if got := doctored(checkFuse(dir+"/fuse", dir+"/conf")); !strings.HasPrefix(got, "warn nothing can be mounted here") {
@@ -170,8 +170,36 @@ func TestDoctorOfMachine(t *testing.T) {
 		"4 2 0:9 / /none rw - fuse.eggsfs eggsfs rw\n", strings.ReplaceAll(point, " ", `\040`))
 	require.NoError(t, errors.Join(os.Mkdir(point, 0o755), os.WriteFile(dir+"/info", []byte(info), 0o644)))
 	want = "ok the mount at " + point + " answers\nfail the mount at /none does not work: no such file or directory\n"
-	if got := doctored(checkMounts(t.Context(), dir+"/info")); got != want {
+	if got := doctored(checkMounts(dir+"/info", nil)); got != want {
 		t.Errorf("mounts:\n%s", got)
+	}
+}
+
+// TestDoctorLeavesOutOtherClusters: doctor probed the mounts and nodes of other clusters on the machine, and failed for
+// their problems. What it can't attribute to another cluster is still checked.
+func TestDoctorLeavesOutOtherClusters(t *testing.T) {
+	routes := &wire.Routes{Nodes: []*wire.RouteNode{{Address: "203.0.113.2:3447"}}}
+	own, dir := addressesOf(routes, []string{"127.0.0.1:4000"}), t.TempDir()
+	for source, checked := range map[string]bool{
+		"203.0.113.9:3447,203.0.113.2:3447/sub": true, "203.0.113.2": true, "127.0.0.1:4000": true, "my volume": true,
+		"203.0.113.9": false, "127.0.0.1:5000/sub": false, "203.0.113.2:4000,203.0.113.3:4000": false,
+	} {
+		info := "4 2 0:9 / /none rw - fuse.eggsfs " + strings.ReplaceAll(source, " ", `\040`) + " rw\n"
+		require.NoError(t, os.WriteFile(dir+"/info", []byte(info), 0o644))
+		if got := doctored(checkMounts(dir+"/info", own)); strings.HasPrefix(got, "fail") != checked {
+			t.Errorf("a mount of %s: %s", source, got)
+		}
+	}
+	require.NoError(t, errors.Join(os.Mkdir(dir+"/7", 0o755), os.WriteFile(dir+"/7/comm", []byte("eggsnode\n"), 0o644),
+		os.WriteFile(dir+"/7/limits", []byte("Max open files  1024  1024  files\n"), 0o644)))
+	for line, checked := range map[string]bool{
+		"--config node.yaml": true, "--listen 0.0.0.0:4000": true, "--listen 127.0.0.1:0": true,
+		"--listen :5000 --advertise 203.0.113.2:3447": true, "--listen=127.0.0.1:5000": false,
+	} {
+		require.NoError(t, os.WriteFile(dir+"/7/cmdline", []byte(strings.ReplaceAll("eggsnode "+line, " ", "\x00")), 0o644))
+		if got := doctored(checkLimits(dir, own)); strings.HasPrefix(got, "warn") != checked {
+			t.Errorf("eggsnode %s: %s", line, got)
+		}
 	}
 }
 
@@ -188,8 +216,8 @@ func TestDoctorClock(t *testing.T) {
 		{[]clockAnswer{node(time.Hour, 0), node(0, 0)}, "agrees"},
 		{[]clockAnswer{node(time.Hour, time.Hour)}, "agrees"},
 		{[]clockAnswer{node(0, time.Hour)}, "agrees"},
-		{[]clockAnswer{node(time.Hour, 0), node(time.Hour, 0)}, "is 1h0m0s behind"},
-		{[]clockAnswer{node(-time.Hour, 0)}, "is 1h0m0s ahead"},
+		{[]clockAnswer{node(time.Hour, 0), node(time.Hour, 0)}, "is 1h behind"},
+		{[]clockAnswer{node(-time.Hour, 0)}, "is 1h ahead"},
 	} {
 		if got := doctored(checkClock(x.nodes)); !strings.Contains(got, x.want) {
 			t.Errorf("%v: %q, want %q", x.nodes, got, x.want)
