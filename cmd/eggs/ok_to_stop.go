@@ -9,6 +9,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
@@ -23,6 +24,9 @@ given the nodes, disks and blocks that are missing already:
   every group keeps a majority of voters that are ready;
   no file becomes unreadable, including deleted files that snapshots keep;
   files can still be written under the root's policy, if need be in fewer blocks.
+
+It warns if too few disks of a storage class would be left: writes then fail in directories
+whose policy names that class. A warning does not change the exit code.
 
 It changes and reserves nothing, so ask again before each node of a rolling restart. Until all
 nodes are upgraded to protocol 7 and have counted their files, it reads the spans of every
@@ -69,6 +73,7 @@ type stopReport struct {
 	OK         bool          `json:"ok"`
 	Verdict    string        `json:"verdict"`
 	Checks     []stopCheck   `json:"checks"`
+	Warnings   []string      `json:"warnings,omitempty"`
 	Unreadable *repair.Tally `json:"unreadable,omitempty"` // absent if the files were not counted
 	Degraded   *repair.Tally `json:"degraded,omitempty"`
 }
@@ -97,6 +102,9 @@ func (r *stopReport) print(o *options) error {
 	}
 	for _, c := range r.Checks {
 		fmt.Fprintf(stdout, "%-8s  %-7s  %s\n", c.Name, c.Verdict, c.Detail)
+	}
+	for _, text := range r.Warnings {
+		fmt.Fprintln(stdout, "warning:", text)
 	}
 	_, err := fmt.Fprintln(stdout, map[string]string{
 		stopOK: "ok to stop", stopUnknown: "can't tell: do not stop yet", stopRefused: "NOT ok to stop",
@@ -136,6 +144,7 @@ func checkStop(ctx context.Context, c *client.Client, m *members, nodes []uint64
 	}
 	verdict, detail = m.writesWithout(nodes, policy.Span)
 	r.add("writes", verdict, detail)
+	r.Warnings = m.classWarnings(nodes)
 	return r, nil
 }
 
@@ -185,7 +194,7 @@ func (m *members) majoritiesWithout(nodes []uint64) (verdict, detail string) {
 	case failing > 0:
 		return stopRefused, fmt.Sprintf("%d of %d groups would have no majority; %s", failing, eggs.Groups, example)
 	case leaderless > 0:
-		return stopUnknown, fmt.Sprintf("%d groups have no leader that answers", leaderless)
+		return stopUnknown, "no leader answers for " + display.Count(leaderless, "group")
 	}
 	return stopOK, "every group keeps a majority"
 }
@@ -196,7 +205,7 @@ func judgeFiles(cost repair.OutageCost) (verdict, detail string) {
 	case cost.Unreadable.Files > 0:
 		return stopRefused, filesText(cost.Unreadable) + " would be unreadable" + examplesText(cost.Examples)
 	case cost.Unverified > 0:
-		return stopUnknown, fmt.Sprintf("%d blocks were reported as bad, and are not verified yet", cost.Unverified)
+		return stopUnknown, display.Count(cost.Unverified, "block") + " reported as bad, and not verified yet"
 	}
 	return stopOK, "none becomes unreadable; " + filesText(cost.Degraded) + " would be degraded"
 }
@@ -205,27 +214,45 @@ func judgeFiles(cost repair.OutageCost) (verdict, detail string) {
 func (m *members) writesWithout(nodes []uint64, policy eggs.SpanPolicy) (verdict, detail string) {
 	detail = "continue at full width"
 	for _, k := range policy {
-		now, left := 0, 0
-		for _, d := range m.status.Routes.GetDisks() {
-			if m.disks[d.Id] == nil || !d.Writable || d.Free < uint64(k.MaxSize)/uint64(max(k.Parity.D, 1)) ||
-				k.Class != eggs.ClassAny && uint8(d.Class) != k.Class {
-				continue
-			}
-			if now++; !slices.Contains(nodes, d.Node) {
-				left++
-			}
-		}
+		now, left := m.writableDisks(nodes, k.Class, uint64(k.MaxSize)/uint64(max(k.Parity.D, 1)))
 		_, possible := k.Parity.Fit(now)
 		switch fitted, ok := k.Parity.Fit(left); {
 		case !possible:
-			detail = fmt.Sprintf("fail already: %d disks can take blocks of %s", now, k.Parity)
+			detail = fmt.Sprintf("fail already: %s can take blocks of %s", display.Count(now, "disk"), k.Parity)
 		case !ok:
-			return stopRefused, fmt.Sprintf("would fail: %d disks would be left for blocks of %s", left, k.Parity)
+			return stopRefused, fmt.Sprintf("would fail: %s would be left for blocks of %s",
+				display.Count(left, "disk"), k.Parity)
 		case fitted != k.Parity:
 			detail = fmt.Sprintf("continue as %s instead of %s, and are widened later", fitted, k.Parity)
 		}
 	}
 	return stopOK, detail
+}
+
+// classWarnings names each storage class of which the nodes take so many disks that writes would fail. Any directory
+// may have a policy for such a class, and finding out would take a walk of the whole tree.
+func (m *members) classWarnings(nodes []uint64) (warnings []string) {
+	const least = 2 // disks for a span with parity; see eggs.Parity.Fit
+	for _, class := range []uint8{eggs.ClassHDD, eggs.ClassFlash} {
+		if now, left := m.writableDisks(nodes, class, 1); left < min(now, least) {
+			warnings = append(warnings, fmt.Sprintf("%d of %s would be left: writes fail in directories whose span "+
+				"policy needs that class", left, display.Count(now, "writable "+display.Class(uint32(class))+" disk")))
+		}
+	}
+	return warnings
+}
+
+// writableDisks counts the disks of a class that can take a block of size bytes, now and without the nodes.
+func (m *members) writableDisks(nodes []uint64, class uint8, size uint64) (now, left int) {
+	for _, d := range m.status.Routes.GetDisks() {
+		if m.disks[d.Id] == nil || !d.Writable || d.Free < size || class != eggs.ClassAny && uint8(d.Class) != class {
+			continue
+		}
+		if now++; !slices.Contains(nodes, d.Node) {
+			left++
+		}
+	}
+	return now, left
 }
 
 // disksServedBy lists the disks that the nodes serve. Retired ones are included, since they may hold the only copy of

@@ -108,3 +108,19 @@ func TestJudgeFiles(t *testing.T) {
 		}
 	}
 }
+
+// TestClassWarnings: ok-to-stop read only the root's policy, and had no objection to stopping the only node with flash.
+func TestClassWarnings(t *testing.T) {
+	m := threeNodes()
+	for i, d := range m.status.Routes.Disks {
+		if d.Class = uint32(eggs.ClassHDD); i < 2 {
+			d.Class = uint32(eggs.ClassFlash)
+		}
+	}
+	if got := m.classWarnings([]uint64{1}); len(got) != 1 || !strings.HasPrefix(got[0], "0 of 2 writable flash disks") {
+		t.Errorf("without the only node with flash: %q", got)
+	}
+	if got := m.classWarnings([]uint64{2}); got != nil {
+		t.Errorf("without one of two nodes with hard disks: %q", got)
+	}
+}
