@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -59,7 +60,8 @@ type explainedBlock struct {
 func explainCommand(o *options) *cobra.Command {
 	var recursive, check, exit bool
 	cmd := &cobra.Command{
-		Use: "explain PATH", Short: "show a file's block placement and fault tolerance", Args: args(cobra.ExactArgs(1)),
+		Use: "explain PATH|INODE", Short: "show a file's block placement and fault tolerance",
+		Args: args(cobra.ExactArgs(1)),
 		Long: `explain shows the shard, group and leader that hold a file's metadata; the disk, node,
 failure domain and state of each block; and how many arbitrary disks or failure domains
 can fail without data loss. A span has less than full redundancy if one failure domain holds
@@ -67,13 +69,18 @@ more of its blocks than the current topology requires, or if it has fewer blocks
 policy specifies. These figures are for the blocks: 'eggs status' has a note if the metadata
 depends on one node or failure domain.
 
+INODE is a file's id of 16 hexadecimal digits, as 'eggs node ok-to-stop' and --lost print it.
+It also finds a file that only a snapshot or a copy keeps.
+
 With -r it prints one line per file below PATH, and counts the files in the same classes as
 'eggs status', which also counts deleted files kept in snapshots. With --check the disks
 verify each block first. With --exit-code: 0 full redundancy, 1 reduced, 2 not readable.
 Otherwise: ` + exitCodes,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			p, err := cleanPath(a[0])
-			if err != nil {
+			if _, isID := parseFileID(a[0]); isID {
+				p = a[0]
+			} else if err != nil {
 				return err
 			}
 			return withClient(o, func(ctx context.Context, c *client.Client, _ []string) error {
@@ -95,13 +102,28 @@ Otherwise: ` + exitCodes,
 	return cmd
 }
 
-// explain examines the file at a path, or all files below it.
+// parseFileID reads the inode id of a file, as its String method prints it.
+func parseFileID(text string) (eggs.InodeID, bool) {
+	n, err := strconv.ParseUint(text, 16, 64)
+	id := eggs.InodeID(n)
+	return id, err == nil && len(text) == 16 && id.Kind() == eggs.KindFile
+}
+
+// statPathOrID returns the attributes of what a path or a file's id names.
+func statPathOrID(ctx context.Context, c *client.Client, p string) (client.Attr, error) {
+	if id, ok := parseFileID(p); ok {
+		return c.Stat(ctx, id)
+	}
+	return c.Walk(ctx, p)
+}
+
+// explain examines the file that has a path or an id, or all files below a path.
 func explain(ctx context.Context, c *client.Client, p string, recursive, check bool) ([]*explained, error) {
 	e := &explainer{c: c, check: check}
 	if err := e.load(ctx); err != nil {
 		return nil, err
 	}
-	a, err := c.Walk(ctx, p)
+	a, err := statPathOrID(ctx, c, p)
 	if err != nil {
 		return nil, err
 	}
@@ -206,9 +228,8 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 	most := here - voters/2 - 1 // nodes that its metadata can lose
 	x.Full = here == voters
 	x.Readable = most >= 0
-	x.Disks, x.Domains = 1<<30, max(most, 0)
+	x.Disks, x.Domains = max(most, 0), max(most, 0) // unless it has blocks
 	if a.ID.Kind() != eggs.KindFile {
-		x.Disks = x.Domains
 		return x, nil
 	}
 	for s, err := range repair.Spans(ctx, e.c, a.ID) {
@@ -222,7 +243,10 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 		x.classes = x.classes.With(classes)
 		x.Full = x.Full && y.Good == len(y.Blocks) && !y.Crowded && y.Wanted == ""
 		x.Readable = x.Readable && y.Disks >= 0
-		x.Disks, x.Domains = min(x.Disks, max(y.Disks, 0)), min(x.Domains, max(y.Domains, 0))
+		if len(x.Spans) == 0 {
+			x.Disks, x.Domains = y.Disks, y.Domains
+		}
+		x.Disks, x.Domains = max(min(x.Disks, y.Disks), 0), min(x.Domains, y.Domains)
 		x.Spans = append(x.Spans, y)
 	}
 	if x.classes&safety.BelowPolicy != 0 || x.classes&safety.AtRiskCrowded != 0 && e.survives {
@@ -232,9 +256,6 @@ func (e *explainer) file(ctx context.Context, p string, a client.Attr) (*explain
 		if x.classes&c.Bit != 0 {
 			x.Classes = append(x.Classes, c.Name)
 		}
-	}
-	if len(x.Spans) == 0 { // its content is in the metadata
-		x.Disks = x.Domains
 	}
 	return x, nil
 }
@@ -256,7 +277,21 @@ func (x *explained) verdict() string {
 	case x.Disks == 0:
 		return "no redundancy: its policy has no parity"
 	}
-	return fmt.Sprintf("%s: survives the loss of any %d disks, or of any %d failure domains", text, x.Disks, x.Domains)
+	return text + ": " + x.tolerance()
+}
+
+// tolerance says what can fail without loss.
+func (x *explained) tolerance() string {
+	disks := "survives the loss of any " + display.Count(x.Disks, "disk")
+	switch {
+	case len(x.Spans) == 0:
+		return "its metadata survives the loss of " + display.Count(x.Domains, "more node")
+	case x.Disks == 0:
+		return "the loss of one more disk can destroy it"
+	case x.Domains == 0:
+		return disks + ", but not of every failure domain"
+	}
+	return disks + ", or of any " + display.Count(x.Domains, "failure domain")
 }
 
 func printExplainedLines(all []*explained) error {
@@ -269,7 +304,7 @@ func printExplainedLines(all []*explained) error {
 		fmt.Fprintf(stdout, "%s: %s\n", quoted(x.Path), x.verdict())
 	}
 	fmt.Fprintln(stdout, classCounts(sum))
-	fmt.Fprintf(stdout, "%d files, %d of them with full redundancy\n", len(all), full)
+	fmt.Fprintf(stdout, "%s, %d of them with full redundancy\n", display.Count(len(all), "file"), full)
 	return nil
 }
 

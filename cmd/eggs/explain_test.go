@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"eggsfs/eggs"
 	"eggsfs/internal/repair"
@@ -71,6 +72,55 @@ func TestWorst(t *testing.T) {
 	for want, all := range [][]*explained{{whole, whole}, {whole, less, whole}, {less, gone, whole}} {
 		if code := report(worst(all)); code != want {
 			t.Errorf("%d, want %d", code, want)
+		}
+	}
+}
+
+// TestExplainByID: ok-to-stop and --lost name files by their ids, also deleted ones, and explain refused those.
+func TestExplainByID(t *testing.T) {
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 0))
+	memcluster.Put(t, c, eggs.Root, "f", 60_000)
+	a, err := c.Walk(t.Context(), "/f")
+	require.NoError(t, err)
+	require.NoError(t, c.Unlink(t.Context(), eggs.Root, "f", a.ID))
+	for id, want := range map[eggs.InodeID]int{a.ID: exitOK, a.ID + 1<<40: exitNotFound} {
+		code, out := runVerb(t, []string{"explain", id.String(), "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
+		if code != want || want == exitOK && !strings.Contains(out, "span at 0") {
+			t.Errorf("explain %s: exit code %d, want %d:\n%s", id, code, want, out)
+		}
+	}
+}
+
+// TestExplainDomainsOfBlocks: the failure domains are those of the blocks. They were capped by the number of metadata
+// replicas that can fail, so with one replica no file survived any.
+func TestExplainDomainsOfBlocks(t *testing.T) {
+	_, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(0, 0))
+	memcluster.Put(t, c, eggs.Root, "f", 60_000)
+	a, err := c.Walk(t.Context(), "/f")
+	require.NoError(t, err)
+	e := &explainer{c: c}
+	require.NoError(t, e.load(t.Context()))
+	e.groups[uint32(a.ID.Shard().Group())] = &wire.PutReplicas{Voters: []uint64{c.Routes().Nodes[0].Id}}
+	for disk := range e.domains {
+		e.domains[disk] = eggs.DiskID(disk).String()
+	}
+	x, err := e.file(t.Context(), "/f", a)
+	require.NoError(t, err)
+	if x.Domains == 0 || x.Domains != x.Disks {
+		t.Errorf("with a failure domain for each disk it survives %d disks and %d domains", x.Disks, x.Domains)
+	}
+}
+
+// TestTolerance: the verdict once promised "the loss of any 0 failure domains".
+func TestTolerance(t *testing.T) {
+	for want, x := range map[string]explained{
+		"survives the loss of any 2 disks, or of any 1 failure domain":     {Disks: 2, Domains: 1},
+		"survives the loss of any 1 disk, but not of every failure domain": {Disks: 1},
+		"the loss of one more disk can destroy it":                         {},
+	} {
+		x.Readable, x.Spans = true, []explainedSpan{{}}
+		if got := x.verdict(); got != "DEGRADED: "+want {
+			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }
