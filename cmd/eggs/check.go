@@ -68,7 +68,7 @@ func checkShards(ctx context.Context, o *options, c *client.Client) error {
 			return err
 		}
 	}
-	o.say("%d faults", len(faults))
+	o.say("%s", display.Count(len(faults), "fault"))
 	if len(faults) > 0 {
 		return codeError{1}
 	}
@@ -95,7 +95,7 @@ func countShards(ctx context.Context, o *options, c *client.Client) error {
 			"directories": sum.Directories, "files": sum.Files, "edges": sum.Edges, "blocks": sum.Blocks,
 		})
 	}
-	fmt.Fprintf(stdout, "%d directories, %d files, %d edges, %d blocks\n", sum.Directories, sum.Files, sum.Edges,
-		sum.Blocks)
+	fmt.Fprintf(stdout, "%s, %s, %s, %s\n", display.Count(sum.Directories, "directory"),
+		display.Count(sum.Files, "file"), display.Count(sum.Edges, "edge"), display.Count(sum.Blocks, "block"))
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -57,7 +58,7 @@ func printCluster(o *options, f *wire.Facts) error {
 	case f.RetireAfterNs < 0:
 		after = "never"
 	case f.RetireAfterNs > 0:
-		after = time.Duration(f.RetireAfterNs).String()
+		after = display.Duration(time.Duration(f.RetireAfterNs))
 	}
 	rebalance := "on"
 	if f.NoRebalance || f.Protocol < wire.LargeClusterVersion {

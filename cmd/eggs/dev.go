@@ -16,6 +16,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/procs"
 )
 
@@ -109,7 +110,7 @@ func (d *devCluster) run(ctx context.Context) (err error) {
 	if err := d.waitReady(ctx); err != nil {
 		return err
 	}
-	d.o.say("%d nodes ready after %s", d.nodes, time.Since(begin).Round(10*time.Millisecond))
+	d.o.say("%s ready after %s", display.Count(d.nodes, "node"), time.Since(begin).Round(10*time.Millisecond))
 	if err := d.ownRoot(ctx); err != nil {
 		return err
 	}

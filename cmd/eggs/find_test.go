@@ -64,14 +64,14 @@ func TestFind(t *testing.T) {
 		{"find /no", "eggs: /no: does not exist", exitNotFound},
 		{"find /d/none /no", "/d/none eggs: /no: does not exist", exitPartly},
 		{"find /d -newer /no", "eggs: /no: does not exist", exitNotFound},
-		{"find d", "Try 'eggs help'. eggs: d: paths are absolute in the file system, as /data/x", exitUsage},
-		{"find /d ! -name x", `Try 'eggs help'. eggs: find: there is no "!" here: what is printed meets all conditions`, exitUsage},
-		{"find /d d -name x", "Try 'eggs help'. eggs: d: paths are absolute in the file system, as /data/x", exitUsage},
-		{"find / -size 1X", `Try 'eggs help'. eggs: find: invalid argument "1X" for "--size" flag: must be a whole number, ` +
+		{"find d", "Try 'eggs help find'. eggs: d: paths are absolute in the file system, as /data/x", exitUsage},
+		{"find /d ! -name x", `Try 'eggs help find'. eggs: find: there is no "!" here: what is printed meets all conditions`, exitUsage},
+		{"find /d d -name x", "Try 'eggs help find'. eggs: d: paths are absolute in the file system, as /data/x", exitUsage},
+		{"find / -size 1X", `Try 'eggs help find'. eggs: find: invalid argument "1X" for "--size" flag: must be a whole number, ` +
 			"with or without one of the units c, k, M, G and T, such as +100M", exitUsage},
-		{"find / -prune", "Try 'eggs help'. eggs: find: unknown flag: --prune", exitUsage},
-		{"find / -type x", `Try 'eggs help'. eggs: find: invalid argument "x" for "--type" flag: "x": must be f, d or l`, exitUsage},
-		{"find / -name a -o -name b", `Try 'eggs help'. eggs: find: -o is the form of the output here, not "or"; ` +
+		{"find / -prune", "Try 'eggs help find'. eggs: find: unknown flag: --prune", exitUsage},
+		{"find / -type x", `Try 'eggs help find'. eggs: find: invalid argument "x" for "--type" flag: "x": must be f, d or l`, exitUsage},
+		{"find / -name a -o -name b", `Try 'eggs help find'. eggs: find: -o is the form of the output here, not "or"; ` +
 			`of several -name one has to match`, exitUsage},
 	} {
 		args := append([]string{"--cluster", w.Nodes[0].Addr, "--key-file", key}, strings.Fields(x.line)...)

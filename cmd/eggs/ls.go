@@ -32,6 +32,7 @@ type item struct {
 	Shard   int       `json:"shard"`
 	Owner   string    `json:"owner,omitempty"`
 
+	inode   eggs.InodeID
 	special uint32 // eggs.Special.Type
 
 	// Of a directory, and only in the output of stat.
@@ -44,6 +45,7 @@ func itemOf(name string, a client.Attr) item {
 		Name: name, Kind: a.ID.Kind().String(), ID: a.ID.String(), Mode: fmt.Sprintf("%04o", a.Mode),
 		UID: a.UID, GID: a.GID, Size: a.Size, Mtime: a.Mtime.Std().UTC(), Symlink: a.Symlink,
 		Shard: int(a.ID.Shard()), Bytes: unlessUTF8(name), Target: unlessUTF8(a.Symlink), special: a.Special.Type,
+		inode: a.ID,
 	}
 	if a.ID.IsDir() && a.Owner != 0 {
 		i.Owner = a.Owner.String()
@@ -52,11 +54,12 @@ func itemOf(name string, a client.Attr) item {
 }
 
 func lsCommand(o *options) *cobra.Command {
-	var long, human bool
+	l := lister{o: o}
 	var at timeFlag
 	cmd := &cobra.Command{
 		Use: "ls [PATH…]", Short: "list directories", Args: args(cobra.ArbitraryArgs),
-		Long: `ls lists directories. With --at it lists them as they were at that time.
+		Long: `ls lists directories. With --at it lists them as they were at that time. -R does not
+follow symlinks; in JSON it prints one array for each PATH, with whole paths as the names.
 
 On a terminal, names with control characters are shell-quoted: $'a\nb'. In JSON, a name that
 is not valid UTF-8 also appears as name_base64, and such a path in the output of other
@@ -65,40 +68,93 @@ commands as path_base64.
 ` + timeHelp + "\n\n" + exitCodes,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return o.checkHumanFlag(cmd) },
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, paths []string) error {
-			for n, p := range orRoot(paths) {
-				items, err := list(ctx, at.tree(c), p, long || o.json())
-				if err != nil {
-					return err
-				}
-				if len(paths) > 1 && !o.json() {
-					if n > 0 {
-						fmt.Fprintln(stdout)
-					}
-					fmt.Fprintf(stdout, "%s:\n", printed(p))
-				}
-				if err := printItems(o, items, long, human); err != nil {
+			l.tree, l.headings = at.tree(c), len(paths) > 1
+			for _, p := range orRoot(paths) {
+				if err := l.list(ctx, p); err != nil {
 					return err
 				}
 			}
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVarP(&long, "long", "l", false, "show type, mode, owner, size and time")
-	addHumanFlag(cmd, &human, "with -l: print human-readable sizes, such as 1.5GiB")
+	cmd.Flags().BoolVarP(&l.long, "long", "l", false, "show type, mode, owner, size and time")
+	cmd.Flags().BoolVarP(&l.recursive, "recursive", "R", false, "also list all subdirectories")
+	addHumanFlag(cmd, &l.human, "with -l: print human-readable sizes, such as 1.5GiB")
 	at.addFlag(cmd.Flags(), "use the snapshot at this time")
 	return cmd
 }
 
-func list(ctx context.Context, c client.API, p string, attrs bool) ([]item, error) {
-	p, a, err := walkTo(ctx, c, p)
+// lister prints the listings of one ls.
+type lister struct {
+	o                      *options
+	tree                   client.API
+	long, human, recursive bool
+	headings               bool // also without recursive
+	begun                  bool // a listing was printed
+}
+
+// list prints what is at a path of the command line.
+func (l *lister) list(ctx context.Context, given string) error {
+	p, a, err := walkTo(ctx, l.tree, given)
+	switch {
+	case err != nil:
+		return err
+	case !a.ID.IsDir():
+		return l.print(given, []item{itemOf(p, a)}, l.headings)
+	case l.recursive && l.o.json():
+		all := []item{}
+		err := l.walk(ctx, p, a.ID, func(dir string, items []item) error {
+			for _, i := range items {
+				i.Name = pathIn(dir, i.Name)
+				i.Bytes = unlessUTF8(i.Name)
+				all = append(all, i)
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		return printJSON(all)
+	}
+	return l.walk(ctx, given, a.ID, func(dir string, items []item) error {
+		return l.print(dir, items, l.headings || l.recursive)
+	})
+}
+
+// walk visits a directory and, if the listing is recursive, those below it. It skips those that are removed meanwhile.
+func (l *lister) walk(ctx context.Context, p string, dir eggs.InodeID, visit func(string, []item) error) error {
+	items, err := readItems(ctx, l.tree, dir, l.long || l.o.json())
 	if err != nil {
-		return nil, err
+		return errorAt(p, err)
 	}
-	if !a.ID.IsDir() {
-		return []item{itemOf(p, a)}, nil
+	if err := visit(p, items); err != nil {
+		return err
 	}
+	for _, i := range items {
+		if l.recursive && i.inode.IsDir() {
+			if err := unlessGone(l.walk(ctx, pathIn(p, i.Name), i.inode, visit)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (l *lister) print(p string, items []item, heading bool) error {
+	if heading && !l.o.json() {
+		if l.begun {
+			fmt.Fprintln(stdout)
+		}
+		fmt.Fprintf(stdout, "%s:\n", printed(p))
+	}
+	l.begun = true
+	return printItems(l.o, items, l.long, l.human)
+}
+
+// readItems returns the entries of a directory, sorted by name.
+func readItems(ctx context.Context, c client.API, dir eggs.InodeID, attrs bool) ([]item, error) {
 	items := []item{}
-	for entries, err := range client.EntryPages(ctx, c, a.ID, 5000, attrs) {
+	for entries, err := range client.EntryPages(ctx, c, dir, 5000, attrs) {
 		if err != nil {
 			return nil, err
 		}

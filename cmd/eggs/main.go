@@ -34,6 +34,12 @@ timed out, 5 permission, 6 partly done.`
 // usageError is a mistake on the command line.
 type usageError struct{ error }
 
+// helpError is a usage error together with the command line that prints the help of its verb.
+type helpError struct {
+	error
+	help string
+}
+
 // partlyError holds the errors of some of many things. The others succeeded.
 type partlyError struct{ error }
 
@@ -60,6 +66,10 @@ func report(err error) int {
 	if code, ok := errors.AsType[codeError](err); ok {
 		return code.code
 	}
+	if usage, ok := err.(helpError); ok {
+		fmt.Fprintf(display.Stderr, "eggs: %s\nTry '%s'.\n", userMessage(usage.error), usage.help)
+		return exitUsage
+	}
 	fmt.Fprintln(display.Stderr, "eggs:", userMessage(err))
 	return exitCode(err)
 }
@@ -69,7 +79,6 @@ func exitCode(err error) int {
 	var partly partlyError
 	switch {
 	case errors.As(err, &usage):
-		fmt.Fprintln(display.Stderr, "Try 'eggs help'.")
 		return exitUsage
 	case errors.As(err, &partly):
 		return exitPartly

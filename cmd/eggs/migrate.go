@@ -14,6 +14,7 @@ import (
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/display"
 	"eggsfs/internal/repair"
 )
 
@@ -53,7 +54,8 @@ func migrate(ctx context.Context, o *options, c *client.Client, disks []string, 
 	st, err := m.Once(ctx, chosen)
 	stop()
 	err = cmp.Or(err, printMigrated(o, st))
-	o.say("%d blocks of %d spans have new places, %d of them rebuilt", st.Blocks, st.Spans, st.Rebuilt)
+	o.say("moved %s of %s, %d of them rebuilt", display.Count(st.Blocks, "block"), display.Count(st.Spans, "span"),
+		st.Rebuilt)
 	if err != nil {
 		return partlyError{err}
 	}
@@ -115,7 +117,8 @@ func chooseLeaving(ctx context.Context, c *client.Client, names []string) ([]egg
 }
 
 func migrateLine(st repair.MigratorStats, took time.Duration) string {
-	s := fmt.Sprintf("%d files to look at, %d blocks moved, %s", st.Queued, st.Blocks, humanize.IBytes(st.Bytes))
+	s := fmt.Sprintf("%s to look at, %s moved, %s", display.Count(st.Queued, "file"),
+		display.Count(st.Blocks, "block"), humanize.IBytes(st.Bytes))
 	if took > time.Second {
 		s += fmt.Sprintf(" (%s/s)", humanize.IBytes(uint64(float64(st.Bytes)/took.Seconds())))
 	}

@@ -277,7 +277,8 @@ func checkDisks(p *wire.SpanPolicy, disks []*wire.RouteDisk) error {
 
 func printPolicies(p eggs.Policies, quotas []quotaLine) error {
 	w := newTable(stdout, "")
-	fmt.Fprintf(w, "snapshot\tkeep for %s, at least %d versions\n", p.Snapshot.KeepFor, p.Snapshot.KeepVersions)
+	fmt.Fprintf(w, "snapshot\tkeep for %s, at least %s\n", display.Duration(p.Snapshot.KeepFor),
+		display.Count(int(p.Snapshot.KeepVersions), "version"))
 	fmt.Fprintf(w, "inline\tup to %s\n", humanize.IBytes(uint64(p.Inline.MaxSize)))
 	for _, s := range p.Span {
 		class := ""

@@ -73,7 +73,7 @@ func TestListNotUTF8(t *testing.T) {
 		_, err := c.Symlink(t.Context(), eggs.Root, name, name, client.CreateOptions{})
 		require.NoError(t, err)
 	}
-	items, err := list(t.Context(), c, "/", true)
+	items, err := readItems(t.Context(), c, eggs.Root, true)
 	require.NoError(t, err)
 	text, err := json.Marshal(items)
 	require.NoError(t, err)

@@ -12,6 +12,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 	"eggsfs/internal/repair"
 	"eggsfs/wire"
 )
@@ -46,7 +47,8 @@ func scrub(ctx context.Context, o *options, c *client.Client, a []string, limit 
 	}})
 	stop := logProgress(ctx, o, func(time.Duration) string {
 		st := s.Stats()
-		return fmt.Sprintf("%d files, %s checked, %d blocks bad", st.Files, humanize.IBytes(st.Bytes), st.Bad)
+		return fmt.Sprintf("%s, %s checked, %s bad", display.Count(st.Files, "file"), humanize.IBytes(st.Bytes),
+			display.Count(st.Bad, "block"))
 	})
 	var err error
 	if len(a) == 0 {
@@ -70,8 +72,8 @@ func scrubbed(o *options, st repair.ScrubStats, repaired uint64, err error) erro
 			"mended": repaired,
 		}))
 	}
-	o.say("%d files, %d good blocks, %s; %d bad, %d repaired, %d on unreachable disks", st.Files, st.Blocks,
-		humanize.IBytes(st.Bytes), st.Bad, repaired, st.Skipped)
+	o.say("%s, %s, %s; %d bad, %d repaired, %d on unreachable disks", display.Count(st.Files, "file"),
+		display.Count(st.Blocks, "good block"), humanize.IBytes(st.Bytes), st.Bad, repaired, st.Skipped)
 	switch {
 	case err != nil && st.Files > 0:
 		return partlyError{err}

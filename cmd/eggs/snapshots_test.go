@@ -92,7 +92,7 @@ func TestUndeleteOfWhatIsThere(t *testing.T) {
 		err = (&options{}).undelete(t.Context(), c, []string{"/releases", "/releases/notes"}, client.Restore{})
 	}, &os.Stderr)
 	want := "/releases is there already; -r restores its deleted entries\n/releases/notes is there already\n" +
-		"0 restored, 0 not\n"
+		"0 entries restored\n"
 	if err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

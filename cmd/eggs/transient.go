@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 func transientCommand(o *options) *cobra.Command {
@@ -35,7 +36,7 @@ intended name and its deadline. The garbage collector destroys a file after its 
 				fmt.Fprintf(stdout, "%s  %12d bytes  until %s  %s/%s\n", f.ID, f.Size,
 					f.Deadline.Format(time.RFC3339), f.Dir, quoted(f.Name))
 			}
-			o.say("%d transient files", len(files))
+			o.say("%s", display.Count(len(files), "transient file"))
 			return nil
 		}),
 	}

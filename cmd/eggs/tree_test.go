@@ -148,7 +148,7 @@ func TestCopyContinuesAfterErrors(t *testing.T) {
 		"put -r LOCAL/src/dir //":     "",
 		"put LOCAL/src /x":            "eggs: LOCAL/src: is a directory: give -r to copy it\n",
 		"put LOCAL/key LOCAL /x":      "eggs: LOCAL: is a directory: give -r to copy it\n",
-		"put LOCAL/key - /x":          "eggs: put: standard input can only be copied alone, without -r\nTry 'eggs help'.\n",
+		"put LOCAL/key - /x":          "eggs: put: standard input can only be copied alone, without -r\nTry 'eggs help put'.\n",
 		"put LOCAL/key LOCAL/key /no": "eggs: /no: does not exist\n",
 		"get /src LOCAL/x":            "eggs: /src: is a directory: give -r to copy it\n",
 		"get /src /src/g LOCAL":       "eggs: /src: is a directory: give -r to copy it\n",
@@ -166,8 +166,10 @@ func TestInterruptedCopy(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(src, fmt.Sprint(i)), make([]byte, 20<<10), 0o644))
 	}
 	require.NoError(t, eggsfs.New(c).Mkdir("d", 0o755))
+	dir, err := c.Walk(t.Context(), "/d")
+	require.NoError(t, err)
 	there := func() int {
-		items, err := list(t.Context(), c, "/d", true)
+		items, err := readItems(t.Context(), c, dir.ID, true)
 		require.NoError(t, err)
 		for _, i := range items {
 			if i.Size != 20<<10 {

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/display"
 )
 
 // undeleted is the outcome for one path in JSON.
@@ -118,11 +119,15 @@ func (o *options) undelete(ctx context.Context, c *client.Client, paths []string
 			return err
 		}
 	}
-	word := "restored"
+	done, notDone := "restored", "failed"
 	if r.DryRun {
-		word = "would be restored"
+		done, notDone = "would be restored", "would fail"
 	}
-	o.say("%d %s, %d not", restored, word, len(failed))
+	summary := display.Count(restored, "entry") + " " + done
+	if len(failed) > 0 {
+		summary += fmt.Sprintf(", %d %s", len(failed), notDone)
+	}
+	o.say("%s", summary)
 	return allOf(restored+len(failed), failed)
 }
 

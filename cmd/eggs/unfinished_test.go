@@ -35,11 +35,11 @@ func TestUnfinishedVersions(t *testing.T) {
 			"undelete --unfinished /new",
 			"eggs: /new: does not exist: no such file is kept; try without --unfinished\n", exitNotFound,
 		},
-		{"undelete /new", "/new\n/new" + note + "1 restored, 0 not\n", exitOK},
+		{"undelete /new", "/new\n/new" + note + "1 entry restored\n", exitOK},
 		{"snapshots /new", "elsewhere current", exitOK},
 		{
 			"undelete /f",
-			"/f" + note + "0 restored, 1 not\neggs: /f: exists already: give --as NAME or --replace\n", exitFailure,
+			"/f" + note + "0 entries restored, 1 failed\neggs: /f: exists already: give --as NAME or --replace\n", exitFailure,
 		},
 		{"undelete -o json --as half /f", `"unfinished": true`, exitOK},
 		{"cat /f /half /new", "wholehalfhalf", exitOK},

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
 // execute runs a command line. Where cobra would print the help and succeed although the line asks for something else,
-// it returns a usageError. It also fails if a write to standard output has failed.
+// it returns a usage error. It also fails if a write to standard output has failed.
 func execute(ctx context.Context, line []string) error {
 	root := newRoot()
 	root.SetArgs(line)
@@ -34,15 +35,27 @@ func execute(ctx context.Context, line []string) error {
 		accepted = true
 		return prepare(cmd, a)
 	}
-	if err := root.ExecuteContext(ctx); err != nil && !accepted && stdout.err == nil {
-		return usageError{err} // cobra refused the line, as it does for an unknown verb
-	} else if err != nil {
-		return err
+	cmd, err := root.ExecuteContextC(ctx)
+	switch {
+	case err != nil && !accepted && stdout.err == nil:
+		err = usageError{err} // cobra refused the line, as it does for an unknown verb
+	case err == nil && refused != nil:
+		err = usageError{refused}
+	case err == nil:
+		err = stdout.err
 	}
-	if refused != nil {
-		return usageError{refused}
+	if _, ok := errors.AsType[usageError](err); ok {
+		return helpError{err, helpLine(cmd)}
 	}
-	return stdout.err
+	return err
+}
+
+// helpLine returns the command line that prints the help of a verb, such as "eggs help disk retire".
+func helpLine(cmd *cobra.Command) string {
+	if cmd.Name() == "help" {
+		cmd = cmd.Root()
+	}
+	return "eggs help" + strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())
 }
 
 // checkHelp fails if the help is not what a command line asks for. -h asks for it only when the verb has no arguments
