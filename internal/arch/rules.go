@@ -49,7 +49,7 @@ var Rules = []Rule{
 	},
 	{
 		"internal/testing/released",
-		[]string{".", "client", "eggs", "wire", "internal/auth"},
+		[]string{".", "client", "eggs", "wire", "internal/auth", "internal/registration", "internal/share"},
 		"a program of the release, as far as the compiler sees it",
 	},
 	{"internal/testing/released/record", nil, "reads what the compiler wrote"},
