@@ -203,6 +203,20 @@ func TestDoctorLeavesOutOtherClusters(t *testing.T) {
 	}
 }
 
+// TestDoctorKnowsItsCluster: the addresses by which doctor tells mounts apart are those of the cluster that answers.
+func TestDoctorKnowsItsCluster(t *testing.T) {
+	w := memcluster.New(t, memcluster.Config{})
+	defer func(was string) { mountTable = was }(mountTable)
+	mountTable = filepath.Join(t.TempDir(), "mountinfo")
+	info := "4 2 0:9 / /own rw - fuse.eggsfs " + w.Nodes[1].Addr + " rw\n" +
+		"5 2 0:9 / /other rw - fuse.eggsfs 203.0.113.9:3447 rw\n"
+	require.NoError(t, os.WriteFile(mountTable, []byte(info), 0o644))
+	_, out := runVerb(t, []string{"doctor", "--cluster", w.Nodes[0].Addr, "--key-file", keyFile(t, w)})
+	if !strings.Contains(out, "/own does not work") || !strings.Contains(out, "/other is not checked") {
+		t.Errorf("doctor says\n%s", out)
+	}
+}
+
 // TestDoctorClock: doctor once compared this machine with a shard's time, and blamed a correct clock.
 func TestDoctorClock(t *testing.T) {
 	now := time.Now()
