@@ -4,7 +4,6 @@ package clusterfacts
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"eggsfs/client"
@@ -21,21 +20,27 @@ type Cache struct {
 	c     client.Operator
 	local func() *wire.Facts
 
-	mu    sync.Mutex
+	turn  chan struct{} // holds a token while the next two are used. Unlike a mutex, a caller can give up waiting
 	known *wire.Facts
 	asked time.Time
 }
 
 // NewCache returns a cache that reads from local or, when that is nil, from the coordinator.
-func NewCache(c client.Operator, local func() *wire.Facts) *Cache { return &Cache{c: c, local: local} }
+func NewCache(c client.Operator, local func() *wire.Facts) *Cache {
+	return &Cache{c: c, local: local, turn: make(chan struct{}, 1)}
+}
 
 // Get returns the facts, which the caller must not modify.
 func (c *Cache) Get(ctx context.Context) (*wire.Facts, error) {
 	if c.local != nil {
 		return c.local(), nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return nil, &eggs.Error{Op: "clusterfacts.Get", Kind: eggs.Canceled, Err: ctx.Err()}
+	}
 	if c.known != nil && time.Since(c.asked) < maxAge {
 		return c.known, nil
 	}
