@@ -30,7 +30,8 @@ type Server struct {
 	c     *Cluster
 	index int // from 1
 	disks int
-	roles uint32 // 0: all
+	paths []node.Disk // disks outside the data directory, instead of so many within it
+	roles uint32      // 0: all
 	host  *memnet.Host
 	data  string
 	clock string // the file with the offset of its clock
@@ -50,6 +51,7 @@ type Cluster struct {
 	out     string // for the logs
 	logf    func(format string, a ...any)
 	exists  bool // the first node has run: a node without data joins the cluster
+	added   int  // nodes so far, including those that were removed
 	clients int
 
 	blockFiles bool // no segments, so that a test can remove single blocks
@@ -71,7 +73,8 @@ func NewCluster(n int, seed uint64, dir, out string, logf func(format string, a 
 
 // add prepares one more node.
 func (c *Cluster) add() (s *Server, err error) {
-	i := len(c.Servers) + 1
+	c.added++
+	i := c.added
 	s = &Server{
 		c: c, index: i, disks: disksEach, host: c.Net.Host(fmt.Sprintf("10.0.0.%d", i)),
 		data: filepath.Join(c.dir, fmt.Sprint("node", i)), clock: filepath.Join(c.dir, fmt.Sprint("clock", i)),
@@ -96,15 +99,19 @@ func (s *Server) Skip(by time.Duration) error {
 	return os.WriteFile(s.clock, fmt.Appendf(nil, "%+d", int64(by)), 0o644)
 }
 
-// Start starts the node. A node without data joins the others, if there is a cluster.
-func (s *Server) Start() error {
-	cfg := node.Config{
+func (s *Server) config() node.Config {
+	return node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
-		BlockServices: s.disks, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host, Roles: s.roles,
+		BlockServices: s.disks, Disks: s.paths, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host, Roles: s.roles,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
 		TestDiskSpace: s.c.diskSpace,
 		Logger:        slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),
 	}
+}
+
+// Start starts the node. A node without data joins the others, if there is a cluster.
+func (s *Server) Start() error {
+	cfg := s.config()
 	if _, err := os.Stat(s.data); errors.Is(err, fs.ErrNotExist) && s.c.exists {
 		for _, other := range s.c.Servers {
 			if other != s {

@@ -52,12 +52,12 @@ func leaks() string {
 	})
 }
 
-// startProcess does one run in a new process.
-func startProcess(t *testing.T, seed uint64) {
+// startProcess does one run of a test in a new process.
+func startProcess(t *testing.T, test string, seed uint64, attr *syscall.SysProcAttr) {
 	data, err := os.MkdirTemp(memoryDir(), "eggs-whole-")
 	require.NoError(t, err)
 	defer os.RemoveAll(data)
-	out, err := filepath.Abs(filepath.Join("../../../run/whole", fmt.Sprint(seed)))
+	out, err := filepath.Abs(filepath.Join("../../../run", strings.ToLower(strings.TrimPrefix(test, "Test")), fmt.Sprint(seed)))
 	if err == nil {
 		err = os.RemoveAll(out)
 	}
@@ -67,7 +67,8 @@ func startProcess(t *testing.T, seed uint64) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), runLimit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestWhole$", "-test.v")
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+test+"$", "-test.v")
+	cmd.SysProcAttr = attr
 	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), dataEnv+"="+data, outEnv+"="+out, "GOTRACEBACK=all")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // the process prints where it hangs
 	cmd.WaitDelay = 5 * time.Second

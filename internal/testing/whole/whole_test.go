@@ -63,7 +63,7 @@ func TestWhole(t *testing.T) {
 		}
 	}
 	for _, seed := range seeds {
-		startProcess(t, seed)
+		startProcess(t, "TestWhole", seed, nil)
 	}
 }
 

@@ -1,0 +1,137 @@
+package whole
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/disk"
+	"eggsfs/internal/node"
+	"eggsfs/wire"
+)
+
+// A cluster of the model has at least so many nodes, each with at least a flash disk and two others. Every policy of
+// the test then fits.
+const (
+	leastNodes = 3
+	leastDisks = 3
+	diskBytes  = 24 << 20
+)
+
+// testDisk is a file system of its own, in memory. So it really can be full or read-only.
+type testDisk struct {
+	server *Server
+	mount  string
+	class  uint8
+}
+
+func (d *testDisk) path() string { return filepath.Join(d.mount, "disk") }
+
+func (d *testDisk) String() string { return fmt.Sprint(filepath.Base(d.mount), " of ", d.server) }
+
+// ownMounts lets a process mount file systems that nobody else sees, and that end with it.
+func ownMounts() *syscall.SysProcAttr {
+	if os.Geteuid() == 0 {
+		return &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	}
+	return &syscall.SysProcAttr{
+		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
+		UidMappings: []syscall.SysProcIDMap{{HostID: os.Geteuid(), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getegid(), Size: 1}},
+	}
+}
+
+func (m *model) startCluster() {
+	for range leastNodes {
+		m.newServer()
+	}
+	m.must(m.Begin())
+	m.connect()
+	m.settle()
+}
+
+func (m *model) connect() {
+	var err error
+	m.client, m.host, err = m.Client(m.ctx, 2*time.Minute)
+	m.must(err)
+}
+
+// newServer prepares a node with disks.
+func (m *model) newServer() *Server {
+	s, err := m.add()
+	m.must(err)
+	s.disks = 0
+	m.newDisk(s, eggs.ClassFlash)
+	for range leastDisks - 1 {
+		m.newDisk(s, eggs.ClassAny)
+	}
+	return s
+}
+
+// newDisk prepares a disk, which its node serves from the next start on.
+func (m *model) newDisk(s *Server, class uint8) *testDisk {
+	mount, err := os.MkdirTemp(m.dir, "disk")
+	m.must(err)
+	m.must(syscall.Mount("tmpfs", mount, "tmpfs", 0, fmt.Sprint("size=", diskBytes)))
+	d := &testDisk{server: s, mount: mount, class: class}
+	m.must(os.Mkdir(d.path(), 0o755))
+	m.disks, s.paths = append(m.disks, d), append(s.paths, node.Disk{Path: d.path(), Class: class})
+	return d
+}
+
+// dropDisk takes a disk out of its machine, and destroys it.
+func (m *model) dropDisk(d *testDisk) {
+	m.must(syscall.Unmount(d.mount, syscall.MNT_DETACH))
+	m.disks = slices.DeleteFunc(m.disks, func(x *testDisk) bool { return x == d })
+	d.server.paths = slices.DeleteFunc(d.server.paths, func(x node.Disk) bool { return x.Path == d.path() })
+}
+
+// fill has other data take so many bytes of a disk, or all that are free. With 0 it removes them.
+func (m *model) fill(d *testDisk, bytes int) {
+	if err := os.WriteFile(filepath.Join(d.mount, "other"), make([]byte, bytes), 0o644); !errors.Is(err, syscall.ENOSPC) {
+		m.must(err)
+	}
+}
+
+// idOf returns the id of a disk that its node has formatted.
+func (m *model) idOf(d *testDisk) uint64 {
+	id, err := disk.ReadIdentity(d.path())
+	m.must(err)
+	return uint64(id.Disk)
+}
+
+// nodeOf returns the id of a node that runs.
+func (m *model) nodeOf(s *Server) uint64 {
+	for _, n := range m.facts().Nodes {
+		if n.Address == s.host.IP+ownPort && !n.Removed {
+			return n.Id
+		}
+	}
+	m.failf("%s is no member", s)
+	return 0
+}
+
+func (m *model) facts() *wire.Facts {
+	facts, err := clusterfacts.Fetch(m.ctx, m.client)
+	m.must(err)
+	return facts
+}
+
+func (m *model) cdc(r *wire.CdcRequest) {
+	m.t.Helper()
+	_, err := m.client.CDC(m.ctx, r)
+	m.must(err)
+}
+
+// restart stops nodes, calls between, and starts them again.
+func (m *model) restart(some []*Server, between func()) {
+	m.must(m.Stop(some))
+	between()
+	m.must(m.Ready())
+}

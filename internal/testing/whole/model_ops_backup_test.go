@@ -1,0 +1,104 @@
+package whole
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"eggsfs/internal/backup"
+	"eggsfs/internal/gc"
+	"eggsfs/internal/node"
+	"eggsfs/wire"
+)
+
+// Backups and restores. A run that has either begins with a backup and ends with a restore, so that every other
+// operation of it comes between the two.
+func init() {
+	features = append(features, feature{
+		operations: []operation{
+			{name: "backup", by: operator, cost: 1, do: (*model).backUp},
+			{name: "restore", by: operator, cost: 5, do: (*model).restore},
+		},
+		check: func(m *model) {
+			if m.backup == nil && (m.enables("backup") || m.enables("restore")) {
+				m.backUp()
+			}
+		},
+		last: (*model).restore,
+	})
+}
+
+// savedBackup is a backup, and the tree that it has.
+type savedBackup struct {
+	file string
+	tree tree
+}
+
+func (m *model) backUp() {
+	f, err := os.Create(filepath.Join(m.dir, "newest.backup"))
+	m.must(err)
+	_, err = backup.Write(m.ctx, m.client, f, nil)
+	m.must(err)
+	m.must(f.Close())
+	m.backup = &savedBackup{f.Name(), m.clone()}
+}
+
+// restore loses all metadata, and follows the runbook. Every version in the backup must read back, unless it has been
+// destroyed since.
+func (m *model) restore() {
+	m.must(m.client.Close())
+	m.must(m.Stop(m.Servers))
+	for _, s := range m.Servers {
+		m.must(os.RemoveAll(s.data))
+	}
+	first := pick(m, m.Servers)
+	m.note("on %s", first)
+	restored, err := node.Restore(first.config(), m.backup.file, node.RestoreOptions{})
+	if m.must(err); len(restored.Faults) > 0 {
+		m.failf("the backup breaks invariants: %q", restored.Faults)
+	}
+	m.must(first.Start())
+	if m.rng.IntN(2) == 0 { // it has searched its own disks when the others come
+		<-first.running().Ready()
+	}
+	m.must(m.Ready())
+	m.connect()
+
+	live := m.versions
+	m.tree, m.seen = m.backup.tree.clone(), nil
+	for _, v := range m.all(anyVersion) {
+		if _, exists := live[v.id]; exists {
+			m.checkContent(v)
+		}
+	}
+	m.checkStatus()
+	for _, v := range m.all(anyVersion) {
+		if _, exists := live[v.id]; !exists {
+			if v.held {
+				m.setHold(v, false)
+			}
+			m.destroy(m.versions[v.id])
+		}
+	}
+	m.confirmRestore()
+	m.backUp()
+}
+
+// confirmRestore retires the disks that are gone, ends the hold, and erases the blocks of the files that were written
+// after the backup.
+func (m *model) confirmRestore() {
+	for _, f := range m.facts().Disks {
+		if !f.Retired && !slices.ContainsFunc(m.disks, func(d *testDisk) bool { return m.idOf(d) == f.Id }) {
+			m.retire(f.Id)
+		}
+	}
+	m.cdc(&wire.CdcRequest{Op: &wire.CdcRequest_PutCluster{PutCluster: &wire.PutCluster{RetireAfterNs: int64(time.Hour)}}})
+	m.settle()
+	m.await("fsck finds only what it repairs", func() error {
+		_, err := gc.NewCollector(gc.Config{Client: m.client}).CollectAll(m.ctx)
+		m.must(err)
+		_, err = m.fsck(true)
+		return err
+	})
+}

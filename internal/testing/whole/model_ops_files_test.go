@@ -1,0 +1,153 @@
+package whole
+
+import (
+	"errors"
+	"math/rand/v2"
+	"path"
+	"slices"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/gc"
+)
+
+// Writing, copying, renaming and removing files, and their retained versions.
+func init() {
+	features = append(features, feature{operations: []operation{
+		{name: "write", do: (*model).write},
+		{name: "append", do: (*model).append},
+		{name: "truncate", do: (*model).truncate},
+		{name: "copy", weight: 3, do: (*model).copy},
+		{name: "rename", do: (*model).rename},
+		{name: "remove", do: (*model).remove},
+		{name: "undelete", do: (*model).undelete},
+		{name: "gc-now", weight: 2, do: (*model).collectNow},
+	}})
+}
+
+// content returns random bytes for a file: inline, small, or with erasure coding.
+func (m *model) content() []byte {
+	n := pick(m, []int{100, 20_000, 100_000, 100_000, 200_000, 200_000, 400_000})
+	data := make([]byte, n+m.rng.IntN(n))
+	var key [32]byte
+	for i := range key {
+		key[i] = byte(m.rng.Uint32())
+	}
+	_, _ = rand.NewChaCha8(key).Read(data) // it never fails
+	return data
+}
+
+// publish gives a name a new version: the first keep bytes of a source, which may share its spans, and then more.
+func (m *model) publish(p string, source version, keep int, more []byte) {
+	data := slices.Concat(source.data[:keep], more)
+	if size(m.all(anyVersion))+int64(len(data)) > maxContent {
+		return
+	}
+	m.note("%s gets %d bytes of %q and %d new ones", p, keep, source.path, len(more))
+	m.touched = []string{}
+	dir, name := m.split(p)
+	var w client.Writer
+	var err error
+	if o := (client.CreateOptions{Mode: 0o644}); keep == 0 {
+		w, err = m.client.Create(m.ctx, dir, name, o)
+	} else {
+		w, err = m.client.CreateCopy(m.ctx, &client.Attr{ID: source.id, Size: int64(keep)}, dir, name, o)
+	}
+	if err == nil {
+		if _, err = w.Write(more); err == nil {
+			_, err = w.Close(m.ctx)
+		}
+		w.Abort()
+	}
+	if m.noWrites && errors.Is(err, eggs.NoSpace) {
+		m.note("refused: %v", err)
+	} else if m.admitted(err, p, int64(len(data))) {
+		m.link(version{id: w.ID(), data: data}, p)
+	}
+}
+
+func (m *model) write() { m.publish(m.somePath(), version{}, 0, m.content()) }
+
+func (m *model) append() {
+	if v, ok := m.someVersion(isCurrent); ok {
+		m.publish(v.path, v, len(v.data), m.content())
+	}
+}
+
+func (m *model) truncate() {
+	if v, ok := m.someVersion(isCurrent); ok {
+		m.publish(v.path, v, m.rng.IntN(len(v.data)+1), nil)
+	}
+}
+
+func (m *model) copy() {
+	if v, ok := m.someVersion(isCurrent); ok {
+		m.publish(m.somePath(), v, len(v.data), nil)
+	}
+}
+
+func (m *model) rename() {
+	v, ok := m.someVersion(isCurrent)
+	to := m.somePath()
+	if !ok || to == v.path {
+		return
+	}
+	m.note("%s to %s", v.path, to)
+	m.touched = []string{}
+	fromDir, from := m.split(v.path)
+	toDir, name := m.split(to)
+	err := m.client.Rename(m.ctx, fromDir, from, toDir, name, false)
+	added := int64(len(v.data))
+	if path.Dir(to) == path.Dir(v.path) {
+		added = 0
+	}
+	switch {
+	case v.held && err == nil:
+		m.failf("%s has a legal hold, and was renamed", v.path)
+	case v.held && errors.Is(err, eggs.Permission):
+	case m.admitted(err, to, added):
+		m.link(v, to)
+	}
+}
+
+func (m *model) remove() {
+	if v, ok := m.someVersion(isCurrent); ok {
+		m.note("%s", v.path)
+		m.touched = []string{}
+		dir, name := m.split(v.path)
+		m.must(m.client.Unlink(m.ctx, dir, name, 0))
+		m.unlink(v.path)
+	}
+}
+
+func (m *model) undelete() {
+	v, ok := m.someVersion(isPast)
+	if !ok {
+		return
+	}
+	m.note("%s (%v)", v.path, v.id)
+	m.touched = []string{}
+	dir, name := m.split(v.path)
+	versions, err := m.client.AllVersions(m.ctx, dir, name)
+	m.must(err)
+	i := slices.IndexFunc(versions, func(x client.Version) bool { return x.Target == v.id && x.Owned })
+	if m.admitted(m.client.Undelete(m.ctx, dir, versions[i], name, true), v.path, int64(len(v.data))) {
+		m.link(v, v.path)
+	}
+}
+
+// collectNow is `eggs gc --now` of a directory.
+func (m *model) collectNow() {
+	dir := pick(m, modelDirs)
+	m.note("%s", dir)
+	m.touched = []string{}
+	_, err := gc.NewCollector(gc.Config{Client: m.client}).CollectNow(m.ctx, eggs.Root, path.Base(dir))
+	if !m.noWrites { // read-only disks can't erase
+		m.must(err)
+	}
+	for _, v := range m.all(isPast) {
+		if v.within(dir) && !v.held {
+			delete(m.versions, v.id)
+		}
+	}
+}

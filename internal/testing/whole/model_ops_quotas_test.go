@@ -1,0 +1,62 @@
+package whole
+
+import (
+	"errors"
+	"path"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// Quotas, and the usage that they limit.
+func init() {
+	features = append(features, feature{
+		operations: []operation{{name: "quota", do: (*model).setQuota}},
+		check:      (*model).checkUsage,
+	})
+}
+
+func (m *model) usage(dir string) int64 {
+	return size(m.all(func(v version) bool { return v.current && v.within(dir) }))
+}
+
+func (m *model) setQuota() {
+	dir, limit := pick(m, modelDirs), int64(0)
+	if m.rng.IntN(4) > 0 {
+		limit = m.usage(dir) + 1 + m.rng.Int64N(500_000)
+	}
+	m.note("%s may have %d bytes", dir, limit)
+	m.touched = []string{}
+	m.must(m.client.SetPolicy(m.ctx, m.dirs[dir], &wire.Policies{Quota: &wire.QuotaPolicy{MaxBytes: uint64(limit)}}, 0))
+	m.quotas[dir] = limit
+	time.Sleep(client.PolicyKeep)
+}
+
+// admitted reports whether an operation that gives a name a file with so many further bytes has succeeded. It must fail
+// if, and only if, that exceeds the quota.
+func (m *model) admitted(err error, p string, added int64) bool {
+	m.t.Helper()
+	dir := path.Dir(p)
+	growth := added - int64(len(m.at(p).data))
+	exceeds := m.quotas[dir] > 0 && growth > 0 && m.usage(dir)+growth > m.quotas[dir]
+	switch {
+	case exceeds && err == nil:
+		m.failf("%s has %d bytes and a quota of %d, and got %d more", dir, m.usage(dir), m.quotas[dir], growth)
+	case exceeds && errors.Is(err, eggs.Quota):
+		m.note("refused: %v", err)
+		return false
+	}
+	m.must(err)
+	return true
+}
+
+func (m *model) checkUsage() {
+	for _, dir := range modelDirs {
+		a, err := m.client.Stat(m.ctx, m.dirs[dir])
+		if m.must(err); a.Usage.Bytes != m.usage(dir) {
+			m.failf("%s counts %d bytes, and has %d", dir, a.Usage.Bytes, m.usage(dir))
+		}
+	}
+}

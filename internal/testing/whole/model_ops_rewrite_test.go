@@ -1,0 +1,101 @@
+package whole
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/internal/repair"
+	"eggsfs/wire"
+)
+
+// Policies for redundancy and storage classes, and `eggs rewrite`.
+func init() {
+	features = append(features, feature{operations: []operation{
+		{name: "policy", do: func(m *model) { m.setSpanPolicy(pick(m, modelDirs), pick(m, layouts)) }},
+		{name: "class", do: func(m *model) { m.setSpanPolicy(pick(m, modelDirs), pick(m, flashLayouts)) }},
+		{name: "rewrite", by: operator, weight: 3, do: (*model).rewrite},
+	}})
+}
+
+// All layouts survive the loss of a disk. On three nodes, 7+2 and 3+1 do not survive that of a node.
+var (
+	layouts      = []*wire.SpanClass{{D: 4, P: 2}, {D: 7, P: 2}, {D: 3, P: 1}, {D: 2, P: 1}, {D: 1, P: 2}, {D: 3, P: 3}}
+	flashLayouts = []*wire.SpanClass{{D: 2, P: 1, Class: uint32(eggs.ClassFlash)}, {D: 1, P: 2, Class: uint32(eggs.ClassFlash)}}
+)
+
+func (m *model) setSpanPolicy(dir string, k *wire.SpanClass) {
+	m.note("%s gets %v", dir, k)
+	m.touched = []string{}
+	class := &wire.SpanClass{MaxSize: eggs.MaxSpan, D: k.D, P: k.P, Class: k.Class}
+	policy := &wire.Policies{Span: &wire.SpanPolicy{Classes: []*wire.SpanClass{class}}}
+	m.must(m.client.SetPolicy(m.ctx, m.dirs[dir], policy, 0))
+	time.Sleep(client.PolicyKeep)
+}
+
+// rewriteResult is what `eggs rewrite` reports.
+type rewriteResult struct {
+	rewritten, spans, bytes uint64
+	failed                  []string // paths, sorted
+	errs                    []error
+}
+
+func (r rewriteResult) String() string {
+	return fmt.Sprintf("%d files, %d spans, %d bytes, failed: %q", r.rewritten, r.spans, r.bytes, r.failed)
+}
+
+func (m *model) runRewrite(p string, dryRun bool) (result rewriteResult) {
+	var mu sync.Mutex
+	r := repair.NewMigrator(repair.MigratorConfig{Client: m.client, Rate: -1}).NewRewriter(repair.RewriteConfig{
+		Client: m.client, DryRun: dryRun, Failed: func(p string, _ bool, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			result.failed, result.errs = append(result.failed, p), append(result.errs, err)
+		},
+	})
+	m.must(r.Run(m.ctx, p))
+	slices.Sort(result.failed)
+	st := r.Stats()
+	result.rewritten, result.spans, result.bytes = st.Rewritten, st.Spans, st.Bytes
+	m.note("dry run %t: %v %v", dryRun, result, result.errs)
+	return result
+}
+
+// rewrite rewrites a directory, most often after a change of its policy, or the whole tree.
+func (m *model) rewrite() {
+	p := pick(m, modelDirs)
+	if m.rng.IntN(4) > 0 {
+		m.setSpanPolicy(p, pick(m, layouts))
+	}
+	if m.rng.IntN(4) == 0 {
+		p = "/"
+	}
+	m.note("%s", p)
+	m.touched = []string{p}
+	predicted, real := m.runRewrite(p, true), m.runRewrite(p, false)
+	if predicted.String() != real.String() {
+		m.failf("the dry run of %s says %v, and the real run %v %v", p, predicted, real, real.errs)
+	}
+	for _, v := range m.all(func(v version) bool { return v.within(p) }) {
+		if !slices.Contains(real.failed, v.path) {
+			m.checkRewritten(v)
+		}
+	}
+	if again := m.runRewrite(p, true); len(real.failed) == 0 && again.spans > 0 {
+		m.failf("the rewrite of %s has succeeded, and another would do more: %v", p, again)
+	}
+}
+
+// checkRewritten checks that a version has the layout of its policy.
+func (m *model) checkRewritten(v version) {
+	for _, s := range m.spansOf(v) {
+		target, err := m.client.SpanTarget(m.ctx, m.dirs[path.Dir(v.path)], s)
+		if m.must(err); !target.Matches(s) {
+			m.failf("%s (%v) was rewritten, and has %s instead of %s", v.path, v.id, s.Parity, target.Parity)
+		}
+	}
+}

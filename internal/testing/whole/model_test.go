@@ -1,0 +1,245 @@
+package whole
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/internal/testing/seed"
+)
+
+// Environment variables of `make sim-features`.
+const (
+	modelRunsEnv = "EGGS_MODEL_RUNS" // so many seeds
+	modelFromEnv = "EGGS_MODEL_FROM" // beginning with this one
+	modelOpsEnv  = "EGGS_MODEL_OPS"  // these operations, separated by commas, instead of the seed's choice
+)
+
+// modelSeeds are the seeds of `make test-full`.
+var modelSeeds = []uint64{1, 2, 3}[:seed.Sample(2, 3)]
+
+const (
+	modelSteps = 30 // of one run
+	maxCost    = 8  // of all steps of one run
+)
+
+// actor is who does an operation.
+type actor int
+
+const (
+	user     actor = iota // it may also run during a fault
+	operator              // and faults
+)
+
+// operation is something that can happen to a cluster. It does so through the product's own entry points, fails the run
+// if the result differs from what the model predicts, and updates the model. It does nothing if it does not apply.
+type operation struct {
+	name   string
+	by     actor
+	weight int // relative to the others of a run; default 1
+	cost   int // about the seconds of processor time that it takes
+	do     func(*model)
+}
+
+// feature is what one file of operations adds to the test.
+type feature struct {
+	operations []operation
+	// check tests the feature's own properties after each step, whichever operations the seed has enabled.
+	check func(*model)
+	// last runs after the last step, if the seed has enabled one of the operations.
+	last func(*model)
+	// release undoes what would keep the files from being destroyed at the end.
+	release func(*model)
+}
+
+var features []feature
+
+// model is one run: a cluster, and what must be true of it.
+type model struct {
+	*Cluster
+	tree
+	t       *testing.T
+	ctx     context.Context
+	rng     *rand.Rand
+	client  *client.Client
+	host    string // of the client
+	enabled []operation
+	trace   *os.File
+	began   time.Time
+	real    float64 // when it began, in real time
+
+	disks    []*testDisk
+	noWrites bool     // too many disks may be full or read-only for a write
+	touched  []string // the paths that the present step is about, if it is not about the whole cluster
+	seen     map[versionID]observed
+	backup   *savedBackup // the newest
+}
+
+// TestModel runs random operations of all features on a cluster, one after the other, and checks the properties in
+// model_properties_test.go after each. A seed enables only some operations, so that rare pairs of them meet often.
+func TestModel(t *testing.T) {
+	if s := os.Getenv(seedEnv); s != "" {
+		synctest.Test(t, func(t *testing.T) { runModel(t, number(t, s)) })
+		return
+	}
+	seeds := modelSeeds
+	if runs := os.Getenv(modelRunsEnv); runs != "" {
+		seeds = nil
+		for i := range number(t, runs) {
+			seeds = append(seeds, number(t, cmp.Or(os.Getenv(modelFromEnv), "1"))+i)
+		}
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			startProcess(t, "TestModel", seed, ownMounts())
+		})
+	}
+}
+
+// runModel does one run, in a process of its own. It exits within the bubble, like runOne.
+func runModel(t *testing.T, seed uint64) {
+	defer func() {
+		if t.Failed() {
+			os.Exit(1)
+		}
+	}()
+	m := &model{t: t, ctx: t.Context(), rng: rand.New(rand.NewPCG(seed, 7)), began: time.Now(), real: wallClock()}
+	var err error
+	m.trace, err = os.Create(filepath.Join(os.Getenv(outEnv), "run.log"))
+	m.must(err)
+	m.Cluster, err = NewCluster(0, seed, os.Getenv(dataEnv), os.Getenv(outEnv), m.note)
+	m.must(err)
+	m.enabled = enabledBy(seed)
+	var names []string
+	for _, op := range m.enabled {
+		names = append(names, op.name)
+	}
+	m.note("operations: %s", strings.Join(names, ","))
+	m.startCluster()
+	m.step(operation{name: "set up", do: (*model).setUpTree})
+	for cost, i := 0, 0; i < modelSteps; i++ {
+		op := m.draw(func(op operation) bool { return cost+op.cost <= maxCost })
+		m.step(op)
+		cost += op.cost
+	}
+	for _, f := range features {
+		if f.last != nil && slices.ContainsFunc(f.operations, func(op operation) bool { return m.enables(op.name) }) {
+			m.step(operation{name: "last", by: operator, do: f.last})
+		}
+	}
+	m.checkNothingLeaks()
+	fmt.Printf("%s of fake time in %.1f s: %s\n", time.Since(m.began).Round(time.Second), wallClock()-m.real,
+		strings.Join(names, ","))
+	os.Exit(0)
+}
+
+// enabledBy returns the operations of a seed: writes, two in three of the other operations of users, and one in three
+// of the rest. Whether one is enabled does not depend on which others exist.
+func enabledBy(seed uint64) (enabled []operation) {
+	only := os.Getenv(modelOpsEnv)
+	for _, f := range features {
+		for _, op := range f.operations {
+			name := fnv.New64a()
+			name.Write([]byte(op.name))
+			third := rand.New(rand.NewPCG(seed, name.Sum64())).IntN(3)
+			chosen := third == 0 || third == 1 && op.by == user
+			if only != "" {
+				chosen = slices.Contains(strings.Split(only, ","), op.name)
+			}
+			if chosen || op.name == "write" {
+				enabled = append(enabled, op)
+			}
+		}
+	}
+	slices.SortFunc(enabled, func(a, b operation) int { return cmp.Compare(a.name, b.name) })
+	return enabled
+}
+
+func (m *model) enables(name string) bool {
+	return slices.ContainsFunc(m.enabled, func(op operation) bool { return op.name == name })
+}
+
+// draw returns one of the enabled operations that are allowed.
+func (m *model) draw(allowed func(operation) bool) operation {
+	var lots []operation
+	for _, op := range m.enabled {
+		if allowed(op) {
+			lots = append(lots, slices.Repeat([]operation{op}, max(op.weight, 1))...)
+		}
+	}
+	return pick(m, lots)
+}
+
+func pick[T any](m *model, from []T) T { return from[m.rng.IntN(len(from))] }
+
+// step does an operation, and checks the properties.
+func (m *model) step(op operation) {
+	m.note("---- %s", op.name)
+	m.touched = nil
+	op.do(m)
+	if op.by != user {
+		m.settle()
+	}
+	m.checkFiles(op.by != user)
+	for _, f := range features {
+		if f.check != nil {
+			f.check(m)
+		}
+	}
+}
+
+// meanwhile does some operations of users during a fault or a change of the cluster.
+func (m *model) meanwhile() {
+	for range 1 + m.rng.IntN(3) {
+		op := m.draw(func(op operation) bool { return op.by == user })
+		m.note("meanwhile: %s", op.name)
+		op.do(m)
+	}
+	m.touched = nil
+}
+
+// note writes a line to the run's log.
+func (m *model) note(format string, a ...any) {
+	fmt.Fprintf(m.trace, "%9.3fs %7.2fs  %s\n", time.Since(m.began).Seconds(), wallClock()-m.real,
+		fmt.Sprintf(format, a...))
+}
+
+// failf ends the run.
+func (m *model) failf(format string, a ...any) {
+	m.t.Helper()
+	m.note("FAILED "+format, a...)
+	m.t.Fatalf(format, a...)
+}
+
+func (m *model) must(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.failf("%v", err)
+	}
+}
+
+// await calls try until it succeeds, for at most repairLimit.
+func (m *model) await(what string, try func() error) {
+	m.t.Helper()
+	for end, pause := time.Now().Add(repairLimit), 250*time.Millisecond; ; pause = min(2*pause, 4*time.Second) {
+		err := try()
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			m.failf("after %s it is not true that %s: %v", repairLimit, what, err)
+		}
+		time.Sleep(pause)
+	}
+}

@@ -1,0 +1,130 @@
+package whole
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"eggsfs/client"
+	"eggsfs/eggs"
+	"eggsfs/wire"
+)
+
+// The model has few names, so that operations meet on them.
+var (
+	modelDirs  = []string{"/a", "/b", "/c"}
+	modelNames = []string{"x", "y", "z"}
+)
+
+// maxContent bounds the bytes of all versions, so that the disks have space for any layout of them.
+const maxContent = 8 << 20
+
+type versionID = eggs.InodeID
+
+// version is a file: one that has its name now, or one that the snapshot policy retains.
+type version struct {
+	id      versionID
+	path    string
+	current bool
+	data    []byte // never changed
+	held    bool   // by a legal hold
+}
+
+// tree is what the metadata must say. A backup saves it, and a restore brings it back.
+type tree struct {
+	dirs     map[string]eggs.InodeID
+	versions map[versionID]version
+	order    []versionID      // by creation, since ids differ between runs of a seed
+	quotas   map[string]int64 // bytes, by directory
+}
+
+func (t tree) clone() tree {
+	return tree{t.dirs, maps.Clone(t.versions), slices.Clone(t.order), maps.Clone(t.quotas)}
+}
+
+// all returns the versions that a filter accepts.
+func (t tree) all(accept func(version) bool) (some []version) {
+	for _, id := range t.order {
+		if v, ok := t.versions[id]; ok && accept(v) {
+			some = append(some, v)
+		}
+	}
+	return some
+}
+
+func anyVersion(version) bool  { return true }
+func isCurrent(v version) bool { return v.current }
+func isPast(v version) bool    { return !v.current }
+
+// within reports whether a version is at or below a path.
+func (v version) within(p string) bool {
+	return p == "/" || v.path == p || strings.HasPrefix(v.path, p+"/")
+}
+
+// at returns the version that has a name now. It has id 0 if there is none.
+func (t tree) at(p string) version {
+	for _, v := range t.versions {
+		if v.current && v.path == p {
+			return v
+		}
+	}
+	return version{}
+}
+
+// unlink frees a name. Its version is retained.
+func (t *tree) unlink(p string) {
+	if v := t.at(p); v.id != 0 {
+		v.current = false
+		t.versions[v.id] = v
+	}
+}
+
+// link gives a version a name.
+func (t *tree) link(v version, p string) {
+	t.unlink(p)
+	if _, known := t.versions[v.id]; !known {
+		t.order = append(t.order, v.id)
+	}
+	v.path, v.current = p, true
+	t.versions[v.id] = v
+}
+
+func size(some []version) (bytes int64) {
+	for _, v := range some {
+		bytes += int64(len(v.data))
+	}
+	return bytes
+}
+
+// split returns the directory and the name of a file's path.
+func (t tree) split(p string) (eggs.InodeID, string) { return t.dirs[path.Dir(p)], path.Base(p) }
+
+func (m *model) somePath() string { return pick(m, modelDirs) + "/" + pick(m, modelNames) }
+
+// someVersion returns one that a filter accepts, if there is any.
+func (m *model) someVersion(accept func(version) bool) (version, bool) {
+	some := m.all(accept)
+	if len(some) == 0 {
+		return version{}, false
+	}
+	return pick(m, some), true
+}
+
+// setUpTree makes the directories and the first files. Every version is retained until an operation destroys it.
+func (m *model) setUpTree() {
+	m.tree = tree{dirs: map[string]eggs.InodeID{}, versions: map[versionID]version{}, quotas: map[string]int64{}}
+	m.must(m.client.SetPolicy(m.ctx, eggs.Root, &wire.Policies{
+		Snapshot: &wire.SnapshotPolicy{KeepForNs: int64(30 * 24 * time.Hour)},
+		Versions: &wire.VersionsPolicy{Deletable: true},
+	}, 0))
+	for _, dir := range modelDirs {
+		a, err := m.client.Mkdir(m.ctx, eggs.Root, path.Base(dir), client.CreateOptions{Mode: 0o755})
+		m.must(err)
+		m.dirs[dir] = a.ID
+	}
+	for range 5 {
+		m.write()
+	}
+}
