@@ -34,6 +34,7 @@ type header struct {
 	size    uint32 // bytes of data
 	crc     uint32 // of the data
 	table   uint32 // checksum of the table
+	label   [16]byte
 }
 
 func (h header) append(b []byte) []byte {
@@ -45,7 +46,7 @@ func (h header) append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint32(b, h.size)
 	b = binary.LittleEndian.AppendUint32(b, h.crc)
 	b = binary.LittleEndian.AppendUint32(b, h.table)
-	b = append(b, make([]byte, 16)...)
+	b = append(b, h.label[:]...)
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[at:], castagnoli))
 }
 
@@ -60,7 +61,7 @@ func parseHeader(b []byte) (header, error) {
 	return header{
 		block: eggs.BlockID(le.Uint64(b[8:])), disk: eggs.DiskID(le.Uint64(b[16:])),
 		written: eggs.Time(le.Uint64(b[24:])), size: le.Uint32(b[32:]),
-		crc: le.Uint32(b[36:]), table: le.Uint32(b[40:]),
+		crc: le.Uint32(b[36:]), table: le.Uint32(b[40:]), label: [16]byte(b[44:]),
 	}, nil
 }
 

@@ -190,10 +190,12 @@ func certOf(c *wire.Certificate) (auth.BlockCert, error) {
 	if c == nil || c.Block == 0 || c.Disk == 0 {
 		return auth.BlockCert{}, eggs.E("blockd.ServeConn", eggs.Invalid, "a request without a certificate")
 	}
-	return auth.BlockCert{
+	cert := auth.BlockCert{
 		Disk: eggs.DiskID(c.Disk), Block: eggs.BlockID(c.Block),
 		Size: c.Size, CRC: c.Crc, Mark: c.Mark,
-	}, nil
+	}
+	copy(cert.Label[:], c.Label)
+	return cert, nil
 }
 
 func checkSize(size uint32) error {

@@ -19,7 +19,7 @@
 //	erase  certificate with mark → proof, when it can never come back
 //	check  certificate → every page is read and verified here
 //	list   disk → ids, sizes, times; in order of (shard, counter) of the ids; over
-//	       TLS only, since it needs no certificate
+//	       TLS only, since it needs no certificate. For named blocks: labels and checksums
 //
 // # Overload
 //
@@ -58,6 +58,9 @@
 // were just verified.
 //
 // An open certificate names no size or checksum; the writer chooses them with its first put (open_certificate.go).
+//
+// From cluster version 13 on, a certificate may have a label, which is stored in the block's header and not
+// interpreted. It takes bytes that were zeros and that no release reads, so the formats keep their versions.
 //
 // # Late writes
 //
@@ -102,7 +105,7 @@
 //	           32 4 size of the data
 //	           36 4 CRC32C of the data
 //	           40 4 CRC32C of the table
-//	           44 16 zero
+//	           44 16 label, or zeros
 //	           60 4 CRC32C of the 60 bytes before
 //	size+64    table: CRC32C of each page, 4 bytes each
 //

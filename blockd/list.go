@@ -41,6 +41,9 @@ func (c *conn) list(req *wire.ListBlocks) error {
 		return c.fail(err, 0)
 	}
 	defer c.end(s)
+	if len(req.Labeled) > 0 {
+		return c.listLabels(s, req.Labeled)
+	}
 	limit := int(req.Limit)
 	if limit == 0 || limit > maxListed {
 		limit = maxListed

@@ -135,7 +135,7 @@ func (c *conn) receive(
 func (s *service) finish(t *disk.Temp, cert auth.BlockCert, sums []byte) error {
 	h := header{
 		block: cert.Block, disk: cert.Disk, written: eggs.TimeOf(time.Now()),
-		size: cert.Size, crc: cert.CRC, table: crc32.Checksum(sums, castagnoli),
+		size: cert.Size, crc: cert.CRC, table: crc32.Checksum(sums, castagnoli), label: cert.Label,
 	}
 	tail := h.append(make([]byte, 0, headerBytes+len(sums)))
 	_, err := t.Write(append(tail, sums...))

@@ -37,7 +37,7 @@ func (c *conn) putRecord(s *service, cert auth.BlockCert, sums []byte) (left int
 	}
 	var put *segment.Put
 	if err := s.marks.unlessRefused(cert.Block, func() error {
-		put = s.segments.Enqueue(cert.Block, cert.CRC, sums, record)
+		put = s.segments.Enqueue(cert.Block, cert.CRC, cert.Label, sums, record)
 		return nil
 	}); err != nil {
 		return 0, err

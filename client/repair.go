@@ -135,7 +135,7 @@ func (c *Client) replaceBlocks(
 	most := max(1, min(eggs.MaxParity, int(eggs.MaxSpan/b.BlockSize())))
 	for part := range slices.Chunk(slices.Sorted(maps.Keys(blocks)), most) {
 		s := blockswap.Positions(b.File, b.Offset, b.Blocks, b.span.Class, part)
-		s.Avoid = avoid
+		s.Avoid, s.Label = avoid, blockswap.LabelOf(b.span.Origin, b.span.Layout)
 		var pages [][]byte
 		var cells [][][]byte
 		for _, i := range part {

@@ -63,6 +63,7 @@ func (c *Client) reencode(ctx context.Context, b *BlockSpan, l erasure.Layout, s
 		Stripes: uint32(l.Stripes), CellSize: l.CellSize, Class: b.span.Class,
 		BlockCrcs: enc.BlockCRCs, StripeCrcs: enc.StripeCRCs,
 	}}
+	s.Label = blockswap.LabelOf(b.span.Origin, l)
 	setup(s)
 	return c.swapBlocks(ctx, s, enc.PageCRCs, enc.Blocks)
 }

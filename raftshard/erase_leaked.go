@@ -13,7 +13,8 @@ const MaxLeaked = 2000
 // EraseLeaked returns erase certificates for those of the named blocks that no span or block lease of this shard
 // has. They stay valid: a block gets its id together with its span or lease, once, so a block that has an id and is in
 // neither now will never be in a span again. EraseLeaked fails with Kind Corrupt when the shard can't read all its
-// spans, as the blocks of a damaged one may still be saved.
+// spans, as the blocks of a damaged one may still be saved. It fails with Kind Conflict while a restored shard may yet
+// give one of the blocks to a span.
 func (s *Shard) EraseLeaked(ctx context.Context, q *wire.EraseLeaked) (*wire.LeakedBlocks, error) {
 	const op = "raftshard.EraseLeaked"
 	if len(q.Blocks) != len(q.Disks) || len(q.Blocks) > MaxLeaked {
@@ -24,6 +25,9 @@ func (s *Shard) EraseLeaked(ctx context.Context, q *wire.EraseLeaked) (*wire.Lea
 		return nil, err
 	}
 	defer view.Close()
+	if err := checkSearched(readSearch(view), q); err != nil {
+		return nil, &eggs.Error{Op: op, Err: err}
+	}
 	asked := make(map[uint64]bool, len(q.Blocks)) // whether it is in use
 	for _, b := range q.Blocks {
 		asked[b] = false

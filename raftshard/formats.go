@@ -14,6 +14,7 @@ import (
 //	'V'                         the latest version of an entry that was applied(4)
 //	'M'                         state, see state.encode
 //	'L'                         nothing: directories were leased, so a new leader waits for possible lease holders
+//	'O'                         wire.BlockSearch, from a restore until the search has ended. Since version 13
 //	'S' …                       statestore.Sessions
 //	'd' dir                     DirectoryRecord
 //	'e' dir hash name           EdgeRecord: the current edge
@@ -65,6 +66,7 @@ const (
 	tableVersion     = 'V'
 	tableState       = 'M'
 	tableLeased      = 'L'
+	tableSearch      = 'O'
 	tableSessions    = 'S'
 	tableDirectory   = 'd'
 	tableEdge        = 'e'

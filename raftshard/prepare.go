@@ -306,10 +306,12 @@ func signReply(key *auth.Key, reply *wire.ShardReply) *wire.ShardReply {
 }
 
 func blockCert(c *wire.Certificate) auth.BlockCert {
-	return auth.BlockCert{
+	cert := auth.BlockCert{
 		Disk: eggs.DiskID(c.Disk), Block: eggs.BlockID(c.Block),
 		Size: c.Size, CRC: c.Crc, Mark: c.Mark,
 	}
+	copy(cert.Label[:], c.Label)
+	return cert
 }
 
 // sessionAnswer returns the remembered answer to a request, if there is one.

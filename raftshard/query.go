@@ -156,7 +156,7 @@ func (a *query) run(q *wire.ShardQuery) error {
 	case *wire.ShardQuery_BlocksOnDisk:
 		return a.blocksOnDisk(x.BlocksOnDisk, diskPage)
 	case *wire.ShardQuery_ShardStat:
-		return a.shardStat()
+		return a.shardStat(q.GetShardStat())
 	case *wire.ShardQuery_ListFiles:
 		return a.listFiles(x.ListFiles)
 	case *wire.ShardQuery_ListUsage:
@@ -451,7 +451,7 @@ func (a *query) ids(table byte, prefix []byte, afterID uint64, limit int) (ids [
 }
 
 // shardStat answers with the shard's counters.
-func (a *query) shardStat() error {
+func (a *query) shardStat(v *wire.ShardStat) error {
 	var st state
 	if v, ok := a.r.Get([]byte{tableState}); ok {
 		st.decode(v)
@@ -461,5 +461,8 @@ func (a *query) shardStat() error {
 		SnapshotEdges: st.snapshots, Spans: st.spans, Blocks: st.blocks,
 		Sessions: sessions.Count(a.r), Unreported: st.unreported, Narrow: st.narrow,
 	}}
+	if v.GetSearch() {
+		a.answer.GetShardStat().Search = readSearch(a.r)
+	}
 	return nil
 }

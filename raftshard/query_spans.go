@@ -146,7 +146,7 @@ func (a *query) appendSpan(out *wire.Spans, offset uint64, rec *SpanRecord) bool
 	out.Spans = append(out.Spans, &wire.Span{
 		Offset: offset, Size: rec.Size, Crc: rec.Crc, Inline: rec.Inline,
 		Locations: s.locations, Class: rec.Class, WantD: rec.WantD, WantP: rec.WantP,
-		Damaged: rec.Damaged, Provisional: s.provisional(),
+		Damaged: rec.Damaged, Provisional: s.provisional(), Origin: rec.Origin,
 	})
 	for _, l := range s.locations {
 		for _, b := range l.Blocks {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/wire"
 )
 
 // Revive returns the value that a pair of a backup must have so that the shard can continue from it now.
@@ -35,6 +36,32 @@ func Revive(k, v []byte, now eggs.Time) []byte {
 		clear(v[8:16]) // the time of its last request
 	}
 	return v
+}
+
+// Revived returns the pairs with which a shard continues now from the pairs of a backup, which next returns. If the
+// shard has blocks, they include the start of a search for those that have moved since.
+func Revived(shard eggs.ShardID, now eggs.Time, next func() (k, v []byte, err error)) func() (k, v []byte, err error) {
+	var search *wire.BlockSearch
+	return func() (k, v []byte, err error) {
+		if search != nil { // no table that is kept lies between the state and this one
+			v, search = encode(search), nil
+			return []byte{tableSearch}, v, nil
+		}
+		k, v, err = next()
+		for err == nil && (SkippedByRestore(k) || bytes.Equal(k, []byte{tableSearch})) {
+			k, v, err = next()
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		if v = Revive(k, v, now); bytes.Equal(k, []byte{tableState}) {
+			var st state
+			if st.decode(v); st.blocks > 0 {
+				search = &wire.BlockSearch{FirstBlock: uint64(eggs.MakeBlockID(shard, st.block))}
+			}
+		}
+		return k, v, nil
+	}
 }
 
 // SkippedByRestore reports whether a key belongs to a registration or a block lease. Their clients belong to the

@@ -50,6 +50,7 @@ func (a *apply) exchangeLayout(file eggs.InodeID, s *span, scratchID uint64) err
 	case n.narrow():
 		return fail(eggs.Conflict, file, "", "the scratch span is narrower than its policy")
 	}
+	relocator{a}.keepOrigin(s)
 	a.countBlocks(file, s.blocks(), false)
 	a.countBlocks(scratch, n.blocks(), false)
 	s.locations, n.locations = n.locations, s.locations

@@ -135,7 +135,7 @@ func (a *apply) initiateSpan(v *wire.InitiateSpan) (*wire.Result, error) {
 			if !sameSpan(s, v) {
 				return nil, fail(eggs.Conflict, id, "", "another span was started here")
 			}
-			return initiated(s), nil
+			return initiated(s, v), nil
 		}
 		a.setAside(id, t, s)
 	}
@@ -155,11 +155,12 @@ func (a *apply) initiateSpan(v *wire.InitiateSpan) (*wire.Result, error) {
 	}
 	s := newSpan(v, blocks)
 	s.SpanRecord.Deliberate = choice.Deliberate
+	s.SpanRecord.Labeled = a.entry.Version >= wire.LabelVersion && len(v.Labels) > 0
 	a.wants(s, v)
 	a.appendSpan(id, t, s)
 	t.State = uint32(wire.SpanState_DIRTY)
 	a.tx.Set(key1(tableUncertified, s.lowest()), key2(tableSpan, id, t.File.Last)[1:])
-	return initiated(s), nil
+	return initiated(s, v), nil
 }
 
 // choice returns what the leader chose for this verb.
@@ -248,13 +249,18 @@ func (a *apply) setAside(id eggs.InodeID, t *TransientRecord, s *span) {
 }
 
 // initiated returns the certificates that write the blocks. signReply makes their MACs.
-func initiated(s *span) *wire.Result {
+func initiated(s *span, v *wire.InitiateSpan) *wire.Result {
 	r := &wire.SpanInitiated{}
 	for _, l := range s.locations {
 		for _, b := range l.Blocks {
 			r.Certificates = append(r.Certificates, &wire.Certificate{
 				Disk: b.Disk, Block: b.Id, Size: blockSize(l), Crc: b.Crc,
 			})
+		}
+	}
+	if s.SpanRecord.Labeled {
+		for i, label := range v.Labels[:min(len(v.Labels), len(r.Certificates))] {
+			r.Certificates[i].Label = label
 		}
 	}
 	return &wire.Result{Result: &wire.Result_SpanInitiated{SpanInitiated: r}}

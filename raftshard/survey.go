@@ -239,7 +239,7 @@ func (s *surveyor) blocks() {
 		}
 		for _, l := range span.locations {
 			out := &wire.SurveySpan{
-				File: file, Offset: offset, D: l.D, BlockSize: blockSize(l),
+				File: file, Offset: offset, D: l.D, BlockSize: blockSize(l), Origin: rec.Origin,
 				Unfinished: last.unfinished && last.offset == offset,
 				Disks:      make([]uint64, len(l.Blocks)), Blocks: make([]uint64, len(l.Blocks)),
 			}

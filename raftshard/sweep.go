@@ -47,6 +47,14 @@ func (a *apply) doSweep(v *wire.Verb) (*wire.Result, string, error) {
 		if a.countsSafety() {
 			return verb("AssessSpans", x.AssessSpans, a.assessSpans)
 		}
+	case *wire.Verb_RecordSearch:
+		if a.entry.Version >= wire.LabelVersion {
+			return verb("RecordSearch", x.RecordSearch, relocator{a}.recordSearch)
+		}
+	case *wire.Verb_RelocateSpan:
+		if a.entry.Version >= wire.LabelVersion {
+			return verb("RelocateSpan", x.RelocateSpan, relocator{a}.relocateSpan)
+		}
 	}
 	return nil, "Apply", fail(eggs.Invalid, 0, "", "the verb needs a fence, or is unknown")
 }
@@ -192,6 +200,9 @@ func (a *apply) condemnSpan(v *wire.CondemnSpan) (*wire.Result, error) {
 	}
 	if len(s.locations) == 0 {
 		a.dropLast(id, t, s)
+		return res, nil
+	}
+	if (relocator{a}).abandon(id, t, s) {
 		return res, nil
 	}
 	if wire.SpanState(t.State) == wire.SpanState_DIRTY {

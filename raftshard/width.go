@@ -57,6 +57,7 @@ func (a *apply) widenSpan(v *wire.WidenSpan) (*wire.Result, error) {
 	if err := widens(file, s, n, v); err != nil {
 		return nil, err
 	}
+	relocator{a}.keepOrigin(s)
 	a.countBlocks(file, s.blocks(), false)
 	a.countBlocks(scratch, n.blocks(), false)
 	s.locations, n.locations = n.locations, s.locations

@@ -72,3 +72,6 @@ func ReadBlockFrame(r io.Reader, m Message) error {
 	}
 	return nil
 }
+
+// MaxLabeled is how many blocks ListBlocks.labeled may name. Each costs a seek, so a spinning disk answers in a second.
+const MaxLabeled = 100

@@ -474,10 +474,13 @@ func (x *CheckBlock) GetCertificate() *Certificate {
 
 // ListBlocks lists the blocks of a disk, for fsck and the leak check.
 type ListBlocks struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Disk          uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
-	After         uint64                 `protobuf:"fixed64,2,opt,name=after,proto3" json:"after,omitempty"`
-	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Disk  uint64                 `protobuf:"fixed64,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	After uint64                 `protobuf:"fixed64,2,opt,name=after,proto3" json:"after,omitempty"`
+	Limit uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Instead of after and limit: blocks by id and size. The response has those that have a label and an intact header,
+	// with label and crc. Since version 13.
+	Labeled       []*BlockInfo `protobuf:"bytes,4,rep,name=labeled,proto3" json:"labeled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -531,6 +534,13 @@ func (x *ListBlocks) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *ListBlocks) GetLabeled() []*BlockInfo {
+	if x != nil {
+		return x.Labeled
+	}
+	return nil
 }
 
 type BlockReply struct {
@@ -638,6 +648,8 @@ type BlockInfo struct {
 	Id            uint64                 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
 	Size          uint32                 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
 	Written       int64                  `protobuf:"varint,3,opt,name=written,proto3" json:"written,omitempty"`
+	Label         []byte                 `protobuf:"bytes,4,opt,name=label,proto3" json:"label,omitempty"`
+	Crc           uint32                 `protobuf:"fixed32,5,opt,name=crc,proto3" json:"crc,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -693,6 +705,20 @@ func (x *BlockInfo) GetWritten() int64 {
 	return 0
 }
 
+func (x *BlockInfo) GetLabel() []byte {
+	if x != nil {
+		return x.Label
+	}
+	return nil
+}
+
+func (x *BlockInfo) GetCrc() uint32 {
+	if x != nil {
+		return x.Crc
+	}
+	return 0
+}
+
 var File_wire_block_proto protoreflect.FileDescriptor
 
 const file_wire_block_proto_rawDesc = "" +
@@ -726,12 +752,13 @@ const file_wire_block_proto_rawDesc = "" +
 	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\"F\n" +
 	"\n" +
 	"CheckBlock\x128\n" +
-	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\"L\n" +
+	"\vcertificate\x18\x01 \x01(\v2\x16.eggs.wire.CertificateR\vcertificate\"|\n" +
 	"\n" +
 	"ListBlocks\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x06R\x05after\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\x85\x02\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12.\n" +
+	"\alabeled\x18\x04 \x03(\v2\x14.eggs.wire.BlockInfoR\alabeled\"\x85\x02\n" +
 	"\n" +
 	"BlockReply\x12&\n" +
 	"\x05error\x18\x01 \x01(\v2\x10.eggs.wire.ErrorR\x05error\x12&\n" +
@@ -742,11 +769,13 @@ const file_wire_block_proto_rawDesc = "" +
 	"\x06blocks\x18\x05 \x03(\v2\x14.eggs.wire.BlockInfoR\x06blocks\x12\x10\n" +
 	"\x03end\x18\x06 \x01(\bR\x03end\x12\x16\n" +
 	"\x06queued\x18\a \x01(\bR\x06queued\x12\x1a\n" +
-	"\badmitted\x18\b \x01(\bR\badmitted\"I\n" +
+	"\badmitted\x18\b \x01(\bR\badmitted\"q\n" +
 	"\tBlockInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\rR\x04size\x12\x18\n" +
-	"\awritten\x18\x03 \x01(\x03R\awrittenB\rZ\veggsfs/wireb\x06proto3"
+	"\awritten\x18\x03 \x01(\x03R\awritten\x12\x14\n" +
+	"\x05label\x18\x04 \x01(\fR\x05label\x12\x10\n" +
+	"\x03crc\x18\x05 \x01(\aR\x03crcB\rZ\veggsfs/wireb\x06proto3"
 
 var (
 	file_wire_block_proto_rawDescOnce sync.Once
@@ -790,14 +819,15 @@ var file_wire_block_proto_depIdxs = []int32{
 	10, // 9: eggs.wire.GetBlock.certificate:type_name -> eggs.wire.Certificate
 	10, // 10: eggs.wire.EraseBlock.certificate:type_name -> eggs.wire.Certificate
 	10, // 11: eggs.wire.CheckBlock.certificate:type_name -> eggs.wire.Certificate
-	11, // 12: eggs.wire.BlockReply.error:type_name -> eggs.wire.Error
-	12, // 13: eggs.wire.BlockReply.proof:type_name -> eggs.wire.Proof
-	9,  // 14: eggs.wire.BlockReply.blocks:type_name -> eggs.wire.BlockInfo
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	9,  // 12: eggs.wire.ListBlocks.labeled:type_name -> eggs.wire.BlockInfo
+	11, // 13: eggs.wire.BlockReply.error:type_name -> eggs.wire.Error
+	12, // 14: eggs.wire.BlockReply.proof:type_name -> eggs.wire.Proof
+	9,  // 15: eggs.wire.BlockReply.blocks:type_name -> eggs.wire.BlockInfo
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_wire_block_proto_init() }

@@ -1250,6 +1250,7 @@ type Span struct {
 	// Since version 7.
 	Damaged       []uint64 `protobuf:"fixed64,10,rep,packed,name=damaged,proto3" json:"damaged,omitempty"` // ids of its blocks that are known to be missing or corrupt
 	Provisional   bool     `protobuf:"varint,11,opt,name=provisional,proto3" json:"provisional,omitempty"` // its parity may be the default of a small cluster, see RewriteSpan
+	Origin        uint64   `protobuf:"fixed64,12,opt,name=origin,proto3" json:"origin,omitempty"`          // the id that its first block had before any block was replaced; 0: none was. Since version 13
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1359,6 +1360,13 @@ func (x *Span) GetProvisional() bool {
 		return x.Provisional
 	}
 	return false
+}
+
+func (x *Span) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
 }
 
 type Location struct {
@@ -1515,7 +1523,8 @@ type Certificate struct {
 	Mark  uint64                 `protobuf:"varint,5,opt,name=mark,proto3" json:"mark,omitempty"` // erase: H, the lowest block id in any uncertified span of the shard
 	Mac   []byte                 `protobuf:"bytes,6,opt,name=mac,proto3" json:"mac,omitempty"`    // 16 bytes
 	// put: the MAC covers only disk and block, and the writer fills in size and crc. Since version 9.
-	Open          bool `protobuf:"varint,7,opt,name=open,proto3" json:"open,omitempty"`
+	Open          bool   `protobuf:"varint,7,opt,name=open,proto3" json:"open,omitempty"`
+	Label         []byte `protobuf:"bytes,8,opt,name=label,proto3" json:"label,omitempty"` // put: 16 bytes that the disk stores with the block, and that the MAC covers. Since version 13
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1597,6 +1606,13 @@ func (x *Certificate) GetOpen() bool {
 		return x.Open
 	}
 	return false
+}
+
+func (x *Certificate) GetLabel() []byte {
+	if x != nil {
+		return x.Label
+	}
+	return nil
 }
 
 // Proof is a block service's attestation that a block is durable, or erased.
@@ -1767,7 +1783,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"incomplete\x18\t \x01(\rR\n" +
 	"incomplete\x12\x1a\n" +
 	"\breported\x18\n" +
-	" \x01(\x04R\breported\"\xbb\x02\n" +
+	" \x01(\x04R\breported\"\xd3\x02\n" +
 	"\x04Span\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x10\n" +
@@ -1780,7 +1796,8 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x06want_p\x18\t \x01(\rR\x05wantP\x12\x18\n" +
 	"\adamaged\x18\n" +
 	" \x03(\x06R\adamaged\x12 \n" +
-	"\vprovisional\x18\v \x01(\bR\vprovisional\"\xa8\x01\n" +
+	"\vprovisional\x18\v \x01(\bR\vprovisional\x12\x16\n" +
+	"\x06origin\x18\f \x01(\x06R\x06origin\"\xa8\x01\n" +
 	"\bLocation\x12\f\n" +
 	"\x01d\x18\x01 \x01(\rR\x01d\x12\f\n" +
 	"\x01p\x18\x02 \x01(\rR\x01p\x12\x18\n" +
@@ -1792,7 +1809,7 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x05Block\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x10\n" +
-	"\x03crc\x18\x03 \x01(\aR\x03crc\"\x97\x01\n" +
+	"\x03crc\x18\x03 \x01(\aR\x03crc\"\xad\x01\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x06R\x05block\x12\x12\n" +
@@ -1800,7 +1817,8 @@ const file_wire_common_proto_rawDesc = "" +
 	"\x03crc\x18\x04 \x01(\aR\x03crc\x12\x12\n" +
 	"\x04mark\x18\x05 \x01(\x04R\x04mark\x12\x10\n" +
 	"\x03mac\x18\x06 \x01(\fR\x03mac\x12\x12\n" +
-	"\x04open\x18\a \x01(\bR\x04open\"C\n" +
+	"\x04open\x18\a \x01(\bR\x04open\x12\x14\n" +
+	"\x05label\x18\b \x01(\fR\x05label\"C\n" +
 	"\x05Proof\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\x06R\x04disk\x12\x14\n" +
 	"\x05block\x18\x02 \x01(\x06R\x05block\x12\x10\n" +

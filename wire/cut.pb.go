@@ -557,6 +557,7 @@ type SurveySpan struct {
 	Unfinished    bool                   `protobuf:"varint,5,opt,name=unfinished,proto3" json:"unfinished,omitempty"` // not certified, or being removed: its blocks may or may not exist
 	Disks         []uint64               `protobuf:"fixed64,6,rep,packed,name=disks,proto3" json:"disks,omitempty"`
 	Blocks        []uint64               `protobuf:"fixed64,7,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
+	Origin        uint64                 `protobuf:"fixed64,8,opt,name=origin,proto3" json:"origin,omitempty"` // as in Span. Since version 13
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -638,6 +639,13 @@ func (x *SurveySpan) GetBlocks() []uint64 {
 		return x.Blocks
 	}
 	return nil
+}
+
+func (x *SurveySpan) GetOrigin() uint64 {
+	if x != nil {
+		return x.Origin
+	}
+	return 0
 }
 
 // CopyGroup reads the whole pinned state of a group, as a stream of Pairs in key order.
@@ -1015,7 +1023,7 @@ const file_wire_cut_proto_rawDesc = "" +
 	"\x06target\x18\x01 \x01(\x06R\x06target\x12\x10\n" +
 	"\x03dir\x18\x02 \x01(\x06R\x03dir\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04past\x18\x04 \x01(\bR\x04past\"\xb3\x01\n" +
+	"\x04past\x18\x04 \x01(\bR\x04past\"\xcb\x01\n" +
 	"\n" +
 	"SurveySpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
@@ -1027,7 +1035,8 @@ const file_wire_cut_proto_rawDesc = "" +
 	"unfinished\x18\x05 \x01(\bR\n" +
 	"unfinished\x12\x14\n" +
 	"\x05disks\x18\x06 \x03(\x06R\x05disks\x12\x16\n" +
-	"\x06blocks\x18\a \x03(\x06R\x06blocks\"3\n" +
+	"\x06blocks\x18\a \x03(\x06R\x06blocks\x12\x16\n" +
+	"\x06origin\x18\b \x01(\x06R\x06origin\"3\n" +
 	"\tCopyGroup\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\rR\x05group\"3\n" +

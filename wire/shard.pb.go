@@ -23,6 +23,55 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RecordSearch_Step int32
+
+const (
+	RecordSearch_BEGIN RecordSearch_Step = 0 // scratch files of the backup give up their unfinished spans, whose blocks may be in use by now
+	RecordSearch_PASS  RecordSearch_Step = 1 // a pass has ended
+	RecordSearch_END   RecordSearch_Step = 2 // no further disk will be searched
+)
+
+// Enum value maps for RecordSearch_Step.
+var (
+	RecordSearch_Step_name = map[int32]string{
+		0: "BEGIN",
+		1: "PASS",
+		2: "END",
+	}
+	RecordSearch_Step_value = map[string]int32{
+		"BEGIN": 0,
+		"PASS":  1,
+		"END":   2,
+	}
+)
+
+func (x RecordSearch_Step) Enum() *RecordSearch_Step {
+	p := new(RecordSearch_Step)
+	*p = x
+	return p
+}
+
+func (x RecordSearch_Step) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RecordSearch_Step) Descriptor() protoreflect.EnumDescriptor {
+	return file_wire_shard_proto_enumTypes[0].Descriptor()
+}
+
+func (RecordSearch_Step) Type() protoreflect.EnumType {
+	return &file_wire_shard_proto_enumTypes[0]
+}
+
+func (x RecordSearch_Step) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RecordSearch_Step.Descriptor instead.
+func (RecordSearch_Step) EnumDescriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{61, 0}
+}
+
 type ListUnsafe_Class int32
 
 const (
@@ -53,11 +102,11 @@ func (x ListUnsafe_Class) String() string {
 }
 
 func (ListUnsafe_Class) Descriptor() protoreflect.EnumDescriptor {
-	return file_wire_shard_proto_enumTypes[0].Descriptor()
+	return file_wire_shard_proto_enumTypes[1].Descriptor()
 }
 
 func (ListUnsafe_Class) Type() protoreflect.EnumType {
-	return &file_wire_shard_proto_enumTypes[0]
+	return &file_wire_shard_proto_enumTypes[1]
 }
 
 func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
@@ -66,7 +115,7 @@ func (x ListUnsafe_Class) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ListUnsafe_Class.Descriptor instead.
 func (ListUnsafe_Class) EnumDescriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117, 0}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120, 0}
 }
 
 // ShardRequest changes a shard. Its verbs are applied atomically, in one log entry. A client's request has a session, a
@@ -506,6 +555,8 @@ type Verb struct {
 	//	*Verb_SetObjectLock
 	//	*Verb_BeginLink
 	//	*Verb_EndLink
+	//	*Verb_RecordSearch
+	//	*Verb_RelocateSpan
 	Verb          isVerb_Verb `protobuf_oneof:"verb"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1097,6 +1148,24 @@ func (x *Verb) GetEndLink() *EndLink {
 	return nil
 }
 
+func (x *Verb) GetRecordSearch() *RecordSearch {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_RecordSearch); ok {
+			return x.RecordSearch
+		}
+	}
+	return nil
+}
+
+func (x *Verb) GetRelocateSpan() *RelocateSpan {
+	if x != nil {
+		if x, ok := x.Verb.(*Verb_RelocateSpan); ok {
+			return x.RelocateSpan
+		}
+	}
+	return nil
+}
+
 type isVerb_Verb interface {
 	isVerb_Verb()
 }
@@ -1348,6 +1417,15 @@ type Verb_EndLink struct {
 	EndLink *EndLink `protobuf:"bytes,63,opt,name=end_link,json=endLink,proto3,oneof"`
 }
 
+type Verb_RecordSearch struct {
+	// for the search of a restored cluster, since version 13
+	RecordSearch *RecordSearch `protobuf:"bytes,80,opt,name=record_search,json=recordSearch,proto3,oneof"`
+}
+
+type Verb_RelocateSpan struct {
+	RelocateSpan *RelocateSpan `protobuf:"bytes,81,opt,name=relocate_span,json=relocateSpan,proto3,oneof"`
+}
+
 func (*Verb_OpenSession) isVerb_Verb() {}
 
 func (*Verb_LeaseIds) isVerb_Verb() {}
@@ -1469,6 +1547,10 @@ func (*Verb_SetObjectLock) isVerb_Verb() {}
 func (*Verb_BeginLink) isVerb_Verb() {}
 
 func (*Verb_EndLink) isVerb_Verb() {}
+
+func (*Verb_RecordSearch) isVerb_Verb() {}
+
+func (*Verb_RelocateSpan) isVerb_Verb() {}
 
 type Result struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2275,7 +2357,9 @@ type InitiateSpan struct {
 	ByDefault bool   `protobuf:"varint,19,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"` // d and p come from the default policy: no directory sets one. Since version 7
 	// disks: the disk of each block, instead of the leader's choice. NoSpace if one of them cannot take a block, or if
 	// the leader could spread the span better. Only for operators. Since version 10.
-	Disks         []uint64 `protobuf:"fixed64,20,rep,packed,name=disks,proto3" json:"disks,omitempty"`
+	Disks []uint64 `protobuf:"fixed64,20,rep,packed,name=disks,proto3" json:"disks,omitempty"`
+	// labels: for each block, the label of its certificate. Only for operators. Since version 13.
+	Labels        [][]byte `protobuf:"bytes,21,rep,name=labels,proto3" json:"labels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2446,6 +2530,13 @@ func (x *InitiateSpan) GetByDefault() bool {
 func (x *InitiateSpan) GetDisks() []uint64 {
 	if x != nil {
 		return x.Disks
+	}
+	return nil
+}
+
+func (x *InitiateSpan) GetLabels() [][]byte {
+	if x != nil {
+		return x.Labels
 	}
 	return nil
 }
@@ -5610,6 +5701,206 @@ func (x *AssessSpans) GetLimit() uint32 {
 	return 0
 }
 
+// BlockSearch is how far a restored shard is with its search for blocks that have moved since the backup.
+type BlockSearch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	FirstBlock    uint64                 `protobuf:"fixed64,1,opt,name=first_block,json=firstBlock,proto3" json:"first_block,omitempty"` // the lowest block id that the shard hands out since the restore
+	Disks         []uint64               `protobuf:"fixed64,2,rep,packed,name=disks,proto3" json:"disks,omitempty"`                      // that the last pass has listed
+	Unresolved    bool                   `protobuf:"varint,3,opt,name=unresolved,proto3" json:"unresolved,omitempty"`                    // the last pass found blocks that are of use only with those of further disks
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlockSearch) Reset() {
+	*x = BlockSearch{}
+	mi := &file_wire_shard_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlockSearch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlockSearch) ProtoMessage() {}
+
+func (x *BlockSearch) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlockSearch.ProtoReflect.Descriptor instead.
+func (*BlockSearch) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *BlockSearch) GetFirstBlock() uint64 {
+	if x != nil {
+		return x.FirstBlock
+	}
+	return 0
+}
+
+func (x *BlockSearch) GetDisks() []uint64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *BlockSearch) GetUnresolved() bool {
+	if x != nil {
+		return x.Unresolved
+	}
+	return false
+}
+
+// RecordSearch changes the shard's BlockSearch. It fails with Conflict if there is none.
+type RecordSearch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Step          RecordSearch_Step      `protobuf:"varint,1,opt,name=step,proto3,enum=eggs.wire.RecordSearch_Step" json:"step,omitempty"`
+	Disks         []uint64               `protobuf:"fixed64,2,rep,packed,name=disks,proto3" json:"disks,omitempty"` // of a pass, as the next
+	Unresolved    bool                   `protobuf:"varint,3,opt,name=unresolved,proto3" json:"unresolved,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordSearch) Reset() {
+	*x = RecordSearch{}
+	mi := &file_wire_shard_proto_msgTypes[61]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordSearch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordSearch) ProtoMessage() {}
+
+func (x *RecordSearch) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[61]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordSearch.ProtoReflect.Descriptor instead.
+func (*RecordSearch) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+}
+
+func (x *RecordSearch) GetStep() RecordSearch_Step {
+	if x != nil {
+		return x.Step
+	}
+	return RecordSearch_BEGIN
+}
+
+func (x *RecordSearch) GetDisks() []uint64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *RecordSearch) GetUnresolved() bool {
+	if x != nil {
+		return x.Unresolved
+	}
+	return false
+}
+
+// RelocateSpan gives a linked file's span blocks from before the restore that are in no span, if it still has the blocks
+// in old. A block with id 0 was not found: it gets a new id and is marked as damaged.
+type RelocateSpan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Old           []uint64               `protobuf:"fixed64,3,rep,packed,name=old,proto3" json:"old,omitempty"` // ids of the span's blocks, in order
+	Location      *Location              `protobuf:"bytes,4,opt,name=location,proto3" json:"location,omitempty"`
+	Class         uint32                 `protobuf:"varint,5,opt,name=class,proto3" json:"class,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RelocateSpan) Reset() {
+	*x = RelocateSpan{}
+	mi := &file_wire_shard_proto_msgTypes[62]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RelocateSpan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RelocateSpan) ProtoMessage() {}
+
+func (x *RelocateSpan) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_shard_proto_msgTypes[62]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RelocateSpan.ProtoReflect.Descriptor instead.
+func (*RelocateSpan) Descriptor() ([]byte, []int) {
+	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+}
+
+func (x *RelocateSpan) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *RelocateSpan) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *RelocateSpan) GetOld() []uint64 {
+	if x != nil {
+		return x.Old
+	}
+	return nil
+}
+
+func (x *RelocateSpan) GetLocation() *Location {
+	if x != nil {
+		return x.Location
+	}
+	return nil
+}
+
+func (x *RelocateSpan) GetClass() uint32 {
+	if x != nil {
+		return x.Class
+	}
+	return 0
+}
+
 // ReportUsage reports a subdirectory's usage to its parent. It is a no-op if the parent no longer has that entry, or
 // already has a report that is at least as recent.
 type ReportUsage struct {
@@ -5623,7 +5914,7 @@ type ReportUsage struct {
 
 func (x *ReportUsage) Reset() {
 	*x = ReportUsage{}
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5635,7 +5926,7 @@ func (x *ReportUsage) String() string {
 func (*ReportUsage) ProtoMessage() {}
 
 func (x *ReportUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[60]
+	mi := &file_wire_shard_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5648,7 +5939,7 @@ func (x *ReportUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUsage.ProtoReflect.Descriptor instead.
 func (*ReportUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{60}
+	return file_wire_shard_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReportUsage) GetDir() uint64 {
@@ -5684,7 +5975,7 @@ type UsageReported struct {
 
 func (x *UsageReported) Reset() {
 	*x = UsageReported{}
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5696,7 +5987,7 @@ func (x *UsageReported) String() string {
 func (*UsageReported) ProtoMessage() {}
 
 func (x *UsageReported) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[61]
+	mi := &file_wire_shard_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5709,7 +6000,7 @@ func (x *UsageReported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageReported.ProtoReflect.Descriptor instead.
 func (*UsageReported) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{61}
+	return file_wire_shard_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *UsageReported) GetDir() uint64 {
@@ -5736,7 +6027,7 @@ type RecountUsage struct {
 
 func (x *RecountUsage) Reset() {
 	*x = RecountUsage{}
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5748,7 +6039,7 @@ func (x *RecountUsage) String() string {
 func (*RecountUsage) ProtoMessage() {}
 
 func (x *RecountUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[62]
+	mi := &file_wire_shard_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5761,7 +6052,7 @@ func (x *RecountUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecountUsage.ProtoReflect.Descriptor instead.
 func (*RecountUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{62}
+	return file_wire_shard_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RecountUsage) GetDir() uint64 {
@@ -5786,7 +6077,7 @@ type CreateDirectory struct {
 
 func (x *CreateDirectory) Reset() {
 	*x = CreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5798,7 +6089,7 @@ func (x *CreateDirectory) String() string {
 func (*CreateDirectory) ProtoMessage() {}
 
 func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[63]
+	mi := &file_wire_shard_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5811,7 +6102,7 @@ func (x *CreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDirectory.ProtoReflect.Descriptor instead.
 func (*CreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{63}
+	return file_wire_shard_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CreateDirectory) GetId() uint64 {
@@ -5866,7 +6157,7 @@ type UncreateDirectory struct {
 
 func (x *UncreateDirectory) Reset() {
 	*x = UncreateDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5878,7 +6169,7 @@ func (x *UncreateDirectory) String() string {
 func (*UncreateDirectory) ProtoMessage() {}
 
 func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[64]
+	mi := &file_wire_shard_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5891,7 +6182,7 @@ func (x *UncreateDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncreateDirectory.ProtoReflect.Descriptor instead.
 func (*UncreateDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{64}
+	return file_wire_shard_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *UncreateDirectory) GetId() uint64 {
@@ -5926,7 +6217,7 @@ type CreateEdge struct {
 
 func (x *CreateEdge) Reset() {
 	*x = CreateEdge{}
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5938,7 +6229,7 @@ func (x *CreateEdge) String() string {
 func (*CreateEdge) ProtoMessage() {}
 
 func (x *CreateEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[65]
+	mi := &file_wire_shard_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5951,7 +6242,7 @@ func (x *CreateEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateEdge.ProtoReflect.Descriptor instead.
 func (*CreateEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{65}
+	return file_wire_shard_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CreateEdge) GetDir() uint64 {
@@ -6036,7 +6327,7 @@ type EdgeSeen struct {
 
 func (x *EdgeSeen) Reset() {
 	*x = EdgeSeen{}
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6048,7 +6339,7 @@ func (x *EdgeSeen) String() string {
 func (*EdgeSeen) ProtoMessage() {}
 
 func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[66]
+	mi := &file_wire_shard_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6061,7 +6352,7 @@ func (x *EdgeSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeSeen.ProtoReflect.Descriptor instead.
 func (*EdgeSeen) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{66}
+	return file_wire_shard_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *EdgeSeen) GetTarget() uint64 {
@@ -6107,7 +6398,7 @@ type LockEdge struct {
 
 func (x *LockEdge) Reset() {
 	*x = LockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6119,7 +6410,7 @@ func (x *LockEdge) String() string {
 func (*LockEdge) ProtoMessage() {}
 
 func (x *LockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[67]
+	mi := &file_wire_shard_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6132,7 +6423,7 @@ func (x *LockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockEdge.ProtoReflect.Descriptor instead.
 func (*LockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{67}
+	return file_wire_shard_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LockEdge) GetDir() uint64 {
@@ -6176,7 +6467,7 @@ type UnlockEdge struct {
 
 func (x *UnlockEdge) Reset() {
 	*x = UnlockEdge{}
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6188,7 +6479,7 @@ func (x *UnlockEdge) String() string {
 func (*UnlockEdge) ProtoMessage() {}
 
 func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[68]
+	mi := &file_wire_shard_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6201,7 +6492,7 @@ func (x *UnlockEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockEdge.ProtoReflect.Descriptor instead.
 func (*UnlockEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{68}
+	return file_wire_shard_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *UnlockEdge) GetDir() uint64 {
@@ -6248,7 +6539,7 @@ type RemoveOwner struct {
 
 func (x *RemoveOwner) Reset() {
 	*x = RemoveOwner{}
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6260,7 +6551,7 @@ func (x *RemoveOwner) String() string {
 func (*RemoveOwner) ProtoMessage() {}
 
 func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[69]
+	mi := &file_wire_shard_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6273,7 +6564,7 @@ func (x *RemoveOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveOwner.ProtoReflect.Descriptor instead.
 func (*RemoveOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{69}
+	return file_wire_shard_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RemoveOwner) GetDir() uint64 {
@@ -6306,7 +6597,7 @@ type OwnerRemoved struct {
 
 func (x *OwnerRemoved) Reset() {
 	*x = OwnerRemoved{}
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6318,7 +6609,7 @@ func (x *OwnerRemoved) String() string {
 func (*OwnerRemoved) ProtoMessage() {}
 
 func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[70]
+	mi := &file_wire_shard_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6331,7 +6622,7 @@ func (x *OwnerRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerRemoved.ProtoReflect.Descriptor instead.
 func (*OwnerRemoved) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{70}
+	return file_wire_shard_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *OwnerRemoved) GetOwner() uint64 {
@@ -6352,7 +6643,7 @@ type RestoreOwner struct {
 
 func (x *RestoreOwner) Reset() {
 	*x = RestoreOwner{}
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6364,7 +6655,7 @@ func (x *RestoreOwner) String() string {
 func (*RestoreOwner) ProtoMessage() {}
 
 func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[71]
+	mi := &file_wire_shard_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6377,7 +6668,7 @@ func (x *RestoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreOwner.ProtoReflect.Descriptor instead.
 func (*RestoreOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{71}
+	return file_wire_shard_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RestoreOwner) GetDir() uint64 {
@@ -6406,7 +6697,7 @@ type SetOwner struct {
 
 func (x *SetOwner) Reset() {
 	*x = SetOwner{}
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6418,7 +6709,7 @@ func (x *SetOwner) String() string {
 func (*SetOwner) ProtoMessage() {}
 
 func (x *SetOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[72]
+	mi := &file_wire_shard_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6431,7 +6722,7 @@ func (x *SetOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOwner.ProtoReflect.Descriptor instead.
 func (*SetOwner) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{72}
+	return file_wire_shard_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SetOwner) GetDir() uint64 {
@@ -6465,7 +6756,7 @@ type LockDirectory struct {
 
 func (x *LockDirectory) Reset() {
 	*x = LockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6477,7 +6768,7 @@ func (x *LockDirectory) String() string {
 func (*LockDirectory) ProtoMessage() {}
 
 func (x *LockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[73]
+	mi := &file_wire_shard_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6490,7 +6781,7 @@ func (x *LockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDirectory.ProtoReflect.Descriptor instead.
 func (*LockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{73}
+	return file_wire_shard_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *LockDirectory) GetDir() uint64 {
@@ -6510,7 +6801,7 @@ type UnlockDirectory struct {
 
 func (x *UnlockDirectory) Reset() {
 	*x = UnlockDirectory{}
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6522,7 +6813,7 @@ func (x *UnlockDirectory) String() string {
 func (*UnlockDirectory) ProtoMessage() {}
 
 func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[74]
+	mi := &file_wire_shard_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6535,7 +6826,7 @@ func (x *UnlockDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlockDirectory.ProtoReflect.Descriptor instead.
 func (*UnlockDirectory) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{74}
+	return file_wire_shard_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *UnlockDirectory) GetDir() uint64 {
@@ -6559,7 +6850,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6571,7 +6862,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[75]
+	mi := &file_wire_shard_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6584,7 +6875,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{75}
+	return file_wire_shard_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RemoveEdge) GetDir() uint64 {
@@ -6635,7 +6926,7 @@ type MakeTransient struct {
 
 func (x *MakeTransient) Reset() {
 	*x = MakeTransient{}
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6647,7 +6938,7 @@ func (x *MakeTransient) String() string {
 func (*MakeTransient) ProtoMessage() {}
 
 func (x *MakeTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[76]
+	mi := &file_wire_shard_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6660,7 +6951,7 @@ func (x *MakeTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeTransient.ProtoReflect.Descriptor instead.
 func (*MakeTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{76}
+	return file_wire_shard_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *MakeTransient) GetFile() uint64 {
@@ -6720,7 +7011,7 @@ type ShardQuery struct {
 
 func (x *ShardQuery) Reset() {
 	*x = ShardQuery{}
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6732,7 +7023,7 @@ func (x *ShardQuery) String() string {
 func (*ShardQuery) ProtoMessage() {}
 
 func (x *ShardQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[77]
+	mi := &file_wire_shard_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6745,7 +7036,7 @@ func (x *ShardQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
 func (*ShardQuery) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{77}
+	return file_wire_shard_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ShardQuery) GetShard() uint32 {
@@ -7136,7 +7427,7 @@ type ShardAnswer struct {
 
 func (x *ShardAnswer) Reset() {
 	*x = ShardAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7148,7 +7439,7 @@ func (x *ShardAnswer) String() string {
 func (*ShardAnswer) ProtoMessage() {}
 
 func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[78]
+	mi := &file_wire_shard_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7161,7 +7452,7 @@ func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
 func (*ShardAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{78}
+	return file_wire_shard_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ShardAnswer) GetError() *Error {
@@ -7510,7 +7801,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7522,7 +7813,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[79]
+	mi := &file_wire_shard_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7535,7 +7826,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{79}
+	return file_wire_shard_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Lookup) GetDir() uint64 {
@@ -7579,7 +7870,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7591,7 +7882,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[80]
+	mi := &file_wire_shard_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7604,7 +7895,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{80}
+	return file_wire_shard_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Entry) GetName() string {
@@ -7693,7 +7984,7 @@ type Stat struct {
 
 func (x *Stat) Reset() {
 	*x = Stat{}
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7705,7 +7996,7 @@ func (x *Stat) String() string {
 func (*Stat) ProtoMessage() {}
 
 func (x *Stat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[81]
+	mi := &file_wire_shard_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7718,7 +8009,7 @@ func (x *Stat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stat.ProtoReflect.Descriptor instead.
 func (*Stat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{81}
+	return file_wire_shard_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Stat) GetIds() []uint64 {
@@ -7737,7 +8028,7 @@ type Attrs struct {
 
 func (x *Attrs) Reset() {
 	*x = Attrs{}
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7749,7 +8040,7 @@ func (x *Attrs) String() string {
 func (*Attrs) ProtoMessage() {}
 
 func (x *Attrs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[82]
+	mi := &file_wire_shard_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7762,7 +8053,7 @@ func (x *Attrs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attrs.ProtoReflect.Descriptor instead.
 func (*Attrs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{82}
+	return file_wire_shard_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Attrs) GetAttrs() []*Attr {
@@ -7793,7 +8084,7 @@ type ReadDir struct {
 
 func (x *ReadDir) Reset() {
 	*x = ReadDir{}
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7805,7 +8096,7 @@ func (x *ReadDir) String() string {
 func (*ReadDir) ProtoMessage() {}
 
 func (x *ReadDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[83]
+	mi := &file_wire_shard_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7818,7 +8109,7 @@ func (x *ReadDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDir.ProtoReflect.Descriptor instead.
 func (*ReadDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{83}
+	return file_wire_shard_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReadDir) GetDir() uint64 {
@@ -7890,7 +8181,7 @@ type Entries struct {
 
 func (x *Entries) Reset() {
 	*x = Entries{}
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7902,7 +8193,7 @@ func (x *Entries) String() string {
 func (*Entries) ProtoMessage() {}
 
 func (x *Entries) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[84]
+	mi := &file_wire_shard_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7915,7 +8206,7 @@ func (x *Entries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entries.ProtoReflect.Descriptor instead.
 func (*Entries) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{84}
+	return file_wire_shard_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Entries) GetEntries() []*Entry {
@@ -7971,7 +8262,7 @@ type Browse struct {
 
 func (x *Browse) Reset() {
 	*x = Browse{}
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7983,7 +8274,7 @@ func (x *Browse) String() string {
 func (*Browse) ProtoMessage() {}
 
 func (x *Browse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[85]
+	mi := &file_wire_shard_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7996,7 +8287,7 @@ func (x *Browse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browse.ProtoReflect.Descriptor instead.
 func (*Browse) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{85}
+	return file_wire_shard_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Browse) GetDir() uint64 {
@@ -8068,7 +8359,7 @@ type Browsed struct {
 
 func (x *Browsed) Reset() {
 	*x = Browsed{}
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8080,7 +8371,7 @@ func (x *Browsed) String() string {
 func (*Browsed) ProtoMessage() {}
 
 func (x *Browsed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[86]
+	mi := &file_wire_shard_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8093,7 +8384,7 @@ func (x *Browsed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Browsed.ProtoReflect.Descriptor instead.
 func (*Browsed) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{86}
+	return file_wire_shard_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *Browsed) GetDir() *Attr {
@@ -8153,7 +8444,7 @@ type GetSpans struct {
 
 func (x *GetSpans) Reset() {
 	*x = GetSpans{}
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8165,7 +8456,7 @@ func (x *GetSpans) String() string {
 func (*GetSpans) ProtoMessage() {}
 
 func (x *GetSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[87]
+	mi := &file_wire_shard_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8178,7 +8469,7 @@ func (x *GetSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSpans.ProtoReflect.Descriptor instead.
 func (*GetSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{87}
+	return file_wire_shard_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *GetSpans) GetFile() uint64 {
@@ -8252,7 +8543,7 @@ type GetExtents struct {
 
 func (x *GetExtents) Reset() {
 	*x = GetExtents{}
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8264,7 +8555,7 @@ func (x *GetExtents) String() string {
 func (*GetExtents) ProtoMessage() {}
 
 func (x *GetExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[88]
+	mi := &file_wire_shard_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8277,7 +8568,7 @@ func (x *GetExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExtents.ProtoReflect.Descriptor instead.
 func (*GetExtents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{88}
+	return file_wire_shard_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GetExtents) GetFile() uint64 {
@@ -8333,7 +8624,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8345,7 +8636,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[89]
+	mi := &file_wire_shard_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8358,7 +8649,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{89}
+	return file_wire_shard_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Extent) GetOffset() uint64 {
@@ -8421,7 +8712,7 @@ type Extents struct {
 
 func (x *Extents) Reset() {
 	*x = Extents{}
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8433,7 +8724,7 @@ func (x *Extents) String() string {
 func (*Extents) ProtoMessage() {}
 
 func (x *Extents) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[90]
+	mi := &file_wire_shard_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8446,7 +8737,7 @@ func (x *Extents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extents.ProtoReflect.Descriptor instead.
 func (*Extents) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{90}
+	return file_wire_shard_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Extents) GetExtents() []*Extent {
@@ -8484,7 +8775,7 @@ type Spans struct {
 
 func (x *Spans) Reset() {
 	*x = Spans{}
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8496,7 +8787,7 @@ func (x *Spans) String() string {
 func (*Spans) ProtoMessage() {}
 
 func (x *Spans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[91]
+	mi := &file_wire_shard_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8509,7 +8800,7 @@ func (x *Spans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spans.ProtoReflect.Descriptor instead.
 func (*Spans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{91}
+	return file_wire_shard_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Spans) GetSpans() []*Span {
@@ -8567,7 +8858,7 @@ type ListTransient struct {
 
 func (x *ListTransient) Reset() {
 	*x = ListTransient{}
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8579,7 +8870,7 @@ func (x *ListTransient) String() string {
 func (*ListTransient) ProtoMessage() {}
 
 func (x *ListTransient) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[92]
+	mi := &file_wire_shard_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8592,7 +8883,7 @@ func (x *ListTransient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTransient.ProtoReflect.Descriptor instead.
 func (*ListTransient) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{92}
+	return file_wire_shard_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *ListTransient) GetAfter() uint64 {
@@ -8637,7 +8928,7 @@ type TransientFile struct {
 
 func (x *TransientFile) Reset() {
 	*x = TransientFile{}
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8649,7 +8940,7 @@ func (x *TransientFile) String() string {
 func (*TransientFile) ProtoMessage() {}
 
 func (x *TransientFile) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[93]
+	mi := &file_wire_shard_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8662,7 +8953,7 @@ func (x *TransientFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFile.ProtoReflect.Descriptor instead.
 func (*TransientFile) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{93}
+	return file_wire_shard_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *TransientFile) GetId() uint64 {
@@ -8719,7 +9010,7 @@ type TransientFiles struct {
 
 func (x *TransientFiles) Reset() {
 	*x = TransientFiles{}
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8731,7 +9022,7 @@ func (x *TransientFiles) String() string {
 func (*TransientFiles) ProtoMessage() {}
 
 func (x *TransientFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[94]
+	mi := &file_wire_shard_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8744,7 +9035,7 @@ func (x *TransientFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransientFiles.ProtoReflect.Descriptor instead.
 func (*TransientFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{94}
+	return file_wire_shard_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *TransientFiles) GetFiles() []*TransientFile {
@@ -8795,7 +9086,7 @@ type ListSnapshots struct {
 
 func (x *ListSnapshots) Reset() {
 	*x = ListSnapshots{}
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8807,7 +9098,7 @@ func (x *ListSnapshots) String() string {
 func (*ListSnapshots) ProtoMessage() {}
 
 func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[95]
+	mi := &file_wire_shard_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8820,7 +9111,7 @@ func (x *ListSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshots.ProtoReflect.Descriptor instead.
 func (*ListSnapshots) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{95}
+	return file_wire_shard_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListSnapshots) GetDir() uint64 {
@@ -8890,7 +9181,7 @@ type SnapshotEdge struct {
 
 func (x *SnapshotEdge) Reset() {
 	*x = SnapshotEdge{}
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8902,7 +9193,7 @@ func (x *SnapshotEdge) String() string {
 func (*SnapshotEdge) ProtoMessage() {}
 
 func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[96]
+	mi := &file_wire_shard_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8915,7 +9206,7 @@ func (x *SnapshotEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdge.ProtoReflect.Descriptor instead.
 func (*SnapshotEdge) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{96}
+	return file_wire_shard_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *SnapshotEdge) GetName() string {
@@ -8996,7 +9287,7 @@ type SnapshotEdges struct {
 
 func (x *SnapshotEdges) Reset() {
 	*x = SnapshotEdges{}
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9008,7 +9299,7 @@ func (x *SnapshotEdges) String() string {
 func (*SnapshotEdges) ProtoMessage() {}
 
 func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[97]
+	mi := &file_wire_shard_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9021,7 +9312,7 @@ func (x *SnapshotEdges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotEdges.ProtoReflect.Descriptor instead.
 func (*SnapshotEdges) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{97}
+	return file_wire_shard_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *SnapshotEdges) GetEdges() []*SnapshotEdge {
@@ -9088,7 +9379,7 @@ type ListDirs struct {
 
 func (x *ListDirs) Reset() {
 	*x = ListDirs{}
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9100,7 +9391,7 @@ func (x *ListDirs) String() string {
 func (*ListDirs) ProtoMessage() {}
 
 func (x *ListDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[98]
+	mi := &file_wire_shard_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9113,7 +9404,7 @@ func (x *ListDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDirs.ProtoReflect.Descriptor instead.
 func (*ListDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{98}
+	return file_wire_shard_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListDirs) GetAfter() uint64 {
@@ -9157,7 +9448,7 @@ type Dirs struct {
 
 func (x *Dirs) Reset() {
 	*x = Dirs{}
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9169,7 +9460,7 @@ func (x *Dirs) String() string {
 func (*Dirs) ProtoMessage() {}
 
 func (x *Dirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[99]
+	mi := &file_wire_shard_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9182,7 +9473,7 @@ func (x *Dirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dirs.ProtoReflect.Descriptor instead.
 func (*Dirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{99}
+	return file_wire_shard_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Dirs) GetIds() []uint64 {
@@ -9224,7 +9515,7 @@ type FilesOnDisk struct {
 
 func (x *FilesOnDisk) Reset() {
 	*x = FilesOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9236,7 +9527,7 @@ func (x *FilesOnDisk) String() string {
 func (*FilesOnDisk) ProtoMessage() {}
 
 func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[100]
+	mi := &file_wire_shard_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9249,7 +9540,7 @@ func (x *FilesOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilesOnDisk.ProtoReflect.Descriptor instead.
 func (*FilesOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{100}
+	return file_wire_shard_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *FilesOnDisk) GetDisk() uint64 {
@@ -9284,7 +9575,7 @@ type DiskFiles struct {
 
 func (x *DiskFiles) Reset() {
 	*x = DiskFiles{}
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9296,7 +9587,7 @@ func (x *DiskFiles) String() string {
 func (*DiskFiles) ProtoMessage() {}
 
 func (x *DiskFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[101]
+	mi := &file_wire_shard_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9309,7 +9600,7 @@ func (x *DiskFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFiles.ProtoReflect.Descriptor instead.
 func (*DiskFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{101}
+	return file_wire_shard_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DiskFiles) GetFiles() []uint64 {
@@ -9347,7 +9638,7 @@ type BlocksOnDisk struct {
 
 func (x *BlocksOnDisk) Reset() {
 	*x = BlocksOnDisk{}
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9359,7 +9650,7 @@ func (x *BlocksOnDisk) String() string {
 func (*BlocksOnDisk) ProtoMessage() {}
 
 func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[102]
+	mi := &file_wire_shard_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9372,7 +9663,7 @@ func (x *BlocksOnDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlocksOnDisk.ProtoReflect.Descriptor instead.
 func (*BlocksOnDisk) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{102}
+	return file_wire_shard_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *BlocksOnDisk) GetDisk() uint64 {
@@ -9419,7 +9710,7 @@ type DiskBlocks struct {
 
 func (x *DiskBlocks) Reset() {
 	*x = DiskBlocks{}
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9431,7 +9722,7 @@ func (x *DiskBlocks) String() string {
 func (*DiskBlocks) ProtoMessage() {}
 
 func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[103]
+	mi := &file_wire_shard_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9444,7 +9735,7 @@ func (x *DiskBlocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskBlocks.ProtoReflect.Descriptor instead.
 func (*DiskBlocks) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{103}
+	return file_wire_shard_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *DiskBlocks) GetLinked() []*BadBlock {
@@ -9514,7 +9805,7 @@ type ListFiles struct {
 
 func (x *ListFiles) Reset() {
 	*x = ListFiles{}
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9526,7 +9817,7 @@ func (x *ListFiles) String() string {
 func (*ListFiles) ProtoMessage() {}
 
 func (x *ListFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[104]
+	mi := &file_wire_shard_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9539,7 +9830,7 @@ func (x *ListFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFiles.ProtoReflect.Descriptor instead.
 func (*ListFiles) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{104}
+	return file_wire_shard_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListFiles) GetAfter() uint64 {
@@ -9566,7 +9857,7 @@ type Files struct {
 
 func (x *Files) Reset() {
 	*x = Files{}
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9578,7 +9869,7 @@ func (x *Files) String() string {
 func (*Files) ProtoMessage() {}
 
 func (x *Files) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[105]
+	mi := &file_wire_shard_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9591,7 +9882,7 @@ func (x *Files) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Files.ProtoReflect.Descriptor instead.
 func (*Files) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{105}
+	return file_wire_shard_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Files) GetIds() []uint64 {
@@ -9621,7 +9912,7 @@ type BadBlock struct {
 
 func (x *BadBlock) Reset() {
 	*x = BadBlock{}
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9633,7 +9924,7 @@ func (x *BadBlock) String() string {
 func (*BadBlock) ProtoMessage() {}
 
 func (x *BadBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[106]
+	mi := &file_wire_shard_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9646,7 +9937,7 @@ func (x *BadBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadBlock.ProtoReflect.Descriptor instead.
 func (*BadBlock) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{106}
+	return file_wire_shard_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *BadBlock) GetFile() uint64 {
@@ -9688,7 +9979,7 @@ type ReportBad struct {
 
 func (x *ReportBad) Reset() {
 	*x = ReportBad{}
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9700,7 +9991,7 @@ func (x *ReportBad) String() string {
 func (*ReportBad) ProtoMessage() {}
 
 func (x *ReportBad) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[107]
+	mi := &file_wire_shard_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9713,7 +10004,7 @@ func (x *ReportBad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBad.ProtoReflect.Descriptor instead.
 func (*ReportBad) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{107}
+	return file_wire_shard_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ReportBad) GetBlocks() []*BadBlock {
@@ -9734,7 +10025,7 @@ type ListUsage struct {
 
 func (x *ListUsage) Reset() {
 	*x = ListUsage{}
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9746,7 +10037,7 @@ func (x *ListUsage) String() string {
 func (*ListUsage) ProtoMessage() {}
 
 func (x *ListUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[108]
+	mi := &file_wire_shard_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9759,7 +10050,7 @@ func (x *ListUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsage.ProtoReflect.Descriptor instead.
 func (*ListUsage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{108}
+	return file_wire_shard_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *ListUsage) GetAfter() uint64 {
@@ -9787,7 +10078,7 @@ type ChangedDir struct {
 
 func (x *ChangedDir) Reset() {
 	*x = ChangedDir{}
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9799,7 +10090,7 @@ func (x *ChangedDir) String() string {
 func (*ChangedDir) ProtoMessage() {}
 
 func (x *ChangedDir) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[109]
+	mi := &file_wire_shard_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9812,7 +10103,7 @@ func (x *ChangedDir) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDir.ProtoReflect.Descriptor instead.
 func (*ChangedDir) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{109}
+	return file_wire_shard_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ChangedDir) GetId() uint64 {
@@ -9846,7 +10137,7 @@ type ChangedDirs struct {
 
 func (x *ChangedDirs) Reset() {
 	*x = ChangedDirs{}
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9858,7 +10149,7 @@ func (x *ChangedDirs) String() string {
 func (*ChangedDirs) ProtoMessage() {}
 
 func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[110]
+	mi := &file_wire_shard_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9871,7 +10162,7 @@ func (x *ChangedDirs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedDirs.ProtoReflect.Descriptor instead.
 func (*ChangedDirs) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{110}
+	return file_wire_shard_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ChangedDirs) GetDirs() []*ChangedDir {
@@ -9901,7 +10192,7 @@ type ListNarrow struct {
 
 func (x *ListNarrow) Reset() {
 	*x = ListNarrow{}
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9913,7 +10204,7 @@ func (x *ListNarrow) String() string {
 func (*ListNarrow) ProtoMessage() {}
 
 func (x *ListNarrow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[111]
+	mi := &file_wire_shard_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9926,7 +10217,7 @@ func (x *ListNarrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNarrow.ProtoReflect.Descriptor instead.
 func (*ListNarrow) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{111}
+	return file_wire_shard_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListNarrow) GetAfter() uint64 {
@@ -9961,7 +10252,7 @@ type NarrowSpans struct {
 
 func (x *NarrowSpans) Reset() {
 	*x = NarrowSpans{}
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9973,7 +10264,7 @@ func (x *NarrowSpans) String() string {
 func (*NarrowSpans) ProtoMessage() {}
 
 func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[112]
+	mi := &file_wire_shard_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9986,7 +10277,7 @@ func (x *NarrowSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NarrowSpans.ProtoReflect.Descriptor instead.
 func (*NarrowSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{112}
+	return file_wire_shard_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *NarrowSpans) GetFiles() []uint64 {
@@ -10024,7 +10315,7 @@ type ListColocated struct {
 
 func (x *ListColocated) Reset() {
 	*x = ListColocated{}
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10036,7 +10327,7 @@ func (x *ListColocated) String() string {
 func (*ListColocated) ProtoMessage() {}
 
 func (x *ListColocated) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[113]
+	mi := &file_wire_shard_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10049,7 +10340,7 @@ func (x *ListColocated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListColocated.ProtoReflect.Descriptor instead.
 func (*ListColocated) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{113}
+	return file_wire_shard_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ListColocated) GetShape() uint32 {
@@ -10092,7 +10383,7 @@ type ColocatedSpans struct {
 
 func (x *ColocatedSpans) Reset() {
 	*x = ColocatedSpans{}
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10104,7 +10395,7 @@ func (x *ColocatedSpans) String() string {
 func (*ColocatedSpans) ProtoMessage() {}
 
 func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[114]
+	mi := &file_wire_shard_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10117,7 +10408,7 @@ func (x *ColocatedSpans) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ColocatedSpans.ProtoReflect.Descriptor instead.
 func (*ColocatedSpans) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{114}
+	return file_wire_shard_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ColocatedSpans) GetSpans() *NarrowSpans {
@@ -10162,7 +10453,7 @@ type CountSafety struct {
 
 func (x *CountSafety) Reset() {
 	*x = CountSafety{}
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10174,7 +10465,7 @@ func (x *CountSafety) String() string {
 func (*CountSafety) ProtoMessage() {}
 
 func (x *CountSafety) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[115]
+	mi := &file_wire_shard_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10187,7 +10478,7 @@ func (x *CountSafety) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountSafety.ProtoReflect.Descriptor instead.
 func (*CountSafety) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{115}
+	return file_wire_shard_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *CountSafety) GetDown() []uint64 {
@@ -10231,7 +10522,7 @@ type SafetyPage struct {
 
 func (x *SafetyPage) Reset() {
 	*x = SafetyPage{}
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10243,7 +10534,7 @@ func (x *SafetyPage) String() string {
 func (*SafetyPage) ProtoMessage() {}
 
 func (x *SafetyPage) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[116]
+	mi := &file_wire_shard_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10256,7 +10547,7 @@ func (x *SafetyPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafetyPage.ProtoReflect.Descriptor instead.
 func (*SafetyPage) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{116}
+	return file_wire_shard_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SafetyPage) GetSafety() *Safety {
@@ -10306,7 +10597,7 @@ type ListUnsafe struct {
 
 func (x *ListUnsafe) Reset() {
 	*x = ListUnsafe{}
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10318,7 +10609,7 @@ func (x *ListUnsafe) String() string {
 func (*ListUnsafe) ProtoMessage() {}
 
 func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[117]
+	mi := &file_wire_shard_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10331,7 +10622,7 @@ func (x *ListUnsafe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUnsafe.ProtoReflect.Descriptor instead.
 func (*ListUnsafe) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{117}
+	return file_wire_shard_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListUnsafe) GetClass() ListUnsafe_Class {
@@ -10357,13 +10648,14 @@ func (x *ListUnsafe) GetLimit() uint32 {
 
 type ShardStat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Search        bool                   `protobuf:"varint,1,opt,name=search,proto3" json:"search,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardStat) Reset() {
 	*x = ShardStat{}
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10375,7 +10667,7 @@ func (x *ShardStat) String() string {
 func (*ShardStat) ProtoMessage() {}
 
 func (x *ShardStat) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[118]
+	mi := &file_wire_shard_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10388,7 +10680,14 @@ func (x *ShardStat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStat.ProtoReflect.Descriptor instead.
 func (*ShardStat) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{118}
+	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+}
+
+func (x *ShardStat) GetSearch() bool {
+	if x != nil {
+		return x.Search
+	}
+	return false
 }
 
 type ShardStatAnswer struct {
@@ -10403,13 +10702,14 @@ type ShardStatAnswer struct {
 	Sessions      uint64                 `protobuf:"varint,8,opt,name=sessions,proto3" json:"sessions,omitempty"`
 	Unreported    uint64                 `protobuf:"varint,9,opt,name=unreported,proto3" json:"unreported,omitempty"` // directories whose usage is not yet reported to their parent
 	Narrow        uint64                 `protobuf:"varint,10,opt,name=narrow,proto3" json:"narrow,omitempty"`        // spans that are narrower than their policy
+	Search        *BlockSearch           `protobuf:"bytes,11,opt,name=search,proto3" json:"search,omitempty"`         // absent if there is none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ShardStatAnswer) Reset() {
 	*x = ShardStatAnswer{}
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10421,7 +10721,7 @@ func (x *ShardStatAnswer) String() string {
 func (*ShardStatAnswer) ProtoMessage() {}
 
 func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[119]
+	mi := &file_wire_shard_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10434,7 +10734,7 @@ func (x *ShardStatAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatAnswer.ProtoReflect.Descriptor instead.
 func (*ShardStatAnswer) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{119}
+	return file_wire_shard_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ShardStatAnswer) GetDirectories() uint64 {
@@ -10507,6 +10807,13 @@ func (x *ShardStatAnswer) GetNarrow() uint64 {
 	return 0
 }
 
+func (x *ShardStatAnswer) GetSearch() *BlockSearch {
+	if x != nil {
+		return x.Search
+	}
+	return nil
+}
+
 // CheckShard checks the shard's invariants.
 type CheckShard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10516,7 +10823,7 @@ type CheckShard struct {
 
 func (x *CheckShard) Reset() {
 	*x = CheckShard{}
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10528,7 +10835,7 @@ func (x *CheckShard) String() string {
 func (*CheckShard) ProtoMessage() {}
 
 func (x *CheckShard) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[120]
+	mi := &file_wire_shard_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10541,7 +10848,7 @@ func (x *CheckShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckShard.ProtoReflect.Descriptor instead.
 func (*CheckShard) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{120}
+	return file_wire_shard_proto_rawDescGZIP(), []int{123}
 }
 
 type Fault struct {
@@ -10555,7 +10862,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10567,7 +10874,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[121]
+	mi := &file_wire_shard_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10580,7 +10887,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{121}
+	return file_wire_shard_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *Fault) GetInvariant() uint32 {
@@ -10613,7 +10920,7 @@ type Faults struct {
 
 func (x *Faults) Reset() {
 	*x = Faults{}
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10625,7 +10932,7 @@ func (x *Faults) String() string {
 func (*Faults) ProtoMessage() {}
 
 func (x *Faults) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[122]
+	mi := &file_wire_shard_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10638,7 +10945,7 @@ func (x *Faults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Faults.ProtoReflect.Descriptor instead.
 func (*Faults) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{122}
+	return file_wire_shard_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Faults) GetFaults() []*Fault {
@@ -10681,7 +10988,7 @@ type ShardEntry struct {
 
 func (x *ShardEntry) Reset() {
 	*x = ShardEntry{}
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10693,7 +11000,7 @@ func (x *ShardEntry) String() string {
 func (*ShardEntry) ProtoMessage() {}
 
 func (x *ShardEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[123]
+	mi := &file_wire_shard_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10706,7 +11013,7 @@ func (x *ShardEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardEntry.ProtoReflect.Descriptor instead.
 func (*ShardEntry) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{123}
+	return file_wire_shard_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ShardEntry) GetClock() int64 {
@@ -10826,7 +11133,7 @@ type Choice struct {
 
 func (x *Choice) Reset() {
 	*x = Choice{}
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10838,7 +11145,7 @@ func (x *Choice) String() string {
 func (*Choice) ProtoMessage() {}
 
 func (x *Choice) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_shard_proto_msgTypes[124]
+	mi := &file_wire_shard_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10851,7 +11158,7 @@ func (x *Choice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Choice.ProtoReflect.Descriptor instead.
 func (*Choice) Descriptor() ([]byte, []int) {
-	return file_wire_shard_proto_rawDescGZIP(), []int{124}
+	return file_wire_shard_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *Choice) GetDisks() []uint64 {
@@ -10914,7 +11221,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\aentries\x18\x05 \x03(\v2\x10.eggs.wire.EntryR\aentries\x12\x14\n" +
 	"\x05maker\x18\x06 \x01(\bR\x05maker\x12\x1c\n" +
 	"\texclusive\x18\a \x01(\bR\texclusive\x12\x16\n" +
-	"\x06behind\x18\b \x01(\bR\x06behind\"\xa2\x1c\n" +
+	"\x06behind\x18\b \x01(\bR\x06behind\"\xa2\x1d\n" +
 	"\x04Verb\x12;\n" +
 	"\fopen_session\x18\x01 \x01(\v2\x16.eggs.wire.OpenSessionH\x00R\vopenSession\x122\n" +
 	"\tlease_ids\x18\x02 \x01(\v2\x13.eggs.wire.LeaseIdsH\x00R\bleaseIds\x124\n" +
@@ -10991,7 +11298,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x0fset_object_lock\x18= \x01(\v2\x18.eggs.wire.SetObjectLockH\x00R\rsetObjectLock\x125\n" +
 	"\n" +
 	"begin_link\x18> \x01(\v2\x14.eggs.wire.BeginLinkH\x00R\tbeginLink\x12/\n" +
-	"\bend_link\x18? \x01(\v2\x12.eggs.wire.EndLinkH\x00R\aendLinkB\x06\n" +
+	"\bend_link\x18? \x01(\v2\x12.eggs.wire.EndLinkH\x00R\aendLink\x12>\n" +
+	"\rrecord_search\x18P \x01(\v2\x17.eggs.wire.RecordSearchH\x00R\frecordSearch\x12>\n" +
+	"\rrelocate_span\x18Q \x01(\v2\x17.eggs.wire.RelocateSpanH\x00R\frelocateSpanB\x06\n" +
 	"\x04verb\"\xa6\a\n" +
 	"\x06Result\x12A\n" +
 	"\x0esession_opened\x18\x01 \x01(\v2\x18.eggs.wire.SessionOpenedH\x00R\rsessionOpened\x125\n" +
@@ -11043,7 +11352,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04data\x18\x04 \x01(\fR\x04data\x12\x10\n" +
-	"\x03crc\x18\x05 \x01(\aR\x03crc\"\xe8\x03\n" +
+	"\x03crc\x18\x05 \x01(\aR\x03crc\"\x80\x04\n" +
 	"\fInitiateSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x16\n" +
@@ -11068,7 +11377,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05after\x18\x12 \x01(\x06R\x05after\x12\x1d\n" +
 	"\n" +
 	"by_default\x18\x13 \x01(\bR\tbyDefault\x12\x14\n" +
-	"\x05disks\x18\x14 \x03(\x06R\x05disks\"K\n" +
+	"\x05disks\x18\x14 \x03(\x06R\x05disks\x12\x16\n" +
+	"\x06labels\x18\x15 \x03(\fR\x06labels\"K\n" +
 	"\rSpanInitiated\x12:\n" +
 	"\fcertificates\x18\x01 \x03(\v2\x16.eggs.wire.CertificateR\fcertificates\"{\n" +
 	"\vCertifySpan\x12\x12\n" +
@@ -11307,7 +11617,30 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\adamaged\x18\x03 \x03(\x06R\adamaged\x12\x16\n" +
 	"\x06intact\x18\x04 \x03(\x06R\x06intact\"#\n" +
 	"\vAssessSpans\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\rR\x05limit\"]\n" +
+	"\x05limit\x18\x01 \x01(\rR\x05limit\"d\n" +
+	"\vBlockSearch\x12\x1f\n" +
+	"\vfirst_block\x18\x01 \x01(\x06R\n" +
+	"firstBlock\x12\x14\n" +
+	"\x05disks\x18\x02 \x03(\x06R\x05disks\x12\x1e\n" +
+	"\n" +
+	"unresolved\x18\x03 \x01(\bR\n" +
+	"unresolved\"\x9c\x01\n" +
+	"\fRecordSearch\x120\n" +
+	"\x04step\x18\x01 \x01(\x0e2\x1c.eggs.wire.RecordSearch.StepR\x04step\x12\x14\n" +
+	"\x05disks\x18\x02 \x03(\x06R\x05disks\x12\x1e\n" +
+	"\n" +
+	"unresolved\x18\x03 \x01(\bR\n" +
+	"unresolved\"$\n" +
+	"\x04Step\x12\t\n" +
+	"\x05BEGIN\x10\x00\x12\b\n" +
+	"\x04PASS\x10\x01\x12\a\n" +
+	"\x03END\x10\x02\"\x93\x01\n" +
+	"\fRelocateSpan\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x10\n" +
+	"\x03old\x18\x03 \x03(\x06R\x03old\x12/\n" +
+	"\blocation\x18\x04 \x01(\v2\x13.eggs.wire.LocationR\blocation\x12\x14\n" +
+	"\x05class\x18\x05 \x01(\rR\x05class\"]\n" +
 	"\vReportUsage\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x06R\x03dir\x12\x14\n" +
 	"\x05child\x18\x02 \x01(\x06R\x05child\x12&\n" +
@@ -11688,8 +12021,9 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"!\n" +
 	"\x05Class\x12\v\n" +
 	"\aDAMAGED\x10\x00\x12\v\n" +
-	"\aCROWDED\x10\x01\"\v\n" +
-	"\tShardStat\"\xa6\x02\n" +
+	"\aCROWDED\x10\x01\"#\n" +
+	"\tShardStat\x12\x16\n" +
+	"\x06search\x18\x01 \x01(\bR\x06search\"\xd6\x02\n" +
 	"\x0fShardStatAnswer\x12 \n" +
 	"\vdirectories\x18\x01 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12\x1c\n" +
@@ -11703,7 +12037,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"unreported\x18\t \x01(\x04R\n" +
 	"unreported\x12\x16\n" +
 	"\x06narrow\x18\n" +
-	" \x01(\x04R\x06narrow\"\f\n" +
+	" \x01(\x04R\x06narrow\x12.\n" +
+	"\x06search\x18\v \x01(\v2\x16.eggs.wire.BlockSearchR\x06search\"\f\n" +
 	"\n" +
 	"CheckShard\"K\n" +
 	"\x05Fault\x12\x1c\n" +
@@ -11750,347 +12085,357 @@ func file_wire_shard_proto_rawDescGZIP() []byte {
 	return file_wire_shard_proto_rawDescData
 }
 
-var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 125)
+var file_wire_shard_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_wire_shard_proto_msgTypes = make([]protoimpl.MessageInfo, 128)
 var file_wire_shard_proto_goTypes = []any{
-	(ListUnsafe_Class)(0),      // 0: eggs.wire.ListUnsafe.Class
-	(*ShardRequest)(nil),       // 1: eggs.wire.ShardRequest
-	(*Fence)(nil),              // 2: eggs.wire.Fence
-	(*ShardReply)(nil),         // 3: eggs.wire.ShardReply
-	(*Lease)(nil),              // 4: eggs.wire.Lease
-	(*Verb)(nil),               // 5: eggs.wire.Verb
-	(*Result)(nil),             // 6: eggs.wire.Result
-	(*Empty)(nil),              // 7: eggs.wire.Empty
-	(*OpenSession)(nil),        // 8: eggs.wire.OpenSession
-	(*SessionOpened)(nil),      // 9: eggs.wire.SessionOpened
-	(*LeaseIds)(nil),           // 10: eggs.wire.LeaseIds
-	(*IdsLeased)(nil),          // 11: eggs.wire.IdsLeased
-	(*Construct)(nil),          // 12: eggs.wire.Construct
-	(*Constructed)(nil),        // 13: eggs.wire.Constructed
-	(*AddInline)(nil),          // 14: eggs.wire.AddInline
-	(*InitiateSpan)(nil),       // 15: eggs.wire.InitiateSpan
-	(*SpanInitiated)(nil),      // 16: eggs.wire.SpanInitiated
-	(*CertifySpan)(nil),        // 17: eggs.wire.CertifySpan
-	(*AdoptSpan)(nil),          // 18: eggs.wire.AdoptSpan
-	(*LeaseBlocks)(nil),        // 19: eggs.wire.LeaseBlocks
-	(*BlocksLeased)(nil),       // 20: eggs.wire.BlocksLeased
-	(*AddLeasedSpan)(nil),      // 21: eggs.wire.AddLeasedSpan
-	(*EndBlockLease)(nil),      // 22: eggs.wire.EndBlockLease
-	(*JoinFile)(nil),           // 23: eggs.wire.JoinFile
-	(*OrderNames)(nil),         // 24: eggs.wire.OrderNames
-	(*NamesOrdered)(nil),       // 25: eggs.wire.NamesOrdered
-	(*LinkFile)(nil),           // 26: eggs.wire.LinkFile
-	(*ShareSpans)(nil),         // 27: eggs.wire.ShareSpans
-	(*CompleteFile)(nil),       // 28: eggs.wire.CompleteFile
-	(*BeginLink)(nil),          // 29: eggs.wire.BeginLink
-	(*EndLink)(nil),            // 30: eggs.wire.EndLink
-	(*Linked)(nil),             // 31: eggs.wire.Linked
-	(*Reserve)(nil),            // 32: eggs.wire.Reserve
-	(*Release)(nil),            // 33: eggs.wire.Release
-	(*Scrap)(nil),              // 34: eggs.wire.Scrap
-	(*SetAttr)(nil),            // 35: eggs.wire.SetAttr
-	(*SetXattr)(nil),           // 36: eggs.wire.SetXattr
-	(*SetPolicy)(nil),          // 37: eggs.wire.SetPolicy
-	(*Symlink)(nil),            // 38: eggs.wire.Symlink
-	(*SymlinkMade)(nil),        // 39: eggs.wire.SymlinkMade
-	(*Unlink)(nil),             // 40: eggs.wire.Unlink
-	(*Unlinked)(nil),           // 41: eggs.wire.Unlinked
-	(*Rename)(nil),             // 42: eggs.wire.Rename
-	(*Undelete)(nil),           // 43: eggs.wire.Undelete
-	(*AddDeleteMarker)(nil),    // 44: eggs.wire.AddDeleteMarker
-	(*EdgeRef)(nil),            // 45: eggs.wire.EdgeRef
-	(*DeleteVersion)(nil),      // 46: eggs.wire.DeleteVersion
-	(*SetObjectLock)(nil),      // 47: eggs.wire.SetObjectLock
-	(*RemoveSnapshotEdge)(nil), // 48: eggs.wire.RemoveSnapshotEdge
-	(*CondemnSpan)(nil),        // 49: eggs.wire.CondemnSpan
-	(*SpanCondemned)(nil),      // 50: eggs.wire.SpanCondemned
-	(*RemoveSpan)(nil),         // 51: eggs.wire.RemoveSpan
-	(*RemoveFile)(nil),         // 52: eggs.wire.RemoveFile
-	(*RemoveDirectory)(nil),    // 53: eggs.wire.RemoveDirectory
-	(*ReleaseDirectory)(nil),   // 54: eggs.wire.ReleaseDirectory
-	(*LeaveDirectory)(nil),     // 55: eggs.wire.LeaveDirectory
-	(*SwapSpan)(nil),           // 56: eggs.wire.SwapSpan
-	(*WidenSpan)(nil),          // 57: eggs.wire.WidenSpan
-	(*RewriteSpan)(nil),        // 58: eggs.wire.RewriteSpan
-	(*MarkDamaged)(nil),        // 59: eggs.wire.MarkDamaged
-	(*AssessSpans)(nil),        // 60: eggs.wire.AssessSpans
-	(*ReportUsage)(nil),        // 61: eggs.wire.ReportUsage
-	(*UsageReported)(nil),      // 62: eggs.wire.UsageReported
-	(*RecountUsage)(nil),       // 63: eggs.wire.RecountUsage
-	(*CreateDirectory)(nil),    // 64: eggs.wire.CreateDirectory
-	(*UncreateDirectory)(nil),  // 65: eggs.wire.UncreateDirectory
-	(*CreateEdge)(nil),         // 66: eggs.wire.CreateEdge
-	(*EdgeSeen)(nil),           // 67: eggs.wire.EdgeSeen
-	(*LockEdge)(nil),           // 68: eggs.wire.LockEdge
-	(*UnlockEdge)(nil),         // 69: eggs.wire.UnlockEdge
-	(*RemoveOwner)(nil),        // 70: eggs.wire.RemoveOwner
-	(*OwnerRemoved)(nil),       // 71: eggs.wire.OwnerRemoved
-	(*RestoreOwner)(nil),       // 72: eggs.wire.RestoreOwner
-	(*SetOwner)(nil),           // 73: eggs.wire.SetOwner
-	(*LockDirectory)(nil),      // 74: eggs.wire.LockDirectory
-	(*UnlockDirectory)(nil),    // 75: eggs.wire.UnlockDirectory
-	(*RemoveEdge)(nil),         // 76: eggs.wire.RemoveEdge
-	(*MakeTransient)(nil),      // 77: eggs.wire.MakeTransient
-	(*ShardQuery)(nil),         // 78: eggs.wire.ShardQuery
-	(*ShardAnswer)(nil),        // 79: eggs.wire.ShardAnswer
-	(*Lookup)(nil),             // 80: eggs.wire.Lookup
-	(*Entry)(nil),              // 81: eggs.wire.Entry
-	(*Stat)(nil),               // 82: eggs.wire.Stat
-	(*Attrs)(nil),              // 83: eggs.wire.Attrs
-	(*ReadDir)(nil),            // 84: eggs.wire.ReadDir
-	(*Entries)(nil),            // 85: eggs.wire.Entries
-	(*Browse)(nil),             // 86: eggs.wire.Browse
-	(*Browsed)(nil),            // 87: eggs.wire.Browsed
-	(*GetSpans)(nil),           // 88: eggs.wire.GetSpans
-	(*GetExtents)(nil),         // 89: eggs.wire.GetExtents
-	(*Extent)(nil),             // 90: eggs.wire.Extent
-	(*Extents)(nil),            // 91: eggs.wire.Extents
-	(*Spans)(nil),              // 92: eggs.wire.Spans
-	(*ListTransient)(nil),      // 93: eggs.wire.ListTransient
-	(*TransientFile)(nil),      // 94: eggs.wire.TransientFile
-	(*TransientFiles)(nil),     // 95: eggs.wire.TransientFiles
-	(*ListSnapshots)(nil),      // 96: eggs.wire.ListSnapshots
-	(*SnapshotEdge)(nil),       // 97: eggs.wire.SnapshotEdge
-	(*SnapshotEdges)(nil),      // 98: eggs.wire.SnapshotEdges
-	(*ListDirs)(nil),           // 99: eggs.wire.ListDirs
-	(*Dirs)(nil),               // 100: eggs.wire.Dirs
-	(*FilesOnDisk)(nil),        // 101: eggs.wire.FilesOnDisk
-	(*DiskFiles)(nil),          // 102: eggs.wire.DiskFiles
-	(*BlocksOnDisk)(nil),       // 103: eggs.wire.BlocksOnDisk
-	(*DiskBlocks)(nil),         // 104: eggs.wire.DiskBlocks
-	(*ListFiles)(nil),          // 105: eggs.wire.ListFiles
-	(*Files)(nil),              // 106: eggs.wire.Files
-	(*BadBlock)(nil),           // 107: eggs.wire.BadBlock
-	(*ReportBad)(nil),          // 108: eggs.wire.ReportBad
-	(*ListUsage)(nil),          // 109: eggs.wire.ListUsage
-	(*ChangedDir)(nil),         // 110: eggs.wire.ChangedDir
-	(*ChangedDirs)(nil),        // 111: eggs.wire.ChangedDirs
-	(*ListNarrow)(nil),         // 112: eggs.wire.ListNarrow
-	(*NarrowSpans)(nil),        // 113: eggs.wire.NarrowSpans
-	(*ListColocated)(nil),      // 114: eggs.wire.ListColocated
-	(*ColocatedSpans)(nil),     // 115: eggs.wire.ColocatedSpans
-	(*CountSafety)(nil),        // 116: eggs.wire.CountSafety
-	(*SafetyPage)(nil),         // 117: eggs.wire.SafetyPage
-	(*ListUnsafe)(nil),         // 118: eggs.wire.ListUnsafe
-	(*ShardStat)(nil),          // 119: eggs.wire.ShardStat
-	(*ShardStatAnswer)(nil),    // 120: eggs.wire.ShardStatAnswer
-	(*CheckShard)(nil),         // 121: eggs.wire.CheckShard
-	(*Fault)(nil),              // 122: eggs.wire.Fault
-	(*Faults)(nil),             // 123: eggs.wire.Faults
-	(*ShardEntry)(nil),         // 124: eggs.wire.ShardEntry
-	(*Choice)(nil),             // 125: eggs.wire.Choice
-	(*RegistrationId)(nil),     // 126: eggs.wire.RegistrationId
-	(*Error)(nil),              // 127: eggs.wire.Error
-	(*Attr)(nil),               // 128: eggs.wire.Attr
-	(*Register)(nil),           // 129: eggs.wire.Register
-	(*Unregister)(nil),         // 130: eggs.wire.Unregister
-	(*SetLocks)(nil),           // 131: eggs.wire.SetLocks
-	(*Evict)(nil),              // 132: eggs.wire.Evict
-	(*Registered)(nil),         // 133: eggs.wire.Registered
-	(*LocksSet)(nil),           // 134: eggs.wire.LocksSet
-	(*Evicted)(nil),            // 135: eggs.wire.Evicted
-	(*Certificate)(nil),        // 136: eggs.wire.Certificate
-	(*Proof)(nil),              // 137: eggs.wire.Proof
-	(*ObjectLock)(nil),         // 138: eggs.wire.ObjectLock
-	(*Policies)(nil),           // 139: eggs.wire.Policies
-	(*Usage)(nil),              // 140: eggs.wire.Usage
-	(*Delegate)(nil),           // 141: eggs.wire.Delegate
-	(*TestLock)(nil),           // 142: eggs.wire.TestLock
-	(*ListRegistrations)(nil),  // 143: eggs.wire.ListRegistrations
-	(*Registrations)(nil),      // 144: eggs.wire.Registrations
-	(*SpanClass)(nil),          // 145: eggs.wire.SpanClass
-	(*Span)(nil),               // 146: eggs.wire.Span
-	(*Safety)(nil),             // 147: eggs.wire.Safety
+	(RecordSearch_Step)(0),     // 0: eggs.wire.RecordSearch.Step
+	(ListUnsafe_Class)(0),      // 1: eggs.wire.ListUnsafe.Class
+	(*ShardRequest)(nil),       // 2: eggs.wire.ShardRequest
+	(*Fence)(nil),              // 3: eggs.wire.Fence
+	(*ShardReply)(nil),         // 4: eggs.wire.ShardReply
+	(*Lease)(nil),              // 5: eggs.wire.Lease
+	(*Verb)(nil),               // 6: eggs.wire.Verb
+	(*Result)(nil),             // 7: eggs.wire.Result
+	(*Empty)(nil),              // 8: eggs.wire.Empty
+	(*OpenSession)(nil),        // 9: eggs.wire.OpenSession
+	(*SessionOpened)(nil),      // 10: eggs.wire.SessionOpened
+	(*LeaseIds)(nil),           // 11: eggs.wire.LeaseIds
+	(*IdsLeased)(nil),          // 12: eggs.wire.IdsLeased
+	(*Construct)(nil),          // 13: eggs.wire.Construct
+	(*Constructed)(nil),        // 14: eggs.wire.Constructed
+	(*AddInline)(nil),          // 15: eggs.wire.AddInline
+	(*InitiateSpan)(nil),       // 16: eggs.wire.InitiateSpan
+	(*SpanInitiated)(nil),      // 17: eggs.wire.SpanInitiated
+	(*CertifySpan)(nil),        // 18: eggs.wire.CertifySpan
+	(*AdoptSpan)(nil),          // 19: eggs.wire.AdoptSpan
+	(*LeaseBlocks)(nil),        // 20: eggs.wire.LeaseBlocks
+	(*BlocksLeased)(nil),       // 21: eggs.wire.BlocksLeased
+	(*AddLeasedSpan)(nil),      // 22: eggs.wire.AddLeasedSpan
+	(*EndBlockLease)(nil),      // 23: eggs.wire.EndBlockLease
+	(*JoinFile)(nil),           // 24: eggs.wire.JoinFile
+	(*OrderNames)(nil),         // 25: eggs.wire.OrderNames
+	(*NamesOrdered)(nil),       // 26: eggs.wire.NamesOrdered
+	(*LinkFile)(nil),           // 27: eggs.wire.LinkFile
+	(*ShareSpans)(nil),         // 28: eggs.wire.ShareSpans
+	(*CompleteFile)(nil),       // 29: eggs.wire.CompleteFile
+	(*BeginLink)(nil),          // 30: eggs.wire.BeginLink
+	(*EndLink)(nil),            // 31: eggs.wire.EndLink
+	(*Linked)(nil),             // 32: eggs.wire.Linked
+	(*Reserve)(nil),            // 33: eggs.wire.Reserve
+	(*Release)(nil),            // 34: eggs.wire.Release
+	(*Scrap)(nil),              // 35: eggs.wire.Scrap
+	(*SetAttr)(nil),            // 36: eggs.wire.SetAttr
+	(*SetXattr)(nil),           // 37: eggs.wire.SetXattr
+	(*SetPolicy)(nil),          // 38: eggs.wire.SetPolicy
+	(*Symlink)(nil),            // 39: eggs.wire.Symlink
+	(*SymlinkMade)(nil),        // 40: eggs.wire.SymlinkMade
+	(*Unlink)(nil),             // 41: eggs.wire.Unlink
+	(*Unlinked)(nil),           // 42: eggs.wire.Unlinked
+	(*Rename)(nil),             // 43: eggs.wire.Rename
+	(*Undelete)(nil),           // 44: eggs.wire.Undelete
+	(*AddDeleteMarker)(nil),    // 45: eggs.wire.AddDeleteMarker
+	(*EdgeRef)(nil),            // 46: eggs.wire.EdgeRef
+	(*DeleteVersion)(nil),      // 47: eggs.wire.DeleteVersion
+	(*SetObjectLock)(nil),      // 48: eggs.wire.SetObjectLock
+	(*RemoveSnapshotEdge)(nil), // 49: eggs.wire.RemoveSnapshotEdge
+	(*CondemnSpan)(nil),        // 50: eggs.wire.CondemnSpan
+	(*SpanCondemned)(nil),      // 51: eggs.wire.SpanCondemned
+	(*RemoveSpan)(nil),         // 52: eggs.wire.RemoveSpan
+	(*RemoveFile)(nil),         // 53: eggs.wire.RemoveFile
+	(*RemoveDirectory)(nil),    // 54: eggs.wire.RemoveDirectory
+	(*ReleaseDirectory)(nil),   // 55: eggs.wire.ReleaseDirectory
+	(*LeaveDirectory)(nil),     // 56: eggs.wire.LeaveDirectory
+	(*SwapSpan)(nil),           // 57: eggs.wire.SwapSpan
+	(*WidenSpan)(nil),          // 58: eggs.wire.WidenSpan
+	(*RewriteSpan)(nil),        // 59: eggs.wire.RewriteSpan
+	(*MarkDamaged)(nil),        // 60: eggs.wire.MarkDamaged
+	(*AssessSpans)(nil),        // 61: eggs.wire.AssessSpans
+	(*BlockSearch)(nil),        // 62: eggs.wire.BlockSearch
+	(*RecordSearch)(nil),       // 63: eggs.wire.RecordSearch
+	(*RelocateSpan)(nil),       // 64: eggs.wire.RelocateSpan
+	(*ReportUsage)(nil),        // 65: eggs.wire.ReportUsage
+	(*UsageReported)(nil),      // 66: eggs.wire.UsageReported
+	(*RecountUsage)(nil),       // 67: eggs.wire.RecountUsage
+	(*CreateDirectory)(nil),    // 68: eggs.wire.CreateDirectory
+	(*UncreateDirectory)(nil),  // 69: eggs.wire.UncreateDirectory
+	(*CreateEdge)(nil),         // 70: eggs.wire.CreateEdge
+	(*EdgeSeen)(nil),           // 71: eggs.wire.EdgeSeen
+	(*LockEdge)(nil),           // 72: eggs.wire.LockEdge
+	(*UnlockEdge)(nil),         // 73: eggs.wire.UnlockEdge
+	(*RemoveOwner)(nil),        // 74: eggs.wire.RemoveOwner
+	(*OwnerRemoved)(nil),       // 75: eggs.wire.OwnerRemoved
+	(*RestoreOwner)(nil),       // 76: eggs.wire.RestoreOwner
+	(*SetOwner)(nil),           // 77: eggs.wire.SetOwner
+	(*LockDirectory)(nil),      // 78: eggs.wire.LockDirectory
+	(*UnlockDirectory)(nil),    // 79: eggs.wire.UnlockDirectory
+	(*RemoveEdge)(nil),         // 80: eggs.wire.RemoveEdge
+	(*MakeTransient)(nil),      // 81: eggs.wire.MakeTransient
+	(*ShardQuery)(nil),         // 82: eggs.wire.ShardQuery
+	(*ShardAnswer)(nil),        // 83: eggs.wire.ShardAnswer
+	(*Lookup)(nil),             // 84: eggs.wire.Lookup
+	(*Entry)(nil),              // 85: eggs.wire.Entry
+	(*Stat)(nil),               // 86: eggs.wire.Stat
+	(*Attrs)(nil),              // 87: eggs.wire.Attrs
+	(*ReadDir)(nil),            // 88: eggs.wire.ReadDir
+	(*Entries)(nil),            // 89: eggs.wire.Entries
+	(*Browse)(nil),             // 90: eggs.wire.Browse
+	(*Browsed)(nil),            // 91: eggs.wire.Browsed
+	(*GetSpans)(nil),           // 92: eggs.wire.GetSpans
+	(*GetExtents)(nil),         // 93: eggs.wire.GetExtents
+	(*Extent)(nil),             // 94: eggs.wire.Extent
+	(*Extents)(nil),            // 95: eggs.wire.Extents
+	(*Spans)(nil),              // 96: eggs.wire.Spans
+	(*ListTransient)(nil),      // 97: eggs.wire.ListTransient
+	(*TransientFile)(nil),      // 98: eggs.wire.TransientFile
+	(*TransientFiles)(nil),     // 99: eggs.wire.TransientFiles
+	(*ListSnapshots)(nil),      // 100: eggs.wire.ListSnapshots
+	(*SnapshotEdge)(nil),       // 101: eggs.wire.SnapshotEdge
+	(*SnapshotEdges)(nil),      // 102: eggs.wire.SnapshotEdges
+	(*ListDirs)(nil),           // 103: eggs.wire.ListDirs
+	(*Dirs)(nil),               // 104: eggs.wire.Dirs
+	(*FilesOnDisk)(nil),        // 105: eggs.wire.FilesOnDisk
+	(*DiskFiles)(nil),          // 106: eggs.wire.DiskFiles
+	(*BlocksOnDisk)(nil),       // 107: eggs.wire.BlocksOnDisk
+	(*DiskBlocks)(nil),         // 108: eggs.wire.DiskBlocks
+	(*ListFiles)(nil),          // 109: eggs.wire.ListFiles
+	(*Files)(nil),              // 110: eggs.wire.Files
+	(*BadBlock)(nil),           // 111: eggs.wire.BadBlock
+	(*ReportBad)(nil),          // 112: eggs.wire.ReportBad
+	(*ListUsage)(nil),          // 113: eggs.wire.ListUsage
+	(*ChangedDir)(nil),         // 114: eggs.wire.ChangedDir
+	(*ChangedDirs)(nil),        // 115: eggs.wire.ChangedDirs
+	(*ListNarrow)(nil),         // 116: eggs.wire.ListNarrow
+	(*NarrowSpans)(nil),        // 117: eggs.wire.NarrowSpans
+	(*ListColocated)(nil),      // 118: eggs.wire.ListColocated
+	(*ColocatedSpans)(nil),     // 119: eggs.wire.ColocatedSpans
+	(*CountSafety)(nil),        // 120: eggs.wire.CountSafety
+	(*SafetyPage)(nil),         // 121: eggs.wire.SafetyPage
+	(*ListUnsafe)(nil),         // 122: eggs.wire.ListUnsafe
+	(*ShardStat)(nil),          // 123: eggs.wire.ShardStat
+	(*ShardStatAnswer)(nil),    // 124: eggs.wire.ShardStatAnswer
+	(*CheckShard)(nil),         // 125: eggs.wire.CheckShard
+	(*Fault)(nil),              // 126: eggs.wire.Fault
+	(*Faults)(nil),             // 127: eggs.wire.Faults
+	(*ShardEntry)(nil),         // 128: eggs.wire.ShardEntry
+	(*Choice)(nil),             // 129: eggs.wire.Choice
+	(*RegistrationId)(nil),     // 130: eggs.wire.RegistrationId
+	(*Error)(nil),              // 131: eggs.wire.Error
+	(*Attr)(nil),               // 132: eggs.wire.Attr
+	(*Register)(nil),           // 133: eggs.wire.Register
+	(*Unregister)(nil),         // 134: eggs.wire.Unregister
+	(*SetLocks)(nil),           // 135: eggs.wire.SetLocks
+	(*Evict)(nil),              // 136: eggs.wire.Evict
+	(*Registered)(nil),         // 137: eggs.wire.Registered
+	(*LocksSet)(nil),           // 138: eggs.wire.LocksSet
+	(*Evicted)(nil),            // 139: eggs.wire.Evicted
+	(*Certificate)(nil),        // 140: eggs.wire.Certificate
+	(*Proof)(nil),              // 141: eggs.wire.Proof
+	(*ObjectLock)(nil),         // 142: eggs.wire.ObjectLock
+	(*Policies)(nil),           // 143: eggs.wire.Policies
+	(*Location)(nil),           // 144: eggs.wire.Location
+	(*Usage)(nil),              // 145: eggs.wire.Usage
+	(*Delegate)(nil),           // 146: eggs.wire.Delegate
+	(*TestLock)(nil),           // 147: eggs.wire.TestLock
+	(*ListRegistrations)(nil),  // 148: eggs.wire.ListRegistrations
+	(*Registrations)(nil),      // 149: eggs.wire.Registrations
+	(*SpanClass)(nil),          // 150: eggs.wire.SpanClass
+	(*Span)(nil),               // 151: eggs.wire.Span
+	(*Safety)(nil),             // 152: eggs.wire.Safety
 }
 var file_wire_shard_proto_depIdxs = []int32{
-	2,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
-	5,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
-	1,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
-	126, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
-	127, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
-	6,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
-	3,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
-	4,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
-	128, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
-	81,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
-	8,   // 10: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
-	10,  // 11: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
-	12,  // 12: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
-	14,  // 13: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
-	15,  // 14: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
-	17,  // 15: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
-	26,  // 16: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
-	32,  // 17: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
-	33,  // 18: eggs.wire.Verb.release:type_name -> eggs.wire.Release
-	34,  // 19: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
-	35,  // 20: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
-	38,  // 21: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
-	40,  // 22: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
-	42,  // 23: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
-	37,  // 24: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
-	36,  // 25: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
-	43,  // 26: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
-	18,  // 27: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
-	23,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
-	24,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
-	129, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
-	130, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
-	131, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
-	132, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
-	19,  // 34: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
-	21,  // 35: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
-	22,  // 36: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
-	44,  // 37: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
-	27,  // 38: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
-	28,  // 39: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
-	48,  // 40: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
-	49,  // 41: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
-	51,  // 42: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
-	52,  // 43: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
-	53,  // 44: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
-	56,  // 45: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
-	54,  // 46: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
-	55,  // 47: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
-	61,  // 48: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
-	62,  // 49: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
-	63,  // 50: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
-	57,  // 51: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
-	58,  // 52: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
-	59,  // 53: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
-	60,  // 54: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
-	64,  // 55: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
-	66,  // 56: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
-	68,  // 57: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
-	69,  // 58: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
-	70,  // 59: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
-	72,  // 60: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
-	76,  // 61: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
-	77,  // 62: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
-	65,  // 63: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
-	73,  // 64: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
-	74,  // 65: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
-	75,  // 66: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
-	46,  // 67: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
-	47,  // 68: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
-	29,  // 69: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
-	30,  // 70: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
-	9,   // 71: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
-	11,  // 72: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
-	13,  // 73: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
-	16,  // 74: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
-	31,  // 75: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
-	41,  // 76: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
-	39,  // 77: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
-	25,  // 78: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
-	133, // 79: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
-	134, // 80: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
-	135, // 81: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
-	20,  // 82: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
-	50,  // 83: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
-	67,  // 84: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
-	71,  // 85: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
-	7,   // 86: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
-	136, // 87: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
-	137, // 88: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
-	136, // 89: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
-	15,  // 90: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
-	137, // 91: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
-	138, // 92: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
-	139, // 93: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
-	138, // 94: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
-	45,  // 95: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
-	45,  // 96: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
-	45,  // 97: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
-	138, // 98: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
-	138, // 99: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
-	136, // 100: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
-	137, // 101: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
-	140, // 102: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
-	141, // 103: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
-	140, // 104: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
-	138, // 105: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	140, // 106: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
-	140, // 107: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
-	80,  // 108: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
-	82,  // 109: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
-	84,  // 110: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
-	88,  // 111: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
-	93,  // 112: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
-	96,  // 113: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
-	99,  // 114: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
-	101, // 115: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
-	119, // 116: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
-	121, // 117: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
-	105, // 118: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
-	108, // 119: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
-	109, // 120: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
-	112, // 121: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
-	86,  // 122: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
-	116, // 123: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
-	118, // 124: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
-	142, // 125: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
-	143, // 126: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
-	114, // 127: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
-	103, // 128: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
-	89,  // 129: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
-	127, // 130: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
-	81,  // 131: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
-	83,  // 132: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
-	85,  // 133: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
-	92,  // 134: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
-	95,  // 135: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
-	98,  // 136: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
-	100, // 137: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
-	102, // 138: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
-	120, // 139: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
-	123, // 140: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
-	106, // 141: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
-	111, // 142: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
-	113, // 143: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
-	87,  // 144: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
-	117, // 145: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
-	106, // 146: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
-	134, // 147: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
-	144, // 148: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
-	115, // 149: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
-	104, // 150: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
-	91,  // 151: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
-	128, // 152: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
-	92,  // 153: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
-	138, // 154: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
-	128, // 155: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
-	81,  // 156: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
-	128, // 157: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
-	81,  // 158: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
-	4,   // 159: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
-	145, // 160: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
-	90,  // 161: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
-	128, // 162: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
-	146, // 163: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
-	136, // 164: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
-	92,  // 165: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
-	94,  // 166: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
-	138, // 167: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
-	97,  // 168: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
-	128, // 169: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
-	128, // 170: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
-	107, // 171: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
-	107, // 172: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
-	140, // 173: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
-	110, // 174: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
-	113, // 175: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
-	147, // 176: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
-	0,   // 177: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
-	122, // 178: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
-	1,   // 179: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
-	125, // 180: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
-	126, // 181: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
-	127, // 182: eggs.wire.Choice.error:type_name -> eggs.wire.Error
-	183, // [183:183] is the sub-list for method output_type
-	183, // [183:183] is the sub-list for method input_type
-	183, // [183:183] is the sub-list for extension type_name
-	183, // [183:183] is the sub-list for extension extendee
-	0,   // [0:183] is the sub-list for field type_name
+	3,   // 0: eggs.wire.ShardRequest.fence:type_name -> eggs.wire.Fence
+	6,   // 1: eggs.wire.ShardRequest.verbs:type_name -> eggs.wire.Verb
+	2,   // 2: eggs.wire.ShardRequest.steps:type_name -> eggs.wire.ShardRequest
+	130, // 3: eggs.wire.ShardRequest.registrations:type_name -> eggs.wire.RegistrationId
+	131, // 4: eggs.wire.ShardReply.error:type_name -> eggs.wire.Error
+	7,   // 5: eggs.wire.ShardReply.results:type_name -> eggs.wire.Result
+	4,   // 6: eggs.wire.ShardReply.steps:type_name -> eggs.wire.ShardReply
+	5,   // 7: eggs.wire.ShardReply.lease:type_name -> eggs.wire.Lease
+	132, // 8: eggs.wire.Lease.attrs:type_name -> eggs.wire.Attr
+	85,  // 9: eggs.wire.Lease.entries:type_name -> eggs.wire.Entry
+	9,   // 10: eggs.wire.Verb.open_session:type_name -> eggs.wire.OpenSession
+	11,  // 11: eggs.wire.Verb.lease_ids:type_name -> eggs.wire.LeaseIds
+	13,  // 12: eggs.wire.Verb.construct:type_name -> eggs.wire.Construct
+	15,  // 13: eggs.wire.Verb.add_inline:type_name -> eggs.wire.AddInline
+	16,  // 14: eggs.wire.Verb.initiate_span:type_name -> eggs.wire.InitiateSpan
+	18,  // 15: eggs.wire.Verb.certify_span:type_name -> eggs.wire.CertifySpan
+	27,  // 16: eggs.wire.Verb.link_file:type_name -> eggs.wire.LinkFile
+	33,  // 17: eggs.wire.Verb.reserve:type_name -> eggs.wire.Reserve
+	34,  // 18: eggs.wire.Verb.release:type_name -> eggs.wire.Release
+	35,  // 19: eggs.wire.Verb.scrap:type_name -> eggs.wire.Scrap
+	36,  // 20: eggs.wire.Verb.set_attr:type_name -> eggs.wire.SetAttr
+	39,  // 21: eggs.wire.Verb.symlink:type_name -> eggs.wire.Symlink
+	41,  // 22: eggs.wire.Verb.unlink:type_name -> eggs.wire.Unlink
+	43,  // 23: eggs.wire.Verb.rename:type_name -> eggs.wire.Rename
+	38,  // 24: eggs.wire.Verb.set_policy:type_name -> eggs.wire.SetPolicy
+	37,  // 25: eggs.wire.Verb.set_xattr:type_name -> eggs.wire.SetXattr
+	44,  // 26: eggs.wire.Verb.undelete:type_name -> eggs.wire.Undelete
+	19,  // 27: eggs.wire.Verb.adopt_span:type_name -> eggs.wire.AdoptSpan
+	24,  // 28: eggs.wire.Verb.join_file:type_name -> eggs.wire.JoinFile
+	25,  // 29: eggs.wire.Verb.order_names:type_name -> eggs.wire.OrderNames
+	133, // 30: eggs.wire.Verb.register:type_name -> eggs.wire.Register
+	134, // 31: eggs.wire.Verb.unregister:type_name -> eggs.wire.Unregister
+	135, // 32: eggs.wire.Verb.set_locks:type_name -> eggs.wire.SetLocks
+	136, // 33: eggs.wire.Verb.evict:type_name -> eggs.wire.Evict
+	20,  // 34: eggs.wire.Verb.lease_blocks:type_name -> eggs.wire.LeaseBlocks
+	22,  // 35: eggs.wire.Verb.add_leased_span:type_name -> eggs.wire.AddLeasedSpan
+	23,  // 36: eggs.wire.Verb.end_block_lease:type_name -> eggs.wire.EndBlockLease
+	45,  // 37: eggs.wire.Verb.add_delete_marker:type_name -> eggs.wire.AddDeleteMarker
+	28,  // 38: eggs.wire.Verb.share_spans:type_name -> eggs.wire.ShareSpans
+	29,  // 39: eggs.wire.Verb.complete_file:type_name -> eggs.wire.CompleteFile
+	49,  // 40: eggs.wire.Verb.remove_snapshot_edge:type_name -> eggs.wire.RemoveSnapshotEdge
+	50,  // 41: eggs.wire.Verb.condemn_span:type_name -> eggs.wire.CondemnSpan
+	52,  // 42: eggs.wire.Verb.remove_span:type_name -> eggs.wire.RemoveSpan
+	53,  // 43: eggs.wire.Verb.remove_file:type_name -> eggs.wire.RemoveFile
+	54,  // 44: eggs.wire.Verb.remove_directory:type_name -> eggs.wire.RemoveDirectory
+	57,  // 45: eggs.wire.Verb.swap_span:type_name -> eggs.wire.SwapSpan
+	55,  // 46: eggs.wire.Verb.release_directory:type_name -> eggs.wire.ReleaseDirectory
+	56,  // 47: eggs.wire.Verb.leave_directory:type_name -> eggs.wire.LeaveDirectory
+	65,  // 48: eggs.wire.Verb.report_usage:type_name -> eggs.wire.ReportUsage
+	66,  // 49: eggs.wire.Verb.usage_reported:type_name -> eggs.wire.UsageReported
+	67,  // 50: eggs.wire.Verb.recount_usage:type_name -> eggs.wire.RecountUsage
+	58,  // 51: eggs.wire.Verb.widen_span:type_name -> eggs.wire.WidenSpan
+	59,  // 52: eggs.wire.Verb.rewrite_span:type_name -> eggs.wire.RewriteSpan
+	60,  // 53: eggs.wire.Verb.mark_damaged:type_name -> eggs.wire.MarkDamaged
+	61,  // 54: eggs.wire.Verb.assess_spans:type_name -> eggs.wire.AssessSpans
+	68,  // 55: eggs.wire.Verb.create_directory:type_name -> eggs.wire.CreateDirectory
+	70,  // 56: eggs.wire.Verb.create_edge:type_name -> eggs.wire.CreateEdge
+	72,  // 57: eggs.wire.Verb.lock_edge:type_name -> eggs.wire.LockEdge
+	73,  // 58: eggs.wire.Verb.unlock_edge:type_name -> eggs.wire.UnlockEdge
+	74,  // 59: eggs.wire.Verb.remove_owner:type_name -> eggs.wire.RemoveOwner
+	76,  // 60: eggs.wire.Verb.restore_owner:type_name -> eggs.wire.RestoreOwner
+	80,  // 61: eggs.wire.Verb.remove_edge:type_name -> eggs.wire.RemoveEdge
+	81,  // 62: eggs.wire.Verb.make_transient:type_name -> eggs.wire.MakeTransient
+	69,  // 63: eggs.wire.Verb.uncreate_directory:type_name -> eggs.wire.UncreateDirectory
+	77,  // 64: eggs.wire.Verb.set_owner:type_name -> eggs.wire.SetOwner
+	78,  // 65: eggs.wire.Verb.lock_directory:type_name -> eggs.wire.LockDirectory
+	79,  // 66: eggs.wire.Verb.unlock_directory:type_name -> eggs.wire.UnlockDirectory
+	47,  // 67: eggs.wire.Verb.delete_version:type_name -> eggs.wire.DeleteVersion
+	48,  // 68: eggs.wire.Verb.set_object_lock:type_name -> eggs.wire.SetObjectLock
+	30,  // 69: eggs.wire.Verb.begin_link:type_name -> eggs.wire.BeginLink
+	31,  // 70: eggs.wire.Verb.end_link:type_name -> eggs.wire.EndLink
+	63,  // 71: eggs.wire.Verb.record_search:type_name -> eggs.wire.RecordSearch
+	64,  // 72: eggs.wire.Verb.relocate_span:type_name -> eggs.wire.RelocateSpan
+	10,  // 73: eggs.wire.Result.session_opened:type_name -> eggs.wire.SessionOpened
+	12,  // 74: eggs.wire.Result.ids_leased:type_name -> eggs.wire.IdsLeased
+	14,  // 75: eggs.wire.Result.constructed:type_name -> eggs.wire.Constructed
+	17,  // 76: eggs.wire.Result.span_initiated:type_name -> eggs.wire.SpanInitiated
+	32,  // 77: eggs.wire.Result.linked:type_name -> eggs.wire.Linked
+	42,  // 78: eggs.wire.Result.unlinked:type_name -> eggs.wire.Unlinked
+	40,  // 79: eggs.wire.Result.symlink_made:type_name -> eggs.wire.SymlinkMade
+	26,  // 80: eggs.wire.Result.names_ordered:type_name -> eggs.wire.NamesOrdered
+	137, // 81: eggs.wire.Result.registered:type_name -> eggs.wire.Registered
+	138, // 82: eggs.wire.Result.locks_set:type_name -> eggs.wire.LocksSet
+	139, // 83: eggs.wire.Result.evicted:type_name -> eggs.wire.Evicted
+	21,  // 84: eggs.wire.Result.blocks_leased:type_name -> eggs.wire.BlocksLeased
+	51,  // 85: eggs.wire.Result.span_condemned:type_name -> eggs.wire.SpanCondemned
+	71,  // 86: eggs.wire.Result.edge_seen:type_name -> eggs.wire.EdgeSeen
+	75,  // 87: eggs.wire.Result.owner_removed:type_name -> eggs.wire.OwnerRemoved
+	8,   // 88: eggs.wire.Result.empty:type_name -> eggs.wire.Empty
+	140, // 89: eggs.wire.SpanInitiated.certificates:type_name -> eggs.wire.Certificate
+	141, // 90: eggs.wire.CertifySpan.proofs:type_name -> eggs.wire.Proof
+	140, // 91: eggs.wire.BlocksLeased.certificates:type_name -> eggs.wire.Certificate
+	16,  // 92: eggs.wire.AddLeasedSpan.span:type_name -> eggs.wire.InitiateSpan
+	141, // 93: eggs.wire.AddLeasedSpan.proofs:type_name -> eggs.wire.Proof
+	142, // 94: eggs.wire.LinkFile.object_lock:type_name -> eggs.wire.ObjectLock
+	143, // 95: eggs.wire.SetPolicy.policies:type_name -> eggs.wire.Policies
+	142, // 96: eggs.wire.Rename.object_lock:type_name -> eggs.wire.ObjectLock
+	46,  // 97: eggs.wire.DeleteVersion.edge:type_name -> eggs.wire.EdgeRef
+	46,  // 98: eggs.wire.DeleteVersion.latest:type_name -> eggs.wire.EdgeRef
+	46,  // 99: eggs.wire.SetObjectLock.edge:type_name -> eggs.wire.EdgeRef
+	142, // 100: eggs.wire.SetObjectLock.old:type_name -> eggs.wire.ObjectLock
+	142, // 101: eggs.wire.SetObjectLock.lock:type_name -> eggs.wire.ObjectLock
+	140, // 102: eggs.wire.SpanCondemned.erase:type_name -> eggs.wire.Certificate
+	141, // 103: eggs.wire.RemoveSpan.proofs:type_name -> eggs.wire.Proof
+	0,   // 104: eggs.wire.RecordSearch.step:type_name -> eggs.wire.RecordSearch.Step
+	144, // 105: eggs.wire.RelocateSpan.location:type_name -> eggs.wire.Location
+	145, // 106: eggs.wire.ReportUsage.usage:type_name -> eggs.wire.Usage
+	146, // 107: eggs.wire.CreateDirectory.delegate:type_name -> eggs.wire.Delegate
+	145, // 108: eggs.wire.CreateEdge.usage:type_name -> eggs.wire.Usage
+	142, // 109: eggs.wire.CreateEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	145, // 110: eggs.wire.EdgeSeen.usage:type_name -> eggs.wire.Usage
+	145, // 111: eggs.wire.LockEdge.enters:type_name -> eggs.wire.Usage
+	84,  // 112: eggs.wire.ShardQuery.lookup:type_name -> eggs.wire.Lookup
+	86,  // 113: eggs.wire.ShardQuery.stat:type_name -> eggs.wire.Stat
+	88,  // 114: eggs.wire.ShardQuery.read_dir:type_name -> eggs.wire.ReadDir
+	92,  // 115: eggs.wire.ShardQuery.get_spans:type_name -> eggs.wire.GetSpans
+	97,  // 116: eggs.wire.ShardQuery.list_transient:type_name -> eggs.wire.ListTransient
+	100, // 117: eggs.wire.ShardQuery.list_snapshots:type_name -> eggs.wire.ListSnapshots
+	103, // 118: eggs.wire.ShardQuery.list_dirs:type_name -> eggs.wire.ListDirs
+	105, // 119: eggs.wire.ShardQuery.files_on_disk:type_name -> eggs.wire.FilesOnDisk
+	123, // 120: eggs.wire.ShardQuery.shard_stat:type_name -> eggs.wire.ShardStat
+	125, // 121: eggs.wire.ShardQuery.check_shard:type_name -> eggs.wire.CheckShard
+	109, // 122: eggs.wire.ShardQuery.list_files:type_name -> eggs.wire.ListFiles
+	112, // 123: eggs.wire.ShardQuery.report_bad:type_name -> eggs.wire.ReportBad
+	113, // 124: eggs.wire.ShardQuery.list_usage:type_name -> eggs.wire.ListUsage
+	116, // 125: eggs.wire.ShardQuery.list_narrow:type_name -> eggs.wire.ListNarrow
+	90,  // 126: eggs.wire.ShardQuery.browse:type_name -> eggs.wire.Browse
+	120, // 127: eggs.wire.ShardQuery.count_safety:type_name -> eggs.wire.CountSafety
+	122, // 128: eggs.wire.ShardQuery.list_unsafe:type_name -> eggs.wire.ListUnsafe
+	147, // 129: eggs.wire.ShardQuery.test_lock:type_name -> eggs.wire.TestLock
+	148, // 130: eggs.wire.ShardQuery.list_registrations:type_name -> eggs.wire.ListRegistrations
+	118, // 131: eggs.wire.ShardQuery.list_colocated:type_name -> eggs.wire.ListColocated
+	107, // 132: eggs.wire.ShardQuery.blocks_on_disk:type_name -> eggs.wire.BlocksOnDisk
+	93,  // 133: eggs.wire.ShardQuery.get_extents:type_name -> eggs.wire.GetExtents
+	131, // 134: eggs.wire.ShardAnswer.error:type_name -> eggs.wire.Error
+	85,  // 135: eggs.wire.ShardAnswer.lookup:type_name -> eggs.wire.Entry
+	87,  // 136: eggs.wire.ShardAnswer.stat:type_name -> eggs.wire.Attrs
+	89,  // 137: eggs.wire.ShardAnswer.read_dir:type_name -> eggs.wire.Entries
+	96,  // 138: eggs.wire.ShardAnswer.get_spans:type_name -> eggs.wire.Spans
+	99,  // 139: eggs.wire.ShardAnswer.list_transient:type_name -> eggs.wire.TransientFiles
+	102, // 140: eggs.wire.ShardAnswer.list_snapshots:type_name -> eggs.wire.SnapshotEdges
+	104, // 141: eggs.wire.ShardAnswer.list_dirs:type_name -> eggs.wire.Dirs
+	106, // 142: eggs.wire.ShardAnswer.files_on_disk:type_name -> eggs.wire.DiskFiles
+	124, // 143: eggs.wire.ShardAnswer.shard_stat:type_name -> eggs.wire.ShardStatAnswer
+	127, // 144: eggs.wire.ShardAnswer.check_shard:type_name -> eggs.wire.Faults
+	110, // 145: eggs.wire.ShardAnswer.list_files:type_name -> eggs.wire.Files
+	115, // 146: eggs.wire.ShardAnswer.list_usage:type_name -> eggs.wire.ChangedDirs
+	117, // 147: eggs.wire.ShardAnswer.list_narrow:type_name -> eggs.wire.NarrowSpans
+	91,  // 148: eggs.wire.ShardAnswer.browse:type_name -> eggs.wire.Browsed
+	121, // 149: eggs.wire.ShardAnswer.count_safety:type_name -> eggs.wire.SafetyPage
+	110, // 150: eggs.wire.ShardAnswer.list_unsafe:type_name -> eggs.wire.Files
+	138, // 151: eggs.wire.ShardAnswer.test_lock:type_name -> eggs.wire.LocksSet
+	149, // 152: eggs.wire.ShardAnswer.list_registrations:type_name -> eggs.wire.Registrations
+	119, // 153: eggs.wire.ShardAnswer.list_colocated:type_name -> eggs.wire.ColocatedSpans
+	108, // 154: eggs.wire.ShardAnswer.blocks_on_disk:type_name -> eggs.wire.DiskBlocks
+	95,  // 155: eggs.wire.ShardAnswer.get_extents:type_name -> eggs.wire.Extents
+	132, // 156: eggs.wire.Entry.attr:type_name -> eggs.wire.Attr
+	96,  // 157: eggs.wire.Entry.spans:type_name -> eggs.wire.Spans
+	142, // 158: eggs.wire.Entry.object_lock:type_name -> eggs.wire.ObjectLock
+	132, // 159: eggs.wire.Attrs.attrs:type_name -> eggs.wire.Attr
+	85,  // 160: eggs.wire.Entries.entries:type_name -> eggs.wire.Entry
+	132, // 161: eggs.wire.Browsed.dir:type_name -> eggs.wire.Attr
+	85,  // 162: eggs.wire.Browsed.entries:type_name -> eggs.wire.Entry
+	5,   // 163: eggs.wire.Browsed.lease:type_name -> eggs.wire.Lease
+	150, // 164: eggs.wire.Extent.layouts:type_name -> eggs.wire.SpanClass
+	94,  // 165: eggs.wire.Extents.extents:type_name -> eggs.wire.Extent
+	132, // 166: eggs.wire.Extents.attr:type_name -> eggs.wire.Attr
+	151, // 167: eggs.wire.Spans.spans:type_name -> eggs.wire.Span
+	140, // 168: eggs.wire.Spans.read:type_name -> eggs.wire.Certificate
+	96,  // 169: eggs.wire.Spans.neighbors:type_name -> eggs.wire.Spans
+	98,  // 170: eggs.wire.TransientFiles.files:type_name -> eggs.wire.TransientFile
+	142, // 171: eggs.wire.SnapshotEdge.object_lock:type_name -> eggs.wire.ObjectLock
+	101, // 172: eggs.wire.SnapshotEdges.edges:type_name -> eggs.wire.SnapshotEdge
+	132, // 173: eggs.wire.SnapshotEdges.dir:type_name -> eggs.wire.Attr
+	132, // 174: eggs.wire.Dirs.empty:type_name -> eggs.wire.Attr
+	111, // 175: eggs.wire.DiskBlocks.linked:type_name -> eggs.wire.BadBlock
+	111, // 176: eggs.wire.ReportBad.blocks:type_name -> eggs.wire.BadBlock
+	145, // 177: eggs.wire.ChangedDir.usage:type_name -> eggs.wire.Usage
+	114, // 178: eggs.wire.ChangedDirs.dirs:type_name -> eggs.wire.ChangedDir
+	117, // 179: eggs.wire.ColocatedSpans.spans:type_name -> eggs.wire.NarrowSpans
+	152, // 180: eggs.wire.SafetyPage.safety:type_name -> eggs.wire.Safety
+	1,   // 181: eggs.wire.ListUnsafe.class:type_name -> eggs.wire.ListUnsafe.Class
+	62,  // 182: eggs.wire.ShardStatAnswer.search:type_name -> eggs.wire.BlockSearch
+	126, // 183: eggs.wire.Faults.faults:type_name -> eggs.wire.Fault
+	2,   // 184: eggs.wire.ShardEntry.request:type_name -> eggs.wire.ShardRequest
+	129, // 185: eggs.wire.ShardEntry.choices:type_name -> eggs.wire.Choice
+	130, // 186: eggs.wire.ShardEntry.evict:type_name -> eggs.wire.RegistrationId
+	131, // 187: eggs.wire.Choice.error:type_name -> eggs.wire.Error
+	188, // [188:188] is the sub-list for method output_type
+	188, // [188:188] is the sub-list for method input_type
+	188, // [188:188] is the sub-list for extension type_name
+	188, // [188:188] is the sub-list for extension extendee
+	0,   // [0:188] is the sub-list for field type_name
 }
 
 func init() { file_wire_shard_proto_init() }
@@ -12162,6 +12507,8 @@ func file_wire_shard_proto_init() {
 		(*Verb_SetObjectLock)(nil),
 		(*Verb_BeginLink)(nil),
 		(*Verb_EndLink)(nil),
+		(*Verb_RecordSearch)(nil),
+		(*Verb_RelocateSpan)(nil),
 	}
 	file_wire_shard_proto_msgTypes[5].OneofWrappers = []any{
 		(*Result_SessionOpened)(nil),
@@ -12181,7 +12528,7 @@ func file_wire_shard_proto_init() {
 		(*Result_OwnerRemoved)(nil),
 		(*Result_Empty)(nil),
 	}
-	file_wire_shard_proto_msgTypes[77].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[80].OneofWrappers = []any{
 		(*ShardQuery_Lookup)(nil),
 		(*ShardQuery_Stat)(nil),
 		(*ShardQuery_ReadDir)(nil),
@@ -12205,7 +12552,7 @@ func file_wire_shard_proto_init() {
 		(*ShardQuery_BlocksOnDisk)(nil),
 		(*ShardQuery_GetExtents)(nil),
 	}
-	file_wire_shard_proto_msgTypes[78].OneofWrappers = []any{
+	file_wire_shard_proto_msgTypes[81].OneofWrappers = []any{
 		(*ShardAnswer_Lookup)(nil),
 		(*ShardAnswer_Stat)(nil),
 		(*ShardAnswer_ReadDir)(nil),
@@ -12233,8 +12580,8 @@ func file_wire_shard_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_shard_proto_rawDesc), len(file_wire_shard_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   125,
+			NumEnums:      2,
+			NumMessages:   128,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -146,6 +146,11 @@ var Rules = []Rule{
 		},
 		"an ordinary user, no back door",
 	},
+	{
+		"internal/relocate",
+		[]string{"eggs", "wire", "client", "internal/backoff", "internal/blockswap", "internal/erasure", "internal/spill"},
+		"finds moved blocks after a restore; it copies and repairs nothing",
+	},
 	{"internal/spill", []string{"eggs"}, "sorts and buffers in temporary files; it does not know what"},
 	{
 		"internal/cut",

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"encoding/binary"
 	"time"
 
 	"eggsfs/eggs"
@@ -10,9 +11,10 @@ import (
 type BlockCert struct {
 	Disk  eggs.DiskID
 	Block eggs.BlockID
-	Size  uint32 // bytes
-	CRC   uint32 // CRC32C of the block
-	Mark  uint64 // the lowest block id in any uncertified span of the shard
+	Size  uint32   // bytes
+	CRC   uint32   // CRC32C of the block
+	Mark  uint64   // the lowest block id in any uncertified span of the shard
+	Label [16]byte // what the disk stores with the block; zeros: nothing
 }
 
 // maxDiskKeys bounds the cache of disks' MAC keys: each takes some hundred
@@ -90,15 +92,27 @@ func checkAny(keys []*macKey, mac []byte, letter byte, fields []uint64) bool {
 	return false
 }
 
-// WriteMAC lets its holder write a block: disk, block, size, CRC.
+// WriteMAC lets its holder write a block: disk, block, size, CRC, and the label if there is one.
 func (b *Blocks) WriteMAC(c BlockCert) []byte {
-	return b.make('w', c.Disk, uint64(c.Disk), uint64(c.Block), uint64(c.Size), uint64(c.CRC))
+	fields, n := c.writeFields()
+	return b.make('w', c.Disk, fields[:n]...)
+}
+
+func (c BlockCert) writeFields() (fields [6]uint64, n int) {
+	fields = [...]uint64{
+		uint64(c.Disk), uint64(c.Block), uint64(c.Size), uint64(c.CRC),
+		binary.LittleEndian.Uint64(c.Label[:]), binary.LittleEndian.Uint64(c.Label[8:]),
+	}
+	if c.Label == [16]byte{} {
+		return fields, 4
+	}
+	return fields, 6
 }
 
 // CheckWrite reports whether mac is c's WriteMAC.
 func (b *Blocks) CheckWrite(c BlockCert, mac []byte) bool {
-	return b.check(mac, 'w', c.Disk,
-		uint64(c.Disk), uint64(c.Block), uint64(c.Size), uint64(c.CRC))
+	fields, n := c.writeFields()
+	return b.check(mac, 'w', c.Disk, fields[:n]...)
 }
 
 // OpenMAC lets its holder write a block once, with any size and CRC: disk, block.

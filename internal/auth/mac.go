@@ -19,7 +19,7 @@ type macKey struct{ pool sync.Pool }
 
 type macState struct {
 	h   hash.Hash
-	in  [1 + 5*8]byte
+	in  [1 + 6*8]byte
 	out [sha256.Size]byte
 }
 

@@ -65,14 +65,14 @@ var shardVerbs = fields(&wire.Verb{}, map[auth.Role]string{
 		"release_directory leave_directory report_usage usage_reported recount_usage create_directory create_edge " +
 		"lock_edge unlock_edge remove_owner restore_owner remove_edge make_transient uncreate_directory set_owner " +
 		"rewrite_span mark_damaged assess_spans lock_directory unlock_directory evict delete_version " +
-		"set_object_lock begin_link end_link",
+		"set_object_lock begin_link end_link record_search relocate_span",
 }, nested{field: "set_policy", fields: policyRules}, nested{field: "initiate_span", fields: spanRules})
 
 // spanRules leave it to operators to name the disks of a span.
 var spanRules = fields(&wire.InitiateSpan{}, map[auth.Role]string{
 	auth.Client: "file cookie offset size crc d p stripes cell_size class block_crcs stripe_crcs blacklist replace " +
 		"apart want_d want_p after by_default",
-	auth.Operator: "disks",
+	auth.Operator: "disks labels",
 })
 
 // clearVersions is the bit of the tag versions in SetPolicy.clear.

@@ -277,6 +277,13 @@ func (c *Client) List(ctx context.Context, d eggs.DiskID, after eggs.BlockID, li
 	return reply.GetBlocks(), reply.GetEnd(), err
 }
 
+// Labels returns those of some blocks of a disk that have a label, with it and with their checksums. It uses TLS, too.
+func (c *Client) Labels(ctx context.Context, d eggs.DiskID, blocks []*wire.BlockInfo) ([]*wire.BlockInfo, error) {
+	reply, err := c.call(ctx, diskRequest{op: "BlockLabels", disk: d, secure: true},
+		&wire.BlockRequest{Op: &wire.BlockRequest_List{List: &wire.ListBlocks{Disk: uint64(d), Labeled: blocks}}})
+	return reply.GetBlocks(), err
+}
+
 // Check has a disk verify every page of one block. Kinds: Corrupt, NotExist.
 func (c *Client) Check(ctx context.Context, cert *wire.Certificate) error {
 	_, err := c.call(ctx, diskRequest{op: "CheckBlock", disk: diskOf(cert)}, &wire.BlockRequest{

@@ -1,6 +1,7 @@
 package blockio
 
 import (
+	"cmp"
 	"time"
 
 	"eggsfs/eggs"
@@ -20,6 +21,7 @@ type Span struct {
 	Damaged      []uint64            // ids of the blocks that the shard has marked as damaged
 	Cached       bool                // it comes from a cache, so its blocks may have moved at any time
 	Provisional  bool                // its parity may be the default of a small cluster
+	Origin       uint64              // the id that its first block had when the span was written
 
 	crcs    []uint32  // of whole blocks
 	fetched time.Time // when the shard returned the span
@@ -66,7 +68,7 @@ func ParseSpan(w *wire.Span, certs []*wire.Certificate) (s *Span, n int, err err
 	if len(loc.Blocks) != n || len(certs) < n {
 		return bad("a span with too few blocks or certificates")
 	}
-	s.Certs = certs[:n:n]
+	s.Certs, s.Origin = certs[:n:n], cmp.Or(w.Origin, loc.Blocks[0].Id)
 	for i, b := range loc.Blocks {
 		if s.Certs[i].Block != b.Id || s.Certs[i].Disk != b.Disk {
 			return bad("a certificate for another block")

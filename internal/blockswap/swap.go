@@ -24,6 +24,7 @@ type Swap struct {
 	File    eggs.InodeID
 	Scratch *wire.InitiateSpan // the span of the new blocks; if it names disks, no others are tried
 	Avoid   []eggs.DiskID
+	Label   Label // of the new blocks; their class and positions are filled in
 	// Exchange returns the verb that moves the blocks of the scratch file into the span.
 	Exchange func(scratch uint64, cookie []byte) *wire.Verb
 	// Accept may refuse the disks that were chosen, before anything is written to them. It may be nil.
@@ -34,6 +35,7 @@ type Swap struct {
 	Put    func(context.Context, []*wire.Certificate) ([]*wire.Proof, []eggs.DiskID, error)
 	Logger *slog.Logger
 
+	at      []int  // the positions of the new blocks; nil: all
 	scratch uint64 // 0: not made yet
 	cookie  []byte
 }
@@ -59,7 +61,7 @@ func Positions(file eggs.InodeID, offset int64, blocks []*wire.Certificate, clas
 		}
 	}
 	init.StripeCrcs = []uint32{init.Crc}
-	return &Swap{File: file, Scratch: init, Exchange: func(scratch uint64, cookie []byte) *wire.Verb {
+	return &Swap{File: file, Scratch: init, at: at, Exchange: func(scratch uint64, cookie []byte) *wire.Verb {
 		swap := &wire.SwapSpan{File: uint64(file), Offset: uint64(offset), Scratch: scratch, Cookie: cookie}
 		for _, i := range at {
 			swap.Positions = append(swap.Positions, uint32(i))
@@ -71,6 +73,7 @@ func Positions(file eggs.InodeID, offset int64, blocks []*wire.Certificate, clas
 
 // Run makes the swap. It may be called once.
 func (s *Swap) Run(ctx context.Context) error {
+	s.addLabels()
 	proofs, err := s.write(ctx)
 	if err == nil {
 		certify := &wire.CertifySpan{File: s.scratch, Cookie: s.cookie, Proofs: proofs}

@@ -1,7 +1,10 @@
 package fsck_test
 
 import (
+	"bytes"
 	"fmt"
+	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -9,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/clusterfacts"
@@ -109,27 +113,91 @@ func (w *world) disksOf(file eggs.InodeID) (disks []uint64) {
 	return disks
 }
 
-// TestRestoreAfterDrain is what docs/runbook/restore.md says of blocks that were moved since the backup: they are
-// missing where it has them, and rebuilt as long as parity makes up for them; beyond that the content is lost.
-func TestRestoreAfterDrain(t *testing.T) {
+// rewrite gives the files of a directory another parity, and erases their old blocks.
+func (w *world) rewrite(dir eggs.InodeID, path string, d, p uint32) {
+	w.Helper()
+	span := &wire.SpanPolicy{Classes: []*wire.SpanClass{{MaxSize: eggs.MaxSpan, D: d, P: p}}}
+	w.must(w.c.SetPolicy(w.ctx, dir, &wire.Policies{Span: span}, 0))
+	m := repair.NewMigrator(repair.MigratorConfig{Client: w.c, Rate: -1})
+	r := m.NewRewriter(repair.RewriteConfig{Client: w.c, Failed: func(_ string, _ bool, err error) { w.Error(err) }})
+	if w.must(r.Run(w.ctx, path)); r.Stats().Spans == 0 {
+		w.Fatal("nothing was rewritten")
+	}
+	w.collect()
+}
+
+// checkContent reads a file that w.file has written.
+func (w *world) checkContent(file eggs.InodeID, size int) {
+	w.Helper()
+	r, err := w.c.Open(w.ctx, file)
+	w.must(err)
+	defer r.Close()
+	got, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
+	w.must(err)
+	want := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{byte(size)}).Read(want)
+	if !bytes.Equal(got, want) {
+		w.Errorf("file %v has other bytes", file)
+	}
+}
+
+// TestRestoreFindsMovedBlocks: a move gives a block a new id, so a restore lost every file of which more blocks had
+// moved since the backup than its parity makes up for, and fsck offered to erase them as leaked. The small file's
+// blocks are in segments, and the large one's in files.
+func TestRestoreFindsMovedBlocks(t *testing.T) {
 	w := start(t)
-	file := w.file(w.mkdir(eggs.Root, "d"), "x", 1_000_000) // 4+2
-	disks := w.disksOf(file)
+	dir := w.mkdir(eggs.Root, "d")
+	files := map[eggs.InodeID]int{w.file(dir, "small", 300_000): 300_000, w.file(dir, "large", 3_000_000): 3_000_000}
 	safe := w.backup()
-	w.drain(disks[0], file)
-	w.restored(safe)
-	r := w.check(true)
-	if got := fmt.Sprint(faults(r)); strings.Contains(got, "lost") || !strings.Contains(got, "missing") ||
-		r.Repaired() != r.Found() {
-		t.Errorf("one disk was drained: %v, %d repaired", got, r.Repaired())
+	drain := func() {
+		for file := range files {
+			for _, d := range w.disksOf(file)[:3] {
+				w.drain(d, file)
+			}
+		}
 	}
-	for _, d := range disks[1:3] {
-		w.drain(d, file)
+	for _, c := range []struct {
+		what string
+		move func()
+	}{
+		{"drains", drain},
+		{"a rewrite and then drains", func() { w.rewrite(dir, "/d", 3, 2); drain() }},
+	} {
+		c.move()
+		w.restored(safe)
+		for file, size := range files {
+			w.checkContent(file, size)
+		}
+		if r := w.check(false); r.Found() > 0 {
+			t.Errorf("after %s: %v", c.what, faults(r))
+		}
 	}
+}
+
+// TestRestoreReportsErasedFiles: the status was healthy after a restore, although the blocks of a file were gone.
+func TestRestoreReportsErasedFiles(t *testing.T) {
+	w := start(t)
+	dir := w.mkdir(eggs.Root, "d")
+	w.must(w.c.SetPolicy(w.ctx, dir, &wire.Policies{Snapshot: &wire.SnapshotPolicy{}}, 0))
+	w.file(dir, "x", 300_000)
+	safe := w.backup()
+	w.must(w.c.Unlink(w.ctx, dir, "x", 0))
+	w.collect()
 	w.restored(safe)
-	r = w.check(false)
+	wait.NoError(t, "the file is counted as lost", func() error {
+		st, err := w.c.ClusterStatus(w.ctx)
+		w.must(err)
+		if st.Health == client.Healthy {
+			t.Fatal("the status is healthy")
+		}
+		if st.Safety.GetLost().GetFiles() != 1 {
+			return fmt.Errorf("%v", st.Safety)
+		}
+		return nil
+	})
+	r := w.check(false)
 	if last := r.Faults[len(r.Faults)-1]; last.What != "content lost" || !strings.Contains(fmt.Sprint(last.Examples), ": /d/x") {
-		t.Errorf("three disks were drained: %v %q", faults(r), last.Examples)
+		t.Errorf("%v %q", faults(r), last.Examples)
 	}
 }
 

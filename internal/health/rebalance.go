@@ -28,8 +28,7 @@ func (e *diagnosis) rebalancing() {
 	if r == nil {
 		return
 	}
-	doing := fmt.Sprintf("the nodes move blocks to the emptiest (%s since they started); "+
-		"earlier backups don't know their new places", humanize.IBytes(moved))
+	doing := fmt.Sprintf("the nodes move blocks to the emptiest (%s since they started)", humanize.IBytes(moved))
 	switch r.State {
 	case wire.RebalanceStatus_OFF:
 		doing = "rebalancing is off; 'eggs cluster set rebalance=on' starts it"

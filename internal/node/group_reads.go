@@ -88,14 +88,16 @@ func relay(ctx context.Context, send func(wire.Message) error, produce func(cont
 
 // tempDir returns temporary storage in the node's data directory. It refuses to write well before the node would be
 // short of space for log and state.
-func tempDir(ctx context.Context, n *Node) *spill.Dir {
-	return spill.New(ctx, spill.Config{Path: n.cfg.Data, Allow: func() error {
+func tempDir(ctx context.Context, n *Node) *spill.Dir { return spill.New(ctx, tempConfig(n)) }
+
+func tempConfig(n *Node) spill.Config {
+	return spill.Config{Path: n.cfg.Data, Allow: func() error {
 		space := n.readDataSpace()
 		if space.free -= space.free / 3; space.short(n.cfg.Reserve) {
 			return eggs.E("", eggs.NoSpace, "node "+n.id.String()+" keeps the remaining space for log and state")
 		}
 		return nil
-	}})
+	}}
 }
 
 // hashGroups sends checksums of this node's replicas, also where it does not lead. Each is of the state after the entry

@@ -21,6 +21,7 @@ import (
 	"eggsfs/internal/lease"
 	"eggsfs/internal/metrics"
 	"eggsfs/internal/raftgroup"
+	"eggsfs/internal/relocate"
 	"eggsfs/internal/repair"
 	"eggsfs/internal/safety"
 	"eggsfs/internal/usage"
@@ -71,6 +72,7 @@ type Node struct {
 	web         *web.Server
 	backups     *backup.Scheduler // nil without automatic backups
 	migrator    *repair.Migrator
+	searcher    *relocate.Searcher // nil unless the cluster was restored
 	safety      *safety.Monitor
 	scrubber    atomic.Pointer[repair.Scrubber]
 	usage       atomic.Pointer[usage.Reporter]
@@ -133,6 +135,7 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.openClient, // our own way to the cluster, ourselves included
 		n.openStores,
 		n.openMigrator,
+		n.openSearcher,
 		n.openBackups,
 		n.openGossip,
 		n.serve, // from here on others can ask
@@ -163,6 +166,9 @@ func StartContext(ctx context.Context, cfg Config) (*Node, error) {
 		n.background(n.scrub)
 		n.background(n.retire)
 		n.background(n.runBackups)
+	}
+	if n.searcher != nil {
+		n.background(n.searcher.Run)
 	}
 	n.background(n.watchReady)
 	n.background(n.logWaiting)

@@ -57,6 +57,9 @@ func (n *Node) waiting() string {
 			return "disk " + d.Path + " is not open yet"
 		}
 	}
+	if n.searcher != nil && n.searcher.Starting() {
+		return "its disks are searched for blocks that have moved since the backup"
+	}
 	return ""
 }
 

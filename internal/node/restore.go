@@ -253,16 +253,7 @@ func (n *Node) seedGroup(
 	s *raftgroup.Seed, g eggs.GroupID, gen cdc.Generation, in *backup.Reader, out *Restored,
 ) error {
 	now := n.clock()
-	next := func() (k, v []byte, err error) {
-		k, v, err = in.Next()
-		for err == nil && raftshard.SkippedByRestore(k) {
-			k, v, err = in.Next()
-		}
-		if err == nil {
-			v = raftshard.Revive(k, v, now)
-		}
-		return k, v, err
-	}
+	next := raftshard.Revived(eggs.ShardID(g), now, in.Next)
 	if g == eggs.CDCGroup {
 		gen.First = &wire.NodeFact{
 			Id: uint64(n.identity.node()), Address: n.identity.advertised(), Domain: n.identity.Domain,

@@ -110,6 +110,9 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	if st.Lineage.GetDrill() {
 		all = append(all, drillProblem())
 	}
+	if p := searchProblem(n, me); p != nil {
+		all = append(all, p)
+	}
 	if p := backupProblem(me, st.Backup, time.Now()); p != nil {
 		all = append(all, p)
 	}

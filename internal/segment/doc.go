@@ -29,6 +29,7 @@
 //	52    4 first page of the batch: all records before it were durable when this one was written
 //	56    8 zero
 //	64      CRC32C of each page of data, then zeros
+//	4076  16 the block's label, or zeros
 //	4092  4 CRC32C of the 4092 bytes before
 //
 // Salt and page number keep stored data from passing for a header. An erased record is a hole. No page is used twice,

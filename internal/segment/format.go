@@ -26,6 +26,7 @@ const (
 	footerMagic = "EGGSFTR\x01"
 	tableAt     = 64
 	pageCRCAt   = pageSize - crcBytes
+	labelAt     = pageCRCAt - 16
 
 	entryBytes   = 24
 	trailerBytes = 32
@@ -104,6 +105,7 @@ type header struct {
 	salt    uint64
 	page    int
 	batch   int
+	label   [16]byte
 }
 
 // put completes a header page that has its table already.
@@ -118,6 +120,7 @@ func (h header) put(page []byte) {
 	le.PutUint32(page[48:], uint32(h.page))
 	le.PutUint32(page[52:], uint32(h.batch))
 	le.PutUint64(page[56:], 0)
+	copy(page[labelAt:], h.label[:])
 	le.PutUint32(page[pageCRCAt:], checksum(page[:pageCRCAt]))
 }
 
@@ -130,6 +133,7 @@ func parseHeader(page []byte, salt uint64, n int) (header, bool) {
 		block: eggs.BlockID(le.Uint64(page[8:])), disk: eggs.DiskID(le.Uint64(page[16:])),
 		written: eggs.Time(le.Uint64(page[24:])), size: le.Uint32(page[32:]), crc: le.Uint32(page[36:]),
 		salt: le.Uint64(page[40:]), page: int(le.Uint32(page[48:])), batch: int(le.Uint32(page[52:])),
+		label: [16]byte(page[labelAt:]),
 	}
 	return h, h.salt == salt && h.page == n && validSize(h.size)
 }

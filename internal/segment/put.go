@@ -75,10 +75,10 @@ func (s *Store) Accepts() (bool, error) {
 
 // Enqueue begins a put without waiting, and Wait must follow. The record is HeaderBytes that Enqueue overwrites, and
 // then the data, which the caller has verified against table and crc. It should be page-aligned.
-func (s *Store) Enqueue(id eggs.BlockID, crc uint32, table, record []byte) *Put {
+func (s *Store) Enqueue(id eggs.BlockID, crc uint32, label [16]byte, table, record []byte) *Put {
 	size := uint32(len(record) - HeaderBytes)
 	p := &Put{store: s, record: record, header: header{
-		block: id, disk: s.dir.Identity().Disk, written: eggs.TimeOf(time.Now()), size: size, crc: crc,
+		block: id, disk: s.dir.Identity().Disk, written: eggs.TimeOf(time.Now()), size: size, crc: crc, label: label,
 	}}
 	if id == 0 || !validSize(size) || len(table) != int(size)/pageSize*crcBytes {
 		p.done, p.err = true, eggs.E("segment.Enqueue", eggs.Invalid, "not a small block")

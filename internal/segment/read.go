@@ -20,9 +20,10 @@ var ErrNotFound error = eggs.E("segment.Read", eggs.NotExist, "")
 
 // Block is a record that was read. Its slices point into the caller's buffer.
 type Block struct {
-	CRC   uint32 // of all data
-	Table []byte // the checksums of all pages
-	Data  []byte // the bytes that were asked for, not verified
+	CRC   uint32   // of all data
+	Label [16]byte // as it was put
+	Table []byte   // the checksums of all pages
+	Data  []byte   // the bytes that were asked for, not verified
 }
 
 // Read reads the header and the bytes [from, to) of a block, each to its offset in the record. buf has MaxRecord bytes.
@@ -111,7 +112,7 @@ func (s *Store) checkRead(id eggs.BlockID, g *segment, p place, buf []byte, err 
 		return Block{}, s.corrupt(g, p, fmt.Sprintf(
 			"this is block %s of disk %s with %d bytes", h.block, h.disk, h.size))
 	}
-	return Block{CRC: h.crc, Table: buf[tableAt:][:h.size/pageSize*crcBytes]}, nil
+	return Block{CRC: h.crc, Label: h.label, Table: buf[tableAt:][:h.size/pageSize*crcBytes]}, nil
 }
 
 func (s *Store) corrupt(g *segment, p place, text string) error {

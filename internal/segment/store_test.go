@@ -161,7 +161,7 @@ func (r *rig) enqueue(n int, data, buf []byte) *Put {
 	for page := range slices.Chunk(data, pageSize) {
 		table = le.AppendUint32(table, checksum(page))
 	}
-	return r.Enqueue(block(n), checksum(data), table, append(buf[:HeaderBytes], data...))
+	return r.Enqueue(block(n), checksum(data), [16]byte{}, table, append(buf[:HeaderBytes], data...))
 }
 
 func (r *rig) putData(n int, data []byte) error {

@@ -1,0 +1,60 @@
+package node
+
+import (
+	"fmt"
+
+	"eggsfs/eggs"
+	"eggsfs/internal/auth"
+	"eggsfs/internal/relocate"
+	"eggsfs/wire"
+)
+
+// openSearcher makes the searcher for blocks that have moved since the backup, if the cluster was restored.
+func (n *Node) openSearcher() error {
+	if l := n.identity.Lineage; l == nil || l.Drill {
+		return nil
+	}
+	n.searcher = relocate.NewSearcher(relocate.Config{
+		Client: n.client, Leads: n.leads, Facts: n.router.Facts, Held: func() bool { return isHeld(n) },
+		Temp: tempConfig(n), Logger: n.log, Event: n.events.add,
+		Search: func(s eggs.ShardID) *wire.BlockSearch {
+			if shard := n.shards[s].Load(); shard != nil {
+				return shard.Search()
+			}
+			return nil
+		},
+		OwnDisks: func() (own []uint64) {
+			for _, d := range n.blocks.Disks() {
+				if d.Error == "" && !factOfDisk(n.router.Facts(), d.Id).GetRetired() {
+					own = append(own, d.Id)
+				}
+			}
+			return own
+		},
+		SignRead: func(c *wire.Certificate) {
+			c.Mac = n.key.Blocks().ReadMAC(auth.BlockCert{
+				Disk: eggs.DiskID(c.Disk), Block: eggs.BlockID(c.Block), Size: c.Size,
+			})
+		},
+	})
+	return nil
+}
+
+// searchProblem reports the shards of this node that have not searched all disks yet. It returns nil if there are none.
+func searchProblem(n *Node, me string) *wire.Problem {
+	if n.searcher == nil {
+		return nil
+	}
+	led := n.searcher.Due()
+	if led == 0 {
+		return nil
+	}
+	p := &wire.Problem{
+		What:  fmt.Sprintf("%d shards of node %s search for blocks that have moved since the backup", led, me),
+		Doing: "files with such blocks can be read when their shard has searched all disks",
+	}
+	if err := n.searcher.LastError(); err != nil {
+		p.Doing += "; the last failure, which is retried: " + err.Error()
+	}
+	return p
+}
