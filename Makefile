@@ -29,7 +29,7 @@ RELEASED  := ./cmd/eggs ./cmd/eggsnode ./cmd/eggsfuse ./cmd/eggsfs
 .PHONY: small-blocks scale
 .PHONY: jepsen jepsen-short jepsen-operator jepsen-sharing jepsen-datasets jepsen-copies jepsen-growth programs-sharing soak
 .PHONY: alerts release install uninstall deb deb-test image module
-.PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-safety sim-whole
+.PHONY: programs measure-leases models sim sim-mounts sim-mounts-mutants sim-mutants sim-features sim-safety sim-whole
 .PHONY: bench bench-large bench-peers bench-s3 mutants proto needs clean
 
 help: ## list the targets
@@ -142,6 +142,10 @@ sim-mounts-mutants: ## plant known bugs in close, rename, write conflicts, locks
 
 sim-whole: ## simulate RUNS (20) in-process clusters with a fake clock and seeded faults; SEED=n replays one
 	EGGS_WHOLE_RUNS=$(or $(RUNS),20) EGGS_WHOLE_ONLY=$(SEED) $(GO) test ./internal/testing/whole -count=1 -v -timeout 24h
+
+sim-features: ## check random operations of all features against a model, for RUNS (200) seeds; SEED=n repeats one (20 minutes)
+	EGGS_MODEL_RUNS=$(if $(SEED),1,$(or $(RUNS),200)) EGGS_MODEL_FROM=$(or $(SEED),$(FROM)) EGGS_MODEL_OPS=$(OPS) \
+	  $(GO) test ./internal/testing/whole -run '^TestModel$$' -count=1 -v -timeout 24h
 
 sim-safety: ## check for RUNS (20) seeds that a healthy status means that all files are safe (a minute)
 	@for s in $$(seq $(or $(RUNS),20)); do EGGS_SEED=$$s $(GO) test ./internal/testing/whole -count=1 -run HealthyMeansSafe || exit 1; done

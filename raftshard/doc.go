@@ -34,7 +34,8 @@
 //
 // formats.go has the keys, records.proto the values. shard.go takes the requests, prepare.go is the leader's half, and
 // apply.go runs an entry. The verbs are in file.go, span.go, edge.go, dir.go, apply_lease.go and usage.go, those of the
-// collector in sweep.go, of repair in swap.go, width.go and rewrite.go, and of the CDC in fence.go. query*.go answer
+// collector in sweep.go, of repair in swap.go, width.go and rewrite.go, of a restored shard in relocate.go, and of
+// the CDC in fence.go. query*.go answer
 // queries, and check*.go check the invariants.
 //
 // # What ends when

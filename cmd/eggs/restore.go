@@ -35,7 +35,8 @@ the backup in FILE. It refuses while a node listed in the backup responds: repla
 
 Files with blocks on missing disks become readable once those disks are attached. Offline disks are not retired
 automatically until you enable that again: eggs cluster set retire-after=1h. Until then, or for 7 days, garbage
-collection and rebalancing are paused too, so that a newer backup can still be restored.
+collection and rebalancing are paused too, so that a newer backup can still be restored, and the nodes search each
+attached disk for blocks that have moved since the backup. So attach the disks that were added after it, too.
 
 The restored cluster has a new id. Nodes and clients of the old one can't connect to it, so restart all mounts. It
 adopts the old disks, which the old cluster can't use afterwards.

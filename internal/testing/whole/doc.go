@@ -17,6 +17,20 @@
 //	make sim-whole RUNS=100              # another seed each time
 //	make sim-whole RUNS=20 SEED=7        # the same seed each time
 //
+// # The model test of all features
+//
+// TestModel looks for faults between features. It runs one operation at a time on a cluster whose disks are small file
+// systems in memory, and compares the cluster with a model after each. A seed enables a random subset of the operations.
+// model_properties_test.go lists what is checked. A run that fails leaves its logs in run/model/SEED.
+//
+//	make sim-features RUNS=50 FROM=1000
+//	make sim-features SEED=7
+//	make sim-features RUNS=10 OPS=copy,rewrite,restore   # only these operations, and writes
+//
+// A feature joins with one file model_ops_NAME_test.go, which adds its operations and its own checks to features.
+//
+// # Limits
+//
 // This package cannot stop a node in the middle of a step, or lose what was written and not synced. SIGSTOP, loss of
 // power and bad disks are tested by the fault harness.
 package whole

@@ -30,6 +30,7 @@ var modelSeeds = []uint64{1, 2, 3}[:seed.Sample(2, 3)]
 
 const (
 	modelSteps = 30 // of one run
+	leastFiles = 4 // with fewer, the next step writes one
 	maxCost    = 8  // of all steps of one run
 )
 
@@ -130,6 +131,9 @@ func runModel(t *testing.T, seed uint64) {
 	m.step(operation{name: "set up", do: (*model).setUpTree})
 	for cost, i := 0, 0; i < modelSteps; i++ {
 		op := m.draw(func(op operation) bool { return cost+op.cost <= maxCost })
+		if len(m.all(isCurrent)) < leastFiles {
+			op = operation{name: "write", do: (*model).write}
+		}
 		m.step(op)
 		cost += op.cost
 	}
