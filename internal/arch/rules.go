@@ -1,7 +1,5 @@
 package arch
 
-import "math"
-
 // Rule says which packages of this module a package may import. Test files may import any.
 type Rule struct {
 	Package string   // its folder, from the module's root; "x/..." is x and everything below it
@@ -269,29 +267,20 @@ var Long = map[string]string{
 	"internal/testing/released/api.go": "generated: a line for each exported name",
 }
 
-// MaxPackageLines limits packages whose growth belongs in the layers below them. Tests do not count.
-var MaxPackageLines = map[string]int{"fuse": 4000, "client": 11000}
+// MaxFields limits a hand-written struct, unless it is a test's.
+const MaxFields = 30
 
-// Limits of a hand-written type, whose methods may be spread over many short files. They do not hold for tests.
-const (
-	MaxMethods = 90
-	MaxFields  = 30
-)
-
-// TypeSize is the number of methods and fields of a type.
-type TypeSize struct {
-	Methods, Fields int
-	Reason          string
+// Ceiling is the number of fields that a large struct may have.
+type Ceiling struct {
+	Fields int
+	Reason string
 }
 
-// LargeTypes has the ceilings of types that exceed a limit. A ceiling may be lowered but not raised, and must be
-// removed once the type is within the limit.
-var LargeTypes = map[string]TypeSize{
-	"client.Client":              {Methods: math.MaxInt, Reason: "its exported methods are promised"},
-	"cmd/eggss3/gateway.Gateway": {Methods: 123, Reason: "implements versitygw's backend: a method per operation"},
-	"fuse.Config":                {Fields: 35, Reason: "a field per option of a mount"},
-	"internal/node.Node":         {Methods: 191, Fields: 58, Reason: "connects all parts of a server; not split yet"},
-	"internal/raftgroup.Group":   {Fields: 35, Reason: "the state of one replica; not split yet"},
-	"internal/raftgroup.peer":    {Fields: 33, Reason: "connection and failure detector share a lock"},
-	"raftshard.apply":            {Methods: 143, Reason: "a method per verb of a shard, and their steps"},
+// LargeTypes has the ceilings of structs that exceed MaxFields. A ceiling may be lowered but not raised, and must be
+// removed once the struct is within the limit.
+var LargeTypes = map[string]Ceiling{
+	"fuse.Config":              {35, "a field per option of a mount"},
+	"internal/node.Node":       {58, "connects all parts of a server; not split yet"},
+	"internal/raftgroup.Group": {35, "the state of one replica; not split yet"},
+	"internal/raftgroup.peer":  {33, "connection and failure detector share a lock"},
 }

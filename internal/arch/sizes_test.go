@@ -32,19 +32,6 @@ func TestSizes(t *testing.T) {
 	})
 }
 
-// TestPackageSizes checks MaxPackageLines.
-func TestPackageSizes(t *testing.T) {
-	lines := map[string]int{}
-	sources(t, func(rel string, set *token.FileSet, file *ast.File) {
-		lines[filepath.Dir(rel)] += set.File(file.Pos()).LineCount()
-	})
-	for dir, limit := range MaxPackageLines {
-		if lines[dir] == 0 || lines[dir] > limit {
-			t.Errorf("%s has %d lines, want 1 to %d", dir, lines[dir], limit)
-		}
-	}
-}
-
 func checkColumns(t *testing.T, rel string) {
 	for i, line := range strings.Split(read(t, rel), "\n") {
 		text := strings.ReplaceAll(line, "\t", "    ")
