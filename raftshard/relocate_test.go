@@ -116,9 +116,9 @@ func TestRelocateSpan(t *testing.T) {
 		}
 	}
 	require.NoError(t, r.relocate(t, first, second, &wire.Block{Disk: 9}))
-	if s := r.span(t); s.Origin != r.old[0] || s.blocks()[1].Id != second.Id ||
-		!slices.Equal(s.Damaged, []uint64{s.blocks()[2].Id}) {
-		t.Errorf("origin %x, damaged %x of %v", s.Origin, s.Damaged, s.blocks())
+	if s := r.span(t); s.SpanRecord.Origin != r.old[0] || s.blocks()[1].Id != second.Id ||
+		!slices.Equal(s.SpanRecord.Damaged, []uint64{s.blocks()[2].Id}) {
+		t.Errorf("%v with %v", s.SpanRecord, s.blocks())
 	}
 	if err := r.relocate(t, first, second); !errors.Is(err, eggs.Conflict) {
 		t.Errorf("with the old blocks named again: %v", err)

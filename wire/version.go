@@ -43,8 +43,8 @@ import (
 //	               see packages raftshard and cdc
 //	12 2026-12-28  shared spans (since 9fc263da). A file refers to spans of other files of its shard, and the
 //	               coordinator links a file in a directory of another shard: see packages raftshard, cdc and share
-//	13 2026-12-29  (since 0254e5b5). Blocks that replace others have labels, by which a restored cluster finds them: see
-//	               packages blockswap and relocate
+//	13 2026-12-29  (since 0254e5b5). Blocks that replace others have labels, by which a restored cluster finds
+//	               them: see packages blockswap and relocate
 //
 // A change that raises it adds a line, and follows these rules:
 //

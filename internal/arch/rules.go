@@ -146,7 +146,9 @@ var Rules = []Rule{
 	},
 	{
 		"internal/relocate",
-		[]string{"eggs", "wire", "client", "internal/backoff", "internal/blockswap", "internal/erasure", "internal/spill"},
+		[]string{
+			"eggs", "wire", "client", "internal/backoff", "internal/blockswap", "internal/erasure", "internal/spill",
+		},
 		"finds moved blocks after a restore; it copies and repairs nothing",
 	},
 	{"internal/spill", []string{"eggs"}, "sorts and buffers in temporary files; it does not know what"},

@@ -77,8 +77,8 @@ func (n *Node) measureRequests(to metrics.Sink) {
 		to.Durations(metrics.RequestTime, c, kind, m.name)
 		to.Value(metrics.RequestFailures, float64(n.requests.failed[i].Load()), kind, m.name)
 	}
-	to.Durations(metrics.CommitTime, n.commits.Counts())
-	to.Value(metrics.CommitFailures, float64(n.failedCommits.Load()))
+	to.Durations(metrics.CommitTime, n.commits.took.Counts())
+	to.Value(metrics.CommitFailures, float64(n.commits.failed.Load()))
 }
 
 func (n *Node) measureDisks(to metrics.Sink) {

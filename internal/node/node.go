@@ -19,7 +19,6 @@ import (
 	"eggsfs/internal/auth"
 	"eggsfs/internal/backup"
 	"eggsfs/internal/lease"
-	"eggsfs/internal/metrics"
 	"eggsfs/internal/raftgroup"
 	"eggsfs/internal/relocate"
 	"eggsfs/internal/repair"
@@ -78,10 +77,8 @@ type Node struct {
 	usage       atomic.Pointer[usage.Reporter]
 	requests    requests
 	minutes     minutes
-	commits     metrics.Durations // of entries that this node proposed
-	clients     atomic.Int64      // that follow the routes here
-
-	failedCommits atomic.Uint64
+	commits     commitStats  // of entries that this node proposed
+	clients     atomic.Int64 // that follow the routes here
 
 	ctx     context.Context
 	cancel  context.CancelFunc

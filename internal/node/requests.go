@@ -124,15 +124,15 @@ func (n *Node) workDone() (w work) {
 
 // countCommit counts an entry that this node proposed.
 func (n *Node) countCommit(took time.Duration, err error) {
-	n.commits.Observe(took)
+	n.commits.took.Observe(took)
 	if err != nil && metrics.IsFailure(eggs.KindOf(err)) {
-		n.failedCommits.Add(1)
+		n.commits.failed.Add(1)
 	}
 }
 
 // addWork puts into a status what the node and its disks have done.
 func (n *Node) addWork(st *wire.NodeStatus) {
-	w, commits := n.workDone(), n.commits.Counts()
+	w, commits := n.workDone(), n.commits.took.Counts()
 	st.Work = &wire.Work{
 		Time: time.Now().UnixNano(), Queries: durations(&w.queries), Changes: durations(&w.changes), Failed: w.failed,
 		Read: w.read, Written: w.written, Commits: durations(&commits), Clients: uint32(max(n.clients.Load(), 0)),
@@ -163,4 +163,10 @@ func classOf(class uint8) string {
 		return "flash"
 	}
 	return ""
+}
+
+// commitStats counts the entries that a node has proposed.
+type commitStats struct {
+	took   metrics.Durations
+	failed atomic.Uint64
 }

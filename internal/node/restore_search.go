@@ -41,7 +41,7 @@ func (n *Node) openSearcher() error {
 }
 
 // searchProblem reports the shards of this node that have not searched all disks yet. It returns nil if there are none.
-func searchProblem(n *Node, me string) *wire.Problem {
+func (n *Node) searchProblem(me string) *wire.Problem {
 	if n.searcher == nil {
 		return nil
 	}

@@ -110,7 +110,7 @@ func (n *Node) problems(st *wire.NodeStatus) []*wire.Problem {
 	if st.Lineage.GetDrill() {
 		all = append(all, drillProblem())
 	}
-	if p := searchProblem(n, me); p != nil {
+	if p := n.searchProblem(me); p != nil {
 		all = append(all, p)
 	}
 	if p := backupProblem(me, st.Backup, time.Now()); p != nil {

@@ -163,8 +163,8 @@ func (s *Searcher) Due() (shards int) {
 // Starting reports whether the node has just started, and some shard has not searched its disks yet.
 func (s *Searcher) Starting() bool { return !s.started.Load() }
 
-// awaitOwnDisks waits until all shards have searched this node's disks, or for startPatience. It asks the leaders, since
-// followers apply entries late.
+// awaitOwnDisks waits until all shards have searched this node's disks, or for startPatience. It asks the leaders,
+// since followers apply entries late.
 func (s *Searcher) awaitOwnDisks(ctx context.Context) {
 	defer s.started.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, startPatience)

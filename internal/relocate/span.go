@@ -231,9 +231,11 @@ func (p *pass) read(ctx context.Context, file eggs.InodeID, l erasure.Layout, c 
 func (p *pass) readBlock(ctx context.Context, file eggs.InodeID, b *candidate) (*client.Recovered, error) {
 	cert := &wire.Certificate{Disk: b.disk, Block: b.id, Size: b.size, Crc: b.crc}
 	p.cfg.SignRead(cert)
-	alone := &wire.Location{D: 1, Stripes: 1, CellSize: b.size, Blocks: []*wire.Block{{Disk: b.disk, Id: b.id, Crc: b.crc}}}
+	block := &wire.Block{Disk: b.disk, Id: b.id, Crc: b.crc}
+	alone := &wire.Location{D: 1, Stripes: 1, CellSize: b.size, Blocks: []*wire.Block{block}}
 	spans, err := client.ParseBlockSpans(file, &wire.Spans{
-		Spans: []*wire.Span{{Size: uint64(b.size), Locations: []*wire.Location{alone}}}, Read: []*wire.Certificate{cert},
+		Spans: []*wire.Span{{Size: uint64(b.size), Locations: []*wire.Location{alone}}},
+		Read:  []*wire.Certificate{cert},
 	})
 	if err != nil {
 		return nil, err

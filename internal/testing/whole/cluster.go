@@ -102,7 +102,8 @@ func (s *Server) Skip(by time.Duration) error {
 func (s *Server) config() node.Config {
 	return node.Config{
 		Data: s.data, Listen: s.host.IP + ownPort, HTTP: s.host.IP + webPort, KeyFile: s.c.key(),
-		BlockServices: s.disks, Disks: s.paths, Reserve: 1 << 20, GCInterval: 3 * time.Second, Network: s.host, Roles: s.roles,
+		BlockServices: s.disks, Disks: s.paths, Reserve: 1 << 20, GCInterval: 3 * time.Second,
+		Network: s.host, Roles: s.roles,
 		TestClockFile: s.clock, UnsafeTestKnobs: true, TestBlockFiles: s.c.blockFiles, TestMaxConns: s.c.maxConns,
 		TestDiskSpace: s.c.diskSpace,
 		Logger:        slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelInfo})),

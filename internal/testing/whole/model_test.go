@@ -30,7 +30,7 @@ var modelSeeds = []uint64{1, 2, 3}[:seed.Sample(2, 3)]
 
 const (
 	modelSteps = 30 // of one run
-	leastFiles = 4 // with fewer, the next step writes one
+	leastFiles = 4  // with fewer, the next step writes one
 	maxCost    = 8  // of all steps of one run
 )
 
