@@ -142,8 +142,13 @@ func (m *model) collectNow() {
 	m.note("%s", dir)
 	m.touched = []string{}
 	_, err := gc.NewCollector(gc.Config{Client: m.client}).CollectNow(m.ctx, eggs.Root, path.Base(dir))
-	if !m.noWrites { // read-only disks can't erase
+	held := m.all(func(v version) bool { return v.held && !v.current && v.within(dir) })
+	switch {
+	case m.noWrites: // read-only disks can't erase
+	case len(held) == 0:
 		m.must(err)
+	case !errors.Is(err, eggs.Permission):
+		m.failf("%s (%v) has a legal hold, and the collection returned %v", held[0].path, held[0].id, err)
 	}
 	for _, v := range m.all(isPast) {
 		if v.within(dir) && !v.held {
