@@ -43,6 +43,8 @@ asks for confirmation, which --yes skips. Current files are not affected. With -
 frees a file that is still under construction, such as one left by a killed program; a
 program that is still writing the file fails.
 
+gc fails if it has to leave a file, as when a disk with one of its blocks is read-only or down.
+
 ` + exitCodes,
 		Example: "  rm -r /mnt/scratch/run7 && eggs gc --now /scratch/run7",
 		RunE: withClient(o, func(ctx context.Context, c *client.Client, a []string) error {
@@ -54,9 +56,13 @@ program that is still writing the file fails.
 			} else {
 				r, err = collect(ctx, c, g, a, transient, now)
 			}
+			if r.Left > 0 && eggs.KindOf(err) == eggs.Unavailable {
+				err = withAdvice(err, fmt.Sprintf("the space of %s is freed when their disks can erase blocks again, "+
+					"or are retired: see 'eggs status'", display.Count(r.Left, "file")))
+			}
 			if o.json() {
 				err = cmp.Or(err, printJSON(r))
-			} else if err == nil || r.Any() {
+			} else if err == nil || r.Any() || r.Left > 0 {
 				o.say("%s", r)
 			}
 			return err
@@ -133,13 +139,13 @@ func (o *options) collectNow(ctx context.Context, c *client.Client, g *gc.Collec
 		}
 	}
 	for _, n := range names {
-		r, err := g.CollectNow(ctx, n.dir, n.name)
+		r, failed := g.CollectNow(ctx, n.dir, n.name)
 		sum.Add(r)
-		if err != nil {
-			return sum, errorAt(n.path, err)
+		if err = cmp.Or(err, errorAt(n.path, failed)); failed != nil && r.Left == 0 {
+			break // a disk that can't erase does not keep the other paths from being freed
 		}
 	}
-	return sum, nil
+	return sum, err
 }
 
 // purgeTargetOf finds a name that exists or existed.

@@ -2,7 +2,6 @@ package gc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -190,9 +189,10 @@ func (g *Collector) erase(ctx context.Context, certs []*wire.Certificate) ([]*wi
 	if ctx.Err() != nil {
 		return nil, &eggs.Error{Op: "gc.Erase", Kind: eggs.Canceled, Err: ctx.Err()}
 	}
+	slices.Sort(bad) // so that files with the same disks have the same reason
 	return nil, &eggs.Error{
 		Op: "gc.Erase", Kind: eggs.BadDisk, Disks: bad,
-		Err: fmt.Errorf("blocks could not be erased: %w", errors.New(eggs.KindOf(cause).String())),
+		Err: fmt.Errorf("blocks could not be erased: %s", eggs.KindOf(cause)),
 	}
 }
 

@@ -50,8 +50,11 @@ func (g *Collector) CollectNow(ctx context.Context, dir eggs.InodeID, name strin
 		top = e.Target
 	}
 	var sum Report
+	var files tally
+	var err error
 	for range maxRounds { // of a name with very many versions one round takes a part
-		r, err := g.collectTree(ctx, func(t *tree) error {
+		var r Report
+		r, err = g.collectTree(ctx, &files, func(t *tree) error {
 			if top.IsDir() {
 				if err := t.collect(ctx, top, 0); err != nil {
 					return err
@@ -62,13 +65,12 @@ func (g *Collector) CollectNow(ctx context.Context, dir eggs.InodeID, name strin
 			}
 			return t.visit(ctx, dir, true)
 		})
-		sum.follow(r)
-		if err != nil {
-			return sum, &eggs.Error{Op: op, Inode: dir, Name: name, Err: err}
-		}
-		if !r.Any() {
+		if sum.follow(r); err != nil || !r.Any() {
 			break
 		}
+	}
+	if sum.Add(files.report()); err != nil {
+		return sum, &eggs.Error{Op: op, Inode: dir, Name: name, Err: err}
 	}
 	return sum, sum.err(op)
 }

@@ -2,6 +2,7 @@ package gc_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,5 +58,19 @@ func TestCollectNow(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestCollectNowReportsWhatIsLeft: a file whose blocks could not be erased was forgotten by the next round, so that
+// 'eggs gc --now' succeeded without having freed it.
+func TestCollectNowReportsWhatIsLeft(t *testing.T) {
+	w, c := memcluster.NewWithPolicy(t, memcluster.Config{}, memcluster.Policy(time.Hour, 1))
+	spans, _, err := c.BlockSpans(bg, memcluster.Put(t, c, eggs.Root, "f", 20_000), 0)
+	require.NoError(t, errors.Join(err, c.Unlink(bg, eggs.Root, "f", 0)))
+	disk := w.Disk(eggs.DiskID(spans[0].Blocks[0].Disk))
+	disk.Fail(eggs.E("", eggs.BadDisk, "read-only file system"))
+	r, err := newCollector(c).CollectNow(bg, eggs.Root, "f")
+	if r.Left != 1 || !errors.Is(err, eggs.Unavailable) || !strings.Contains(err.Error(), disk.ID.String()) {
+		t.Errorf("%+v, %v", r, err)
 	}
 }

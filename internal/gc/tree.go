@@ -13,7 +13,9 @@ const maxDepth = 4096
 // CollectDir collects a directory and everything below it, whichever nodes lead their shards: old versions that no
 // policy keeps, the files that had no other name, and removed directories.
 func (g *Collector) CollectDir(ctx context.Context, dir eggs.InodeID) (Report, error) {
-	r, err := g.collectTree(ctx, func(t *tree) error { return t.collect(ctx, dir, 0) })
+	var files tally
+	r, err := g.collectTree(ctx, &files, func(t *tree) error { return t.collect(ctx, dir, 0) })
+	r.Add(files.report())
 	if err != nil {
 		return r, &eggs.Error{Op: "gc.CollectDir", Inode: dir, Err: err}
 	}
@@ -23,13 +25,15 @@ func (g *Collector) CollectDir(ctx context.Context, dir eggs.InodeID) (Report, e
 // tree collects a tree, each directory after those below it.
 type tree struct {
 	*sweep
-	nameless []eggs.InodeID // files that have lost their last name
+	nameless  []eggs.InodeID // files that have lost their last name
+	destroyed *tally         // what became of them
 }
 
 // collectTree has collect visit directories, then visits those in which more may go by that, and destroys the files.
-func (g *Collector) collectTree(ctx context.Context, collect func(*tree) error) (Report, error) {
+// It notes those in files, apart from its report: unlike a directory, a file that is left is not found by another call.
+func (g *Collector) collectTree(ctx context.Context, files *tally, collect func(*tree) error) (Report, error) {
 	var sum tally
-	t := &tree{sweep: newSweep(g, &sum, allShards)}
+	t := &tree{sweep: newSweep(g, &sum, allShards), destroyed: files}
 	t.files, t.names.descend = t.addNameless, true
 	err := collect(t)
 	if err == nil {
@@ -85,9 +89,9 @@ func (t *tree) destroyNameless(ctx context.Context) error {
 		}
 	}
 	for shard, ids := range small {
-		large = append(large, t.g.removeSmall(ctx, shard, ids, t.tally)...)
+		large = append(large, t.g.removeSmall(ctx, shard, ids, t.destroyed)...)
 	}
-	return t.g.destroyAll(ctx, large, t.tally)
+	return t.g.destroyAll(ctx, large, t.destroyed)
 }
 
 // collect collects the directories that have a name in dir now, then dir itself.
