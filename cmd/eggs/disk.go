@@ -83,6 +83,18 @@ func (m *members) diskRow(f *wire.DiskFact) diskRow {
 	return r
 }
 
+// listedDisk is diskRow with the state "drained" for a read-only disk that can be retired.
+func listedDisk(ctx context.Context, c *client.Client, m *members, f *wire.DiskFact) diskRow {
+	const limit = 5 * time.Second // the check asks every shard, and the list is needed most while one is down
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r := m.diskRow(f)
+	if r.State == "draining" && isUnneeded(ctx, c, m, eggs.DiskID(f.Id)) {
+		r.State = "drained"
+	}
+	return r
+}
+
 // classNamed is the reverse of display.Class. It returns 0 for an unknown name.
 func classNamed(name string) uint32 {
 	for _, class := range []uint8{eggs.ClassHDD, eggs.ClassFlash} {
@@ -96,16 +108,17 @@ func classNamed(name string) uint32 {
 func diskListCommand(o *options) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
-		Use: "list", Short: "list disks with their state and block count", Args: args(cobra.NoArgs),
+		Use: "list", Aliases: []string{"ls"}, Short: "list disks with their state and block count",
+		Args: args(cobra.NoArgs),
 		Long: `list shows every disk: its node, its state (ok, no-write, read-only, draining, drained, not
 served) and the blocks on it. --all includes retired disks.
 
 ` + exitCodes,
-		RunE: withMembers(o, func(_ context.Context, _ *client.Client, m *members, _ []string) error {
+		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, _ []string) error {
 			rows := []diskRow{}
 			for _, f := range m.facts.Disks {
 				if all || !f.Retired {
-					rows = append(rows, m.diskRow(f))
+					rows = append(rows, listedDisk(ctx, c, m, f))
 				}
 			}
 			m.warnStale(o)
@@ -140,8 +153,8 @@ func diskDrainCommand(o *options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "drain DISK", Short: "move all blocks off a disk, without downtime", Args: args(cobra.ExactArgs(1)),
 		Long: `drain moves a disk's blocks to other disks and waits until it is empty; 'eggs disk retire'
-then removes it permanently. Ctrl-C stops waiting, but the drain continues. --undo cancels
-the drain.
+then removes it permanently. A read-only or dead disk can't erase its blocks, so its drain ends
+when no file needs them. Ctrl-C stops waiting, but the drain continues. --undo cancels the drain.
 
 ` + exitCodes,
 		RunE: withMembers(o, func(ctx context.Context, c *client.Client, m *members, a []string) error {
@@ -157,17 +170,11 @@ the drain.
 				return nil
 			}
 			return waitDrained(ctx, o, "disk "+eggs.DiskID(f.Id).String(), func() (drainLeft, error) {
-				stuck := func() string { return drainBlocked(ctx, c, eggs.DiskID(f.Id)) }
 				m, err := readMembers(ctx, c)
 				if err != nil {
-					return drainLeft{1, err.Error(), stuck, nil}, nil
+					return drainLeft{n: 1, text: err.Error(), stuck: func() string { return "" }}, nil
 				}
-				slow := func() string { return drainWaitsFor(ctx, c, m.facts, []eggs.DiskID{eggs.DiskID(f.Id)}) }
-				if d := m.disks[f.Id]; d != nil && d.Blocks > 0 {
-					return drainLeft{d.Blocks, fmt.Sprintf("%d blocks left", d.Blocks), stuck, slow}, nil
-				}
-				files, err := filesOnDisk(ctx, c, f.Id, 1000)
-				return drainLeft{uint64(files), fmt.Sprintf("blocks of %d files left", files), stuck, slow}, err
+				return leftOnDisk(ctx, c, m, eggs.DiskID(f.Id))
 			})
 		}),
 	}
@@ -188,8 +195,15 @@ func diskNoWriteCommand(o *options) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			o.say("disk %s: no-write %t", eggs.DiskID(f.Id), !undo)
-			return putDisk(ctx, c, &wire.DiskFact{Id: f.Id, NoWrite: !undo}, maskNoWrite)
+			if err := putDisk(ctx, c, &wire.DiskFact{Id: f.Id, NoWrite: !undo}, maskNoWrite); err != nil {
+				return err
+			}
+			if undo {
+				o.say("disk %s is no longer closed for new blocks", eggs.DiskID(f.Id))
+			} else {
+				o.say("disk %s is closed for new blocks", eggs.DiskID(f.Id))
+			}
+			return nil
 		}),
 	}
 	cmd.Flags().BoolVar(&undo, "undo", false, "allow new blocks again")
@@ -200,7 +214,7 @@ func diskRetireCommand(o *options) *cobra.Command {
 	var loss lossFlags
 	cmd := &cobra.Command{
 		Use: "retire DISK", Short: "remove a disk from the cluster permanently", Args: args(cobra.ExactArgs(1)),
-		Long: `retire removes an empty disk from the cluster (run 'eggs disk drain' first). It cannot be
+		Long: `retire removes a drained disk from the cluster (run 'eggs disk drain' first). It cannot be
 undone: the disk's id is never reused, and a wiped disk gets a new one.
 --lost retires a disk whose data is lost: its blocks are rebuilt from parity.
 

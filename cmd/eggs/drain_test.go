@@ -7,6 +7,7 @@ import (
 
 	"eggsfs/client"
 	"eggsfs/eggs"
+	"eggsfs/internal/repair"
 	"eggsfs/internal/testing/memcluster"
 	"eggsfs/internal/testing/require"
 	"eggsfs/wire"
@@ -56,8 +57,49 @@ func TestDrainNamesRestoreHold(t *testing.T) {
 	c := memcluster.New(t, memcluster.Config{}).Client()
 	for ends, held := range map[time.Duration]bool{time.Hour: true, -time.Hour: false} {
 		facts := &wire.Facts{RetireAfterNs: -time.Now().Add(ends).UnixNano()}
-		if why := drainWaitsFor(t.Context(), c, facts, nil); strings.Contains(why, "retire-after") != held {
+		if why := drainWaitsFor(t.Context(), c, &members{facts: facts}, nil); strings.Contains(why, "retire-after") != held {
 			t.Errorf("the hold ends in %v, and the drain says: %s", ends, why)
 		}
+	}
+}
+
+// TestDrainOfReadOnlyDisk: the drain waited for ever for the erasure of the blocks that it had moved. It must end when
+// no file needs the disk, and not before. The drain of another disk names the one that keeps its garbage.
+func TestDrainOfReadOnlyDisk(t *testing.T) {
+	ctx, w := t.Context(), memcluster.New(t, memcluster.Config{})
+	c, node := w.Client(), &wire.NodeFact{Id: 1}
+	spans, _, err := c.BlockSpans(ctx, memcluster.Put(t, c, eggs.Root, "f", 20_000), 0)
+	require.NoError(t, err)
+	failed, sound := eggs.DiskID(spans[0].Blocks[0].Disk), eggs.DiskID(spans[0].Blocks[1].Disk)
+	m := &members{
+		facts: &wire.Facts{Nodes: []*wire.NodeFact{node}, Disks: []*wire.DiskFact{
+			{Id: uint64(failed), Node: node.Id, Draining: true}, {Id: uint64(sound), Node: node.Id, Draining: true},
+		}},
+		disks: map[uint64]*wire.DiskStatus{
+			uint64(failed): {Blocks: 1, ReadOnly: "input/output error"}, uint64(sound): {Blocks: 1},
+		},
+		status: &client.ClusterStatus{}, responding: map[uint64]*wire.NodeStatus{node.Id: {Ready: true}},
+	}
+	want := func(disk int, left uint64, state string) drainLeft {
+		t.Helper()
+		f := m.facts.Disks[disk]
+		l, err := leftOnDisk(ctx, c, m, eggs.DiskID(f.Id))
+		if got := listedDisk(ctx, c, m, f).State; err != nil || l.n != left || got != state {
+			t.Errorf("disk %d is %s with %d left (%v), want %s with %d", disk, got, l.n, err, state, left)
+		}
+		return l
+	}
+	want(0, 1, "draining")
+	w.SetDisk(ctx, c, failed, "draining")
+	w.SetDisk(ctx, c, sound, "draining")
+	_, err = repair.NewMigrator(repair.MigratorConfig{Client: c}).Once(ctx, nil)
+	require.NoError(t, err)
+	want(0, 0, "drained")
+	if why := want(1, 1, "draining").slow(); !strings.Contains(why, "which disk "+failed.String()+" can't do") {
+		t.Errorf("the drain of the other disk says: %s", why)
+	}
+	node.Draining = true
+	if l := m.leftOnNode(ctx, c, node); l.n != 0 {
+		t.Errorf("the drain of the node waits: %s", l.text)
 	}
 }

@@ -220,8 +220,21 @@ func addLeavingDisks(ctx context.Context, c *client.Client, st *client.ClusterSt
 	if why, err := repair.NoPlace(ctx, c, all); err == nil && why != "" {
 		doing = why
 	}
+	m := &members{facts: st.NewestFacts(), disks: map[uint64]*wire.DiskStatus{}}
+	for _, n := range st.Nodes {
+		for _, d := range n.Disks {
+			if d.Error == "" {
+				m.disks[d.Id] = d
+			}
+		}
+	}
 	for _, d := range all {
-		if n := left[d]; n.Blocks > 0 {
+		switch n := left[d]; {
+		case n.Blocks == 0:
+		case isUnneeded(ctx, c, m, d):
+			tell("run 'eggs disk retire "+d.String()+"'", "disk %s is drained, but %d blocks that no file needs "+
+				"can't be erased", d, n.Blocks)
+		default:
 			tell(doing, "disk %s is leaving and still has %d blocks of %d files", d, n.Blocks, n.Files)
 		}
 	}
