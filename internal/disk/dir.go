@@ -165,33 +165,6 @@ func (f *Dir) Check() error {
 	return nil
 }
 
-// Space is how large a directory's file system is.
-type Space struct {
-	Capacity uint64 // bytes that ordinary users could fill
-	Free     uint64 // bytes that they still can; 0 with NoInodes
-	NoInodes bool   // no file can be created
-}
-
-// Space asks the file system. Directories with the same Device share the space.
-func (f *Dir) Space() (Space, error) {
-	var st unix.Statfs_t
-	if err := unix.Fstatfs(f.fd, &st); err != nil {
-		return Space{}, wrap("disk.Space", f.path, err)
-	}
-	unit := uint64(st.Frsize) // the unit of the counts; Bsize is the preferred size of a transfer
-	if unit == 0 {
-		unit = uint64(st.Bsize)
-	}
-	space := Space{
-		Capacity: (st.Blocks - min(st.Blocks, st.Bfree-min(st.Bfree, st.Bavail))) * unit,
-		Free:     st.Bavail * unit,
-	}
-	if st.Files > 0 && st.Ffree == 0 { // file systems without a fixed number of inodes report 0 of 0
-		space.Free, space.NoInodes = 0, true
-	}
-	return space, nil
-}
-
 func (f *Dir) emptyTemps() error {
 	if err := f.Mkdir(tempName); err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/disk"
 	"eggsfs/wire"
 )
 
@@ -68,16 +69,12 @@ func (r dataSpace) problem(me, data string, reserve uint64) *wire.Problem {
 
 // readDataSpace reads the space on the data directory's file system. The zero value means that it can't be read.
 func (n *Node) readDataSpace() dataSpace {
-	var fs syscall.Statfs_t
 	var here syscall.Stat_t
-	if syscall.Statfs(n.cfg.Data, &fs) != nil || syscall.Stat(n.cfg.Data, &here) != nil {
+	space, err := disk.SpaceAt(n.cfg.Data)
+	if err != nil || syscall.Stat(n.cfg.Data, &here) != nil {
 		return dataSpace{}
 	}
-	size := uint64(fs.Bsize)
-	r := dataSpace{free: fs.Bavail * size, capacity: fs.Blocks * size, own: true}
-	if fs.Files > 0 && fs.Ffree == 0 { // without inodes the log and the state store can't create files
-		r.free = 0
-	}
+	r := dataSpace{free: space.Free, capacity: space.Capacity, own: true}
 	n.mu.Lock()
 	disks := slices.Clone(n.identity.Disks)
 	n.mu.Unlock()
