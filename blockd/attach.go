@@ -41,7 +41,7 @@ func (s *Server) admit(d *service) {
 		v = &volume{reserve: s.config.Reserve}
 		s.volumes[d.diskDir.Device()] = v
 	}
-	v.join()
+	v.join(d)
 	d.volume = v
 	s.byID[d.id] = d
 	s.setRepairRates()

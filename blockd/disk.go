@@ -42,6 +42,9 @@ type service struct {
 	// duplicate means that the disk's id is served from another directory. The status then has no id, so that the other
 	// directory is not considered failed.
 	duplicate atomic.Bool
+	// spaceless means that the disk is gone, read-only or retired. It has no share of its volume then: none of its space
+	// can be filled, and rebalancing could free none.
+	spaceless atomic.Bool
 
 	shards [eggs.Shards]shardDir
 
@@ -202,13 +205,11 @@ func (s *service) setGone(err error) {
 	first := s.gone == nil
 	if first {
 		s.gone = err
+		s.spaceless.Store(true)
 	}
 	s.mu.Unlock()
 	if first {
 		s.report("error", "disk "+s.name()+" is not served: "+err.Error())
-		if s.volume != nil {
-			s.volume.leave()
-		}
 	}
 }
 
@@ -217,6 +218,7 @@ func (s *service) setReadOnly(err error) {
 	first := s.readOnly == nil
 	if first {
 		s.readOnly = err
+		s.spaceless.Store(true)
 	}
 	s.mu.Unlock()
 	if first {
@@ -272,8 +274,10 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	s.mu.Lock()
 	err := s.gone
 	if err == nil {
-		share := s.volume.share(space)
-		st.Capacity, st.Free, st.NoInodes = share.Capacity, share.Free, space.NoInodes
+		if !s.spaceless.Load() {
+			share := s.volume.share(space)
+			st.Capacity, st.Free, st.NoInodes = share.Capacity, share.Free, space.NoInodes
+		}
 		st.Opened = s.opened.UnixNano()
 		if scrubber := s.scrubber.Load(); scrubber != nil {
 			st.Scrub = scrubber.Status()

@@ -426,8 +426,10 @@ func TestSharedSpace(t *testing.T) {
 	}
 	r.disk(4).setGone(eggs.E("", eggs.IO, "pulled")) // its share goes to the others
 	check()
-	if r.status(4).Capacity != 0 {
-		t.Fatal(r.status(4))
+	r.server.Retire(r.disk(3).id) // its space was counted as free
+	check()
+	if r.status(4).Capacity != 0 || r.status(3).Capacity != 0 {
+		t.Fatal(r.status(4), r.status(3))
 	}
 }
 

@@ -14,27 +14,54 @@ type volume struct {
 	reserve uint64 // bytes left free for other users of the file system, such as the log and state
 
 	mu      sync.Mutex
-	dirs    int    // that are served
+	dirs    []*service
+	foreign int    // directories of other nodes that take blocks
 	pending uint64 // bytes of puts that were admitted and are not finished
 }
 
-func (v *volume) join() {
+func (v *volume) join(d *service) {
 	v.mu.Lock()
-	v.dirs++
+	v.dirs = append(v.dirs, d)
 	v.mu.Unlock()
 }
 
-func (v *volume) leave() {
-	v.mu.Lock()
-	v.dirs--
-	v.mu.Unlock()
+// Device returns a number that is the same for the disks of one file system, or 0 if the disk was never served.
+func (s *Server) Device(id eggs.DiskID) uint64 {
+	if d := s.find(id); d != nil {
+		return d.diskDir.Device()
+	}
+	return 0
+}
+
+// SetForeignDirs says how many disks of other nodes share the space of each device.
+func (s *Server) SetForeignDirs(count func(device uint64) int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for device, v := range s.volumes {
+		v.mu.Lock()
+		v.foreign = count(device)
+		v.mu.Unlock()
+	}
+}
+
+// Retire notes that a disk will get no more blocks. It is still served, but reports no space.
+func (s *Server) Retire(id eggs.DiskID) {
+	if d := s.find(id); d != nil {
+		d.spaceless.Store(true)
+	}
 }
 
 // share returns a directory's part of the space, without the reserve.
 func (v *volume) share(space disk.Space) disk.Space {
 	v.mu.Lock()
-	n := uint64(max(v.dirs, 1))
+	n := uint64(v.foreign)
+	for _, d := range v.dirs {
+		if !d.spaceless.Load() {
+			n++
+		}
+	}
 	v.mu.Unlock()
+	n = max(n, 1)
 	return disk.Space{
 		Capacity: space.Capacity / n, Free: (space.Free - min(space.Free, v.reserve)) / n,
 	}

@@ -32,7 +32,7 @@
 //	5 varint chunk   6 varint chunks    (0 and 1 when whole)
 //
 //	disk: 1 fixed64 id  2 varint class  3 varint capacity  4 varint free
-//	      5 varint writable  6 varint load  7 varint read-only
+//	      5 varint writable  6 varint load  7 varint read-only  8 varint volume
 //
 // The state of a push/pull is records as field 1; a broadcast is one record or one departure.
 // A node makes the records about itself, and nobody else does. Of two records the higher version

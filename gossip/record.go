@@ -152,7 +152,8 @@ func appendDisk(b []byte, d *DiskInfo) []byte {
 	b = appendUint(b, 4, d.Free)
 	b = appendUint(b, 5, boolInt(d.Writable))
 	b = appendUint(b, 6, uint64(d.Load))
-	return appendUint(b, 7, boolInt(d.ReadOnly))
+	b = appendUint(b, 7, boolInt(d.ReadOnly))
+	return appendUint(b, 8, d.Volume)
 }
 
 func decodeDisk(b []byte) (DiskInfo, error) {
@@ -173,6 +174,8 @@ func decodeDisk(b []byte) (DiskInfo, error) {
 			d.Load = uint32(v)
 		case 7:
 			d.ReadOnly = v != 0
+		case 8:
+			d.Volume = v
 		}
 		return nil
 	})

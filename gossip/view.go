@@ -34,6 +34,7 @@ type DiskInfo struct {
 	Writable bool
 	Load     uint32 // requests under way
 	ReadOnly bool   // it has failed, and can only be read
+	Volume   uint64 // equal for disks that share the space of a file system; 0: unknown, or it has no space
 }
 
 // State is whether a member answers.

@@ -45,8 +45,8 @@ directory's layout for large files and the free space of the writable disks, or 
 if that leaves less. For a file, df shows its directory.
 
 The last line shows the raw space of the disks. Their used space includes parity, snapshots,
-the reserve, and other data on the same file systems. Disks that share a file system each
-report all of it.
+the reserve, and other data on the same file systems. Disks that share a file system divide
+its space among them. Read-only and retired disks have none.
 
 ` + exitCodes,
 		Example: "  eggs df\n  eggs df /home/ann /scratch\n  eggs df -o json | jq '.paths[0].available_bytes'",

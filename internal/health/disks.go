@@ -25,7 +25,8 @@ func disk(d *wire.DiskStatus) string {
 // missingDisks reports disks that a responding node should serve but does not. The disks of a node that is down are
 // reported with the node.
 func (e *diagnosis) missingDisks() {
-	const replace = "replace the disk or start the node without it only when status lists no blocks on it any more"
+	const replace = "only when status lists no blocks on it any more, empty it to use it again, replace it, or start " +
+		"the node without it"
 	facts := make(map[uint64]*wire.DiskFact, len(e.facts.Disks))
 	for _, f := range e.facts.Disks {
 		facts[f.Id] = f

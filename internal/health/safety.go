@@ -31,9 +31,12 @@ func (e *diagnosis) fileSafety() {
 	e.files(s.Provisional, false, "the nodes add parity to them",
 		"below the default policy, which has more parity since disks were added")
 	if len(e.facts.MemberDisks()) >= safety.SurvivingDomains {
+		state := "at risk: the loss of one node would make them unreadable"
+		if others := int(s.AtRisk.GetFiles()) - int(s.Crowded.GetFiles()); others > 0 {
+			state += ", and also " + count(others, "other file") + " without parity"
+		}
 		e.files(s.Crowded, false, "the nodes move blocks if other nodes have disks with free space; otherwise add "+
-			"disks to those, or run 'eggs rewrite' with a policy that fits (the default does)",
-			"at risk: the loss of one node would make them unreadable")
+			"disks to those, or run 'eggs rewrite' with a policy that fits (the default does)", state)
 	}
 	if s.Reported > 0 {
 		e.problem(false, "the nodes verify them, and repair the damaged ones", "%s reported as damaged",

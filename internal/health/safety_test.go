@@ -28,6 +28,9 @@ func TestFileSafety(t *testing.T) {
 		{"degraded", func(_ scene, x *wire.Safety) { x.Degraded = two }, Degraded, "2 files (2.0 KiB) degraded"},
 		{"written on one disk", func(_ scene, x *wire.Safety) { x.Provisional = two }, Degraded, "below the default"},
 		{"crowded", func(_ scene, x *wire.Safety) { x.Crowded, x.AtRisk = two, two }, Degraded, "loss of one node"},
+		{"crowded, and others have no parity", func(_ scene, x *wire.Safety) {
+			x.Crowded, x.AtRisk = two, &wire.Tally{Files: 16}
+		}, Degraded, "and also 14 other files without parity"},
 		{"no parity by choice", func(_ scene, x *wire.Safety) { x.AtRisk = two }, Healthy, ""},
 		{"crowded, and nothing else is possible", func(s scene, x *wire.Safety) {
 			x.Crowded, x.AtRisk = two, two

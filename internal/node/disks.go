@@ -12,7 +12,6 @@ import (
 	"eggsfs/blockd"
 	"eggsfs/client"
 	"eggsfs/eggs"
-	"eggsfs/gossip"
 	"eggsfs/wire"
 )
 
@@ -97,7 +96,8 @@ func (n *Node) rememberIDs() error {
 	return n.identity.save(n.cfg.Data)
 }
 
-// watchDisks opens disks that appear after the start, and resolves conflicts about a disk with other nodes.
+// watchDisks opens disks that appear after the start, divides the space of shared file systems, and resolves conflicts
+// about a disk with other nodes.
 func (n *Node) watchDisks(ctx context.Context) {
 	tick := time.NewTicker(watchDisksEvery)
 	defer tick.Stop()
@@ -111,6 +111,7 @@ func (n *Node) watchDisks(ctx context.Context) {
 		if err := n.openLateDisks(); err != nil {
 			n.log.Warn("cannot record a disk that appeared", "err", err)
 		}
+		shareSpace(n.blocks, n.id, n.gossip.View(), n.router.Facts())
 		n.resolveDiskConflicts(ctx, reported)
 	}
 }
@@ -167,18 +168,6 @@ func (n *Node) announceDisk(id eggs.DiskID, path string) {
 	n.events.add("info", fmt.Sprintf("disk %s at %s is now served", id, path))
 	n.gossip.Update()
 	n.enrolAgain()
-}
-
-// diskInfo returns what gossip says about a disk that is served. A read-only disk has no space: none of it can be
-// filled, and rebalancing would free none.
-func diskInfo(d *wire.DiskStatus) gossip.DiskInfo {
-	info := gossip.DiskInfo{
-		ID: eggs.DiskID(d.Id), Class: uint8(d.Class), Writable: d.Writable, ReadOnly: d.ReadOnly != "",
-	}
-	if !info.ReadOnly {
-		info.Capacity, info.Free = d.Capacity, d.Free
-	}
-	return info
 }
 
 // readOnlyProblems reports the read-only disks that are not retired.

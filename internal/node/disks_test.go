@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"eggsfs/gossip"
 	"eggsfs/internal/raftgroup"
 	"eggsfs/internal/testing/require"
+	"eggsfs/internal/testing/wait"
 	"eggsfs/wire"
 )
 
@@ -187,5 +189,32 @@ func TestReadOnlyDiskIsAnnounced(t *testing.T) {
 	st.Facts = &wire.Facts{Disks: []*wire.DiskFact{{Id: st.Disks[0].Id, Retired: true}}}
 	if got := readOnlyProblems("n", st); got != nil {
 		t.Errorf("problems of a retired disk: %v", got)
+	}
+}
+
+// TestSpaceIsCountedOnce: each node on a file system reported all of its space, and so did a retired disk.
+func TestSpaceIsCountedOnce(t *testing.T) {
+	dir := t.TempDir()
+	cfg := Config{Data: dir + "/data", Disks: []Disk{{Path: dir + "/a"}, {Path: dir + "/b"}}}
+	usedDataDir(t, cfg)
+	n := withDisks(t, cfg)
+	var mine gossip.NodeInfo
+	wait.Until(t, "the disks are measured", func() bool {
+		mine = n.nodeInfo()
+		return mine.Disks[0].Capacity > 0 && mine.Disks[1].Capacity > 0
+	})
+	view := &gossip.View{Nodes: []gossip.NodeView{
+		{NodeInfo: mine, State: gossip.Alive},
+		{NodeInfo: gossip.NodeInfo{ID: 2, Disks: []gossip.DiskInfo{{Volume: 1}, {}}}, State: gossip.Alive},
+		{NodeInfo: gossip.NodeInfo{ID: 3, Disks: mine.Disks}, State: gossip.Alive},
+		{NodeInfo: gossip.NodeInfo{ID: 4, Disks: mine.Disks}, State: gossip.Dead},
+	}}
+	shareSpace(n.blocks, n.id, view, &wire.Facts{Disks: []*wire.DiskFact{{Id: uint64(mine.Disks[1].ID), Retired: true}}})
+	got := n.nodeInfo().Disks
+	if shares := 2 * float64(mine.Disks[0].Capacity) / float64(got[0].Capacity); math.Round(shares) != 3 {
+		t.Errorf("the file system is divided by %.1f, want 3", shares)
+	}
+	if retired := got[1]; retired.Capacity != 0 || retired.Free != 0 || retired.Volume != 0 {
+		t.Errorf("a retired disk is announced as %+v", retired)
 	}
 }

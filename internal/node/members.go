@@ -208,7 +208,7 @@ func (n *Node) nodeInfo() gossip.NodeInfo {
 		if n.cfg.TestDiskSpace != nil {
 			n.cfg.TestDiskSpace(d)
 		}
-		info.Disks = append(info.Disks, diskInfo(d))
+		info.Disks = append(info.Disks, diskInfo(n.blocks, d))
 	}
 	return info
 }

@@ -10,6 +10,7 @@ import (
 
 	"eggsfs/eggs"
 	"eggsfs/gossip"
+	"eggsfs/internal/display"
 	"eggsfs/wire"
 )
 
@@ -174,7 +175,7 @@ func (s *silentDisks) mark(after time.Duration) *diskDecision {
 		case !s.served[d.Id] && d.SilentSince == 0 && s.longUnserved(d.Id):
 			then := "it is not retired by itself"
 			if after >= 0 {
-				then = fmt.Sprintf("it is retired if that lasts for %s", after)
+				then = "it is retired if that lasts for " + display.Age(after)
 			}
 			return &diskDecision{
 				disk: &wire.DiskFact{Id: d.Id, SilentSince: int64(s.unserved[d.Id])}, mask: maskSilent, level: "warn",

@@ -1,0 +1,62 @@
+package node
+
+import (
+	"encoding/binary"
+	"hash/fnv"
+	"os"
+	"sync"
+
+	"eggsfs/blockd"
+	"eggsfs/eggs"
+	"eggsfs/gossip"
+	"eggsfs/wire"
+)
+
+// bootID identifies the running kernel, within which a device number identifies a file system. It is empty if unknown.
+var bootID = sync.OnceValue(func() []byte {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return id
+})
+
+// volumeID returns the gossip.DiskInfo.Volume of a device of this machine.
+func volumeID(device uint64) uint64 {
+	if len(bootID()) == 0 {
+		return 0
+	}
+	h := fnv.New64a()
+	h.Write(bootID())
+	h.Write(binary.LittleEndian.AppendUint64(nil, device))
+	return h.Sum64()
+}
+
+// diskInfo returns what gossip says about a disk that is served.
+func diskInfo(blocks *blockd.Server, d *wire.DiskStatus) gossip.DiskInfo {
+	info := gossip.DiskInfo{
+		ID: eggs.DiskID(d.Id), Class: uint8(d.Class), Capacity: d.Capacity, Free: d.Free, Writable: d.Writable,
+		ReadOnly: d.ReadOnly != "",
+	}
+	if d.Capacity > 0 {
+		info.Volume = volumeID(blocks.Device(info.ID))
+	}
+	return info
+}
+
+// shareSpace tells the block service which disks have a share of its file systems, so that the sum over all disks of
+// the cluster counts each byte once: those of other live nodes do, and its retired ones don't.
+func shareSpace(blocks *blockd.Server, me eggs.NodeID, view *gossip.View, facts *wire.Facts) {
+	for _, f := range facts.GetDisks() {
+		if f.Retired {
+			blocks.Retire(eggs.DiskID(f.Id))
+		}
+	}
+	foreign := map[uint64]int{}
+	for i := range view.Nodes {
+		if nv := &view.Nodes[i]; nv.ID != me && nv.State == gossip.Alive {
+			for _, d := range nv.Disks {
+				foreign[d.Volume]++
+			}
+		}
+	}
+	delete(foreign, 0)
+	blocks.SetForeignDirs(func(device uint64) int { return foreign[volumeID(device)] })
+}
