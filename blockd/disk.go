@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"eggsfs/eggs"
@@ -282,7 +283,9 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 		if scrubber := s.scrubber.Load(); scrubber != nil {
 			st.Scrub = scrubber.Status()
 		}
-		if s.readOnly != nil {
+		if errors.Is(s.readOnly, syscall.EROFS) { // which file met that is of no interest
+			st.ReadOnly = syscall.EROFS.Error()
+		} else if s.readOnly != nil {
 			st.ReadOnly = s.readOnly.Error()
 		}
 	}

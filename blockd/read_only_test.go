@@ -43,7 +43,7 @@ func TestStartWithUnwritableDisk(t *testing.T) {
 				return nil
 			}
 			r.restart()
-			if st := r.status(0); st.Error != "" || st.Writable || !strings.Contains(st.ReadOnly, "read-only") {
+			if st := r.status(0); st.Error != "" || st.Writable || st.ReadOnly != "read-only file system" {
 				t.Fatal(st)
 			}
 			p = r.dial()
