@@ -43,8 +43,8 @@ type service struct {
 	// duplicate means that the disk's id is served from another directory. The status then has no id, so that the other
 	// directory is not considered failed.
 	duplicate atomic.Bool
-	// spaceless means that the disk is gone, read-only or retired. It has no share of its volume then: none of its space
-	// can be filled, and rebalancing could free none.
+	// spaceless means that the disk is gone, read-only or retired. It has no share of its volume then: none of its
+	// space can be filled, and rebalancing could free none.
 	spaceless atomic.Bool
 
 	shards [eggs.Shards]shardDir
@@ -270,7 +270,7 @@ func (s *service) status(stall time.Duration) *wire.DiskStatus {
 	var silent time.Duration
 	if s.serving(false) == nil {
 		space, silent = s.probeDisk(probeTimeout)
-		st.LostBlocks = s.segments.HasLosses()
+		st.LostBlocks = s.segments.Losses.Pending()
 	}
 	s.mu.Lock()
 	err := s.gone

@@ -132,8 +132,8 @@
 // 64th such block makes it read-only. Disks reports the reason, in Error if the disk is not served and in ReadOnly
 // otherwise; a restart checks again.
 //
-// A missing segment file costs only its blocks. The disk reports LostBlocks until its scrubber has told the shards which
-// they are.
+// A missing segment file costs only its blocks. The disk reports LostBlocks until its scrubber has told the shards
+// which they are.
 //
 // A full disk is no failure: puts are refused (Kind NoSpace) at the reserve already. If it is too full to be opened,
 // Server.Unopened lists it, and the node tries again; until then it counts as missing. The same holds while descriptors

@@ -58,9 +58,9 @@ func (s *service) probeNow(r *probeRun) {
 	}
 	busy := eggs.KindOf(err) == eggs.Busy
 	if err == nil {
-		s.segments.CheckFiles()
+		s.segments.Losses.Check()
 		s.segments.Tick()
-		if scrubber := s.scrubber.Load(); scrubber != nil && s.segments.HasLosses() {
+		if scrubber := s.scrubber.Load(); scrubber != nil && s.segments.Losses.Pending() {
 			scrubber.NoteLoss()
 		}
 	} else if !busy {

@@ -150,7 +150,7 @@ func (d scrubbed) Usage() scrub.Usage {
 	}
 }
 
-func (d scrubbed) Losses() (settle func()) { return d.s.segments.Losses() }
+func (d scrubbed) Losses() (settle func()) { return d.s.segments.Losses.Reported() }
 
 func (d scrubbed) Load() ([]byte, error) { return d.s.diskDir.ReadFile(scrubName, scrub.MaxState) }
 

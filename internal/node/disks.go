@@ -176,9 +176,9 @@ func readOnlyProblems(me string, st *wire.NodeStatus) (all []*wire.Problem) {
 		if d.ReadOnly == "" || d.Error != "" || factOfDisk(st.Facts, d.Id).GetRetired() {
 			continue
 		}
-		id := shortDisk(d.Id)
+		id, why := shortDisk(d.Id), client.PlainCause(d.ReadOnly)
 		all = append(all, &wire.Problem{
-			What: fmt.Sprintf("disk %s (%s) of node %s is read-only: %s", d.Path, id, me, client.PlainCause(d.ReadOnly)),
+			What: fmt.Sprintf("disk %s (%s) of node %s is read-only: %s", d.Path, id, me, why),
 			Doing: "its blocks are still read, but it takes no new ones and erases none; repair it and restart the " +
 				"node, or run 'eggs disk drain " + id + "' and then 'eggs disk retire " + id + "'",
 		})

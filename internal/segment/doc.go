@@ -99,10 +99,10 @@
 //
 // # Lost segments
 //
-// Open notices a missing file that the manifest lists with live records, and CheckFiles one that is deleted later. Its
-// blocks are then not found, and the store goes on with the others. The manifest keeps listing the segment until the
-// caller has settled the loss (see Store.Losses). A new segment is added to the manifest when the store is idle or
-// closed; if it is lost in a crash before that, only the scrub finds its blocks missing.
+// Open notices a missing file that the manifest lists with live records, and LossDetector.Check one that is deleted
+// later. Its blocks are then not found, and the store goes on with the others. The manifest keeps listing the segment
+// until the caller has settled the loss (see LossDetector). A new segment is added to the manifest when the store is
+// idle or closed; if it is lost in a crash before that, only the scrub finds its blocks missing.
 //
 // # Invariants
 //

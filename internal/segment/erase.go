@@ -152,7 +152,7 @@ func (s *Store) syncGarbage() (err error) {
 func (s *Store) isActive(g *segment) bool { return s.active != nil && s.active.segment == g }
 
 func (s *Store) isEmpty(g *segment) bool {
-	return g.live == 0 && g.doomed == 0 && !g.rescan && !s.isActive(g) && s.has(g)
+	return g.live == 0 && g.doomed == 0 && !g.rescan && !s.isActive(g) && g.isIn(s)
 }
 
 // noteEmpty has a segment removed if nothing is left in it.
@@ -206,7 +206,7 @@ func (s *Store) removeEmpty() error {
 
 // drop forgets a segment whose file is gone.
 func (s *Store) drop(g *segment) {
-	if !s.has(g) {
+	if !g.isIn(s) {
 		return
 	}
 	delete(s.segments, g.number)
@@ -252,8 +252,8 @@ func (s *Store) Tick() {
 	idle := !s.used && len(s.queue) == 0
 	s.used, s.stalled = false, false
 	s.wanted = s.wanted || len(s.doomed) > 0 || idle && (len(s.obsolete) > 0 || len(s.segments) == 0 && len(s.runs) > 0)
-	s.wanted = s.wanted || idle && s.unlisted()
-	if t := s.active; t != nil && idle && (t.live == 0 || !s.has(t.segment)) {
+	s.wanted = s.wanted || idle && s.next > s.saved
+	if t := s.active; t != nil && idle && (t.live == 0 || !t.segment.isIn(s)) {
 		s.retire(false)
 	}
 	s.startTidy()

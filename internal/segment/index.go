@@ -30,7 +30,7 @@ type index struct {
 	applied position // the records before it are in the index, or doomed
 	unsaved int      // pages that a replay would read
 	dirty   bool     // the manifest is out of date
-	saved   uint32   // the manifest knows the segments below this number
+	saved   uint32   // the first segment that the manifest lacks; the next Open could not notice its loss
 
 	// incomplete means that a segment must be scanned again. Every erasure then leaves a tombstone, and none is
 	// dropped, so that the scan does not bring an erased block back.
@@ -102,7 +102,7 @@ func (s *Store) replace(old, e entry) bool {
 		g.live--
 		s.blocks.Add(-1)
 	}
-	s.releaseMissing(old)
+	s.Losses.release(old)
 	return g != nil
 }
 
@@ -138,9 +138,6 @@ func (s *Store) memLimit() int {
 func (s *Store) behind(n int) bool {
 	return len(s.mem) >= n*s.memLimit() || s.unsaved >= n*s.options.SegmentBytes/pageSize
 }
-
-// unlisted reports whether the manifest lacks a segment, whose loss the next Open could not notice.
-func (s *Store) unlisted() bool { return s.next > max(s.saved, 1) }
 
 // Checkpoint makes all erasures so far durable. It fails with Kind Unavailable while the index is being rebuilt; after
 // that error, NoSpace and Busy, a later call may succeed.
@@ -195,7 +192,7 @@ func (s *Store) checkpoint() error {
 		}
 		m.segments = append(m.segments, info)
 	}
-	for number, lost := range s.missing {
+	for number, lost := range s.Losses.missing {
 		// If the file is put back, it may have records that were never loaded.
 		m.segments = append(m.segments, segmentInfo{Number: number, Live: uint16(lost.live), Rescan: 1})
 	}

@@ -152,7 +152,7 @@ func (s *Store) readIndex() (err error) {
 		s.next = max(s.next, m.Next)
 		for _, info := range m.segments {
 			if s.segments[info.Number] == nil {
-				s.noteMissing(info.Number, int32(info.Live))
+				s.Losses.add(info.Number, int32(info.Live))
 			}
 		}
 	}
@@ -224,10 +224,12 @@ func (s *Store) discardIndex(cause error) error {
 	err := s.listSegments()
 	for number, g := range known {
 		if err == nil && s.segments[number] == nil {
-			s.noteMissing(number, g.live)
+			s.Losses.add(number, g.live)
 		}
 	}
-	maps.DeleteFunc(s.missing, func(number uint32, _ *missingSegment) bool { return s.segments[number] != nil })
+	for number := range s.segments { // it may have been put back
+		delete(s.Losses.missing, number)
+	}
 	for _, p := range surplus {
 		if s.segments[p.segment] != nil {
 			s.doom(p, 0)
@@ -419,7 +421,7 @@ func (s *Store) noteScan(g *segment, incomplete bool, hidden []int) {
 		return
 	}
 	g.failures = min(g.failures+1, maxFailures)
-	s.hidden++
+	s.Losses.hidden++
 	if g.failures == maxFailures && len(hidden) > 0 {
 		var err error
 		for _, page := range hidden {

@@ -23,14 +23,14 @@ func (r *rig) removeSegment(i int) { require.NoError(r.t, os.Remove(r.files(segm
 // wantLoss checks whether the store reports a loss, and which of the blocks 1 to 3 it has.
 func (r *rig) wantLoss(loss bool, has [3]bool) {
 	r.t.Helper()
-	r.CheckFiles()
+	r.Losses.Check()
 	var got [3]bool
 	for i := range got {
 		_, err := r.Size(block(i + 1))
 		got[i] = err == nil
 	}
-	if r.HasLosses() != loss || r.Losses() != nil != loss || got != has || r.failed != nil {
-		r.t.Fatalf("loss: %t, want %t; blocks %v, want %v; failed: %v", r.HasLosses(), loss, got, has, r.failed)
+	if r.Losses.Pending() != loss || r.Losses.Reported() != nil != loss || got != has || r.failed != nil {
+		r.t.Fatalf("loss: %t, want %t; blocks %v, want %v; failed: %v", r.Losses.Pending(), loss, got, has, r.failed)
 	}
 }
 
@@ -71,7 +71,7 @@ func TestLostSegment(t *testing.T) {
 			r.idle()
 			r.restart(false)
 			r.wantLoss(true, c.has)
-			r.Losses()()
+			r.Losses.Reported()()
 			r.Wait()
 			r.put(4)
 			r.restart(false)
@@ -92,7 +92,7 @@ func TestRemovedSegmentIsNoLoss(t *testing.T) {
 	r.Wait()
 	r.wantLoss(false, [3]bool{2: true})
 	r.restart(false)
-	if !r.HasLosses() {
+	if !r.Losses.Pending() {
 		t.Fatal("the manifest does not list the segment")
 	}
 	for n := 1; n <= 2; n++ {
@@ -110,7 +110,7 @@ func TestPutIntoLostSegment(t *testing.T) {
 		go func() { done <- r.putData(2, content(2, 1)) }()
 		synctest.Wait()
 		r.removeSegment(0)
-		r.CheckFiles()
+		r.Losses.Check()
 		release()
 		if err := <-done; eggs.KindOf(err) != eggs.Unavailable {
 			t.Errorf("the put into the deleted file: %v", err)

@@ -136,7 +136,7 @@ func (s *Store) makeRoom(pages int) error {
 		return s.errLoading()
 	case s.broken != nil:
 		return s.broken
-	case s.active != nil && s.has(s.active.segment) && s.hasRoom(s.active, 1, pages):
+	case s.active != nil && s.active.segment.isIn(s) && s.hasRoom(s.active, 1, pages):
 		return nil
 	}
 	s.retire(true)
@@ -200,7 +200,7 @@ func (s *Store) commit() int {
 				p.err = s.errLoading()
 			}
 		}
-		if !s.has(t.segment) {
+		if !t.segment.isIn(s) {
 			p.err = &eggs.Error{
 				Op: "segment.Put", Name: s.dir.Path() + "/" + t.name(), Kind: eggs.Unavailable,
 				Err: errors.New("the file was deleted"),

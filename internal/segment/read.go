@@ -99,7 +99,7 @@ func (s *Store) checkRead(id eggs.BlockID, g *segment, p place, buf []byte, err 
 	case errors.Is(err, eggs.NotExist):
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.lose(g)
+		s.Losses.lose(g)
 		return Block{}, ErrNotFound
 	case err != nil:
 		return Block{}, err

@@ -44,11 +44,16 @@ type segment struct {
 
 func (g *segment) name() string { return segmentName(g.number, g.salt) }
 
+// isIn reports whether the segment has not been dropped from a store.
+func (g *segment) isIn(s *Store) bool { return s.segments[g.number] == g }
+
 // Store is the segments of one disk. It is safe for concurrent use.
 //
 // Its unexported methods are called with mu held, unless they say otherwise. No I/O happens under mu: a method that
 // needs the disk releases it meanwhile, so its caller must expect the state to have changed.
 type Store struct {
+	Losses LossDetector
+
 	dir     *disk.Dir
 	options Options
 	blocks  atomic.Int64  // the sum of segment.live
@@ -64,7 +69,6 @@ type Store struct {
 	appender
 	garbage
 	tasks
-	losses
 
 	broken   error // why nothing is written any more
 	unusable error // why the index is incomplete for good
@@ -95,14 +99,15 @@ func Open(dir *disk.Dir, o Options) (*Store, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reset()
-	s.postponed, s.missing = map[uint64]bool{}, map[uint32]*missingSegment{}
+	s.postponed = map[uint64]bool{}
+	s.Losses = LossDetector{store: s, missing: map[uint32]*missingSegment{}}
 	o.Cache.stores.Add(1)
 	_, err := dir.Stat(segmentsDir)
 	if errors.Is(err, eggs.NotExist) {
 		if _, err = dir.Stat(indexDir); errors.Is(err, eggs.NotExist) {
 			if dir.Identity().Segments {
-				s.hidden++
-				s.report("error", "the directories %s and %s are missing; any small blocks are lost", segmentsDir, indexDir)
+				s.Losses.hidden++
+				s.report("error", "%s/ and %s/ are missing; any small blocks are lost", segmentsDir, indexDir)
 			}
 			return s, nil
 		}
@@ -121,7 +126,7 @@ func Open(dir *disk.Dir, o Options) (*Store, error) {
 func (s *Store) reset() {
 	segments, runs := s.segments, s.runs
 	s.segments = map[uint32]*segment{}
-	s.index = index{mem: map[uint64]entry{}, generation: s.generation + 1}
+	s.index = index{mem: map[uint64]entry{}, generation: s.generation + 1, saved: 1}
 	s.garbage = garbage{doomed: map[place]uint64{}, punched: map[uint32]bool{}, empty: map[uint32]*segment{}}
 	s.blocks.Store(0)
 	s.unlocked(func() {
@@ -149,7 +154,7 @@ func (s *Store) close(save bool) {
 	}
 	save = save && s.broken == nil
 	s.retire(save)
-	if save && (s.unsaved >= cheapReplay || len(s.obsolete) > 0 || len(s.punched) > 0 || s.unlisted()) {
+	if save && (s.unsaved >= cheapReplay || len(s.obsolete) > 0 || len(s.punched) > 0 || s.next > s.saved) {
 		_ = s.checkpoint() // Failed has the error
 	}
 	s.unusable, s.broken = errClosed, errClosed
