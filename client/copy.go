@@ -16,8 +16,8 @@ import (
 func (c *Client) SharesSpans() bool { return c.rpc.Map().Routes.GetProtocol() >= wire.SharingVersion }
 
 // CreateCopy is Create of a file that begins with the content of a published one. It shares the source's blocks, except
-// for those with less parity than dir asks for, or in another storage class. Kind NotExist, also from Close, if the
-// garbage collector removes the source first.
+// for those with less parity or more data blocks than dir asks for, or in another storage class. Kind NotExist, also
+// from Close, if the garbage collector removes the source first.
 func (c *Client) CreateCopy(ctx context.Context, source *Attr, dir eggs.InodeID, name string, o CreateOptions) (
 	Writer, error,
 ) {

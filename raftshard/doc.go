@@ -81,7 +81,8 @@
 // Since version 12 a file may have extents, which refer to whole spans of other files of the shard (extents.go,
 // share.go, docs/adr/0047). GetSpans resolves them, and the verbs of repair follow them to the holder. A file that is
 // deleted while extents refer to it stays linked, as a nameless file, until the last of them is dropped. A file drops
-// its own extents when no one can read it any more.
+// its own extents when no one can read it any more. Since version 13 RewriteSpan only adds parity to a shared span,
+// unless its caller has seen all files that refer to the holder (rewrite.go).
 //
 // # Names in order
 //

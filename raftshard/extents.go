@@ -96,6 +96,9 @@ func (x extent) wholeSpans(r statestore.Reader) extent {
 // heldBytes returns the size of the spans that the file holds.
 func (f *FileRecord) heldBytes() uint64 { return f.GetSize() - min(f.GetShared(), f.GetSize()) }
 
+// referencesEver counts the extents that refer to the file or did. It changes only when one is added.
+func (f *FileRecord) referencesEver() uint64 { return f.GetReferences() + f.GetDroppedReferences() }
+
 // hasGaps reports whether the file has dropped its extents, so that only the spans that it holds are left of it.
 func (f *FileRecord) hasGaps() bool { return f.GetShared() > 0 && f.GetExtents() == 0 }
 

@@ -41,9 +41,11 @@ func (a *query) getExtents(v *wire.GetExtents) error {
 			if holders[x.holder] == nil {
 				holders[x.holder] = a.anyFile(x.holder)
 			}
+			holder := holders[x.holder]
 			w := &wire.Extent{
 				Offset: x.at, Size: x.size, Holder: uint64(x.holder), HolderOffset: x.offset,
-				HolderBytes: holders[x.holder].heldBytes(), Nameless: holders[x.holder].GetNameless(),
+				HolderBytes: holder.heldBytes(), Nameless: holder.GetNameless(),
+				References: holder.GetReferences(), ReferencesEver: holder.referencesEver(),
 			}
 			if out.Extents = append(out.Extents, w); v.Layouts {
 				budget -= a.addLayouts(w, budget)
@@ -78,7 +80,7 @@ func (a *query) addLayouts(x *wire.Extent, limit int) (n int) {
 		}
 		l := &wire.SpanClass{MaxSize: rec.Size, Class: rec.Class}
 		if len(s.locations) > 0 {
-			l.D, l.P = s.locations[0].D, s.promisedParity()
+			l.D, l.P = max(s.locations[0].D, rec.WantD), s.promisedParity()
 		}
 		same := func(m *wire.SpanClass) bool {
 			return m.MaxSize == l.MaxSize && m.D == l.D && m.P == l.P && m.Class == l.Class

@@ -382,13 +382,14 @@ type FileRecord struct {
 	Spans   uint64                 `protobuf:"varint,11,opt,name=spans,proto3" json:"spans,omitempty"`      // number of spans
 	Last    uint64                 `protobuf:"varint,12,opt,name=last,proto3" json:"last,omitempty"`        // offset of the last span, if any
 	// Since protocol version 12. The three fields above cover only the spans that the file holds itself.
-	Extents       uint32 `protobuf:"varint,13,opt,name=extents,proto3" json:"extents,omitempty"`       // number of its ExtentRecords
-	Shared        uint64 `protobuf:"varint,14,opt,name=shared,proto3" json:"shared,omitempty"`         // bytes that they have or had
-	References    uint64 `protobuf:"varint,15,opt,name=references,proto3" json:"references,omitempty"` // number of ExtentRecords of other files that refer to its spans
-	Nameless      bool   `protobuf:"varint,16,opt,name=nameless,proto3" json:"nameless,omitempty"`     // no edge owns it: it is kept for its references
-	Linking       bool   `protobuf:"varint,17,opt,name=linking,proto3" json:"linking,omitempty"`       // as in wire.Attr
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Extents           uint32 `protobuf:"varint,13,opt,name=extents,proto3" json:"extents,omitempty"`                                              // number of its ExtentRecords
+	Shared            uint64 `protobuf:"varint,14,opt,name=shared,proto3" json:"shared,omitempty"`                                                // bytes that they have or had
+	References        uint64 `protobuf:"varint,15,opt,name=references,proto3" json:"references,omitempty"`                                        // number of ExtentRecords of other files that refer to its spans
+	Nameless          bool   `protobuf:"varint,16,opt,name=nameless,proto3" json:"nameless,omitempty"`                                            // no edge owns it: it is kept for its references
+	Linking           bool   `protobuf:"varint,17,opt,name=linking,proto3" json:"linking,omitempty"`                                              // as in wire.Attr
+	DroppedReferences uint64 `protobuf:"varint,18,opt,name=dropped_references,json=droppedReferences,proto3" json:"dropped_references,omitempty"` // number of references that have ended. Since protocol version 13
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *FileRecord) Reset() {
@@ -538,6 +539,13 @@ func (x *FileRecord) GetLinking() bool {
 		return x.Linking
 	}
 	return false
+}
+
+func (x *FileRecord) GetDroppedReferences() uint64 {
+	if x != nil {
+		return x.DroppedReferences
+	}
+	return 0
 }
 
 // ExtentRecord is a part of a file that consists of whole spans of another file. Its file and offset are in the key.
@@ -1366,7 +1374,7 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"\x05files\x18\x02 \x01(\x04R\x05files\x12 \n" +
 	"\vdirectories\x18\x03 \x01(\x04R\vdirectories\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
-	"\x05names\x18\x05 \x01(\rR\x05names\"\xaf\x03\n" +
+	"\x05names\x18\x05 \x01(\rR\x05names\"\xde\x03\n" +
 	"\n" +
 	"FileRecord\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x12\n" +
@@ -1388,7 +1396,8 @@ const file_raftshard_records_proto_rawDesc = "" +
 	"references\x18\x0f \x01(\x04R\n" +
 	"references\x12\x1a\n" +
 	"\bnameless\x18\x10 \x01(\bR\bnameless\x12\x18\n" +
-	"\alinking\x18\x11 \x01(\bR\alinking\"R\n" +
+	"\alinking\x18\x11 \x01(\bR\alinking\x12-\n" +
+	"\x12dropped_references\x18\x12 \x01(\x04R\x11droppedReferences\"R\n" +
 	"\fExtentRecord\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x12\n" +

@@ -340,6 +340,13 @@ func (m *FileRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.DroppedReferences != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DroppedReferences))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x90
+	}
 	if m.Linking {
 		i--
 		if m.Linking {
@@ -1337,6 +1344,9 @@ func (m *FileRecord) SizeVT() (n int) {
 	}
 	if m.Linking {
 		n += 3
+	}
+	if m.DroppedReferences != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.DroppedReferences))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2602,6 +2612,25 @@ func (m *FileRecord) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.Linking = bool(v != 0)
+		case 18:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field DroppedReferences", wireType)
+			}
+			m.DroppedReferences = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.DroppedReferences |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"eggsfs/eggs"
+	"eggsfs/internal/safety"
+	"eggsfs/internal/statestore"
 	"eggsfs/wire"
 )
 
@@ -18,18 +20,17 @@ func (a *apply) rewriteSpan(v *wire.RewriteSpan) (*wire.Result, error) {
 	if !slices.EqualFunc(s.blocks(), v.Old, func(b *wire.Block, old uint64) bool { return b.Id == old }) {
 		return nil, fail(eggs.Conflict, file, "", "the span's blocks have changed since they were read")
 	}
-	parity, class := s.promisedParity(), s.SpanRecord.Class
+	before := protectionOf(a.tx, s)
 	if v.Scratch != 0 {
 		if err := a.exchangeLayout(file, s, v.Scratch); err != nil {
 			return nil, err
 		}
 	}
-	weaker := s.locations[0].P < parity || class != 0 && s.SpanRecord.Class == 0
-	if weaker && (sharer{a}).changeHolder(file).GetReferences() > 0 { // they may be in directories with other policies
-		return nil, fail(eggs.Invalid, file, "", "other files or versions share its spans, so these keep their parity")
-	}
 	a.indexNarrow(file, offset, s, false)
 	s.SpanRecord.WantD, s.SpanRecord.WantP, s.SpanRecord.Deliberate = 0, 0, !v.ByDefault
+	if err := (sharer{a}).checkRewrite(v, file, before, protectionOf(a.tx, s)); err != nil {
+		return nil, err
+	}
 	a.storeSpan(file, offset, s)
 	return nil, nil
 }
@@ -64,3 +65,56 @@ func (a *apply) exchangeLayout(file eggs.InodeID, s *span, scratchID uint64) err
 
 // promisedParity returns the number of parity blocks that a span of blocks has, or gets when it is widened.
 func (s *span) promisedParity() uint32 { return max(s.locations[0].P, s.SpanRecord.WantP) }
+
+// protectionOf describes a span of blocks, with the places that the shard has recorded for its disks.
+func protectionOf(r statestore.Reader, s *span) safety.Protection {
+	p := safety.Protection{
+		Parity: s.parity(), Want: s.wanted(), Class: uint8(s.SpanRecord.Class), Provisional: s.provisional(),
+		CellSize: s.locations[0].CellSize,
+	}
+	for _, b := range s.blocks() {
+		place, _ := recordedPlace(r, b.Disk)
+		p.Places = append(p.Places, place)
+	}
+	return p
+}
+
+// checkRewrite refuses a rewrite that could harm a file that the caller has not considered. Such a file may be in a
+// directory with any policy.
+func (a sharer) checkRewrite(v *wire.RewriteSpan, id eggs.InodeID, before, after safety.Protection) error {
+	if a.version() < wire.SharedRewriteVersion {
+		weaker := after.Parity.P < max(before.Parity.P, before.Want.P) || before.Class != 0 && after.Class == 0
+		if weaker && a.changeHolder(id).GetReferences() > 0 {
+			return fail(eggs.Invalid, id, "", "other files or versions share its spans, so these keep their parity")
+		}
+		return nil
+	}
+	holder := a.changeHolder(id)
+	if holder.GetReferences() == 0 || v.ReferencesEver == holder.referencesEver() {
+		return nil
+	}
+	harm := before.HarmOf(after)
+	switch {
+	case harm == "" || holder.Nameless && a.referencesOf(eggs.InodeID(v.File), id) == holder.References:
+		return nil
+	case v.ReferencesEver != 0:
+		return fail(eggs.Conflict, id, "", "a copy or a version was made of it meanwhile: repeat the rewrite")
+	}
+	return fail(eggs.Invalid, id, "", "other files or versions share its spans, and "+harm+
+		": rewrite them together with a current 'eggs rewrite', or replace the file by a copy made with "+
+		"'cp --reflink=never'")
+}
+
+// referencesOf counts the extents of a linked file that refer to a holder.
+func (a sharer) referencesOf(id, holder eggs.InodeID) (n uint64) {
+	if id == holder {
+		return 0
+	}
+	f := a.files.get(a.tx, id)
+	for _, x := range extentsIn(a.tx, id, f, 0, f.Size) {
+		if x.holder == holder {
+			n++
+		}
+	}
+	return n
+}

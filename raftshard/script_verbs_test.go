@@ -69,6 +69,10 @@ func (s *script) clientVerb(a *args) *wire.Verb {
 			File: a.id(1), Cookie: s.cookie(a, a.id(1)), Offset: a.num("at", 0),
 			Dir: a.id(2), Name: a.word(3), Target: a.id(4),
 		}}}
+	case "share": // share FILE SOURCE
+		return &wire.Verb{Verb: &wire.Verb_ShareSpans{ShareSpans: &wire.ShareSpans{
+			File: a.id(1), Cookie: s.cookie(a, a.id(1)), Source: a.id(2), Size: a.num("size", 0),
+		}}}
 	case "order":
 		return &wire.Verb{Verb: &wire.Verb_OrderNames{OrderNames: &wire.OrderNames{
 			Dir: a.id(1), Limit: uint32(a.num("limit", 0)),
@@ -250,7 +254,9 @@ func (s *script) spanVerb(a *args) *wire.Verb {
 		}
 		return &wire.Verb{Verb: &wire.Verb_WidenSpan{WidenSpan: v}}
 	case "rewrite":
-		v := &wire.RewriteSpan{File: a.id(1), Offset: a.num("at", 0), ByDefault: a.has("default")}
+		v := &wire.RewriteSpan{
+			File: a.id(1), Offset: a.num("at", 0), ByDefault: a.has("default"), ReferencesEver: a.num("ever", 0),
+		}
 		if name := a.keys["scratch"]; name != "" {
 			v.Scratch = s.id(name)
 			v.Cookie = s.cookie(a, v.Scratch)

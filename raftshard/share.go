@@ -128,6 +128,9 @@ func (a sharer) dropExtents(id eggs.InodeID, f *FileRecord) {
 		if holder.GetReferences() == 0 {
 			continue // Check reports that
 		}
+		if a.version() >= wire.SharedRewriteVersion {
+			holder.DroppedReferences++
+		}
 		if holder.References--; holder.References == 0 && holder.Nameless {
 			holder.Nameless = false
 			a.makeOrphan(x.holder, 0, "")

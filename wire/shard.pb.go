@@ -5501,16 +5501,21 @@ func (x *WidenSpan) GetOld() []uint64 {
 //
 // A span with fewer than two parity blocks is provisional unless it is known that a directory's policy chose that. A
 // provisional span is below its policy while the default policy has more parity.
+//
+// Since version 13, a span of a holder that other files refer to may only gain parity blocks, and fails with Invalid
+// otherwise. That does not apply if references_ever is the holder's, and fails with Conflict if it no longer is.
 type RewriteSpan struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
-	Offset        uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	Scratch       uint64                 `protobuf:"fixed64,3,opt,name=scratch,proto3" json:"scratch,omitempty"`
-	Cookie        []byte                 `protobuf:"bytes,4,opt,name=cookie,proto3" json:"cookie,omitempty"`
-	Old           []uint64               `protobuf:"fixed64,5,rep,packed,name=old,proto3" json:"old,omitempty"`                      // ids of the span's blocks, in order
-	ByDefault     bool                   `protobuf:"varint,6,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"` // as in InitiateSpan; without it the span is no longer provisional
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	File      uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Offset    uint64                 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Scratch   uint64                 `protobuf:"fixed64,3,opt,name=scratch,proto3" json:"scratch,omitempty"`
+	Cookie    []byte                 `protobuf:"bytes,4,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	Old       []uint64               `protobuf:"fixed64,5,rep,packed,name=old,proto3" json:"old,omitempty"`                      // ids of the span's blocks, in order
+	ByDefault bool                   `protobuf:"varint,6,opt,name=by_default,json=byDefault,proto3" json:"by_default,omitempty"` // as in InitiateSpan; without it the span is no longer provisional
+	// Extent.references_ever, if the caller has seen every file that refers to the holder. Since version 13.
+	ReferencesEver uint64 `protobuf:"varint,7,opt,name=references_ever,json=referencesEver,proto3" json:"references_ever,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RewriteSpan) Reset() {
@@ -5583,6 +5588,13 @@ func (x *RewriteSpan) GetByDefault() bool {
 		return x.ByDefault
 	}
 	return false
+}
+
+func (x *RewriteSpan) GetReferencesEver() uint64 {
+	if x != nil {
+		return x.ReferencesEver
+	}
+	return 0
 }
 
 // MarkDamaged records the state of blocks of a linked file's span, as disks have reported it. Blocks that the span no
@@ -8615,11 +8627,14 @@ type Extent struct {
 	HolderOffset uint64                 `protobuf:"varint,4,opt,name=holder_offset,json=holderOffset,proto3" json:"holder_offset,omitempty"`
 	HolderBytes  uint64                 `protobuf:"varint,5,opt,name=holder_bytes,json=holderBytes,proto3" json:"holder_bytes,omitempty"` // of all spans that the holder has
 	Nameless     bool                   `protobuf:"varint,6,opt,name=nameless,proto3" json:"nameless,omitempty"`                          // the holder is kept only for the files that share its spans
-	// The distinct sizes, parities and classes of its spans; d is 0 for inline ones. A narrow span has the parity that it
+	// The distinct sizes, parities and classes of its spans; d is 0 for inline ones. A narrow span has the layout that it
 	// will get.
-	Layouts       []*SpanClass `protobuf:"bytes,7,rep,name=layouts,proto3" json:"layouts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Layouts []*SpanClass `protobuf:"bytes,7,rep,name=layouts,proto3" json:"layouts,omitempty"`
+	// Since version 13.
+	References     uint64 `protobuf:"varint,8,opt,name=references,proto3" json:"references,omitempty"`                               // how many extents of other files refer to the holder
+	ReferencesEver uint64 `protobuf:"varint,9,opt,name=references_ever,json=referencesEver,proto3" json:"references_ever,omitempty"` // the same, including those that were dropped: it changes only when one is added
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Extent) Reset() {
@@ -8699,6 +8714,20 @@ func (x *Extent) GetLayouts() []*SpanClass {
 		return x.Layouts
 	}
 	return nil
+}
+
+func (x *Extent) GetReferences() uint64 {
+	if x != nil {
+		return x.References
+	}
+	return 0
+}
+
+func (x *Extent) GetReferencesEver() uint64 {
+	if x != nil {
+		return x.ReferencesEver
+	}
+	return 0
 }
 
 type Extents struct {
@@ -11602,7 +11631,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x18\n" +
 	"\ascratch\x18\x03 \x01(\x06R\ascratch\x12\x16\n" +
 	"\x06cookie\x18\x04 \x01(\fR\x06cookie\x12\x10\n" +
-	"\x03old\x18\x05 \x03(\x06R\x03old\"\x9c\x01\n" +
+	"\x03old\x18\x05 \x03(\x06R\x03old\"\xc5\x01\n" +
 	"\vRewriteSpan\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x18\n" +
@@ -11610,7 +11639,8 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x04 \x01(\fR\x06cookie\x12\x10\n" +
 	"\x03old\x18\x05 \x03(\x06R\x03old\x12\x1d\n" +
 	"\n" +
-	"by_default\x18\x06 \x01(\bR\tbyDefault\"k\n" +
+	"by_default\x18\x06 \x01(\bR\tbyDefault\x12'\n" +
+	"\x0freferences_ever\x18\a \x01(\x04R\x0ereferencesEver\"k\n" +
 	"\vMarkDamaged\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x18\n" +
@@ -11855,7 +11885,7 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\x06cookie\x18\x02 \x01(\fR\x06cookie\x12\x18\n" +
 	"\aoffsets\x18\x03 \x03(\x04R\aoffsets\x12\x14\n" +
 	"\x05sizes\x18\x04 \x03(\x04R\x05sizes\x12\x18\n" +
-	"\alayouts\x18\x05 \x01(\bR\alayouts\"\xe0\x01\n" +
+	"\alayouts\x18\x05 \x01(\bR\alayouts\"\xa9\x02\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
@@ -11863,7 +11893,11 @@ const file_wire_shard_proto_rawDesc = "" +
 	"\rholder_offset\x18\x04 \x01(\x04R\fholderOffset\x12!\n" +
 	"\fholder_bytes\x18\x05 \x01(\x04R\vholderBytes\x12\x1a\n" +
 	"\bnameless\x18\x06 \x01(\bR\bnameless\x12.\n" +
-	"\alayouts\x18\a \x03(\v2\x14.eggs.wire.SpanClassR\alayouts\"o\n" +
+	"\alayouts\x18\a \x03(\v2\x14.eggs.wire.SpanClassR\alayouts\x12\x1e\n" +
+	"\n" +
+	"references\x18\b \x01(\x04R\n" +
+	"references\x12'\n" +
+	"\x0freferences_ever\x18\t \x01(\x04R\x0ereferencesEver\"o\n" +
 	"\aExtents\x12+\n" +
 	"\aextents\x18\x01 \x03(\v2\x11.eggs.wire.ExtentR\aextents\x12#\n" +
 	"\x04attr\x18\x02 \x01(\v2\x0f.eggs.wire.AttrR\x04attr\x12\x12\n" +

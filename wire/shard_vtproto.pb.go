@@ -5256,6 +5256,11 @@ func (m *RewriteSpan) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ReferencesEver != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ReferencesEver))
+		i--
+		dAtA[i] = 0x38
+	}
 	if m.ByDefault {
 		i--
 		if m.ByDefault {
@@ -8277,6 +8282,16 @@ func (m *Extent) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.ReferencesEver != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ReferencesEver))
+		i--
+		dAtA[i] = 0x48
+	}
+	if m.References != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.References))
+		i--
+		dAtA[i] = 0x40
 	}
 	if len(m.Layouts) > 0 {
 		for iNdEx := len(m.Layouts) - 1; iNdEx >= 0; iNdEx-- {
@@ -13037,6 +13052,9 @@ func (m *RewriteSpan) SizeVT() (n int) {
 	if m.ByDefault {
 		n += 2
 	}
+	if m.ReferencesEver != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ReferencesEver))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -14358,6 +14376,12 @@ func (m *Extent) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.References != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.References))
+	}
+	if m.ReferencesEver != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ReferencesEver))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -26800,6 +26824,25 @@ func (m *RewriteSpan) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			m.ByDefault = bool(v != 0)
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReferencesEver", wireType)
+			}
+			m.ReferencesEver = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ReferencesEver |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -33334,6 +33377,44 @@ func (m *Extent) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field References", wireType)
+			}
+			m.References = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.References |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 9:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ReferencesEver", wireType)
+			}
+			m.ReferencesEver = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ReferencesEver |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -29,6 +29,9 @@ type Extent struct {
 	HolderAt    int64 // the offset in the holder
 	HolderBytes int64 // of all its spans
 	Nameless    bool  // the holder is kept only because its spans are shared
+
+	// As in wire.Extent. Nodes before protocol 13 report 0.
+	References, ReferencesEver uint64
 }
 
 // Writer is a file under construction that can share spans. The writers of a client.Client implement it.
@@ -78,7 +81,8 @@ func Find(ctx context.Context, query Query, src *Source, ranges []Range, want fu
 	}
 	worse := func(l *wire.SpanClass) bool {
 		k := want(int64(l.MaxSize))
-		return l.D > 0 && (l.P < uint32(k.Parity.P) || k.Class != eggs.ClassAny && l.Class != uint32(k.Class))
+		return l.D > 0 && (l.P < uint32(k.Parity.P) || l.D > uint32(k.Parity.D) ||
+			k.Class != eggs.ClassAny && l.Class != uint32(k.Class))
 	}
 	for _, x := range got.GetExtents() {
 		if !slices.ContainsFunc(x.Layouts, worse) {
@@ -86,6 +90,7 @@ func Find(ctx context.Context, query Query, src *Source, ranges []Range, want fu
 				Range{int64(x.Offset), int64(x.Size)},
 				eggs.InodeID(x.Holder), int64(x.HolderOffset),
 				int64(x.HolderBytes), x.Nameless,
+				x.References, x.ReferencesEver,
 			})
 		}
 	}
