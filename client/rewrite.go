@@ -41,6 +41,24 @@ func (t SpanTarget) Matches(b *BlockSpan) bool {
 	return t.layout == b.span.Layout && t.Class == b.Class()
 }
 
+// TargetWithParity returns the layout and the storage class that the span has, but with p parity blocks.
+func (b *BlockSpan) TargetWithParity(p uint8) SpanTarget {
+	l := b.span.Layout
+	l.Parity.P = p
+	return SpanTarget{Parity: l.Parity, Class: b.Class(), layout: l}
+}
+
+// RewriteOptions are the options of RewriteWith and RelabelWith.
+type RewriteOptions struct {
+	PerDomain int           // the most blocks in one failure domain
+	Avoid     []eggs.DiskID // disks that must not get a block
+	// Chosen is called with the disks of each attempt, before they are written to. It may be nil.
+	Chosen func([]eggs.DiskID)
+	// ReferencesEver is that of the span's wire.Extent, if the target suits every file that shares spans of its holder.
+	// Without it, a shared span can only gain parity: Kind Invalid. It needs protocol 13.
+	ReferencesEver uint64
+}
+
 // Rewrite writes a span in the layout t, with at most perDomain blocks in one failure domain, and exchanges all its
 // blocks in one step if it still has those that b lists. The bytes are verified against the span's checksum. Open
 // readers find the new blocks, and the garbage collector erases the old ones. It needs protocol 7.
@@ -48,10 +66,25 @@ func (t SpanTarget) Matches(b *BlockSpan) bool {
 // The span never becomes narrower than t: Kind NoSpace when the writable disks are too few, or in too few domains.
 // Conflict when the span or its file has changed meanwhile, Corrupt or Unavailable when it can't be read.
 func (c *Client) Rewrite(ctx context.Context, b *BlockSpan, t SpanTarget, perDomain int) error {
+	return c.RewriteWith(ctx, b, t, RewriteOptions{PerDomain: perDomain})
+}
+
+// RewriteWith is Rewrite with more options.
+func (c *Client) RewriteWith(ctx context.Context, b *BlockSpan, t SpanTarget, o RewriteOptions) error {
 	err := c.reencode(ctx, b, t.layout, func(s *blockswap.Swap) {
-		s.Scratch.Class, s.Scratch.ByDefault = uint32(t.Class), t.ByDefault
-		s.Accept = func(blocks []*wire.Certificate) error { return c.checkSpread(blocks, perDomain) }
-		s.Exchange = func(scratch uint64, cookie []byte) *wire.Verb { return b.rewriteVerb(t, scratch, cookie) }
+		s.Scratch.Class, s.Scratch.ByDefault, s.Avoid = uint32(t.Class), t.ByDefault, o.Avoid
+		s.Accept = func(blocks []*wire.Certificate) error {
+			err := c.checkSpread(blocks, o.PerDomain)
+			if err == nil && o.Chosen != nil {
+				disks := make([]eggs.DiskID, len(blocks))
+				for i, block := range blocks {
+					disks[i] = diskOf(block)
+				}
+				o.Chosen(disks)
+			}
+			return err
+		}
+		s.Exchange = func(scratch uint64, cookie []byte) *wire.Verb { return b.rewriteVerb(t, o, scratch, cookie) }
 	})
 	return fail("Rewrite", b.File, "", err)
 }
@@ -59,14 +92,19 @@ func (c *Client) Rewrite(ctx context.Context, b *BlockSpan, t SpanTarget, perDom
 // Relabel records that a span satisfies the policy behind t with the blocks that it has: it is no longer narrow, and
 // provisional only if t is the default. It needs protocol 7. Kind Conflict as for Rewrite.
 func (c *Client) Relabel(ctx context.Context, b *BlockSpan, t SpanTarget) error {
-	_, err := c.Shard(ctx, b.File.Shard(), b.rewriteVerb(t, 0, nil))
+	return c.RelabelWith(ctx, b, t, RewriteOptions{})
+}
+
+// RelabelWith is Relabel with RewriteOptions.ReferencesEver.
+func (c *Client) RelabelWith(ctx context.Context, b *BlockSpan, t SpanTarget, o RewriteOptions) error {
+	_, err := c.Shard(ctx, b.File.Shard(), b.rewriteVerb(t, o, 0, nil))
 	return fail("Relabel", b.File, "", err)
 }
 
-func (b *BlockSpan) rewriteVerb(t SpanTarget, scratch uint64, cookie []byte) *wire.Verb {
+func (b *BlockSpan) rewriteVerb(t SpanTarget, o RewriteOptions, scratch uint64, cookie []byte) *wire.Verb {
 	return &wire.Verb{Verb: &wire.Verb_RewriteSpan{RewriteSpan: &wire.RewriteSpan{
 		File: uint64(b.File), Offset: uint64(b.Offset), Scratch: scratch, Cookie: cookie, Old: b.BlockIDs(),
-		ByDefault: t.ByDefault,
+		ByDefault: t.ByDefault, ReferencesEver: o.ReferencesEver,
 	}}}
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// rewriteParallel is how many files are processed at a time. Most need only one query.
+	// rewriteParallel is how many files are processed at a time. Most need only two queries.
 	rewriteParallel = 16
 	// rewriteFailuresShown is how many failed files are named. One cause, such as a node that is down, fails them all.
 	rewriteFailuresShown = 100
@@ -38,8 +38,15 @@ clients may read meanwhile. Inline files and the sizes of spans do not change.
 
 It may be interrupted at any time: the next run skips what is done. A span is left as it is
 while there are too few writable disks, or too few failure domains are up, to place it as
-its policy asks. Old blocks take space until the nodes erase them, a minute or two later.
-Files that are still being written are not included.
+its policy asks. Files that are still being written are not included.
+
+Blocks that copies or versions share are rewritten if all these files are within the PATHs
+and have the same policy. Otherwise the blocks can only gain parity, and a file that needs
+another change fails.
+
+rewrite leaves 5 % of each disk to clients. It first compares the total with the free space,
+and fails the files that would need more. Old blocks take space until the nodes erase them,
+a minute or two later, and rewrite waits for that if it must.
 
 Exit codes: 0 all files have their policy's layout (with --dry-run: can get it), 6 some were
 not rewritten; the others as in 'eggs help'.`,
@@ -103,15 +110,18 @@ func rewrite(ctx context.Context, o *options, c *client.Client, paths []string, 
 	r := m.NewRewriter(repair.RewriteConfig{Client: c, DryRun: dryRun, Failed: onFailure})
 	stop := logProgress(ctx, o, func(took time.Duration) string {
 		st := r.Stats()
+		if activity := r.Activity(); activity != "" {
+			return rewriteLine(st, dryRun) + " (" + activity + ")"
+		}
 		if dryRun {
 			return rewriteLine(st, dryRun)
 		}
 		return rewriteLine(st, dryRun) + " (" + speed(int64(st.Bytes), took) + ")"
 	})
 	var failed []error
-	for _, p := range paths {
-		if err := r.Run(ctx, p); err != nil && ctx.Err() == nil {
-			failed = append(failed, errorAt(p, err))
+	for i, err := range r.RunAll(ctx, paths) {
+		if err != nil && ctx.Err() == nil {
+			failed = append(failed, errorAt(paths[i], err))
 		}
 	}
 	stop()

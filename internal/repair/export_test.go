@@ -15,5 +15,8 @@ func (m *Migrator) Move(ctx context.Context, s *client.BlockSpan, at int, to egg
 	return m.replace(ctx, s, replacement{at: []int{at}, to: []eggs.DiskID{to}})
 }
 
+// SetMaxDeferred replaces maxDeferred.
+func (r *Rewriter) SetMaxDeferred(extents int) { r.maxDeferred = extents }
+
 // SpansOn is spansOn.
 var SpansOn = spansOn

@@ -119,8 +119,8 @@ func (u *parityUpgrader) walk(ctx context.Context, paths []string) (RewriteStats
 			u.left = append(u.left, path)
 		}
 	}})
-	for _, path := range paths {
-		if err := r.Run(ctx, path); eggs.KindOf(err) != eggs.NotExist { // a walk finds a file that has moved
+	for _, err := range r.RunAll(ctx, paths) {
+		if eggs.KindOf(err) != eggs.NotExist { // a walk finds a file that has moved
 			ended = cmp.Or(ended, err)
 		}
 	}

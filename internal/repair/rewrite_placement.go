@@ -3,10 +3,12 @@ package repair
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"eggsfs/client"
 	"eggsfs/eggs"
 	"eggsfs/internal/clusterfacts"
+	"eggsfs/internal/safety"
 	"eggsfs/wire"
 )
 
@@ -74,6 +76,46 @@ func (p *Placement) checkFits(t client.SpanTarget, perDomain int) error {
 	}
 	return eggs.E("", eggs.NoSpace, fmt.Sprintf("%s needs %d writable disks, at most %d in each failure domain, "+
 		"and there are %d: see 'eggs status'", t.Parity, t.Parity.Blocks(), perDomain, usable))
+}
+
+// checkReadable fails if the map and the shard show that too few blocks of a span are left to read it.
+func (p *Placement) checkReadable(b *client.BlockSpan) error {
+	good := 0
+	for _, block := range b.Blocks {
+		if p.table.Alive(eggs.DiskID(block.Disk)) && !slices.Contains(b.Damaged, block.Block) {
+			good++
+		}
+	}
+	if good >= int(b.Parity.D) {
+		return nil
+	}
+	return eggs.E("", eggs.Unavailable, fmt.Sprintf("the span at %d needs %d blocks to be read, and %d are intact and "+
+		"reachable: see 'eggs status'", b.Offset, b.Parity.D, good))
+}
+
+// checkHarmless fails if a span that gains parity would survive the loss of fewer nodes or failure domains on the
+// candidate disks than it does now. The shard checks the same for the disks that it chooses, but only after the upload.
+func checkHarmless(topology safety.Topology, b *client.BlockSpan, to eggs.Parity, candidates []*wire.RouteDisk) error {
+	before, after := safety.Protection{Parity: b.Parity}, safety.Protection{Parity: to}
+	for _, block := range b.Blocks {
+		before.Places = append(before.Places, topology.Place(eggs.DiskID(block.Disk)))
+	}
+	candidates = slices.Clone(candidates)
+	inDomain, onNode := make(map[string]int), make(map[uint64]int)
+	for range min(to.Blocks(), len(candidates)) { // as evenly as the shard spreads them
+		d := slices.MinFunc(candidates, func(a, b *wire.RouteDisk) int {
+			return cmp.Or(inDomain[a.Domain]-inDomain[b.Domain], onNode[a.Node]-onNode[b.Node])
+		})
+		candidates = slices.DeleteFunc(candidates, func(other *wire.RouteDisk) bool { return other == d })
+		inDomain[d.Domain]++
+		onNode[d.Node]++
+		after.Places = append(after.Places, topology.Place(eggs.DiskID(d.Id)))
+	}
+	if harm := before.HarmOf(after); harm != "" {
+		return eggs.E("", eggs.NoSpace, fmt.Sprintf("other files or versions share its blocks, and as %s %s, because "+
+			"disks are full or unavailable: see 'eggs status'", to, harm))
+	}
+	return nil
 }
 
 // survivesDomain reports whether a span can be read after the loss of any one failure domain.

@@ -245,7 +245,7 @@ func (o fewDisks) Routes() *wire.Routes {
 	r := o.World.Routes()
 	return &wire.Routes{
 		Cluster: r.Cluster, Version: r.Version, Nodes: r.Nodes, Leaders: r.Leaders, Terms: r.Terms, Disks: r.Disks,
-		MemberDisks: o.disks, MemberDomains: 1,
+		MemberDisks: o.disks, MemberDomains: 1, Protocol: r.Protocol,
 	}
 }
 
