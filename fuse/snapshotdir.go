@@ -32,6 +32,7 @@ type snapshotNode struct {
 	key     snapshotKey
 	id      eggs.InodeID
 	tree    client.API // the tree as of then; nil for a .snapshot directory, whose names are times
+	when    string     // the name of that time
 	until   time.Time  // when a time that is relative to now means another one
 	lookups uint64     // that the kernel has not forgotten
 }
@@ -108,7 +109,17 @@ func (n *snapshotNode) ino() uint64 {
 	if n.tree == nil {
 		return snapshotBit | n.id.Number()
 	}
-	return snapshotBit | uint64(n.id)
+	return snapshotIno(n.id, n.when)
+}
+
+// snapshotIno is the inode number of an inode below the name of a time. A directory has other entries at another time,
+// and so needs another number: diff(1) and cp(1) take two directories with one number for the same. The id of a file
+// means the same content at all times.
+func snapshotIno(id eggs.InodeID, when string) uint64 {
+	if id.IsDir() {
+		return snapshotBit | (uint64(id) ^ eggs.NameHash(when))
+	}
+	return snapshotBit | uint64(id)
 }
 
 // fillSnapshot fetches and encodes the attributes of a node.
@@ -155,10 +166,10 @@ func (f *fileSystem) snapshotChild(ctx context.Context, parent uint64, name stri
 		if relative {
 			next.until = time.Now().Add(snapshotTimeout)
 		}
-		next.id, next.tree = n.id, f.client.At(at)
+		next.id, next.tree, next.when = n.id, f.client.At(at), name
 		return next, nil
 	}
 	e, err := n.tree.Lookup(ctx, n.id, name)
-	next.id, next.tree = e.Target, n.tree
+	next.id, next.tree, next.when = e.Target, n.tree, n.when
 	return next, err
 }

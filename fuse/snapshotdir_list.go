@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"syscall"
@@ -19,6 +20,7 @@ var suggestedTimes = []string{"10m", "1h", "3h", "12h", "1d", "3d", "1w", "4w"}
 // snapshotListing is an open directory of a snapshot: what was asked for and not yet read.
 type snapshotListing struct {
 	ino  uint64
+	when string // as in snapshotNode; "" for a .snapshot directory, whose names are times
 	list func(ctx context.Context, after uint64) (entries []client.Entry, end bool, err error)
 
 	mu   sync.Mutex
@@ -29,7 +31,7 @@ type snapshotListing struct {
 
 // newSnapshotListing opens a directory of a snapshot.
 func (f *fileSystem) newSnapshotListing(n *snapshotNode) *snapshotListing {
-	l := &snapshotListing{ino: n.ino()}
+	l := &snapshotListing{ino: n.ino(), when: n.when}
 	l.list = func(ctx context.Context, after uint64) ([]client.Entry, bool, error) {
 		if n.tree == nil {
 			return f.timesOf(ctx, n.id, after)
@@ -80,7 +82,7 @@ func (l *snapshotListing) read(ctx context.Context, offset uint64, add func(e go
 			if i+1 < len(l.rest) && l.rest[i+1].Cursor == off {
 				off-- // as in vfs.Dir
 			}
-			ino := snapshotBit | uint64(e.Target)
+			ino := snapshotIno(e.Target, cmp.Or(l.when, e.Name))
 			if !add(gofuse.DirEntry{Name: e.Name, Ino: ino, Mode: typeBits(e.Target, e.Attr), Off: off}) {
 				l.rest = l.rest[i:]
 				return nil

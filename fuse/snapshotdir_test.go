@@ -95,3 +95,20 @@ func TestSnapshotNodesEnd(t *testing.T) {
 		t.Fatal("a forgotten node is used again")
 	}
 }
+
+// TestSnapshotTimesDiffer: diff(1) skips two directories with one inode number, which a directory had at all times.
+func TestSnapshotTimesDiffer(t *testing.T) {
+	r := newTestMount(t)
+	r.sh("mkdir -p d/sub; echo old > d/sub/f")
+	times := "A=d/.snapshot/" + timestamp()
+	r.sh("echo new > d/sub/f")
+	times += " B=d/.snapshot/" + timestamp() + "; "
+	for _, run := range []string{"diff -r $A $B", "diff -r $A/sub $B/sub"} {
+		if out, _ := r.try(times + run); !strings.Contains(out, "< old") {
+			t.Errorf("%s: %q, want the change", run, out)
+		}
+	}
+	r.sh(times + `python3 -ISc 'import os, sys
+for d in sys.argv[1:]:
+    for e in os.scandir(d): assert e.inode() == os.lstat(e.path).st_ino, e.path' $A $A/sub d/.snapshot`)
+}
